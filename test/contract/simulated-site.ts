@@ -1,4 +1,5 @@
 /** Whole nodes and the real clients in simulated time. Flags and options pass the product's own rules. */
+import { readFileSync } from 'node:fs'
 import { SILENT } from '../../src/base/log.js'
 import { toGatewayConfig } from '../../src/cli/commands/gateway.js'
 import { toServeConfig } from '../../src/cli/serve-config.js'
@@ -32,6 +33,10 @@ function siteOf(cluster: Cluster): Site {
   const member = (name: string) => members.find(({ label }) => label === name)!
   for (const one of members) one.archiveOf = (process) => bucket.of(process)
   cluster.newMachine = () => new KvMachine()
+  /** A replica starts from the real file, but polls its simulated disk for changes. */
+  const copyClusterFile = (name: string, path: unknown) => {
+    if (typeof path === 'string') member(name).disk.replaceNow(path, readFileSync(path, 'utf8'))
+  }
   return {
     isSimulated: true,
     archive: { url: BUCKET_URL, objects: bucket.of(outside) },
@@ -45,11 +50,13 @@ function siteOf(cluster: Cluster): Site {
       const { written } = settle(sourcesOf({ ...flags, insecure: true }, () => 'cli'))
       const { node } = toServeConfig(written, readKeys)
       member(name).config = { ...node, limits: { ...node.limits, ...SEGMENTS } }
+      copyClusterFile(name, flags.clusterFile)
       member(name).start()
     },
     async createNode(options) {
       const machine = member(options.name)
       machine.disk.process = outside
+      copyClusterFile(options.name, options.pbft?.clusterFile)
       const limits = { ...options.limits, ...SEGMENTS }
       return embed(
         await startForProgram({ ...options, limits }, { host: machine.hostOf(outside) }),
