@@ -80,6 +80,7 @@ const LATER = readdirSync(FOLDER).filter((name) => /^[0-9.]+$/.test(name) && nam
 const WITH_TABLES = LATER.filter((name) => !isBefore(name, '0.4.0'))
 const WITH_INDEXES = LATER.filter((name) => !isBefore(name, '0.5.0'))
 const WITH_PARTIES = LATER.filter((name) => !isBefore(name, '0.6.0'))
+const WITHOUT_ROOT = LATER.filter((name) => !isBefore(name, '0.7.0'))
 const ROOT = join(import.meta.dirname, '../..')
 const NOT_PERMITTED = 6
 
@@ -244,36 +245,52 @@ describe.each(['raft', 'pbft'] as const)('over %s', (protocol) => {
   )
 })
 
-describe.each(WITH_PARTIES)('four parties of %s keep their keys, lease and rights', (release) => {
-  it.each(['directories', 'backup'])('in their %s', async (source) => {
-    const { files, basePort, lease, printed } = sampleOf<PartiesSample>(release, 'pbft-parties')
-    const cluster = await unpack(files, { protocol: 'pbft', basePort })
-    const file = ['--cluster-file', cluster.clusterFile]
-    if (source === 'backup') {
-      renameSync(join(cluster.root, 'pki/restored.json'), cluster.clusterFile)
-      for (const { name, dataDir } of cluster.nodes) {
-        rmSync(dataDir, { recursive: true })
-        const flags = ['--protocol', 'pbft', '--name', name, '--data-dir', dataDir, ...file]
-        const args = ['snapshot', 'restore', join(cluster.root, 'backup.db'), ...flags]
-        expect(await runHere(args)).toMatchObject({ code: 0 })
+describe.each([
+  ...WITH_PARTIES.map((release) => [release, 'pbft-parties', 'root']),
+  ...WITHOUT_ROOT.map((release) => [release, 'pbft-rootless', 'backup']),
+])(
+  'four parties of %s (%s) keep their keys, lease and permissions',
+  (release, sample, backupClient) => {
+    it.each(['directories', 'backup'])('in their %s', async (source) => {
+      const { files, basePort, lease, printed } = sampleOf<PartiesSample>(release, sample)
+      const cluster = await unpack(files, { protocol: 'pbft', basePort })
+      const file = ['--cluster-file', cluster.clusterFile]
+      if (source === 'backup') {
+        renameSync(join(cluster.root, 'pki/restored.json'), cluster.clusterFile)
+        for (const { name, dataDir } of cluster.nodes) {
+          rmSync(dataDir, { recursive: true })
+          const flags = ['--protocol', 'pbft', '--name', name, '--data-dir', dataDir, ...file]
+          const args = ['snapshot', 'restore', join(cluster.root, 'backup.db'), ...flags]
+          expect(await runHere(args)).toMatchObject({ code: 0 })
+        }
       }
-    }
-    for (const node of cluster.nodes) node.start()
-    for (const node of cluster.nodes) await node.ready()
-    const flags = [...file, '--endpoints', cluster.endpoints.join(), '--command-timeout', '60s']
-    const as = (name: string, ...words: string[]) =>
-      quorate([...words, ...flags, '--signing-key', `pki/${name}.key`], { cwd: cluster.root })
+      for (const node of cluster.nodes) node.start()
+      for (const node of cluster.nodes) await node.ready()
+      const flags = [...file, '--endpoints', cluster.endpoints.join(), '--command-timeout', '60s']
+      const as = (name: string, ...words: string[]) =>
+        quorate([...words, ...flags, '--signing-key', `pki/${name}.key`], { cwd: cluster.root })
 
-    expect((await as('app', 'get', 'app/', '--prefix')).stdout).toBe(printed)
-    expect((await as('app', 'get', 'app/count', '--rev', '2')).stderr).toContain('compacted')
-    expect((await as('app', 'lease', 'timetolive', lease, '--keys')).stdout).toContain('app/leased')
-    expect(await as('app', 'put', 'app/new', '')).toMatchObject({ code: 0 })
-    expect(await as('app', 'put', 'other', '')).toMatchObject({ code: NOT_PERMITTED })
-    expect(await as('stolen', 'get', 'app/count')).toMatchObject({ code: NOT_PERMITTED })
-    expect(await as('root', 'snapshot', 'save', 'new.db')).toMatchObject({ code: 0 })
-    expect(cluster.failures).toEqual([])
-  })
-})
+      expect((await as('app', 'get', 'app/', '--prefix')).stdout).toBe(printed)
+      expect((await as('app', 'get', 'app/count', '--rev', '2')).stderr).toContain('compacted')
+      expect((await as('app', 'lease', 'timetolive', lease, '--keys')).stdout).toContain(
+        'app/leased',
+      )
+      expect(await as('app', 'put', 'app/new', '')).toMatchObject({ code: 0 })
+      expect(await as('app', 'put', 'other', '')).toMatchObject({ code: NOT_PERMITTED })
+      expect(await as('stolen', 'get', 'app/count')).toMatchObject({ code: NOT_PERMITTED })
+      expect(await as(backupClient, 'snapshot', 'save', 'new.db')).toMatchObject({ code: 0 })
+      if (sample === 'pbft-rootless' && source === 'directories') {
+        expect((await as('app', 'member', 'submit', 'last.json')).stderr).toContain(
+          'already applied',
+        )
+        expect(await as('app', 'member', 'submit', 'pending.json')).toMatchObject({ code: 0 })
+        for (const key of ['last', 'pending'])
+          expect(await as('app', 'put', key, '')).toMatchObject({ code: 0 })
+      }
+      expect(cluster.failures).toEqual([])
+    })
+  },
+)
 
 describe.each(WITH_TABLES)('of %s', (release) => {
   it('a lone embedded node keeps its rows, and jobs in each state', async () => {

@@ -6,26 +6,27 @@ import { LocalCluster } from '../../dist/cli/local/cluster.js'
 import { command, pkiFile, programOf, quorate, startAll } from './clusters.mjs'
 
 const REPLICAS = ['n1', 'n2', 'n3', 'n4']
-const CLIENTS = ['root', 'app', 'stolen']
 /** Enough for two snapshots. */
 const WRITES = 25
 
 /** Starts no node. */
-export async function createParties(build, options) {
+export async function createParties(build, { isRootless = false, ...options }) {
   const file = (name) => pkiFile(options, name)
   mkdirSync(file(''), { mode: 0o700 })
-  for (const name of [...REPLICAS, ...CLIENTS])
+  for (const name of [...REPLICAS, 'app', 'stolen', isRootless ? 'backup' : 'root'])
     writeFileSync(file(`${name}.pub`), await quorate(build, 'keygen', file(`${name}.key`)))
   // The first port only reserves the block.
   const replicas = REPLICAS.map(
     (name, i) => `${file(name)}.pub=127.0.0.1:${options.basePort + 1 + 2 * i}`,
   )
+  const clients = ['app', 'stolen', ...(isRootless ? ['backup'] : [])]
   // A restore needs a file of its own.
   for (const name of ['cluster.json', 'restored.json'])
     await quorate(
       build,
       ...['cluster-file', 'create', file(name), '--replicas', replicas.join()],
-      ...['--root', file('root.pub'), '--clients', `${file('app.pub')},${file('stolen.pub')}`],
+      ...['--clients', clients.map((client) => file(`${client}.pub`)).join()],
+      ...(isRootless ? ['--enable-auth'] : ['--root', file('root.pub')]),
     )
   const keys = {
     clusterFile: file('cluster.json'),
@@ -35,16 +36,9 @@ export async function createParties(build, options) {
   return await LocalCluster.create({ ...options, keys, flags, program: programOf(build) })
 }
 
-/** Leaves the replicas running. Their logs have votes for a compaction, a lease, and the entry of a backup. */
+/** Leaves the replicas running. */
 export async function writeParties(cluster, build) {
-  const as = (name, ...words) =>
-    command(
-      cluster,
-      build,
-      ...words,
-      ...['--cluster-file', pkiFile(cluster, 'cluster.json')],
-      ...['--signing-key', pkiFile(cluster, `${name}.key`)],
-    )
+  const as = commandsOf(cluster, build)
   const userOf = async (name) =>
     (await quorate(build, 'keygen', '--public', pkiFile(cluster, `${name}.key`))).trim()
   await startAll(cluster)
@@ -56,6 +50,52 @@ export async function writeParties(cluster, build) {
     await as(name, 'put', 'app/count', '0')
   }
   await as('root', 'user', 'delete', await userOf('stolen'))
+  return await writeAndBackUp(cluster, as, 'root')
+}
+
+/** Leaves the replicas running. Signed changes are in the snapshot and the log, and `pending.json` is not submitted. */
+export async function writeRootless(cluster, build) {
+  const as = commandsOf(cluster, build)
+  const clusterFile = ['--cluster-file', pkiFile(cluster, 'cluster.json')]
+  async function signed(name, ...commands) {
+    const file = join(cluster.root, `${name}.json`)
+    await command(cluster, build, 'member', 'propose', file, ...commands, ...clusterFile)
+    for (const replica of REPLICAS.slice(1)) {
+      const key = ['--signing-key', pkiFile(cluster, `${replica}.key`)]
+      await quorate(build, 'member', 'sign', file, ...key, ...clusterFile)
+    }
+    return file
+  }
+  const apply = async (...change) => await as('app', 'member', 'submit', await signed(...change))
+  const user = (name, role) => [`user add ${name}`, `user grant-role ${name} ${role}`]
+  await startAll(cluster)
+  await apply(
+    'users',
+    ...['role add app', 'role grant-permission app readwrite app/ --prefix'],
+    ...[...user('app', 'app'), ...user('stolen', 'app'), ...user('backup', 'quorate:backup')],
+  )
+  await as('stolen', 'put', 'app/count', '0')
+  await apply('revoke', 'user delete stolen')
+  const expected = await writeAndBackUp(cluster, as, 'backup')
+  await apply('last', 'role grant-permission app readwrite last')
+  await signed('pending', 'role grant-permission app readwrite pending')
+  return expected
+}
+
+/** Returns a function that runs a command with the key of the named client. */
+function commandsOf(cluster, build) {
+  return (name, ...words) =>
+    command(
+      cluster,
+      build,
+      ...words,
+      ...['--cluster-file', pkiFile(cluster, 'cluster.json')],
+      ...['--signing-key', pkiFile(cluster, `${name}.key`)],
+    )
+}
+
+/** The logs then have votes for a compaction, a lease, and the entry of a backup. */
+async function writeAndBackUp(cluster, as, backupClient) {
   const [, lease] = /lease (\w+)/.exec(await as('app', 'lease', 'grant', '1000000000'))
   await as('app', 'put', 'app/leased', 'yes', '--lease', lease)
   for (let i = 1; i <= WRITES; i++) await as('app', 'put', 'app/count', String(i))
@@ -65,6 +105,6 @@ export async function writeParties(cluster, build) {
       ({ stderr }) => /compacted/.test(stderr) || null,
     ),
   )
-  await as('root', 'snapshot', 'save', join(cluster.root, 'backup.db'))
+  await as(backupClient, 'snapshot', 'save', join(cluster.root, 'backup.db'))
   return { lease, printed: await as('app', 'get', 'app/', '--prefix') }
 }

@@ -11,6 +11,7 @@
 //   raft-undone        an archive with an undone span, its list, and the directories of its writers
 //   raft-forked        the same with a fork
 //   pbft-parties       the files of the cluster in parties.mjs, its backup, and what its application reads
+//   pbft-rootless      the same without a root, and its signed changes
 import {
   mkdirSync,
   mkdtempSync,
@@ -39,7 +40,7 @@ import {
 } from './clusters.mjs'
 import { declarations } from './declarations.mjs'
 import { appendJournal, embedJournal, readJournal } from './journal.mjs'
-import { createParties, writeParties } from './parties.mjs'
+import { createParties, writeParties, writeRootless } from './parties.mjs'
 
 /** Changed members have their addresses in the data. No other test and no `quorate dev` picks these ports. */
 const BASE_PORT = 10_040
@@ -123,8 +124,8 @@ async function writeHealed(cluster) {
   return { basePort: BASE_PORT, ids }
 }
 
-async function writeFourParties(cluster) {
-  const expected = await writeParties(cluster, build)
+async function writeFourParties(cluster, write) {
+  const expected = await write(cluster, build)
   await stopAll(cluster)
   return { basePort: BASE_PORT, ...expected }
 }
@@ -175,7 +176,11 @@ const raft = {
   undone: ({ root }) => writeUndone(build, root),
   forked: ({ root }) => writeForked(build, root),
 }
-const pbft = { ...both, parties: writeFourParties }
+const pbft = {
+  ...both,
+  parties: (cluster) => writeFourParties(cluster, writeParties),
+  rootless: (cluster) => writeFourParties(cluster, writeRootless),
+}
 for (const [protocol, kinds] of Object.entries({ raft, pbft }))
   for (const [kind, write] of Object.entries(kinds)) {
     if (!isWanted(`${protocol}-${kind}`)) continue
@@ -188,8 +193,10 @@ for (const [protocol, kinds] of Object.entries({ raft, pbft }))
       flags,
       basePort: BASE_PORT,
       ...(kind === 'healed' && AUTO_JOIN),
+      ...(kind === 'rootless' && { isRootless: true }),
     }
-    const cluster = await (kind === 'parties' ? createParties : createCluster)(build, options)
+    const create = ['parties', 'rootless'].includes(kind) ? createParties : createCluster
+    const cluster = await create(build, options)
     const expected = await write(cluster).finally(() => cluster.close())
     save(`${protocol}-${kind}`, { ...expected, files: filesOf(root) })
     rmSync(root, { recursive: true })
