@@ -7,7 +7,7 @@ import { eventually, hasExited, killAll, NodeProcess } from './processes.mjs'
 
 const wordsOf = (line) => line.match(/"[^"]*"|\S+/g).map((word) => word.replaceAll('"', ''))
 const quorate = (line) => new NodeProcess(['node_modules/quorate/bin/quorate.js', ...wordsOf(line)])
-const request = (line) => quorate(`${line} --command-timeout 120s`)
+const request = (line) => quorate(`${line} --command-timeout 120s --dial-timeout 60s`)
 const app = (options) => new NodeProcess(['app.mjs', JSON.stringify(options)])
 
 const STEPS = {
