@@ -77,3 +77,11 @@ test('restores into the directory that serve would use, or warns', { tags: 'slow
   const beside = await run(['serve', '--data-dir', join(dir, 'empty')], { env })
   expect([beside.code, beside.stderr]).toEqual([7, expect.stringContaining(served)])
 })
+
+test('does not restore for Raft by default if it is given a cluster file', async () => {
+  await save(file, flags)
+  const target = ['--data-dir', join(dir, 'replica'), '--cluster-file', 'cluster.json']
+  const { code, stderr } = await run(['snapshot', 'restore', file, ...target])
+  expect([code, stderr]).toEqual([2, expect.stringContaining('add --protocol pbft')])
+  expect(readdirSync(dir)).not.toContain('replica')
+})
