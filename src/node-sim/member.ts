@@ -53,6 +53,8 @@ export class Member {
   /** Whether its process may end by itself. Otherwise that fails the run. */
   mayEnd = false
   isStopping = false
+  /** Whether the adversary changes its messages. */
+  isByzantine = false
   /** The bucket, if its settings have an archive. */
   archiveOf: ((process: SimProcess) => Objects) | null = null
   /** Runs in each process before its node starts. A NodeError ends the process. */

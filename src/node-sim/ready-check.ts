@@ -20,11 +20,12 @@ export async function checkReadiness(cluster: Cluster, member: Member): Promise<
   }
 }
 
-/** Over PBFT: the index that one of any Q-1 others has on disk. */
+/** Over PBFT: the index that one of any Q-1 others has on disk. A Byzantine one may report 0. */
 function committedWithout({ members, plan }: Cluster, member: Member): number {
   const indices = members
     .filter((one) => one !== member)
-    .map(({ node }) => node?.replica.running?.driver.coreStatus.settled?.index ?? 0)
+    .map(({ node, isByzantine }) => (isByzantine ? null : node))
+    .map((node) => node?.replica.running?.driver.coreStatus.settled?.index ?? 0)
     .sort((a, b) => a - b)
   return indices.at(plan.protocol === 'raft' ? -1 : quorum(plan.members) - 2) ?? 0
 }

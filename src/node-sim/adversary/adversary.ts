@@ -48,6 +48,7 @@ export class Adversary {
 
   /** Makes this member the faulty one, from its next start on. */
   control(member: Member): void {
+    member.isByzantine = true
     const { id: clusterId, world } = this.#cluster
     const { name, pbft } = member.config
     const forger = new Forger({
