@@ -199,11 +199,12 @@ function heardAll(watcher: Watcher, heard: string[], last: string): Promise<void
   })
 }
 
-/** Uses a client that knows only this node. */
+/** Uses a client that knows only this node. The write is conditional, since etcd3 resends it after a timeout. */
 async function write(target: Target, node: number, n: number): Promise<void> {
   const client = new Etcd3({ hosts: `http://${target.endpoints[node]}` })
   try {
-    await client.put('r').value(n)
+    const previous = String(n - 1)
+    await client.if('r', 'Value', '==', previous).then(client.put('r').value(n)).commit()
   } finally {
     client.close()
   }
