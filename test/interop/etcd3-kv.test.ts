@@ -199,12 +199,11 @@ function heardAll(watcher: Watcher, heard: string[], last: string): Promise<void
   })
 }
 
-/** Uses a client that knows only this node. The write is conditional, since etcd3 resends it after a timeout. */
+/** Uses a client that knows only this node. */
 async function write(target: Target, node: number, n: number): Promise<void> {
   const client = new Etcd3({ hosts: `http://${target.endpoints[node]}` })
   try {
-    const previous = String(n - 1)
-    await client.if('r', 'Value', '==', previous).then(client.put('r').value(n)).commit()
+    await client.put('r').value(n)
   } finally {
     client.close()
   }
