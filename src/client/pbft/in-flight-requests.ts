@@ -135,8 +135,9 @@ export class InFlightRequests implements SigningClient {
       for (const link of this.#links) link.claim(request.session)
       const deadline =
         request.session === 0 ? undefined : this.#core.byNumber.get(numberOf(request))?.deadline
+      // Copied fields come last, or Node 20 gives each copy a hidden class of its own.
       const outgoing =
-        unordered === true ? { ...entry.signed, unordered } : { ...entry.signed, deadline }
+        unordered === true ? { unordered, ...entry.signed } : { deadline, ...entry.signed }
       const named =
         to === null ? [] : this.#links.filter((link) => link.name === to && !link.isSilent)
       for (const link of named.length > 0 ? named : this.#links) {
