@@ -26,7 +26,10 @@ export function newNameOf(name: string, old: Reading, next: Reading): string | u
     const isUpdated = updated !== undefined && !isEqual(updated, read)
     const { output, rejected } = readWith(undefined)
     // If other fields are rejected too, this one selects a shape, and the target may be a constant of that shape.
-    if (rejected.length > 0 && rejected.every((path) => path.at(-1) === target)) return true
+    // That no longer shows once an update has stored those fields, together with the target.
+    const isStored = isEqual(valueAt(old.input, [target]), read)
+    const isOnlySource = !isStored && rejected.every((path) => path.at(-1) === target)
+    if (isOnlySource && rejected.length > 0) return true
     if (isUpdated && isConfirmed(() => yields(updated, updated))) return true
     // A rejection only shows that the field is required, so the equal value could be a coincidence.
     const isDistinctive = () =>
@@ -35,7 +38,8 @@ export function newNameOf(name: string, old: Reading, next: Reading): string | u
       Object.values(merged(old.input, { [target]: undefined })).filter((other) =>
         isEqual(other, value),
       ).length === 1
-    return (output !== undefined || isDistinctive()) && isConfirmed(() => !yields(undefined, read))
+    const isLikely = (isOnlySource && output !== undefined) || isDistinctive()
+    return isLikely && isConfirmed(() => !yields(undefined, read))
   })
 }
 

@@ -159,6 +159,26 @@ it.each(Object.entries(PAIRS))(
   },
 )
 
+it.each([
+  ['required', n],
+  ['optional', n.optional()],
+])(
+  'a field that selects a shape survives a second write, if its equal is %s',
+  async (_, strikes) => {
+    warnings()
+    const convert = (row: Row) =>
+      'level' in row ? { ...row, isAdmin: row.level > 1, strikes: 0 } : row
+    const store = new SharedStore()
+    await store.set('rows/k', JSON.stringify({ row: { visits: 0, level: 0 } }))
+    await using db = store.open({
+      rows: table(z.preprocess(convert, Flag.extend({ strikes })) as Schema<Row>),
+    })
+    for (const visits of [1, 2]) await db.write(({ rows }) => rows.update('k', { visits }))
+    await db.rewrite('rows')
+    expect(await db.read(({ rows }) => rows.raw.get('k'))).toMatchObject({ visits: 2, level: 0 })
+  },
+)
+
 it('unknown fields stay with their elements when a sorted array is rewritten or extended', {
   tags: 'slow',
 }, async () => {
