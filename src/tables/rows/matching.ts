@@ -1,6 +1,6 @@
 /** Finds where stored data appears in a reading: under another field name, or at another array index. */
 import { isAlike, isEqual } from '../format/equality.js'
-import { fieldsOf, merged, nameOf, type Path, valueAt } from '../format/fields.js'
+import { fieldsOf, merged, nameOf, type Path, picked, valueAt } from '../format/fields.js'
 import { CONFIRMATIONS, type Reading } from './reading.js'
 
 /** JSON values that a schema often supplies as constants. */
@@ -26,10 +26,9 @@ export function newNameOf(name: string, old: Reading, next: Reading): string | u
     const isUpdated = updated !== undefined && !isEqual(updated, read)
     const { output, rejected } = readWith(undefined)
     // If other fields are rejected too, this one selects a shape, and the target may be a constant of that shape.
-    // That no longer shows once an update has stored those fields, together with the target.
-    const isStored = isEqual(valueAt(old.input, [target]), read)
-    const isOnlySource = !isStored && rejected.every((path) => path.at(-1) === target)
-    if (isOnlySource && rejected.length > 0) return true
+    const selectsShape =
+      rejected.some((path) => path.at(-1) !== target) || suppliesStored(name, target, old)
+    if (!selectsShape && rejected.length > 0) return true
     if (isUpdated && isConfirmed(() => yields(updated, updated))) return true
     // A rejection only shows that the field is required, so the equal value could be a coincidence.
     const isDistinctive = () =>
@@ -38,9 +37,21 @@ export function newNameOf(name: string, old: Reading, next: Reading): string | u
       Object.values(merged(old.input, { [target]: undefined })).filter((other) =>
         isEqual(other, value),
       ).length === 1
-    const isLikely = (isOnlySource && output !== undefined) || isDistinctive()
+    const isLikely = (!selectsShape && output !== undefined) || isDistinctive()
     return isLikely && isConfirmed(() => !yields(undefined, read))
   })
+}
+
+/** Whether the field supplies a required one that an earlier write has stored together with the target. */
+function suppliesStored(name: string, target: string, old: Reading): boolean {
+  if (!old.isAt([target], old.input)) return false
+  const without = (...names: string[]) => old.of(merged(old.input, picked({}, names)))
+  const isSupplied = (other: string) =>
+    without(other).output !== undefined &&
+    without(other, name).rejected.some((path) => path.at(-1) === other)
+  return Object.keys(Object(old.output)).some(
+    (other) => other !== target && (!old.budget.allowsSearch || isSupplied(other)),
+  )
 }
 
 /** For each element of the output array, returns its index in the input array if that is certain. */

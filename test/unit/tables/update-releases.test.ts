@@ -179,6 +179,15 @@ it.each([
   },
 )
 
+it('a copy is removed from a row that has both names, also if its value is common', async () => {
+  const store = new SharedStore()
+  await store.set('rows/k', JSON.stringify({ row: { visits: 0, admin: true, isAdmin: true } }))
+  const convert = ({ isAdmin, admin = isAdmin, ...row }: Row) => ({ ...row, isAdmin: admin })
+  await using db = store.open({ rows: table(z.preprocess(convert, Flag) as Schema<Row>) })
+  await db.write(({ rows }) => rows.update('k', { visits: 1 }))
+  expect(await db.read(({ rows }) => rows.raw.get('k'))).toEqual({ visits: 1, isAdmin: true })
+})
+
 it('unknown fields stay with their elements when a sorted array is rewritten or extended', {
   tags: 'slow',
 }, async () => {
