@@ -13,7 +13,7 @@ import { isFake } from '../store/waiting.js'
 import { replaceEntropy } from './entropy.js'
 import { REAL_RESOURCES, refuse, refuseRealIo } from './real-io.js'
 import { Replacements } from './replace.js'
-import type { Runtime } from './runtime.js'
+import type { Process, Runtime } from './runtime.js'
 import { adopt, importedTimers, type RealTimer, replaceClocks, replaceTimers } from './timers.js'
 
 /** The watchdog is set anew after so much real time. */
@@ -58,7 +58,8 @@ class Stretch implements Execution {
   #sliceBeganAt = 0
   /** By `realMs`. The watchdog strikes soon after it. */
   #lateAt = 0
-  #isLate = false
+  /** The process whose chain was still running at that time. */
+  #late: Process | null = null
   #isOver = false
   #stopBlocking: (() => void) | null = null
 
@@ -105,17 +106,17 @@ class Stretch implements Execution {
     if (Object(error).code !== 'ERR_SCRIPT_EXECUTION_TIMEOUT')
       return runtime.fail({ reason: 'Failed', text: 'the simulation has thrown', cause: error })
     this.wasStarved = !runtime.isOver && cpuMs() - this.#sliceBeganAt < LOOP_MS_MIN
-    const [{ name }, time] = [runtime.process, `${timeoutMs / 1_000} s`]
+    const [{ name }, time] = [this.#late ?? runtime.process, `${timeoutMs / 1_000} s`]
     const text = this.wasStarved
       ? `${name} has made no progress for ${time}, and has used almost no CPU. It blocks its thread, or the machine is overloaded`
-      : `${name} never ends ${this.#isLate ? CHAIN : 'a synchronous loop'}, and was stopped after ${time}. ${STANDS_STILL}`
+      : `${name} never ends ${this.#late ? CHAIN : 'a synchronous loop'}, and was stopped after ${time}. ${STANDS_STILL}`
     runtime.fail({ reason: 'NeverEnds', text })
   }
 
   #onResource(type: string, resource: object): void {
     if (++this.#microtasks === MICROTASKS_MAX) this.#endChain()
     else if (this.#microtasks % 2_048 === 0 && realMs() > this.#lateAt) {
-      this.#isLate = true
+      this.#late = this.#runtime.actor.process
       this.#blockPromises()
     }
     if (type === 'PROMISE') return
@@ -148,7 +149,7 @@ class Stretch implements Execution {
     refuseRealIo(runtime, replacements)
     const guarded = (task: (...values: unknown[]) => void, values: unknown[]) => () => {
       try {
-        if (this.#isLate && !runtime.isOver) block()
+        if (this.#late !== null && !runtime.isOver) block()
         if (this.#microtasks < MICROTASKS_MAX && !this.#isOver) task(...values)
       } catch (error) {
         runtime.onUncaught(error, runtime.actor)

@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { execFile } from 'node:child_process'
-import { scrypt } from 'node:crypto'
+import { createHash, scrypt } from 'node:crypto'
 import { once } from 'node:events'
 import fs from 'node:fs'
 import { type AddressInfo, connect, createServer } from 'node:net'
@@ -11,6 +11,7 @@ import { failureOf, type Options, only, simulate } from './support.js'
 const never = () => new Promise<never>(() => {})
 const keptStat = fs.promises.stat
 const keptNow = Date.now
+const PAGE = new Uint8Array(4_096)
 
 describe('real I/O', () => {
   it.each<[string, () => unknown]>([
@@ -144,6 +145,8 @@ describe('a program that never ends', () => {
   })
 
   const tick = (): void => process.nextTick(tick)
+  // The watchdog ends this chain before it reaches the limit of ticks.
+  const slowTick = (): void => process.nextTick(slowTick, createHash('md5').update(PAGE).digest())
   it.for<[string, () => unknown]>([
     [
       'a synchronous loop',
@@ -159,6 +162,7 @@ describe('a program that never ends', () => {
       },
     ],
     ['a chain of promises or ticks', () => new Promise(tick)],
+    ['a chain of promises or ticks, and was stopped', () => new Promise(slowTick)],
     [
       'a loop that waits for no time',
       async () => {
