@@ -61,7 +61,7 @@ export const SECTIONS = {
         `1 ${requestLoads} --seconds 1 --warm-up 0`,
       ),
       bench('etcd-go', '3 100 --seconds 2 --tls', '1 100 --seconds 1 --warm-up 0 --tls'),
-      bench('users', '7 1', '1 0.5'),
+      bench('users', '61 1', '1 0.5'),
     ],
     render: requests,
   },
