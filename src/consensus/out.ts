@@ -48,6 +48,11 @@ export class Out<M extends { readonly type: string }, R, N extends Note = Note> 
     this.#effects.push({ type: 'Send', to, message, gate })
   }
 
+  /** Sends a message that vouches only for what is on disk already, whatever the gate of its type. */
+  sendAhead(to: NodeId, message: M): void {
+    this.#effects.push({ type: 'Send', to, message, gate: 'none' })
+  }
+
   /** Sends a message without a gate, which the next one of its type would make unnecessary. */
   sendWithoutHurry(to: NodeId, message: M): void {
     assert(this.#gate[message.type] === 'none', 'a message that may wait has no gate')

@@ -28,7 +28,7 @@ import {
 } from './state.js'
 import { NO_TICK } from './time.js'
 import * as Transfer from './transfer.js'
-import { onArriving } from './transit.js'
+import { onArriving, reportSlowSync } from './transit.js'
 
 /** Messages that belong to a term. */
 type TermMessage = Exclude<Message, FetchEntries | FetchEntriesReply>
@@ -91,6 +91,7 @@ function onReceive(s: State, from: NodeId, m: Message, out: RaftOut): void {
       endFailover(s, out)
       onAppendEntries(s, from, m, out)
       if (isNewLeader) Reads.forwardReadsAgain(s, from, out)
+      reportSlowSync(s, from, out)
       return Reads.answerAppliedReads(s, out)
     case 'AppendEntriesReply':
       return onAppendEntriesReply(s, from, m, out)

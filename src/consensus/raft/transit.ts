@@ -3,10 +3,15 @@
  * on the same stream, so otherwise one value could depose a leader:
  * 1. An entry takes two election timeouts to reach the followers.
  * 2. They hear no heartbeat meanwhile, and the leader hears no reply.
+ *
+ * Replies also wait while entries are on their way to a follower's disk.
  */
 import type { Arriving } from '../contract.js'
+import type { NodeId } from '../ids.js'
 import { endFailover } from './failover.js'
-import type { RaftOut, State } from './state.js'
+import * as Log from './log.js'
+import type { Message } from './messages.js'
+import { diskHangs, type RaftOut, type State } from './state.js'
 
 /** More of an AppendEntries or a Forward has arrived. This acknowledges no entry and no read. */
 export function onArriving(s: State, { from, term }: Arriving, out: RaftOut): void {
@@ -21,14 +26,19 @@ export function onArriving(s: State, { from, term }: Arriving, out: RaftOut): vo
   if (s.electionElapsed < s.options.heartbeatTicks) return
   s.electionElapsed = 0
   endFailover(s, out)
-  // Leaders of every release count this for check-quorum, and otherwise ignore it as outdated.
-  out.send(from, {
-    type: 'AppendEntriesReply',
-    term,
-    round: 0,
-    incarnation: s.incarnation,
-    accepted: false,
-    rejected: 0,
-    hint: { index: 0, term: 0 },
-  })
+  out.send(from, signOfLife(s))
+}
+
+/** Tells the leader that this follower is alive, while its replies wait for a slow sync. */
+export function reportSlowSync(s: State, leader: NodeId, out: RaftOut): void {
+  const { batch, ticks } = s.unsynced
+  if (batch <= s.persistedBatch || 2 * ticks < s.options.electionTicks || diskHangs(s)) return
+  // The message names the term. That is on disk if one of its entries is.
+  if (Log.termAt(s.log, s.durableIndex) === s.term) out.sendAhead(leader, signOfLife(s))
+}
+
+/** Leaders of every release count this for check-quorum, and otherwise ignore it as outdated. */
+function signOfLife({ term, incarnation }: State): Message {
+  const reply = { type: 'AppendEntriesReply', term, round: 0, incarnation } as const
+  return { ...reply, accepted: false, rejected: 0, hint: { index: 0, term: 0 } }
 }
