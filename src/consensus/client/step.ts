@@ -223,6 +223,9 @@ function onReply(
   // Rejected payloads would otherwise fill the link that the accepted ones need.
   const copyMs = transferMs(operation.payload.length)
   operation.retryAt += backoffMs(copyMs, c.options.attemptTimeoutMs, operation.failures)
+  // So would a copy that has no time left to commit, and its outcome would be unknown.
+  if (operation.deadline - operation.retryAt < Math.min(copyMs, c.options.attemptTimeoutMs))
+    operation.retryAt = operation.deadline
 }
 
 /** Returns whether this ended the operation. */
