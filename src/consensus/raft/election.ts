@@ -42,7 +42,8 @@ export function recordTerm(s: State, term: number, votedFor: NodeId | null, out:
   )
   s.term = term
   s.votedFor = votedFor
-  return out.persist({ type: 'HardState', term, votedFor })
+  s.termBatch = out.persist({ type: 'HardState', term, votedFor })
+  return s.termBatch
 }
 
 export function becomeFollower(s: State, term: number, leader: NodeId | null, out: RaftOut): void {

@@ -162,7 +162,7 @@ export type Message =
 /**
  * The leader sends entries at once, and writes its disk in parallel with its followers (thesis
  * §10.2.1). Anything that vouches for state waits for the disk: a candidate has voted for itself,
- * and a reply may be a promise.
+ * and a reply may be a promise. The one exception is a follower's report of a slow sync (transit.ts).
  */
 export const GATE: { readonly [K in Message['type']]: Gate } = {
   RequestVote: 'durable',

@@ -177,6 +177,7 @@ export function recoverState(records: readonly WalRecord[], self: Self, options:
     batch: 0,
     persistedBatch: 0,
     durableIndex: Math.min(missingFrom - 1, Log.lastIndex(log)),
+    termBatch: 0,
     unsynced: { batch: 0, ticks: 0 },
     takingSnapshot: null,
     appliedBytesSinceSnapshot: 0,

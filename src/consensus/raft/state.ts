@@ -187,6 +187,8 @@ export interface State {
    * valid.
    */
   durableIndex: Index
+  /** The batch that last wrote the term, or 0 if none has since the start. */
+  termBatch: number
   /** The oldest batch seen unsynced at a tick, and for how many ticks. */
   unsynced: { batch: number; ticks: number }
 

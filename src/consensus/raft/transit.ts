@@ -9,7 +9,6 @@
 import type { Arriving } from '../contract.js'
 import type { NodeId } from '../ids.js'
 import { endFailover } from './failover.js'
-import * as Log from './log.js'
 import type { Message } from './messages.js'
 import { diskHangs, type RaftOut, type State } from './state.js'
 
@@ -33,11 +32,11 @@ export function onArriving(s: State, { from, term }: Arriving, out: RaftOut): vo
 export function reportSlowSync(s: State, leader: NodeId, out: RaftOut): void {
   const { batch, ticks } = s.unsynced
   if (batch <= s.persistedBatch || 2 * ticks < s.options.electionTicks || diskHangs(s)) return
-  // The message names the term. That is on disk if one of its entries is.
-  if (Log.termAt(s.log, s.durableIndex) === s.term) out.sendAhead(leader, signOfLife(s))
+  // The message vouches for the term, and for nothing else.
+  if (s.termBatch <= s.persistedBatch) out.sendAhead(leader, signOfLife(s))
 }
 
-/** Leaders of every release count this for check-quorum, and otherwise ignore it as outdated. */
+/** The leader counts its sender as active, and otherwise ignores it as outdated. */
 function signOfLife({ term, incarnation }: State): Message {
   const reply = { type: 'AppendEntriesReply', term, round: 0, incarnation } as const
   return { ...reply, accepted: false, rejected: 0, hint: { index: 0, term: 0 } }

@@ -102,7 +102,7 @@ export function whySilent(c: Cluster, sender: History, receiver: History, silenc
     const stall = explaining(node.stalls, early) ?? explaining(bursts, early)
     if (stall !== undefined) return stalled(node, stall)
   }
-  // Only the replies of Raft's followers all wait for the disk.
+  // Only Raft's followers fall silent when their disks hang.
   const waitsForDisk = sender.standingAt(middleMs)?.role === 'follower'
   const sync = waitsForDisk ? explaining(sender.slowSyncs, early) : undefined
   if (sync !== undefined) return slowDisk(sender, sync)

@@ -269,6 +269,8 @@ function normalise(s: State, first: LogEntry): number {
   s.now = NOW_MS
   // Counts the ticks until a disk counts as hanging. These worlds have no disk as slow as that.
   s.unsynced = { batch: 0, ticks: 0 }
+  // Only read once that count has reached half an election timeout.
+  s.termBatch = 0
   // No caller waits for the end of a change.
   s.endedChange = null
   s.leaderCommit = 0
