@@ -54,10 +54,10 @@ describe('the paragraph of an incident', () => {
     const { cluster, followers, a } = begin()
     for (const node of followers) node.isDiskSlow = true
     cluster.put()
-    cluster.run(2_500)
+    cluster.run(4_500)
     for (const node of followers) node.isDiskSlow = false
     cluster.run(3_000)
-    const [b, c] = followers.map(({ id }) => `${id}'s disk took 2.5 s to sync`)
+    const [b, c] = followers.map(({ id }) => `${id}'s disk took 4.5 s to sync`)
     expect(textsOf(cluster.files)).toEqual([
       expect.stringContaining(
         `${a} heard from no majority and stepped down, because ${b}, and ${c}.`,
