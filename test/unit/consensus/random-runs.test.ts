@@ -14,7 +14,7 @@ import {
 } from '../../../src/base/random.js'
 import type { Options } from '../../../src/consensus/raft/index.js'
 import * as Log from '../../../src/consensus/raft/log.js'
-import { GATE } from '../../../src/consensus/raft/messages.js'
+import { GATE, type Message } from '../../../src/consensus/raft/messages.js'
 import { RaftCluster, type RaftNode } from '../../support/raft-cluster.js'
 
 const KINDS = {
@@ -55,7 +55,7 @@ class Chaos {
       if (effect.type === 'Answer' && effect.outcome.type === 'ReadReady' && 'number' in effect.id)
         this.#checkRead(id, effect.id.number, effect.outcome.index)
       if (effect.type === 'Send' && effect.gate !== GATE[effect.message.type])
-        throw new Error(`${effect.message.type} left by the wrong gate`)
+        this.#checkUngated(id, effect.message)
       if (effect.type === 'Note') {
         const { event } = effect.note
         this.notes.set(event, (this.notes.get(event) ?? 0) + 1)
@@ -66,6 +66,14 @@ class Chaos {
           for (const request of entry.requests) this.seen.add(request.seq)
         }
     }
+  }
+
+  /** Only a sign of life may bypass its gate, and only in a term that is on disk (PROTOCOL 18). */
+  #checkUngated(id: string, m: Message): void {
+    expect(m).toMatchObject({ type: 'AppendEntriesReply', accepted: false, rejected: 0, round: 0 })
+    const records = this.c.node(id).disk.flatMap((batch) => batch.records)
+    const term = Math.max(...records.map((record) => ('votedFor' in record ? record.term : 0)))
+    expect(m).toMatchObject({ term })
   }
 
   /**
