@@ -203,6 +203,7 @@ export function tickForward(s: State, out: PbftOut): void {
   forwardToPrimary(s, out)
   const due = new DueRequests(s.options)
   const { requestTicks } = s.options
+  let sparesPrimary = true
   let delay: ReturnType<typeof delayOf> | null = null
   let olderBytes = 0
   for (const waiting of s.waiting.values()) {
@@ -220,12 +221,27 @@ export function tickForward(s: State, out: PbftOut): void {
     // The rest follows in the next tick: too many at once would crowd votes out of the send queues.
     if (due.isFull) break
     due.add(waiting.request)
+    sparesPrimary &&= isBehindBacklog(s, waiting)
     waiting.toldElapsed = 0
     waiting.told = Math.min(waiting.told + 1, BROADCAST_DOUBLINGS_MAX)
     waiting.handedIn = s.view
   }
-  forward(s, others(s), due.requests, out)
+  const to = sparesPrimary ? others(s).filter((id) => id !== primary(s)) : others(s)
+  forward(s, to, due.requests, out)
   if (s.active && isPrimary(s)) enqueue(s, due.requests, out)
+}
+
+/**
+ * Whether a backlog at the primary explains the wait of a large request that was sent to it. If the
+ * request was lost after all, the other backups forward it. The timeout allows for one such detour,
+ * so no other request may wait for its broadcast.
+ */
+function isBehindBacklog(s: State, waiting: Waiting): boolean {
+  const { request, own, told, handedIn, since } = waiting
+  const wasSentOnce = s.active && own && told === 0 && handedIn === s.view
+  if (!wasSentOnce || !isLarge(request, s.options)) return false
+  if (s.largeBytes - since < COPIED_BYTES_MAX) return false
+  return [...s.waiting.values()].every((one) => one === waiting || !one.own || isProposed(s, one))
 }
 
 /**

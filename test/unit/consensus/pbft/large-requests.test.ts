@@ -5,6 +5,7 @@ import type { Request } from '../../../../src/consensus/contract.js'
 import { encodeMessage } from '../../../../src/consensus/pbft/codec.js'
 import type { Message } from '../../../../src/consensus/pbft/messages.js'
 import { payloadOf } from '../../../../src/consensus/pbft/messages.js'
+import { DEFAULT_OPTIONS } from '../../../../src/consensus/pbft/options.js'
 import { PbftCluster, type PbftFlight } from '../../../support/pbft-cluster.js'
 
 const MIB = 1024 * 1024
@@ -141,6 +142,22 @@ describe('forwarded requests', () => {
     expect([...bytes.keys()]).toEqual(['n1'])
     expect(sum(bytes)).toBeLessThan(COPY * MORE)
   })
+
+  it.each([[['n3']], [['n3', 'n3', 'n3', 'n3']], [['n2', 'n3', 'n4']]])(
+    'that %j lost on the way to a busy primary are executed in its view',
+    { tags: 'slow' },
+    (senders) => {
+      const cluster = new PbftCluster(4, DEFAULT_OPTIONS)
+      const [other, ...lost] = requests(1 + senders.length, 130 * 1024)
+      for (const [at, id] of senders.entries())
+        cluster.replica(id).step({ type: 'Propose', requests: [lost[at]!], forward: true })
+      cluster.flights = []
+      cluster.replica('n1').step({ type: 'Propose', requests: [other!] })
+      cluster.pass(250)
+      for (const request of lost) expect(cluster.timesExecuted(request)).toBe(1)
+      for (const id of cluster.ids) expect(cluster.replica(id).core.state.view).toBe(0)
+    },
+  )
 
   it('with a silent primary go to it, to all once and to the next one, and are executed', {
     tags: 'slow',
