@@ -90,8 +90,10 @@ export class Effects<M extends { readonly type: string }, R> {
       }
       case 'Apply': {
         // One by one, so that the answers to one entry are sent before the next is applied.
-        for (const entry of effect.entries)
+        for (const entry of effect.entries) {
+          this.#pending.committed(entry)
           machine.apply([entry], ([answers]) => this.#applied(entry, answers ?? []))
+        }
         return
       }
       case 'TakeSnapshot':
@@ -177,6 +179,7 @@ export class Effects<M extends { readonly type: string }, R> {
 
   #applied({ index, requests }: Entry, answers: readonly Uint8Array[]): void {
     if (this.#stopped) return
+    this.#pending.applied(index)
     this.steps?.applied({ index, requests })
     this.#atIndex(index)
     if (this.#pending.size === 0) return

@@ -14,7 +14,9 @@
 
 import { PassingMap } from '../../base/passing-map.js'
 import { type RequestIdentity, sessionKey } from '../../consensus/auth.js'
-import type { Request } from '../../consensus/contract.js'
+import { PROBE_BYTES_MAX } from '../../consensus/client/retry.js'
+import type { Entry, Request } from '../../consensus/contract.js'
+import type { Index } from '../../consensus/ids.js'
 import { Admission, type Applicant, isInBacklog } from './admission.js'
 import type { Delivery } from './deliveries.js'
 import { Forwarding, type Moment } from './forwarding.js'
@@ -77,6 +79,8 @@ export class Pending {
   #queuedBytes = 0
   /** Requests in the current proposal. */
   #proposed: readonly PendingRequest[] = []
+  /** Entries that the core has committed, and the machine has yet to apply, by index. */
+  readonly #unapplied = new PassingMap<Entry>()
   /** No deadline is earlier than this one. */
   #earliest = Number.POSITIVE_INFINITY
   /** The time of the last tick (ms). Before the first, no request has an age. */
@@ -207,6 +211,12 @@ export class Pending {
       this.#queuedBytes -= pending.request.command.length
       pending.queued = false
       if (pending.ended) continue
+      // The core would take it for a new request, and have it ordered a second time.
+      if (this.#isCommittedCopy(pending)) {
+        this.#forwarded.delete(pending.number)
+        pending.appendedTerm = ELSEWHERE
+        continue
+      }
       proposed.push(pending)
       if (pending.forwarding === null || pending.isShared) own.push(pending.request)
       else toForward.push(pending.request)
@@ -261,6 +271,15 @@ export class Pending {
       pending.forwarding.refuse()
     else if (pending.appendedTerm === NEVER) this.#end(pending, outcome)
     else this.#end(pending, indeterminate('appended here earlier, and rejected now'))
+  }
+
+  /** The machine will answer the requests of this entry. */
+  committed(entry: Entry): void {
+    this.#unapplied.set(entry.index, entry)
+  }
+
+  applied(index: Index): void {
+    this.#unapplied.delete(index)
   }
 
   answer(id: RequestIdentity, bytes: Uint8Array): void {
@@ -340,6 +359,14 @@ export class Pending {
           : indeterminate('the node stops'),
       )
     }
+  }
+
+  /** Ordering a small request twice costs less than this search. */
+  #isCommittedCopy({ isCopy, request }: PendingRequest): boolean {
+    if (!isCopy || request.command.length <= PROBE_BYTES_MAX) return false
+    const isSame = (one: Request): boolean =>
+      one.seq === request.seq && one.session === request.session && keyOf(one) === keyOf(request)
+    return this.#unapplied.some(({ requests }) => requests.some(isSame))
   }
 
   #fullness(request: Request, size = this.size): string | null {

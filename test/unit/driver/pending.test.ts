@@ -20,6 +20,21 @@ it('limits the callers that wait for one request', () => {
   for (const { type } of told) expect(type).toBe('Indeterminate')
 })
 
+it('does not propose a large copy whose entry waits for the machine', () => {
+  const pending = new Pending(DEFAULT_LIMITS)
+  const of = (seq: number) => ({ session: 1, seq, ackedThrough: 0, command: new Uint8Array(2_000) })
+  const told: string[] = []
+  for (const seq of [1, 2]) {
+    const done = ({ type }: SubmitOutcome) => told.push(type)
+    pending.submit(of(seq), null, { deadline: 1_000, done }, true, { isCopy: true })
+    pending.committed({ index: seq, term: 0, time: 0, requests: [of(seq)] })
+  }
+  pending.applied(1)
+  expect(pending.take(10, 10_000).toForward.map(({ seq }) => seq)).toEqual([1])
+  pending.endAll()
+  expect(told).toEqual(['Overloaded', 'Indeterminate'])
+})
+
 /** 1. Client B repeatedly uses the session and sequence number that A will use next. 2. A sends its request. */
 it.each<[string, (client: number) => Pick<Request, 'auth' | 'user'>]>([
   ['client that signs', (client) => ({ auth: new Uint8Array(64).fill(client) })],

@@ -72,6 +72,8 @@ describe('on a saturated link', { tags: ['slow'] }, () => {
     ['a large retry without enough time does not block the link', 'raft', 118000144],
     ['a large retry on a stream does not block it either', 'raft', 118000152],
     ['a PBFT client keeps its backlog from the backups', 'pbft', 113000025],
+    ['backups do not send a busy primary their large requests twice', 'pbft', 118000052],
+    ['a broadcast request is not ordered again while it is applied', 'pbft', 118000064],
   ] as const)('%s', async (_, protocol, seed) => {
     const { failure } = await runNodes({ seed, protocol, forMs: 12_000, faults: ['overload'] })
     expect(failure).toBeNull()
