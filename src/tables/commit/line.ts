@@ -97,7 +97,7 @@ export class Line {
         // Its caller was told that nothing is changed, and the others may have read what it wrote.
         if (members.some(({ write }) => !write.isWaiting)) continue
         // The snapshot is newer than all these calls, so without writes there is nothing to check.
-        if (writer === null) this.#turns?.pass()
+        if (writer === null) this.#passUnusedTurn(members)
         else if (!(await this.#commit(writer, group, members)))
           return await this.#conflicted(lane, members)
         // Exceptions have waited as well, since they may rest on the writes before them.
@@ -195,6 +195,16 @@ export class Line {
     }
     lane.fitted(members.length, isFull)
     return { group, members, tooLarge }
+  }
+
+  /** A write in another lane may have earned the ticket, and would have to fail twice more for an urgent one. */
+  #passUnusedTurn(members: readonly Ran[]): void {
+    const needsTurn = (write: Write): boolean =>
+      write.conflicts > 0 &&
+      write.isWaiting &&
+      !write.isAside &&
+      !members.some((one) => one.write === write)
+    if (!this.isContended || !this.backlog.writes.some(needsTurn)) this.#turns?.pass()
   }
 
   async #usableWriter(): Promise<Writer> {
