@@ -2,6 +2,7 @@
 import { expect, it } from 'vitest'
 import '../../../src/node/archive/archiver.js'
 import { BUCKET_URL, SimBucket } from '../../../src/node-sim/archive/bucket.js'
+import { runNodes } from '../../../src/node-sim/run.js'
 import { simulated } from './simulated.js'
 
 it.for([
@@ -49,3 +50,9 @@ it.for([
       await cluster.until('all report it', () => reporting('sends no changes').length === count)
     }),
 )
+
+it("a copy reports its own branch, and not its original's", { tags: ['slow'] }, async () => {
+  const mode = { protocol: 'raft', forMs: 30_000, faults: ['second-writer'] } as const
+  const { failure } = await runNodes({ ...mode, seed: 118000267 })
+  expect(failure).toBeNull()
+})
