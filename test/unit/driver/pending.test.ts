@@ -27,7 +27,7 @@ it('does not propose a large copy whose entry waits for the machine', () => {
   for (const seq of [1, 2]) {
     const done = ({ type }: SubmitOutcome) => told.push(type)
     pending.submit(of(seq), null, { deadline: 1_000, done }, true, { isCopy: true })
-    pending.committed({ index: seq, term: 0, time: 0, requests: [of(seq)] })
+    pending.committed({ index: seq, time: 0, requests: [of(seq)] })
   }
   pending.applied(1)
   expect(pending.take(10, 10_000).toForward.map(({ seq }) => seq)).toEqual([1])
