@@ -9,7 +9,7 @@ import { hasKind } from '../../tables/api/errors.js'
 import { Database } from '../../tables/database.js'
 import { type Job, type Tables, table } from '../../tables/index.js'
 import type { Cluster } from '../cluster.js'
-import { optionsOf, unreliable } from './sources.js'
+import { optionsOf, rethrowWithoutStack, unreliable } from './sources.js'
 
 /** How often each run has finished. */
 const LAYOUT = { runs: table<number, [cron: string, plannedAt: number]>() }
@@ -88,10 +88,15 @@ export class Crons {
   #deploy(db: Db) {
     const cluster = this.#cluster
     const start = (name: string, pattern: string, attempts: number) =>
-      db.cron(name, pattern, (at, job) => this.#run(db, name, at.getTime(), job), {
-        ...OPTIONS,
-        attempts,
-      })
+      db.cron(
+        name,
+        pattern,
+        (at, job) => this.#run(db, name, at.getTime(), job).catch(rethrowWithoutStack),
+        {
+          ...OPTIONS,
+          attempts,
+        },
+      )
     return [
       start('often', cluster.one(EACH_SECOND, EVEN), 2),
       // Both mean each day.

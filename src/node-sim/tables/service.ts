@@ -6,6 +6,7 @@ import { type Job, queue, type Tables, table, type View } from '../../tables/ind
 import type { Cluster } from '../cluster.js'
 import type { SimProcess } from '../runtime.js'
 import { type Access, accessing, LIST_TABLES, Lists, readList } from './lists.js'
+import { rethrowWithoutStack } from './sources.js'
 
 export const LAYOUT = {
   ...LIST_TABLES,
@@ -61,7 +62,11 @@ export class Service {
     for (let i = 0; i < CALLERS; i++) void call()
     void this.#tolerate(watch())
     const options = { concurrency: 4, attempts: 3, claimMs: 1_500 }
-    db.work('deliveries', (order, job) => this.#deliver(order, job), options)
+    db.work(
+      'deliveries',
+      (order, job) => this.#deliver(order, job).catch(rethrowWithoutStack),
+      options,
+    )
   }
 
   /** After the faults have ended. */

@@ -60,6 +60,12 @@ export function optionsOf(cluster: Cluster): TablesOptions {
   return { onError }
 }
 
+/** A dead job stores its stack, which depends on the installation's path and on `--trace`. */
+export function rethrowWithoutStack(error: unknown): never {
+  if (error instanceof Error) error.stack = ''
+  throw error
+}
+
 /**
  * A reset seldom hits a commit. So here some lose their answers, and some of those arrive late.
  * `travel` delays each Txn and each answer.
