@@ -158,7 +158,8 @@ export class Link {
       clearTimeout(timer)
       clearTimeout(connecting)
       if (session !== null && this.#session === session) this.#lost(session)
-      else if (this.state === 'connecting' || this.state === 'failed')
+      // After GOAWAY, the next connection may be opening already.
+      else if (this.#dialled === stream && this.state !== 'closed')
         this.#failed(
           whyNot(error ?? session?.connection.error ?? null, {
             isShaken: tls !== null && session !== null,
@@ -200,12 +201,14 @@ export class Link {
       if (this.#session === session) this.#missedPing = isIdle ? ping : null
       if (isIdle || unanswered !== null) return
       asks.refresh()
-      let before = this.receivedBytes
+      let before = { answers: this.receivedBytes, own: session.receivedBytes }
       const judge = (): void => {
         if (unanswered !== timer) return
-        // On a slow link the answer to the ping waits behind the data that is arriving.
-        if (this.receivedBytes === before) return session.destroy()
-        before = this.receivedBytes
+        // On a slow link the answer to the ping waits behind the data that is arriving. After GOAWAY,
+        // that data may belong to another connection.
+        const now = { answers: this.receivedBytes, own: session.receivedBytes }
+        if (now.answers === before.answers || now.own === before.own) return session.destroy()
+        before = now
         timer.refresh()
       }
       // An answer that came while this process stood still is read first.
