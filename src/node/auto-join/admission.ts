@@ -38,6 +38,13 @@ const WHY: { readonly [K in ChangeRefusal]?: string } = {
   'too-long': 'the names and addresses of the members are too long together',
 }
 
+interface Admissions {
+  /** Names that are being admitted. Their change may not be in the log yet. */
+  readonly pending: Set<string>
+  /** Members that were admitted less than `ARRIVAL_MS` ago. */
+  readonly arriving: Set<NodeId>
+}
+
 export function autoJoinRoutes(node: RaftNode): Route[] {
   const { config, members, status } = node
   const name = members.nameOf(node.name)
@@ -59,7 +66,7 @@ function isForming({ dataDir, config }: RaftNode): boolean {
 }
 
 function admissionRoute(node: RaftNode): Route {
-  const arriving = new Set<NodeId>()
+  const admissions: Admissions = { pending: new Set(), arriving: new Set() }
   const { config, members } = node
   return inquiryRoute(config, members.nameOf(node.name), async (request) => {
     if (isForming(node)) return { ...NO_CLUSTER, plan: planOf(false, plannedClusterId(config)) }
@@ -68,7 +75,7 @@ function admissionRoute(node: RaftNode): Route {
     if (configuration === undefined) return known
     if (!request.applies || !node.replica.leads)
       return { ...known, ...factsAbout(request, node, configuration) }
-    const nodeId = await admit(request, node, configuration, arriving)
+    const nodeId = await admit(request, node, configuration, admissions)
     const admitted = { ...members.cluster(), nodeId, members: [...members.list], proof: EMPTY }
     return { ...known, admitted }
   })
@@ -97,20 +104,22 @@ async function admit(
   { name, peerUrls, uid }: Applicant,
   node: RaftNode,
   configuration: Configuration,
-  arriving: Set<NodeId>,
+  { pending, arriving }: Admissions,
 ): Promise<NodeId> {
   const { members, life, log } = node
   const applicant = { name, peerUrls, uid }
   requirePeerUrls(peerUrls)
   if (!UID.test(uid)) throw new RpcError(Code.INVALID_ARGUMENT, 'the uid is malformed')
-  if (members.isChanging) throw refused(BUSY)
+  if (members.isChanging || pending.has(name)) throw refused(BUSY)
   const before = predecessorsOf(configuration, applicant)
   // The answer to its last request was lost.
   const own = before.find((one) => one.uid === uid && configuration.learners.includes(one.id))
   if (own !== undefined) return own.id
   if (!isWanted(configuration, applicant)) throw refused(UNWANTED)
   if (before.some(({ id }) => members.isConnected(id) || arriving.has(id))) throw refused(IS_THERE)
-  const outcome = await carryOut(node, { type: 'Admit', ...applicant }, ADMISSION_MS_MAX)
+  pending.add(name)
+  const change = carryOut(node, { type: 'Admit', ...applicant }, ADMISSION_MS_MAX)
+  const outcome = await change.finally(() => pending.delete(name))
   if (outcome.type !== 'Changed')
     throw refused((outcome.type === 'Refused' && WHY[outcome.refusal]) || BUSY)
   const { id } = outcome

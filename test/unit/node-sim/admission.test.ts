@@ -27,6 +27,7 @@ const GIVEN = {
   hasCore: true,
   isChanging: false,
   isRefused: false,
+  changeMs: 0,
   connected: ['n2'],
   removed: [] as string[],
   seesSecondCluster: false,
@@ -45,6 +46,7 @@ function memberOf(stage: Stage, more: Given) {
   const cluster = { clusterId: 'c', etcdClusterId: '1', clusterToken: 't', initialToken: 't' }
   const changeMembers = async (change: AnyChange) => {
     const id = `${8 + seen.changes.push(change)}@2`
+    await stage.cluster.sleep(given.changeMs)
     if (given.isRefused) return { type: 'Refused', refusal: 'no-quorum' }
     list.push(member(id, 'n3', { name: 'n3' }))
     configuration.members.push({ id, uid: UID, details: DETAILS })
@@ -169,10 +171,19 @@ describe('the leader', { tags: ['slow'] }, () => {
     }),
   )
 
-  it('says why an admission has failed', () =>
+  it('says why an admission has failed, and lets the applicant retry', () =>
     staged(async (stage) => {
       const { ask } = await serving(stage, { isRefused: true })
       expect(await ask(APPLIES)).toContain('does not reach a majority')
+      expect(await ask(APPLIES)).toContain('does not reach a majority')
+    }))
+
+  it('admits only one of two concurrent applicants with the same name', () =>
+    staged(async (stage) => {
+      const { ask, changes } = await serving(stage, { changeMs: 500 })
+      const answers = await Promise.all([ask(APPLIES), ask({ applies: true, uid: 'c'.repeat(32) })])
+      expect(answers).toContainEqual(expect.stringContaining('changed now'))
+      expect(changes).toHaveLength(1)
     }))
 
   it('gives an admitted node time to connect before another of its name may replace it', () =>
