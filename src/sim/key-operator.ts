@@ -101,6 +101,12 @@ export class KeyOperator<M extends { readonly type: string }, R, O, C extends Co
     return status === null ? -1 : this.#keys.epochOf(status)
   }
 
+  /** Whether the node is in this epoch, and would be after a restart. */
+  #hasStored(node: SimNode<M, R, O, C>, epoch: number): boolean {
+    if (node.core === null || this.#epochOf(node) !== epoch) return false
+    return this.#keys.isEpochDurable?.(node.core) !== false
+  }
+
   #look(): void {
     const change = this.#change
     const epoch = Math.max(this.#epoch, ...this.#sound.map((node) => this.#epochOf(node)))
@@ -147,8 +153,8 @@ export class KeyOperator<M extends { readonly type: string }, R, O, C extends Co
     const replicas = EpochKeys.replicasIn(this.#keys.keys, epoch)
     const { kind, replica } = this.#draw(replicas)
     const others = this.#sound.filter(({ id }) => id !== replica)
-    // A replica that is an epoch behind needs peers whose keys it knows.
-    if (others.some((node) => this.#epochOf(node) !== epoch)) return
+    // A replica that is behind, perhaps only after a crash, needs peers whose keys it knows.
+    if (!others.every((node) => this.#hasStored(node, epoch))) return
     const signers = shuffled(
       r,
       replicas.filter((id) => id !== replica),
@@ -212,11 +218,7 @@ export class KeyOperator<M extends { readonly type: string }, R, O, C extends Co
     const { nodes, faulty } = this.#cluster
     const sayIt = nodes.filter(
       (node) =>
-        replicas.includes(node.id) &&
-        (faulty.ids.has(node.id) ||
-          (this.#epochOf(node) === epoch &&
-            node.core !== null &&
-            this.#keys.isEpochDurable?.(node.core) !== false)),
+        replicas.includes(node.id) && (faulty.ids.has(node.id) || this.#hasStored(node, epoch)),
     )
     return sayIt.length > faultsMax(replicas.length)
   }

@@ -22,6 +22,12 @@ describe('PBFT in the simulator', () => {
     expect(runMode('pbft', 853_924_540).failure).toBeNull()
   })
 
+  it('the operator replaces no further key while a stalled disk lacks the last change', {
+    tags: 'slow',
+  }, () => {
+    expect(runMode('pbft', 118_001_064).failure).toBeNull()
+  })
+
   it('a disk that loses synced data makes its replica mute, and it continues to follow', {
     tags: 'slow',
   }, () => {
