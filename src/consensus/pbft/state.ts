@@ -58,6 +58,8 @@ export interface Waiting {
   handedIn: number | null
   /** The last view whose primary it was forwarded to twice. */
   insistedIn: number | null
+  /** Its broadcast may skip the primary, which gets a later copy. Absent in older recordings. */
+  isOwed?: boolean
   /** The last view in which its primary was seen to propose it. */
   proposedIn: number | null
 }

@@ -131,6 +131,7 @@ function take(
     told: 0,
     handedIn: null,
     insistedIn: null,
+    isOwed: false,
     proposedIn:
       !isCheapToCopy(sizeOf(request), s.options) && !isPrimary(s) && isProposedAlready(s, request)
         ? s.view
@@ -221,7 +222,8 @@ export function tickForward(s: State, out: PbftOut): void {
     // The rest follows in the next tick: too many at once would crowd votes out of the send queues.
     if (due.isFull) break
     due.add(waiting.request)
-    sparesPrimary &&= isBehindBacklog(s, waiting)
+    waiting.isOwed = isBehindBacklog(s, waiting)
+    sparesPrimary &&= waiting.isOwed
     waiting.toldElapsed = 0
     waiting.told = Math.min(waiting.told + 1, BROADCAST_DOUBLINGS_MAX)
     waiting.handedIn = s.view
@@ -232,9 +234,8 @@ export function tickForward(s: State, out: PbftOut): void {
 }
 
 /**
- * Whether a backlog at the primary explains the wait of a large request that was sent to it. If the
- * request was lost after all, the other backups forward it. The timeout allows for one such detour,
- * so no other request may wait for its broadcast.
+ * Whether a backlog at the primary explains the wait of a large request that was sent to it. No other
+ * request may wait for its broadcast, as that one's timeout can be shorter.
  */
 function isBehindBacklog(s: State, waiting: Waiting): boolean {
   const { request, own, told, handedIn, since } = waiting
@@ -242,6 +243,15 @@ function isBehindBacklog(s: State, waiting: Waiting): boolean {
   if (!wasSentOnce || !isLarge(request, s.options)) return false
   if (s.largeBytes - since < COPIED_BYTES_MAX) return false
   return [...s.waiting.values()].every((one) => one === waiting || !one.own || isProposed(s, one))
+}
+
+/**
+ * The request may have been lost after all, and the other backups may have older ones to forward.
+ * The primary therefore gets its copy while half a request timeout is left.
+ */
+function isOwedNow(s: State, waiting: Waiting): boolean {
+  if (waiting.isOwed !== true || isProposed(s, waiting)) return false
+  return waiting.elapsed >= s.options.requestTicks / 2 + allowanceOf(s)(waiting)
 }
 
 /**
@@ -259,7 +269,7 @@ export function forwardToPrimary(s: State, out: PbftOut): void {
     olderBytes += unproposedBytes(s, waiting)
     // Those of other replicas are sent twice, as the primary ignores the first copy of what it just
     // executed (`onForward`).
-    const isAgain = waiting.handedIn === s.view
+    const isAgain = waiting.handedIn === s.view && !isOwedNow(s, waiting)
     if (isAgain && (waiting.own || waiting.insistedIn === s.view)) continue
     if (isProposed(s, waiting)) continue
     if (!waiting.own) {
@@ -271,6 +281,7 @@ export function forwardToPrimary(s: State, out: PbftOut): void {
     if (due.isFull) break
     due.add(waiting.request)
     waiting.handedIn = s.view
+    waiting.isOwed = false
     if (isAgain) waiting.insistedIn = s.view
   }
   forward(s, [primary(s)], due.requests, out)

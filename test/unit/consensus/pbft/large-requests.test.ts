@@ -159,6 +159,24 @@ describe('forwarded requests', () => {
     },
   )
 
+  it('reach a busy primary after a loss, although the other backups hold older ones', {
+    tags: 'slow',
+  }, () => {
+    const cluster = new PbftCluster(4, DEFAULT_OPTIONS)
+    cluster.meet()
+    const [lost, backlog, held] = [5, 130, 300].map((kib, at) => [
+      { ...cluster.request(), session: at + 1, command: new Uint8Array(kib * 1024) },
+    ])
+    cluster.replica('n2').step({ type: 'Propose', requests: lost!, forward: true })
+    cluster.flights = []
+    cluster.replica('n1').step({ type: 'Propose', requests: backlog! })
+    cluster.pass(40)
+    for (const id of ['n3', 'n4']) cluster.replica(id).step({ type: 'Propose', requests: held! })
+    cluster.pass(200)
+    expect(cluster.timesExecuted(lost![0]!)).toBe(1)
+    for (const id of cluster.ids) expect(cluster.replica(id).core.state.view).toBe(0)
+  })
+
   it('with a silent primary go to it, to all once and to the next one, and are executed', {
     tags: 'slow',
   }, () => {
