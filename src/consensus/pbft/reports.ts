@@ -1,5 +1,5 @@
 /**
- * How far the cluster is, by the Status messages of the others. Only readiness depends on it.
+ * How far the cluster is, by the Status messages of the others. Safety does not depend on it.
  *
  * The index that f+1 others report cannot be raised by faulty replicas. But they could lower it
  * while few have reported:
@@ -12,7 +12,7 @@ import type { Reported } from '../contract.js'
 import type { Index, NodeId } from '../ids.js'
 import type { Status } from './messages.js'
 import { quorum, weakQuorum } from './quorum.js'
-import { others, type State } from './state.js'
+import { isPrimary, others, type State } from './state.js'
 import { isUnfit } from './tenure.js'
 
 export interface Reports {
@@ -35,4 +35,15 @@ export function recordReport(s: State, from: NodeId, m: Status): void {
   const numbers = all.map((one) => one.number).sort((a, b) => b - a)
   const quorumSince = numbers[isUnfit(s) ? needed : needed - 1] ?? 0
   reports.summary = executed === undefined ? null : { executed, last, quorumSince }
+}
+
+/**
+ * Whether this backup accepts or executes batches far behind Q others, as after a restart. This never
+ * holds for the f+1 correct replicas that are furthest ahead.
+ */
+export function isTrailing(s: State): boolean {
+  if (isPrimary(s) || s.movedElapsed >= s.requestTicks) return false
+  const near = s.lastExecuted + s.options.pipelineIndices
+  const ahead = others(s).filter((id) => (s.reports?.of.get(id)?.executed ?? 0) > near)
+  return ahead.length >= quorum(s.replicas.length)
 }

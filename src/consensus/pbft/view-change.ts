@@ -16,6 +16,7 @@ import type { PreparedCertificate, ViewChange } from './messages.js'
 import { tryNewView } from './new-view.js'
 import { viewChangeProblem } from './proofs.js'
 import { quorum, weakQuorum } from './quorum.js'
+import { isTrailing } from './reports.js'
 import { allowanceOf } from './requests/allowance.js'
 import { unanswered } from './requests/quota.js'
 import {
@@ -158,8 +159,8 @@ export function endTenure(s: State, out: PbftOut): void {
 /** Leaves the view if the oldest request or proposal has waited too long, or would wait in vain. */
 export function tickRequests(s: State, out: PbftOut): void {
   if (!s.active || s.replicas.length === 0) return
-  const waited = hasQuorumContact(s) ? longestWait(s) : 0
   s.movedElapsed++
+  const waited = hasQuorumContact(s) ? longestWait(s) : 0
   if (!isPrimary(s)) s.primaryElapsed++
   const isTooLong = waited >= s.requestTicks && !isBusy(s, waited)
   if (!isTooLong && !s.primarySuspected && !hasProposedInVain(s)) return
@@ -173,8 +174,8 @@ export function tickRequests(s: State, out: PbftOut): void {
  * a primary could starve one client indefinitely.
  */
 function longestWait(s: State): number {
-  // It lacks the state to execute anything, which is no fault of the primary.
-  if (isCatchingUp(s)) return 0
+  // Its own backlog is no fault of the primary.
+  if (isCatchingUp(s) || isTrailing(s)) return 0
   if (isWaitingForSnapshot(s)) return 0
   let oldest = 0
   for (const waiting of s.waiting.values()) waiting.elapsed++

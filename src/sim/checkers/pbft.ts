@@ -14,6 +14,7 @@ import {
 } from '../../consensus/pbft/invariants.js'
 import { type NewView, type SlotId, statementsOf } from '../../consensus/pbft/messages.js'
 import { epochOf, quorum } from '../../consensus/pbft/quorum.js'
+import { isTrailing } from '../../consensus/pbft/reports.js'
 import { unanswered } from '../../consensus/pbft/requests/quota.js'
 import { bytesOf } from '../../consensus/pbft/requests/size.js'
 import { batchAt } from '../../consensus/pbft/slot.js'
@@ -148,7 +149,7 @@ export class PbftChecker implements ProtocolChecker<Pbft, Message, WalRecord> {
 
   /**
    * A replica that hears from Q replicas waits in one view no longer than its request timeout,
-   * not counting the time in which it fetches the state (TOCS 2002 §4.5.2: fairness), or that
+   * not counting the time in which it catches up (TOCS 2002 §4.5.2: fairness), or that
    * the load explains.
    */
   #checkRequestTimeout(id: NodeId, replica: Replica, s: State): void {
@@ -163,7 +164,7 @@ export class PbftChecker implements ProtocolChecker<Pbft, Message, WalRecord> {
       replica.waits = { oldest, view: s.view, ticks: 0, timeoutTicks: s.requestTicks }
       return
     }
-    if (lately + 1 < quorum(s.replicas.length) || isCatchingUp(s)) return
+    if (lately + 1 < quorum(s.replicas.length) || isCatchingUp(s) || isTrailing(s)) return
     // No other primary would speed up the snapshot before a membership change.
     if (isWaitingForSnapshot(s)) return
     waits.ticks++
