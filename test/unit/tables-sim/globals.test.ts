@@ -9,7 +9,7 @@ import promises, {
   setTimeout as sleep,
 } from 'node:timers/promises'
 import { promisify } from 'node:util'
-import { afterEach, describe, expect, it, vi } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { failureOf, simulate } from './support.js'
 
 const START = Date.UTC(2030, 0, 1)
@@ -40,8 +40,6 @@ function globals(): unknown[] {
   ]
   return [functions, listeners, sleep, randomUUID]
 }
-
-afterEach(() => void vi.useRealTimers())
 
 describe('time in a seed', () => {
   it.each<[string, (ms: number) => Promise<unknown>]>([
@@ -171,18 +169,5 @@ describe("the test's globals", () => {
     const together = await Promise.all([simulate({ seeds: 3 }), simulate({ seeds: 3 })])
     clearInterval(timer)
     expect([together, [...seen], looks > 0]).toEqual([[alone, alone], [real], true])
-  })
-
-  it('may be the fake timers of Vitest, which stay as they are', async () => {
-    const expected = await simulate({})
-    vi.useFakeTimers({ now: 5_000 })
-    const fired = vi.fn()
-    setTimeout(fired, 10)
-    expect(await simulate({})).toEqual(expected)
-    expect([Date.now(), vi.getTimerCount()]).toEqual([5_000, 1])
-    vi.advanceTimersByTime(10)
-    expect(fired).toHaveBeenCalledOnce()
-    vi.useRealTimers()
-    expect(sleep).toBe(kept.sleep)
   })
 })

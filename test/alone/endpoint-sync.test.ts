@@ -1,7 +1,7 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { EndpointSync } from '../../../src/client/endpoint-sync.js'
-import type { MemberListResponse } from '../../../src/gen/etcd/api/etcdserverpb/rpc.js'
+import { EndpointSync } from '../../src/client/endpoint-sync.js'
+import type { MemberListResponse } from '../../src/gen/etcd/api/etcdserverpb/rpc.js'
 
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())
