@@ -10,6 +10,7 @@ export const COMMITS = {
   '0.4.0': '4c7713bbf7811d0b1623c68c5fd58bb3ff9f652b',
   '0.5.0': 'a3626c77782dc8073874731aaf2825bcfd6cd907',
   '0.6.0': '84868b2c454bb8ed932528c9fb22c4b738a76b9d',
+  '0.7.0': 'e21e9906ad07d60dbc9aa0182d85f51292e8d2ef',
 }
 const ROOT = resolve(import.meta.dirname, '../..')
 
