@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process'
 
 const steps = [
   ['types', 'tsc', ['-b']],
-  ['types of tests', 'tsc', ['-p', 'tsconfig.test.json']],
+  ['types of examples and type tests', 'tsc', ['-p', 'tsconfig.examples.json']],
   ['types of pages', 'tsc', ['-p', 'web/tsconfig.json']],
   ['types of releases', process.execPath, ['scripts/released-types.mjs']],
   ['lint and format', 'biome', ['check', '--error-on-warnings', '.']],
