@@ -1,4 +1,4 @@
-/** Sends a request without a session to one member after the other, as `core/retry.ts` permits. */
+/** Tries a sessionless request on each member in turn, as `consensus/client/retry.ts` permits. */
 
 import { TIMER_MS_MAX } from '../base/timers.js'
 import { backoffMs, type FailureType, mayRepeat, type Repeat } from '../consensus/client/retry.js'

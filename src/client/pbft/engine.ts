@@ -1,6 +1,6 @@
 /**
- * Runs the pure PBFT client (`core/pbft-step.ts`) over real streams. It signs all requests of a
- * turn together, and accepts only replies that a replica has signed.
+ * Runs the pure PBFT client (`consensus/client/pbft-step.ts`) over real streams. It signs all
+ * requests of a turn together, and accepts only replies that a replica has signed.
  */
 
 import { randomBytes } from 'node:crypto'

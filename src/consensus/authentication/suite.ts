@@ -1,7 +1,7 @@
 /**
- * The cryptographic functions that Quorate needs, pure and synchronous. node.ts implements them,
- * browser.ts is a reference in pure JavaScript with identical results, and fake.ts is for the
- * simulator.
+ * The cryptographic functions that Quorate needs, pure and synchronous. `crypto/node.ts`
+ * implements them, `crypto/browser.ts` is a reference in pure JavaScript with identical results,
+ * and `sim/fake-suite.ts` is for the simulator.
  */
 
 /** A raw Ed25519 key has 32 bytes. */
