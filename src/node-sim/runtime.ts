@@ -90,6 +90,8 @@ export class Runtime {
 
 export class SimProcess {
   isAlive = true
+  /** The duration of one turn of the event loop. */
+  readonly turnMs = 0.01
   readonly #runtime: Runtime
   readonly #startedAt: number
   readonly #wallOffsetMs: number
@@ -111,8 +113,8 @@ export class SimProcess {
     return Math.floor(FIRST_WALL_MS + this.#wallOffsetMs + this.#runtime.world.now)
   }
 
-  after(ms: number, task: () => void): void {
-    this.#runtime.world.after(ms, () => this.enter(task))
+  after(ms: number, task: () => void, isDue?: () => boolean): void {
+    this.#runtime.world.after(ms, () => this.enter(() => isDue?.() !== false && task()))
   }
 
   /** Runs the task as the rest of the current event, or once the process is resumed. */

@@ -6,7 +6,22 @@ import promises, * as promisesByImport from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { TIMER_MS_MAX } from '../../base/timers.js'
 import type { Replacements } from './replace.js'
-import type { Process, Runtime } from './runtime.js'
+
+/** The clocks and the event queue of one simulated process. */
+interface Process {
+  /** Monotonic time in ms. */
+  readonly now: number
+  readonly wall: number
+  /** The duration of one turn of the event loop. */
+  readonly turnMs: number
+  /** The task is skipped if `isDue` returns false by then. */
+  after(ms: number, task: () => void, isDue?: () => boolean): void
+}
+
+/** `actor.process` is the process whose code is running. */
+export interface TimerRuntime {
+  readonly actor: { readonly process: Process }
+}
 
 type Task = (...values: unknown[]) => void
 type Options = { readonly signal?: AbortSignal | undefined }
@@ -75,7 +90,7 @@ class Timer {
   }
 }
 
-export function replaceTimers(runtime: Runtime, replacements: Replacements): void {
+export function replaceTimers(runtime: TimerRuntime, replacements: Replacements): void {
   const numbered: Timer[] = []
   const start = (ms: number | null, task: Task, values: unknown[], repeats = false): Timer => {
     if (typeof task !== 'function') throw new TypeError('the callback of a timer is not a function')
@@ -173,7 +188,7 @@ export interface RealTimer {
  * Moves a real timer into simulated time. A module gets one if it has kept Node's function, as
  * `const { setTimeout } = require('node:timers/promises')` does. It cannot fire during a seed.
  */
-export function adopt({ actor: { process } }: Runtime, timer: RealTimer): void {
+export function adopt({ actor: { process } }: TimerRuntime, timer: RealTimer): void {
   const scope = new AsyncResource('quorate.timer')
   const ms = timer._idleTimeout === undefined ? process.turnMs : delayOf(timer._idleTimeout)
   const isDue = () => !timer._destroyed
@@ -186,7 +201,7 @@ export function adopt({ actor: { process } }: Runtime, timer: RealTimer): void {
   process.after(ms, fire, isDue)
 }
 
-export function replaceClocks(runtime: Runtime, replacements: Replacements): void {
+export function replaceClocks(runtime: TimerRuntime, replacements: Replacements): void {
   const wall = () => runtime.actor.process.wall
   const now = () => runtime.actor.process.now
   // A proxy, so that older dates are instances of it, and its dates are ordinary ones afterwards.
