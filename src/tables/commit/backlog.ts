@@ -1,6 +1,6 @@
 /**
- * The writes that wait in a line: which of them commit next, and which are refused because their
- * time would be over before. They wait in lanes that take turns, so no lane holds up another.
+ * The pending writes of a commit queue. Selects the writes to commit next, and rejects those that
+ * would time out while waiting. Writes wait in lanes that are served round-robin, so none starves.
  */
 import { TablesError } from '../api/errors.js'
 import { median } from '../store/waiting.js'
@@ -8,16 +8,16 @@ import type { Call } from './call.js'
 import { type Body, OPERATIONS_MAX, type Outcome, type Run } from './run.js'
 
 const WAITING_MAX = 10_000
-/** The pace of a lane is the median of so many heads. */
+/** A lane's pace is its median time per commit attempt, over this many samples. */
 const SAMPLES = 5
-/** A write is admitted if it is expected to wait for at most this part of its time. */
+/** A write is admitted if its expected wait is at most this fraction of its timeout. */
 const WAITING_SHARE = 0.75
-/** Otherwise a trickle of jobs and expiry would take two of three commits from a full lane. */
+/** Commits per round for a long `calls` lane. With one, jobs and expiry could take two thirds. */
 const COMMITS_PER_TURN = 3
 const TOO_MANY = `${WAITING_MAX} writes are waiting, which is the limit`
 export const BEHIND = 'more writes are waiting in this process than it can commit in time'
 
-/** Only the writes of a program's calls are ever refused. The others are bounded by their makers. */
+/** Admission control applies only to `calls`. The producers of the other lanes limit themselves. */
 export type LaneName = 'calls' | 'jobs' | 'expiry' | 'indexes'
 
 export class Write {
@@ -25,12 +25,12 @@ export class Write {
   readonly body: Body
   readonly lane: LaneName
   readonly addedAt = performance.now()
-  /** It commits only with writes of the same party. */
+  /** The write is grouped only with writes that have the same key. Set by `Backlog.isolate`. */
   party = ''
   conflicts = 0
-  /** Its function is slow, and runs outside the line. */
+  /** The write's function is slow and runs in the background, so the queue skips it for now. */
   isAside = false
-  /** The last run of a function that reads step by step. The next fetches all that at once. */
+  /** The previous run, if it made many sequential reads. The next run prefetches them together. */
   last: Run | null = null
   #resolve: ((outcome: Outcome) => void) | null
 
@@ -53,18 +53,18 @@ export class Write {
 
 export class Lane {
   writes: Write[] = []
-  /** Its last group needed a confirmed snapshot, so the next probably does. */
+  /** The lane's last group needed a confirmed snapshot, so the next one confirms before it runs. */
   confirmsFirst = false
-  /** Follows the size of the groups, so that few functions run in vain. */
+  /** The maximum number of writes per attempt. It tracks the group size, to waste few runs. */
   #headLength = OPERATIONS_MAX
-  /** How many writes of a full head commit. */
+  /** The expected number of writes per commit while the lane is long. */
   #groupLength = OPERATIONS_MAX
-  /** The ms from one head to the next, and their median. */
+  /** Recent intervals between commit attempts. `#paceMs` is their median. */
   #gapsMs: number[] = []
   #paceMs = 0
   #takenAt: number | null = null
 
-  /** Returns the writes to try next, if any. They stay in the lane until they are settled. */
+  /** Returns the head: the writes to try next. They stay in the lane until they are settled. */
   head(): Write[] {
     if (this.writes.length === 0 && this.#takenAt === null) return []
     const now = performance.now()
@@ -77,7 +77,7 @@ export class Lane {
     let error: TablesError | undefined
     for (const [at, write] of this.writes.entries()) {
       if (write.isAside || write.party !== (head[0] ?? write).party) continue
-      // Otherwise the head of a long lane would always consist of calls that are about to end.
+      // Shed writes near their deadline, or a long lane would only ever run calls about to expire.
       const isLate = write.call.endsAt - now < Math.min(2 * this.#paceMs, now - write.addedAt)
       if (isLate && this.writes.length - at > this.#headLength) {
         error ??= new TablesError('Unavailable', BEHIND)
@@ -88,24 +88,24 @@ export class Lane {
     return head
   }
 
-  /** Whether a write with so much time would wait for too much of it. */
+  /** True if a new write would spend too much of this timeout waiting in the lane. */
   isTooLongFor(timeoutMs: number): boolean {
     const now = performance.now()
-    // Until the first head has ended, it is all that is known.
+    // Until the first attempt completes, its elapsed time is the only estimate of the pace.
     const paceMs = this.#gapsMs.length > 0 ? this.#paceMs : now - (this.#takenAt ?? now)
     const waitMs = Math.floor(this.writes.length / this.#groupLength) * paceMs
     if (waitMs <= WAITING_SHARE * timeoutMs) return false
-    // The pace may be that of other writes. So a burst is admitted until it has shown its own.
+    // The pace may stem from earlier, slower writes, so admit a burst until it has been measured.
     const behindMs = now - (this.writes[0]?.addedAt ?? 0)
     return behindMs > Math.min(SAMPLES * paceMs, timeoutMs / 2)
   }
 
-  /** Whether its head leaves writes behind. */
+  /** True if the lane has more writes than fit into one commit attempt. */
   get isLong(): boolean {
     return this.writes.length > this.#headLength
   }
 
-  /** An outage says nothing about the pace. */
+  /** Discards the current interval, because an outage says nothing about the lane's pace. */
   interrupted(): void {
     this.#takenAt = null
   }
@@ -125,7 +125,7 @@ export class Backlog {
     parted: new Lane(),
   }
   #order = Object.values(this.#lanes)
-  /** The heads that `calls` has had in its turn. */
+  /** The number of consecutive commit attempts that the `calls` lane has had in this round. */
   #commits = 0
 
   get writes(): Write[] {
@@ -136,7 +136,7 @@ export class Backlog {
     return this.#order.some(({ writes }) => writes.some((one) => one.isWaiting && !one.isAside))
   }
 
-  /** Returns why a call with so much time is not admitted, or null. */
+  /** Returns the reason to reject a new call with this timeout, or null to admit it. */
   refusal(timeoutMs: number): string | null {
     const { calls, parted } = this.#lanes
     if (calls.writes.length + parted.writes.length >= WAITING_MAX) return TOO_MANY
@@ -165,8 +165,9 @@ export class Backlog {
   }
 
   /**
-   * Takes writes out of their lane because their group has failed. From now on each commits only
-   * with those that have the same cause. Those without a cause were not to blame, and go first.
+   * Moves the writes of a failed group to the `isolated` lane, where each is grouped only with
+   * writes that failed for the same cause. Writes with an empty cause did not conflict, and go
+   * first.
    */
   part(lane: Lane, causes: ReadonlyMap<Write, string>): void {
     const { parted } = this.#lanes

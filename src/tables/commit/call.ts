@@ -1,4 +1,4 @@
-/** A `read` or `write` of a program over all its attempts, until its deadline. */
+/** The state of one `db.read` or `db.write` across all of its attempts, and its deadline. */
 import { TIMER_MS_MAX } from '../../base/timers.js'
 import { onAbort } from '../../client/abort.js'
 import type { CallOptions } from '../api/api.js'
@@ -7,15 +7,15 @@ import { messageOf, requirePositive, TablesError } from '../api/errors.js'
 export const TIMEOUT_MS = 15_000
 
 export class Call {
-  /** The caller has its answer, so nothing more may be sent for it. */
+  /** The caller has received a result or an error, so nothing more may be sent for this call. */
   isOver = false
-  /** Its writes were sent, and it is not known that they have failed. */
+  /** The call's writes were sent, and are not known to have failed. */
   mayCommit = false
-  /** How many of its commits have failed because of another process. */
+  /** The number of this call's commits that conflicted with another process. */
   conflicts = 0
   /** Why the last attempt failed. */
   obstacle: unknown
-  /** By `performance.now`. */
+  /** The deadline, on the `performance.now` clock. */
   endsAt = 0
 
   /** Settles as `work` does, unless the deadline or the signal comes first. */
@@ -43,7 +43,7 @@ export class Call {
     })
   }
 
-  /** An attempt has certainly not committed. */
+  /** Records that the last attempt definitely did not commit. */
   failed(obstacle?: unknown): void {
     this.mayCommit = false
     this.obstacle = obstacle

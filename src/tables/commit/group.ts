@@ -1,4 +1,4 @@
-/** Runs on one snapshot that commit as one Txn: if nothing that they read has changed, they write. */
+/** Group commit: combines runs on one snapshot into a Txn that validates all of their reads. */
 import { compare } from '../../client/etcd/txn.js'
 import type { Compare, RequestOp } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { TablesError } from '../api/errors.js'
@@ -15,15 +15,15 @@ import { nested, type Store } from '../store/store.js'
 import { BYTES_MAX, GUARDED_MAX, KEYS_MAX, OPERATIONS_MAX, type Run, type Writes } from './run.js'
 
 /**
- * The longest lists of all levels of a Txn may add up to 128. Many keys take two further levels of
- * this length. That leaves 100 for the comparisons, which all stay on one level above all writes.
+ * A Txn's longest lists, one per nesting level, may add up to 128 entries. A large write adds two
+ * levels of this length. That leaves 100 for the comparisons, which are all on one outer level.
  */
 const NESTED_LENGTH = 10
 const NESTED_CONDITIONS_MAX = 100
-/** What the encoding of an operation adds to its key and value. */
+/** The encoding overhead of an operation, in addition to its key and value. */
 const OPERATION_BYTES = 20
 
-/** A path still has this revision, or no key of a span is newer than the snapshot. */
+/** Requires that a path has this revision, or that no key in a span is newer than the snapshot. */
 type Condition =
   | { readonly from: string; readonly to?: undefined; readonly revision: number }
   | (Span & { readonly revision?: undefined })
@@ -32,12 +32,12 @@ export class Group {
   readonly writes: Writes = new Map()
   readonly #conditions = new Map<string, Condition>()
   readonly #guarded: Run['guarded'] = new Map()
-  /** The revision of the list of indexes by which its runs have written. */
+  /** The revision of the index catalog on which the group's writes are based. */
   #catalog: number | undefined
   #bytes = 0
   #readAt = 0
 
-  /** Returns for each run the first thing that it read and that has changed, or ''. */
+  /** Returns, for each run, the name of its first condition that now fails, or '' if none does. */
   static async causesOfConflict(store: Store, runs: readonly Run[]): Promise<string[]> {
     const ofRuns = runs.map(conditionsOf)
     const all = [...new Map(ofRuns.flatMap((conditions) => [...conditions]))]
@@ -62,21 +62,21 @@ export class Group {
     return false
   }
 
-  /** Adds the run, or returns the limit that does not allow it. */
+  /** Adds the run and returns null, or returns the error for the limit that it would exceed. */
   add(run: Run): TablesError | null {
     const conditions = [...conditionsOf(run)].filter(([name]) => !this.#conditions.has(name))
     let bytes = conditions.reduce((sum, [name]) => sum + name.length, this.#bytes)
     let keys = this.writes.size
     for (const [path, text = ''] of run.writes) {
       bytes += path.length + Buffer.byteLength(text)
-      // The limit leaves space for the prefixes of one list.
+      // BYTES_MAX already allows for the overhead of the first OPERATIONS_MAX keys.
       if (!this.writes.has(path) && ++keys > OPERATIONS_MAX)
         bytes += run.snapshot.store.prefix.length + OPERATION_BYTES
     }
     const guarded = [...run.guarded].filter(([name]) => !this.#guarded.has(name))
     for (const [, one] of guarded) bytes += one.bytes
     const catalog = run.reads.get(CATALOG) ?? this.#catalog
-    // A large write commits alone, so that other lanes wait for one at most.
+    // A large write commits alone, so that other lanes wait for at most one such write.
     const isApart =
       (keys > OPERATIONS_MAX && !this.isEmpty) ||
       this.#guarded.size + guarded.length > GUARDED_MAX ||
@@ -124,8 +124,8 @@ function inChunks(operations: readonly RequestOp[]): RequestOp[] {
 }
 
 /**
- * Whether the commit fails if the snapshot has missed anything that matters to the run. A span
- * that had keys does not count: another tool deletes them without a mark.
+ * True if the commit's comparisons would detect every stale read of the run. A non-empty span does
+ * not qualify, because another tool could delete its keys without writing the deletion mark.
  */
 export function isCheckedByCommit(run: Run): boolean {
   const { reads, listings, hasPeeked, acceptsOldHints } = run
@@ -136,12 +136,12 @@ export function isCheckedByCommit(run: Run): boolean {
   )
 }
 
-/** Marks, and most timers, are empty. */
+/** True if the run writes a non-empty value. Deletion marks and most timers are empty. */
 export function storesValues({ writes }: Run): boolean {
   return [...writes.values()].some(Boolean)
 }
 
-/** The result of `once` does not count. */
+/** True if the run deletes keys and stores no value, apart from the result of `once`. */
 export function onlyDeletes({ writes }: Run): boolean {
   let deletes = false
   for (const [path, text] of writes) {
@@ -158,7 +158,7 @@ function comparisonOf(store: Store, { from, to, revision }: Condition, readAt: n
     : compare.modRevision(store.keyOf(from), '<', readAt + 1, { rangeEnd: store.keyOf(to) })
 }
 
-/** If there are too many, each table gets one span around all that was read of it. */
+/** Returns the run's conditions. If there are too many, merges them into one span per table. */
 function conditionsOf({ reads: all, listings, writes }: Run): Map<string, Condition> {
   const reads = [...all].filter(([path]) => path !== CATALOG)
   const spans = listings.filter(({ isCompared }) => isCompared)

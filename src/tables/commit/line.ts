@@ -1,7 +1,7 @@
 /**
- * The writes of a process wait in a line, and those at its head commit together. So they never
- * conflict with each other, and a hot row costs one Txn for a whole group. Yet no write shares the
- * fate of another: one that is over, slow, refused or in conflict leaves the group.
+ * Queues the writes of a process and commits them in groups, one Txn at a time. These writes
+ * therefore never conflict with each other, and a hot row costs one Txn per group. A write that is
+ * cancelled, slow, rejected or conflicting leaves its group, so that it cannot fail the others.
  * docs/internals/tables.md follows a write through this folder.
  */
 import crypto from 'node:crypto'
@@ -17,12 +17,12 @@ import { type Body, type Outcome, Run } from './run.js'
 import type { Turns } from './turns.js'
 import { Writer } from './writer.js'
 
-/** A function is slow once it has waited so often for reads, and has taken so long. */
+/** A function counts as slow after both this many rounds of reads and this much time. */
 const SLOW_STEPS = 8
 const SLOW_MS = 100
-/** Its process then has an urgent ticket. A write that fails even so leaves its group. */
+/** Two conflicts make the process's ticket urgent. A write that conflicts again is isolated. */
 const SHARED_CONFLICTS_MAX = 2
-/** Longer than for reads, or a process that is busy with arrivals would leave its commits little time. */
+/** Longer than the slice for reads, or a flood of new calls would leave little time for commits. */
 const SLICE_MS = 20
 export const CONFLICT = 'other processes keep changing what the function reads'
 
@@ -40,7 +40,7 @@ export class Line {
   #writer: Writer | null = null
   #isWorking = false
 
-  /** Without turns it never waits for another process. */
+  /** If `tickets` is null, the queue never waits for another process. */
   constructor(store: Store, turns: Turns | null) {
     this.#store = store
     this.#turns = turns
@@ -50,7 +50,7 @@ export class Line {
     return this.#turns?.isContended === true
   }
 
-  /** Resolves with the outcome of the run that has committed, or never if the call is over before. */
+  /** Resolves with the outcome of the committed run. Never settles if the call ends first. */
   write<R>(call: Call, body: Body<R>, lane: LaneName): Promise<Outcome<R>> {
     return new Promise((resolve) => {
       this.backlog.add(new Write(call, body, lane, resolve as (outcome: Outcome) => void))
@@ -62,7 +62,7 @@ export class Line {
     if (this.#isWorking) return
     this.#isWorking = true
     for (let failures = 0; ; ) {
-      // The callers that were just answered may have more.
+      // Let the callers of the previous group submit their next writes.
       await nextTurn()
       if (this.backlog.isReady) await this.#turns?.wait()
       const next = this.backlog.next()
@@ -80,10 +80,10 @@ export class Line {
     this.#turns?.pass()
   }
 
-  /** Throws if the store is unavailable. */
+  /** Runs and commits one group of writes. Throws if the store is unavailable. */
   async #attempt(lane: Lane, head: readonly Write[]): Promise<void> {
     const snapshot = this.#snapshotFor(lane, head)
-    // The functions first run side by side, so that their reads share requests.
+    // The functions first run concurrently, so that their reads share requests.
     const firsts = head.map((write) => this.#runFirst(write, snapshot, head.length === 1))
     for (;;) {
       const { group, members, tooLarge } = await this.#gather(lane, snapshot, firsts)
@@ -94,13 +94,14 @@ export class Line {
       for (const [write, error] of tooLarge) write.settle({ type: 'Failed', error })
       try {
         const writer = group.isEmpty ? null : await this.#usableWriter()
-        // Its caller was told that nothing is changed, and the others may have read what it wrote.
+        // Rebuild the group without ended calls. Their callers were told that nothing changed, and
+        // the other runs may have read their writes.
         if (members.some(({ write }) => !write.isWaiting)) continue
-        // The snapshot is newer than all these calls, so without writes there is nothing to check.
+        // The snapshot is newer than all these calls, so a read-only group needs no validation.
         if (writer === null) this.#passUnusedTurn(members)
         else if (!(await this.#commit(writer, group, members)))
           return await this.#conflicted(lane, members)
-        // Exceptions have waited as well, since they may rest on the writes before them.
+        // Exceptions also wait for the commit, since they may depend on the group's writes.
         for (const { write, outcome } of members) write.settle(outcome)
       } catch (error) {
         if (hasKind(error, 'Unavailable')) throw error
@@ -111,17 +112,17 @@ export class Line {
   }
 
   /**
-   * It begins on the own store as that is, since a commit compares what was read. Not while the
-   * rows are contended, where that would cost a failed commit. And not without a leader, where the
-   * calls would end as indeterminate.
+   * Opens the snapshot for a group. It may use the local store without confirmation, because the
+   * commit validates the reads. It does not do so under contention, where that would cost a failed
+   * commit, or without a leader, where the calls would end as indeterminate.
    */
   #snapshotFor(lane: Lane, head: readonly Write[]): Snapshot {
     const snapshot = new Snapshot(this.#store, this.#slices)
     snapshot.isForWrites = true
-    // A request of the background gets the client's timeout, and is then sent again.
+    // Background writes have no deadline. Their reads use the client's timeout and are retried.
     snapshot.endsAt = Math.max(0, ...head.map(({ call }) => call.endsAt).filter(Number.isFinite))
     const isContended = this.isContended || head.some(({ conflicts }) => conflicts > 0)
-    // The holder of a directory looks itself whether it has a leader.
+    // A directory's holder checks for a leader itself when it serves the reads.
     const mayBeOld = this.#store.own?.isLed ?? this.#store.holder !== null
     if (!lane.confirmsFirst && !isContended && mayBeOld) snapshot.sufficient = 0
     snapshot.begin()
@@ -129,8 +130,8 @@ export class Line {
   }
 
   /**
-   * Resolves with null if the function is slow while others wait. It then goes on outside the line,
-   * only to learn what it reads. That makes its next run quick.
+   * Runs a write's function. Resolves with null if it is slow while other writes are waiting. It
+   * then continues in the background, only to discover the reads that its next run can prefetch.
    */
   #runFirst(write: Write, snapshot: Snapshot, isOnly: boolean): Promise<Ran | null> {
     const isKnown = write.last?.isCalling === false
@@ -138,8 +139,8 @@ export class Line {
     write.last?.prefetch(snapshot)
     return new Promise((resolve) => {
       const run = new Run(snapshot, this.#slices, write.call)
-      // V8 creates a function that is assigned to a property in its old generation. The run, and all
-      // that it refers to, would then stay until the next full collection.
+      // V8 allocates a function literal that is assigned to a property in the old generation. The
+      // run and everything it references would then survive until the next full collection.
       const onStep = (): void => {
         if (write.isAside || run.steps < SLOW_STEPS || performance.now() < slowAt) return
         write.isAside = this.backlog.hasOtherThan(write)
@@ -154,12 +155,12 @@ export class Line {
         if (write.isAside) void this.#work()
         write.isAside = false
       }
-      // The line has just let the event loop turn.
+      // A single write can start immediately, because `#work` has just yielded to the event loop.
       void (isOnly ? execute() : this.#slices.next().then(execute))
     })
   }
 
-  /** The runs join in order, and one that has read what the group writes runs again on top of it. */
+  /** Builds a group in call order. A run that read the group's writes reruns on top of them. */
   async #gather(lane: Lane, snapshot: Snapshot, firsts: readonly Promise<Ran | null>[]) {
     const group = new Group()
     const members: Ran[] = []
@@ -171,7 +172,7 @@ export class Line {
       if (ran === null || !ran.write.isWaiting) continue
       const { write } = ran
       if (group.outdates(ran.run)) {
-        // Each of these runs may read something new, one after the other.
+        // Reruns are sequential and may each need new reads, so limit how long they take.
         isFull = waits >= SLOW_STEPS && performance.now() > slowAt
         if (isFull) break
         const { requests } = snapshot
@@ -182,7 +183,7 @@ export class Line {
       }
       if (ran.outcome.type === 'Interrupted') {
         if (members.length > 0) break
-        // The store has answered other reads, so those of this write may never succeed.
+        // Other reads succeeded, so this write's reads may never succeed. Isolate it.
         if (snapshot.revision > 0 && write.last !== null) this.#isolate(lane, [write])
         throw ran.outcome.error
       }
@@ -197,7 +198,7 @@ export class Line {
     return { group, members, tooLarge }
   }
 
-  /** A write in another lane may have earned the ticket, and would have to fail twice more for an urgent one. */
+  /** Releases the ticket, unless a write that has conflicted before is still waiting for it. */
   #passUnusedTurn(members: readonly Ran[]): void {
     const needsTurn = (write: Write): boolean =>
       write.conflicts > 0 &&
@@ -262,13 +263,13 @@ export class Line {
 
 const CONFLICTED = new Error(CONFLICT)
 
-/** All other writes free space sooner or later, and may use the reserve of a full store. */
+/** Writes that do not add data eventually free space, so they may use a full store's reserve. */
 function addsData({ write, run }: Ran): boolean {
   if (run.needsSpace) return true
   return write.lane === 'calls' && !run.freesSpace && storesValues(run) && !onlyDeletes(run)
 }
 
-/** A full store may still take the other members. */
+/** Selects the members to fail when the store is full. The others may still be able to commit. */
 function needingMostSpace(members: readonly Ran[]): readonly Ran[] {
   const levels = [
     members.filter(addsData),

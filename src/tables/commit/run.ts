@@ -1,4 +1,4 @@
-/** One run of a function on a snapshot: what it read, what it wants to write, and how it ended. */
+/** One execution of a transaction function on a snapshot: its read set, writes and outcome. */
 import { RequestOp } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { hasKind, TablesError } from '../api/errors.js'
 import { contains, placeOf, type Span, successorOf } from '../format/paths.js'
@@ -9,22 +9,22 @@ import type { Entry } from '../store/store.js'
 import { afterMicrotasks, never, WatchedPromise } from '../store/waiting.js'
 import type { Call } from './call.js'
 
-/** A list of a Txn has 128 operations, and a Txn 1.5 MiB. The rest is for the receipt and the ticket. */
+/** A Txn allows 128 operations per list and 1.5 MiB. The receipt and ticket need the rest. */
 export const OPERATIONS_MAX = 120
-/** More keys than operations are written by nested Txns (group.ts). */
+/** Nested Txns allow a commit to write more keys than OPERATIONS_MAX (group.ts). */
 export const KEYS_MAX = 10_000
 export const BYTES_MAX = 1_400_000
-/** The operations of a run that are no plain writes, and of a group. */
+/** The maximum number of guarded operations in a run, and also in a group. */
 export const GUARDED_MAX = 500
 const GUARDED_BYTES_MAX = 700_000
-/** Ends a function that polls a row, which cannot change while it runs. */
+/** Stops a function that polls a row: the row cannot change within one snapshot. */
 const READS_MAX = 10_000
-/** So many rows of a list are converted in one step. */
+/** The number of rows that `convert` processes before it yields to other work. */
 const ROWS_PER_STEP = 500
 export const RULE = 'inside a transaction, await only the tables, and touch nothing else'
 const UNAWAITED = 'the function returned before a read: await it, and `update` too'
 
-/** Texts by path. Undefined deletes. */
+/** The text to store at each path. Undefined deletes the key. */
 export type Writes = Map<string, string | undefined>
 
 export type Body<R = unknown> = (run: Run) => Promise<R>
@@ -32,15 +32,15 @@ export type Body<R = unknown> = (run: Run) => Promise<R>
 export type Outcome<R = unknown> =
   | { readonly type: 'Returned'; readonly value: R }
   | { readonly type: 'Threw'; readonly error: unknown }
-  /** The tables have ended it, and not the function. */
+  /** The library aborted the run, for example at a limit. The function did not throw. */
   | { readonly type: 'Failed'; readonly error: unknown }
   /** The store was unavailable for a read. */
   | { readonly type: 'Interrupted'; readonly error: unknown }
 
 interface Listing extends Span {
-  /** Whether the commit depends on it. */
+  /** True if the commit validates this span. */
   readonly isCompared: boolean
-  /** The snapshot had no key in it, so none can be deleted. */
+  /** The span was empty in the snapshot, so no deletion can affect it. */
   readonly isEmpty: boolean
 }
 
@@ -54,9 +54,9 @@ export interface Page {
   readonly limit: number
   readonly reverse?: boolean
   readonly isCompared?: boolean
-  /** Count as writes of the run. */
+  /** Additional writes that the listing treats as if the run had already made them. */
   readonly pending?: Writes
-  /** The page ends early if this is spent. */
+  /** A byte budget. The page ends early when it is exhausted. */
   readonly budget?: Budget | undefined
 }
 
@@ -67,42 +67,42 @@ export class Run {
   readonly listings: Listing[] = []
   readonly writes: Writes = new Map()
   /**
-   * Operations with conditions of their own, which cannot fail the commit. Those of one name do the
-   * same. No read sees their effects.
+   * Conditional operations (nested Txns), which cannot fail the commit. Operations with the same
+   * name are identical, so a group keeps one. Reads do not see their effects.
    */
   readonly guarded = new Map<string, { readonly operation: RequestOp; readonly bytes: number }>()
   isReadOnly = false
-  /** It makes rows much smaller, or a job needs it in order to end. */
+  /** May use a full store's reserve: the run shrinks rows, or a job needs it to finish. */
   freesSpace = false
-  /** It must not use the reserve of a full store, whatever its lane is. */
+  /** The run must not use the reserve of a full store, regardless of its lane. */
   needsSpace = false
-  /** Other instances try the same, and if one of them is first, nothing is left to do. */
+  /** Other instances attempt the same work. If one of them wins, this run has nothing to do. */
   isRace = false
-  /** It has read something that no comparison covers. */
+  /** The run has called `peek`, whose reads the commit does not validate. */
   hasPeeked = false
-  /** What it reads without a comparison may be older than the call. */
+  /** The run's unvalidated listings may come from a snapshot older than the call. */
   acceptsOldHints = false
-  /** The function has not ended, though the run may have. */
+  /** True until the function settles. An aborted run can end before its function does. */
   isCalling = true
-  /** How often it has begun to wait for reads. */
+  /** The number of sequential rounds of reads. Concurrent reads count as one round. */
   steps = 0
   onStep: (() => void) | null = null
   readonly #slices: Slices
   readonly #call: Call
-  /** Of the functions before it in the same commit. */
+  /** The writes of the earlier runs in the same group. */
   readonly #earlier: Writes
   readonly #requests: Request[] = []
-  /** What `before` has found in the snapshot. */
+  /** The values that `before` has read from the snapshot. */
   readonly #texts: Writes = new Map()
   #end: ((outcome: Outcome<never>) => void) | null = null
-  /** Why the tables have ended it. */
+  /** The error with which the library aborted the run. */
   #failure: TablesError | null = null
-  /** The program's function has returned, so each call comes from code that it has not awaited. */
+  /** The application's function has returned, so any further call comes from unawaited code. */
   #refusesCalls = false
   readonly #failedCalls: { call: WatchedPromise<unknown>; error: unknown }[] = []
   #openReads = 0
   #readsLeft = READS_MAX
-  /** Of `writes`, without the deletions. */
+  /** The key count and total length of the puts in `writes`. */
   #stored = { keys: 0, length: 0 }
   #guardedBytes = 0
   #lastPath: string | null = null
@@ -114,7 +114,7 @@ export class Run {
     this.#earlier = earlier
   }
 
-  /** How many earlier runs of its call have conflicted. */
+  /** The number of this call's earlier commits that failed because of a conflict. */
   get conflicts(): number {
     return this.#call.conflicts
   }
@@ -145,7 +145,7 @@ export class Run {
     return this.#read(path, async () => this.writes.get(path))
   }
 
-  /** As `get`, without the writes of this run. */
+  /** Like `get`, but ignores this run's own writes. */
   before(path: string): Promise<string | undefined> {
     return this.#read(path, async () => {
       if (this.#earlier.has(path)) return this.#earlier.get(path)
@@ -156,7 +156,7 @@ export class Run {
     })
   }
 
-  /** As `before` for each path. It counts as one read. */
+  /** Like `before` for several paths. It counts as one read towards READS_MAX. */
   async allBefore(paths: readonly string[]): Promise<(string | undefined)[]> {
     const [first] = paths
     if (first === undefined) return []
@@ -170,13 +170,13 @@ export class Run {
     })
   }
 
-  /** As `allBefore` if `before` has read each path already, and otherwise null. */
+  /** A synchronous `allBefore`. Returns null unless `before` has already read every path. */
   knownBefore(paths: readonly string[]): (string | undefined)[] | null {
     const texts = this.#texts
     return paths.every((path) => texts.has(path)) ? paths.map((path) => texts.get(path)) : null
   }
 
-  /** Reads from the snapshot alone. Neither the commit nor a live query depends on the result. */
+  /** Reads the snapshot without adding to the read set, which commits and live queries check. */
   peek<T>(path: string, read: (snapshot: Snapshot) => Promise<T>): Promise<T> {
     this.hasPeeked = true
     return this.#read(path, () => read(this.snapshot))
@@ -214,7 +214,7 @@ export class Run {
           if (text !== undefined && !isUnread(path)) rows.push([path, text])
         rows = rows.sort(([a], [b]) => (a < b === reverse ? 1 : -1)).slice(0, limit)
       }
-      // What lies beyond a full page has no effect on it.
+      // Keys after the last row of a full page cannot affect it, so the span ends there.
       const [last] = rows[limit - 1] ?? []
       const cut = last === undefined ? {} : reverse ? { from: last } : { to: successorOf(last) }
       if (this.#end !== null)
@@ -223,7 +223,7 @@ export class Run {
     })
   }
 
-  /** As `Array.map`, in steps. */
+  /** Like `Array.map`, but yields periodically so that it does not block the event loop. */
   async convert<T, U>(items: readonly T[], convert: (item: T) => U): Promise<U[]> {
     const results: U[] = []
     for (const item of items)
@@ -232,7 +232,7 @@ export class Run {
     return results
   }
 
-  /** Undefined deletes. The limits are checked exactly at the commit, and here to end it early. */
+  /** Buffers a write; undefined deletes. Fails early at limits that `Group.add` checks exactly. */
   set(path: string, text: string | undefined): void {
     if (!this.#use(path)) return
     if (this.isReadOnly) throw this.#fail('Invalid', 'a read cannot write')
@@ -253,7 +253,7 @@ export class Run {
       throw over(`deletes over ${KEYS_MAX} keys`, KEYS_MAX)
   }
 
-  /** Returns false if the run has no space left for it. */
+  /** Adds a guarded operation. Returns false if that would exceed the count or byte limit. */
   addOperation(name: string, operation: RequestOp): boolean {
     const bytes = RequestOp.encode(operation).finish().length
     if (this.guarded.size === GUARDED_MAX || this.#guardedBytes + bytes > GUARDED_BYTES_MAX)
@@ -263,18 +263,18 @@ export class Run {
     return true
   }
 
-  /** Ends the run with this error. The promise never settles, so the function does not go on. */
+  /** Aborts the run with this error. The promise never settles, so the function stops there. */
   stop(error: unknown): Promise<never> {
     return this.#waitFor(Promise.reject(error))
   }
 
-  /** Asks another snapshot for all that this run has read. */
+  /** Starts all of this run's reads on another snapshot, so that a rerun finds them cached. */
   prefetch(snapshot: Snapshot): void {
     if (snapshot.isDirect) return
     for (const { send } of this.#requests) send(snapshot).catch(() => {})
   }
 
-  /** After a restore, one revision may stand for two values. */
+  /** Also compares values, because after a restore the same revision may hold another value. */
   hasReadTheSameAs(other: Run): boolean {
     const isSame = (a: Entry, b: Entry | undefined) =>
       a.revision === b?.revision && a.path === b.path && a.text === b.text
@@ -291,15 +291,16 @@ export class Run {
     return this.reads.has(path) || this.listings.some((span) => contains(span, path))
   }
 
-  /** Otherwise what follows a forgotten `await` would be missing from the commit. */
+  /** Fails the run if a read is pending: writes after a missing `await` would be lost. */
   requireNoOpenRead(): void {
     if (this.#openReads > 0) throw this.#fail('Invalid', UNAWAITED)
   }
 
   /**
-   * Follows the program's function, and ends the run if that has left work behind. No read need be open:
+   * Awaits the application's function, and fails the run if it left unawaited work. Checking for
+   * pending reads is not enough:
    *
-   * 1. The function sets a row, and updates it without `await`. That read ends at once.
+   * 1. The function sets a row, and updates it without `await`. That read completes immediately.
    * 2. The function returns, and the update writes a few microtasks later.
    */
   async requireNoLateCall<R>(returned: R | Promise<R>): Promise<R> {
@@ -308,13 +309,13 @@ export class Run {
     this.requireNoOpenRead()
     await this.#waitFor(new Promise<void>(afterMicrotasks))
     this.#refusesCalls = false
-    // The reads that follow are the tables' own: at most one for each key, to check unique indexes.
+    // Only the library reads from here on: at most once per key, to check unique indexes.
     this.#readsLeft += KEYS_MAX
     for (const { call, error } of this.#failedCalls.splice(0)) if (!call.isAwaited) throw error
     return result
   }
 
-  /** For a call that writes. If it fails and the program has not awaited it, the function fails in its place. */
+  /** Tracks an async write. If it fails and was never awaited, the transaction gets its error. */
   watched<T>(work: Promise<T>): Promise<T> {
     if (this.#end === null || this.isReadOnly) return work
     const call: WatchedPromise<T> = new WatchedPromise((resolve, reject) =>
@@ -326,13 +327,13 @@ export class Run {
     return call
   }
 
-  /** Whether a call of the program may go on. A late one ends the run, whose caller gets the error. */
+  /** False once the run has ended. A call made after the function returned fails the run. */
   goesOn(path: string): boolean {
     if (this.#refusesCalls && this.#end !== null) this.#fail('Invalid', UNAWAITED, path)
     return this.#end !== null
   }
 
-  /** Runs a function, and drops its writes and its outcome. */
+  /** Runs a function and discards its writes and its outcome. */
   async rehearse(work: () => Promise<unknown>): Promise<void> {
     const before = [...this.writes]
     await work().then(
@@ -363,7 +364,7 @@ export class Run {
     const request: Request = { send }
     this.#requests.push(request)
     request.entries = await send(this.snapshot)
-    // One answer may let hundreds of functions go on.
+    // One response can resume hundreds of functions, so spread them over time slices.
     await this.#slices.next()
     return request.entries
   }
@@ -378,8 +379,8 @@ export class Run {
   }
 
   /**
-   * If the store fails, the run ends and the promise never settles. So a function cannot catch the
-   * error, take the row for absent, and commit.
+   * Waits for a read. If the read fails, the run ends and the promise never settles. Otherwise a
+   * function could catch the error, treat the row as absent, and commit.
    */
   #waitFor<T>(read: Promise<T>): Promise<T> {
     this.#openReads++
@@ -398,7 +399,7 @@ export class Run {
     })
   }
 
-  /** Returns false for a late call. Nobody awaits that, so an exception would end the process. */
+  /** Returns false for a late call. Throwing there would cause an unhandled rejection. */
   #use(path: string): boolean {
     if (this.#refusesCalls) return this.goesOn(path)
     if (this.#failure !== null) throw this.#failure
@@ -409,8 +410,8 @@ export class Run {
   }
 
   /**
-   * A function that waits for anything but a read would hold up all others of its process. The
-   * check comes before any I/O, so it does not depend on how quick that is.
+   * Fails a function that awaits anything but a read, since it would block the process's other
+   * writes. The check runs before any I/O completes, so the result does not depend on timing.
    */
   #expectProgress(): void {
     if (this.#openReads > 0 || this.#end === null) return

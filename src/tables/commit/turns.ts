@@ -1,7 +1,7 @@
 /**
- * Processes whose commits conflict take turns, or the one nearest to the leader would always win.
- * A failed commit leaves a ticket, and its process waits until all older tickets have moved.
- * Tickets are advice: safety rests on the comparisons alone.
+ * Makes conflicting processes take turns; otherwise the one nearest to the leader would always win.
+ * A failed commit writes a ticket, and its process waits until every older ticket has moved, that
+ * is, was rewritten or deleted. Tickets only provide fairness: safety depends on the comparisons.
  */
 import crypto from 'node:crypto'
 import { compare } from '../../client/etcd/txn.js'
@@ -13,12 +13,12 @@ import { Sleeper } from '../store/waiting.js'
 import type { Group } from './group.js'
 import type { Receipt } from './writer.js'
 
-/** A ticket that does not move for so long is deleted. */
+/** A waiting process deletes the ticket at the front if it has not moved within this time. */
 const TURN_MS = 500
 const TURN_MS_MIN = 4
-/** A process gives up its ticket after so many commits that read nothing new of others. */
+/** A process releases its ticket after this many commits that read no new writes of others. */
 const QUIET_COMMITS = 4
-/** A process has failed in its own turn, so those without a ticket have to wait as well. */
+/** Marks the ticket of a process that lost during its own turn. All others must then queue too. */
 const URGENT = 'urgent'
 
 export class Turns {
@@ -26,18 +26,18 @@ export class Turns {
   readonly #feed: Feed
   readonly #path = `${TURNS}/${crypto.randomUUID()}`
   readonly #sleeper = new Sleeper()
-  /** The revision of its own ticket, or 0. */
+  /** The revision of this process's ticket, or 0 if it has none. */
   #ticket = 0
-  /** Oldest first. */
+  /** The tickets that this process waits for, oldest first. */
   #ahead: Entry[] = []
-  /** While a commit is under way: the revisions at which tickets moved. */
+  /** The revision at which each ticket moved during the commit in flight. Null between commits. */
   #moved: Map<string, number> | null = null
   #commitsLeft = 0
   #answeredAt = 0
   #committedAt = 0
-  /** Its last commit has left no ticket in the store, and has directly followed the one before. */
+  /** No other writer is active: the last two commits were consecutive, and left no ticket. */
   #isAlone = false
-  /** The commit under way lists the tickets only if it fails. */
+  /** The commit in flight lists the tickets only if it fails. */
   #skipsTickets = false
   readonly #listAll: RequestOp
 
@@ -47,12 +47,12 @@ export class Turns {
     this.#listAll = store.get(startingWith(`${TURNS}/`))
   }
 
-  /** Whether one of its last commits has met another process. */
+  /** True if a recent commit conflicted or found an urgent ticket. */
   get isContended(): boolean {
     return this.#commitsLeft > 0
   }
 
-  /** Each long wait halves the next, so the tickets of many failed processes cost little more than one. */
+  /** Waits for this process's turn. Long waits halve the timeout, so dead tickets cost little. */
   async wait(): Promise<void> {
     let turnMs = TURN_MS
     for (let [first] = this.#ahead; first !== undefined; [first] = this.#ahead) {
@@ -66,7 +66,7 @@ export class Turns {
     }
   }
 
-  /** Returns the last operations of both branches of a commit. */
+  /** Returns the ticket operations to append to each branch of a commit. */
   operations(
     group: Group,
     lease: string,
@@ -76,7 +76,7 @@ export class Turns {
     if (this.#commitsLeft > 0 && group.hasReadNewerThan(this.#committedAt))
       this.#commitsLeft = QUIET_COMMITS
     this.#moved = new Map()
-    // A new ticket raises the revision, so the next commit at the latest finds it.
+    // A new ticket increments the store's revision, so the next commit at the latest finds it.
     this.#skipsTickets = this.#isAlone && store.revision === this.#answeredAt
     this.#isAlone = false
     const all = this.#listAll
@@ -107,7 +107,7 @@ export class Turns {
     if (succeeded) this.#committedAt = revision
   }
 
-  /** The process has nothing to commit. */
+  /** Gives up the ticket, because the process has nothing to commit. */
   pass(): void {
     if (this.#ticket > 0) this.#delete(this.#path, this.#ticket)
     this.#ticket = 0

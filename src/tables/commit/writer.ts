@@ -1,7 +1,7 @@
 /**
- * Executes a Txn at most once, however often it is sent. A writer has one key, its receipt. Each
- * Txn requires the receipt's version and raises it in both branches, so a copy only reads what the
- * first has done. The receipt ends with a lease, and a copy cannot put it again without that lease.
+ * Executes a Txn at most once, even if it is retried. A writer owns one key, its receipt. Each Txn
+ * requires the receipt's version and increments it in both branches, so a duplicate only reads the
+ * first outcome. The receipt expires with a lease, after which a duplicate cannot recreate it.
  */
 import crypto from 'node:crypto'
 import { compare, op } from '../../client/etcd/txn.js'
@@ -15,15 +15,15 @@ import { hasLostLease, isFull, nested, requireFormat, type Store } from '../stor
 import { pause } from '../store/waiting.js'
 import { indeterminate } from './call.js'
 
-/** The lease is never renewed. Another writer takes over after half of it. */
+/** The lease is never renewed. A new writer replaces this one after half of the TTL. */
 const LEASE_SECONDS = 600
-/** The least time for the first attempt. Each further one gets as much more. */
+/** The minimum timeout of the first attempt. Attempt n gets n times the base timeout. */
 const ATTEMPT_MS = 2_000
 
 export interface Receipt {
   readonly succeeded: boolean
   readonly revision: number
-  /** The answer to the last operation of the branch, unless it was lost. */
+  /** The response to the last operation of the executed branch. Absent if it was lost. */
   readonly last?: ResponseOp | undefined
 }
 
@@ -34,18 +34,18 @@ export class Writer {
   readonly #key: Uint8Array
   readonly #getReceipt: RequestOp
   #version = 0
-  /** Of the last attempt that got a response. */
+  /** The latency of the last attempt that got a response. */
   #latencyMs = 0
   #usableUntil = performance.now() + (LEASE_SECONDS * 1_000) / 2
 
   static async open(store: Store): Promise<Writer> {
     try {
       await declareFormat(store)
-      // Without a receipt, a process could not free space in a full store.
+      // A full store still grants this lease. Without a receipt, a process could not free space.
       const id = reserveLeaseId(crypto.randomInt(2 ** 40))
       return new Writer(store, await store.grant(LEASE_SECONDS, id))
     } catch (cause) {
-      // Nothing of a caller was sent.
+      // No caller's write was sent yet, so its outcome is not indeterminate.
       if (!hasKind(cause, 'Indeterminate')) throw cause
       throw new TablesError(isFull(cause) ? 'Refused' : 'Unavailable', messageOf(cause), { cause })
     }
@@ -63,7 +63,7 @@ export class Writer {
     return performance.now() < this.#usableUntil
   }
 
-  /** Sends the Txn until its outcome is known, or nobody waits for it. One at a time. */
+  /** Retries the Txn until its outcome is known or no caller waits. Calls must not overlap. */
   async commit(txn: TxnRequest, usesReserve: boolean, isAwaited: () => boolean): Promise<Receipt> {
     let isInDoubt = false
     for (let attempt = 1; ; attempt++) {
@@ -75,7 +75,8 @@ export class Writer {
         const mayPass = hasKind(error, 'Indeterminate', 'Unavailable') && !isFull(error)
         if (isInDoubt && mayPass && this.#usableUntil > 0 && isAwaited()) await pause(attempt)
         else {
-          // A copy may still arrive, and the next Txn would take its receipt for its own.
+          // Discard this writer: the next Txn could mistake a delayed duplicate's receipt for its
+          // own.
           if (isInDoubt || mayPass) this.#usableUntil = 0
           throw isInDoubt ? indeterminate(error) : error
         }
@@ -93,7 +94,7 @@ export class Writer {
     }
     const key = this.#key
     const marks = usesReserve ? [reserveMark(key)] : []
-    // An attempt that is given up has used the link in vain, and the cluster may replicate both copies.
+    // Allow for the upload. An early timeout wastes bandwidth, and both copies may be replicated.
     const uploadMs = putBytes(txn.success) / UPLOAD_BYTES_PER_MS
     const attemptMs = Math.ceil(Math.max(ATTEMPT_MS, 2 * this.#latencyMs, uploadMs))
     const sentAt = performance.now()
@@ -103,7 +104,7 @@ export class Writer {
         success: [nested(value)],
         failure: [this.#getReceipt],
       },
-      // Later attempts keep their time, or a very slow link could end each of them.
+      // Only the first attempt ends on silence; otherwise a very slow link could fail all of them.
       { timeoutMs: attempt * attemptMs, endsIfSilent: attempt === 1 },
     )
     this.#version++
@@ -128,7 +129,7 @@ function putBytes(operations: readonly RequestOp[]): number {
   return bytes
 }
 
-/** If this is the first write of the store, it also asks the members to compact the history. */
+/** Checks or writes the format version. On an empty store, also enables automatic compaction. */
 async function declareFormat(store: Store): Promise<void> {
   const { responses, revision } = await store.txn({ success: [store.get(FORMAT.path)] })
   const stored = store.entriesOf(responses[0])
@@ -140,7 +141,7 @@ async function declareFormat(store: Store): Promise<void> {
     await store.txn({ compare: isAbsent, success: [...success, ...more] })
   } catch (error) {
     if (!hasKind(error, 'Refused')) throw error
-    // The user may write only below its own prefix.
+    // The user may only have permission to write under its own prefix.
     await store.txn({ compare: isAbsent, success })
   }
 }

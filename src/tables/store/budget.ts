@@ -1,9 +1,9 @@
-/** Bounds a read by its bytes, which a Range of etcd cannot do. */
+/** Limits the size of a read in bytes, which etcd's Range cannot do. */
 
-/** The client refuses a larger answer by its header, and the read then asks for fewer keys. */
+/** The client rejects a larger response from its header. The read then retries with fewer keys. */
 export const BUDGETED_ANSWER = { answerBytesMax: 8 * 1024 * 1024 } as const
 
-/** A read ends with the entry that spends its budget, so it returns at least one. */
+/** A read stops after the entry that exhausts its budget, so it always returns at least one. */
 export class Budget {
   #bytesLeft: number
 
@@ -11,7 +11,7 @@ export class Budget {
     this.#bytesLeft = bytes
   }
 
-  /** The read may have left entries out. */
+  /** True if the budget is exhausted, in which case the read may have omitted entries. */
   get isSpent(): boolean {
     return this.#bytesLeft <= 0
   }

@@ -1,8 +1,8 @@
-/** What an instance has counted since it was opened, for its metrics. */
+/** The counters behind the metrics of a tables instance. */
 export class Counters {
   writes = 0
   conflicts = 0
-  /** It has only the queues and crons that the program works on. */
+  /** Has entries only for the queues and cron jobs that this instance works on. */
   readonly queues = new Map<string, { returned: number; threw: number; lostClaims: number }>()
 
   of(queue: string) {

@@ -1,6 +1,6 @@
 /**
- * Reads one revision from the store of a node in this process, without a request. What it cannot
- * answer is null, and a request then gets the answer or the reason.
+ * Reads one revision directly from the store of an in-process node. A read that cannot be served
+ * returns null. The caller then sends a request, which returns the result or a proper error.
  */
 import type { Steps } from '../../base/steps.js'
 import { ANSWER_BYTES_MAX } from '../../machine/kv/replies.js'
@@ -12,11 +12,11 @@ import type { OwnStore } from './own-store.js'
 import type { Slices } from './slices.js'
 import { countEntry, type Entry, type Store } from './store.js'
 
-/** It reads about so many bytes in one step of its slices. */
+/** The approximate number of bytes to read before yielding to other work. */
 const STEP_BYTES = 500_000
-/** Finding a key takes as long as copying so many bytes. */
+/** The cost of one key lookup, in bytes copied. */
 const KEY_BYTES = 1_000
-/** The same for a step of the store, which may pass only deleted keys. */
+/** The cost of one step of a range scan, which may visit only deleted keys. */
 const STORE_STEP_BYTES = 5_000
 
 export type Query = { readonly budget?: Budget | undefined } & (
@@ -49,12 +49,12 @@ export class Direct {
     this.#slices = slices
   }
 
-  /** Whether this store has applied no later revision, and no change of rights. */
+  /** True if the store has applied no write or permission change since this reader was created. */
   isLatestOf(own: OwnStore): boolean {
     return own === this.#own && own.applied() === this.reader
   }
 
-  /** As `read`, but also null if it would have to wait for its next step. */
+  /** A synchronous Get. Also returns null if it would first have to yield to other work. */
   getAtOnce(path: string): Entry[] | null {
     if (this.#bytesLeft < 0 || !this.#isReadable) return null
     try {
@@ -123,7 +123,7 @@ export class Direct {
   }
 }
 
-/** The node stops if a page is damaged. The error's class may be that of another copy of the package. */
+/** A corrupt page stops the node. Match by name, since the package may be loaded twice. */
 function unreadable(error: unknown): null {
   if (error instanceof Error && error.name === 'PageError') return null
   throw error

@@ -1,4 +1,4 @@
-/** Reports which paths change. All listeners of a folder share one watch. */
+/** Notifies listeners of changed paths. All listeners of a folder share one etcd watch. */
 import { type Interest, Listeners } from './listeners.js'
 import type { Store } from './store.js'
 import { nextTurn, pause } from './waiting.js'
@@ -6,7 +6,7 @@ import { nextTurn, pause } from './waiting.js'
 const NOTICES_PER_TURN = 20_000
 
 export interface Notice {
-  /** Null: any path may have changed up to this revision. A listener gets that first. */
+  /** Null if any path may have changed up to `revision`, as in every listener's first notice. */
   readonly path: string | null
   readonly revision: number
   readonly isDeletion?: boolean
@@ -18,7 +18,7 @@ interface Watched {
   readonly listeners: Listeners<Listener>
   stream?: AbortController
   isStopped?: true
-  /** Of the last notice, or 0. */
+  /** The revision of the last notice, or 0. */
   revision: number
 }
 
@@ -29,13 +29,13 @@ export class Feed {
 
   constructor(store: Store) {
     this.#store = store
-    // Behind a gateway or a proxy, a watch survives a restore.
+    // Restart all watches after a restore, because a gateway or proxy would keep them open.
     store.onRestore = () => {
       for (const { stream } of this.#folders.values()) stream?.abort()
     }
   }
 
-  /** If it listens already, this only replaces its interest. */
+  /** Registers a listener, or replaces its interest if it is already registered. */
   listen(folder: string, listener: Listener, interest: Interest = null): void {
     if (this.#isClosed) return
     const known = this.#folders.get(folder)
@@ -76,13 +76,13 @@ export class Feed {
       const stream = new AbortController()
       const { signal } = stream
       let isCreated = false
-      // A watch that continued would stay silent if the store was restored to an earlier revision.
+      // Do not resume: the watch would miss changes if the store was restored to an older revision.
       const onDisconnect = () => isCreated && stream.abort()
       watched.stream = stream
       try {
         const key = store.keyOf(`${folder}/`)
         const watch = store.source.watch(key, { prefix: true, signal, onDisconnect })
-        // Its error comes again below.
+        // Ignore a failure here: the iterator below throws the same error.
         const created = await watch.created.catch(() => null)
         isCreated = created !== null
         if (created !== null) {
@@ -101,10 +101,10 @@ export class Feed {
             told = 0
             await nextTurn()
           }
-        // The listeners read again, and so learn of a closed client.
+        // The client was closed. Make the listeners read again, so that they get the error.
         if (!signal.aborted) return tellAll(Number.POSITIVE_INFINITY)
       } catch {
-        // Or of a missing permission.
+        // Likewise for other failures, such as a missing permission.
         if (!signal.aborted) tellAll(Number.POSITIVE_INFINITY)
       }
       if (!watched.isStopped) await pause(failures++)

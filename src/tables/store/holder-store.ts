@@ -1,31 +1,31 @@
-/** What the holder of a directory offers to the tables of its other processes besides etcd's API. */
+/** Batched reads that the process holding a data directory serves to the other processes. */
 import type { Query } from './direct.js'
 import type { Entry } from './store.js'
 
 export interface HolderStore {
-  /** Resolves with null if a request has to get the answer or the reason. A frozen holder leaves it open. */
+  /** Resolves with null if the caller must use a request instead. Hangs if the holder is frozen. */
   read(batch: ReadBatch): Promise<BatchAnswer | null>
 }
 
-/** Queries of one snapshot. None has a budget. */
+/** Queries of one snapshot. None of them has a byte budget. */
 export interface ReadBatch {
-  /** One character for each byte. */
+  /** The key prefix of the tables, as a Latin-1 string with one character per byte. */
   readonly prefix: string
   readonly queries: readonly Query[]
-  /** 0 if the holder chooses it. It then has all that is committed, unless the next two allow less. */
+  /** 0 lets the holder choose the latest, or an older one if `isStale` or `revisionMin` allows. */
   readonly revision: number
-  /** Any revision will do. */
+  /** Any revision is acceptable. */
   readonly isStale: boolean
-  /** Any revision from this one on will do, as long as the node has a leader. */
+  /** This revision or any later one is acceptable, provided that the node has a leader. */
   readonly sufficient: number
-  /** For a confirmation. */
+  /** The timeout for confirming the revision with the leader. */
   readonly timeoutMs: number
 }
 
 export interface BatchAnswer {
   readonly revision: number
-  /** The holder has chosen the revision, and it has all that was committed before the batch. */
+  /** The holder chose the revision, and it includes everything committed before the batch. */
   readonly isConfirmed: boolean
-  /** One for each query. */
+  /** One result per query, in order. */
   readonly results: readonly (readonly Entry[])[]
 }

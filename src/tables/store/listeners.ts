@@ -1,4 +1,4 @@
-/** The listeners of one folder. A change finds those that it concerns without passing the others. */
+/** Indexes a folder's listeners by path and span, so that a change finds them without a scan. */
 import {
   findRange,
   holding,
@@ -9,7 +9,7 @@ import {
 } from '../../machine/watch/ranges.js'
 import type { Span } from '../format/paths.js'
 
-/** Paths and spans. Null stands for the whole folder. */
+/** The paths and spans that a listener follows. Null means the whole folder. */
 export type Interest = readonly (string | Span)[] | null
 
 export class Listeners<L> {
@@ -26,7 +26,6 @@ export class Listeners<L> {
     return this.#interests.has(listener)
   }
 
-  /** Adds the listener, or replaces its interest. */
   set(listener: L, interest: Interest): void {
     this.delete(listener)
     this.#interests.set(listener, interest)
@@ -45,7 +44,7 @@ export class Listeners<L> {
     this.#interests.delete(listener)
   }
 
-  /** Returns a listener once for each part of its interest that has the path. Null concerns all. */
+  /** Returns a listener once per part of its interest that contains the path. Null matches all. */
   of(path: string | null): L[] {
     if (path === null) return [...this.#interests.keys()]
     const found = [...this.#ofFolder, ...(this.#byPath.get(path) ?? [])]

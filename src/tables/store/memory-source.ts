@@ -1,4 +1,4 @@
-/** The store of a node, without a log, a disk or peers. */
+/** An in-memory key-value store for tests: the real state machine without a log, disk or peers. */
 import { EventEmitter, on } from 'node:events'
 import { Txn } from '../../client/etcd/txn.js'
 import type { WatchBatch, WatchEvent } from '../../client/etcd/watch.js'
@@ -16,7 +16,7 @@ import type { Source } from './store.js'
 
 export class MemorySource implements Source {
   readonly #machine = new KvMachine()
-  /** Emits `revision` with its number and its versions. */
+  /** Emits a `revision` event with the revision number and the changed keys. */
   protected readonly changes = new EventEmitter().setMaxListeners(0)
   #index = 0
 

@@ -1,9 +1,9 @@
 /**
- * The source of tables that were opened with options. It connects at their first use, and again
- * whenever its connection ends. Requests wait meanwhile.
+ * Manages the connection of tables that were opened with options. It connects on first use, and
+ * reconnects whenever the connection ends. Requests wait in the meantime.
  *
- * Only the program's own calls, live queries and workers keep the process from ending. The requests of
- * work in the background, such as expiry, wait without a timer whenever they could not succeed.
+ * Only the application's calls, live queries and workers keep the process alive. During an outage,
+ * background requests such as expiry wait without a timer, so that the process can exit.
  */
 
 import { present } from '../../base/assert.js'
@@ -22,32 +22,32 @@ import { OWN_STORE, type OwnStore } from './own-store.js'
 import type { Source } from './store.js'
 import { isFake, Sleeper } from './waiting.js'
 
-/** A waiting request fails after so long, so that its call knows the reason at its deadline. */
+/** A request waits this long for a connection, so that its call knows the cause by its deadline. */
 const WAIT_MS_MAX = 1_000
-/** The pause between two attempts to connect is this share of the time without a connection. */
+/** The delay between connection attempts, as a fraction of the time spent disconnected. */
 const PAUSE = { share: 1 / 50, msMin: 5, msMax: 250 }
-/** A process that could not run the node tries that again after so long. */
+/** The backoff before a process that failed to run the node tries to run it again. */
 const HOLD_AGAIN_MS = { min: 1_000, max: 30_000 }
-/** After a failed node, calls wait so long for another process to take over. */
+/** After the node fails, calls wait this long for another process to take over. */
 const SUCCESSOR_MS = 3_000
-/** Work in the background pauses so long in an outage. Its own timers are shorter, so the process can end. */
+/** How long background work pauses in an outage. Its own timers expire first, allowing an exit. */
 const QUIET_MS = 2_000
-/** So often `open` asks whether a new member is ready. */
+/** The interval at which `open` polls whether a new member is ready. */
 const JOINING_MS = 20
-/** The wait for another process to archive. It equals the time that a node takes for that at its shutdown. */
+/** How long to wait for another process to archive. A node allows the same time at shutdown. */
 const ARCHIVE_TIMEOUT_MS = 5_000
 const ARCHIVE_POLL_INTERVAL_MS = 100
 
 /** Returns null if the archive has this revision, and otherwise the reason. */
 export type ArchiveCheck = (revision: number, timeoutMs: number) => Promise<string | null>
 
-/** Where the store is. */
+/** A data directory or a cluster to which the tables can connect. */
 export interface Place {
   /** Whether `closeArchived` works. In a cluster, only the next leader would know the result. */
   readonly confirmsArchive?: boolean
-  /** Resolves with null if it has to be tried again. Rejects if this process cannot run the node. */
+  /** Resolves with null if the caller should retry. Rejects if this process cannot run the node. */
   connect(attempt: Attempt): Promise<Connection | null>
-  /** Returns the metrics of a node to which there is no connection. */
+  /** Returns the node's metrics while there is no connection to it. */
   metrics?(): string
 }
 
@@ -60,18 +60,18 @@ export interface Attempt {
 }
 
 export interface Connection {
-  /** Whether this process runs the node. */
+  /** True if this process holds the data directory, and therefore runs the node. */
   readonly isHolder: boolean
   newClient(): EtcdClient
-  /** If another process runs the node, and offers to read for this one. */
+  /** Present if another process runs the node and serves batched reads for this one. */
   readonly holderStore?: HolderStore | null
-  /** What it means if a request gets no answer. */
+  /** The error message for a request that gets no response. */
   readonly silence?: string
-  /** Returns why the node, which is a new member, has not been ready yet, or null. */
+  /** Returns why a newly joined node has never been ready, or null once it has been. */
   joining?(): string | null
-  /** Returns the metrics of a node that belongs to the program. A server has its own page. */
+  /** Returns the metrics of the application's own node. A server has its own metrics endpoint. */
   metrics?(timeoutMs: number): Promise<string>
-  /** Only for a directory. A holder knows the result once it has closed. */
+  /** Present only for a directory. The holder knows the result only after it has closed. */
   readonly checkArchive?: ArchiveCheck
   /** Rejects if the node of this process has failed, or was removed. */
   readonly ended: Promise<void>
@@ -79,20 +79,20 @@ export interface Connection {
 }
 
 export class Opener implements Source {
-  /** Called at the first use, and at the first one after `rest`. */
+  /** Called on first use, and on the first use after `suspend`. */
   onUse = (): void => {}
-  /** Called when this process begins or ceases to run the node. */
+  /** Called when this process starts or stops running the node. */
   onHolding = (_isHolder: boolean): void => {}
   readonly #place: Place
   readonly #onError: (error: Error) => void
   readonly #waiting = new Set<() => void>()
-  /** Null while it rests. */
+  /** Stops the reconnect loop. Null while suspended. */
   #run: AbortController | null = null
   #lastRun: Promise<void> = Promise.resolve()
   #connection: Connection | null = null
   #client: EtcdClient | null = null
   #why = 'the tables are being opened'
-  /** Calls are rejected with it from `at` on. */
+  /** The last failure to run the node. Calls are rejected with `error` from the time `at`. */
   #failure: { readonly error: Error; readonly at: number } | null = null
   #holds = 0
   #keepAlive: NodeJS.Timeout | null = null
@@ -149,16 +149,16 @@ export class Opener implements Source {
     }
   }
 
-  /** Ends the connection until the next use. */
+  /** Disconnects until the next use. */
   readonly rest = (): void => void this.#end()
 
-  /** Rests once nothing holds it, unless it runs the node or is used again. */
+  /** Suspends once idle, unless this process runs the node or the tables are used again. */
   retire(): void {
     this.#isRetiring = this.#holds > 0
     if (this.#holds === 0 && this.#connection?.isHolder !== true) this.rest()
   }
 
-  /** `lastUse` may still send requests. */
+  /** Waits for `lastUse`, which may still send requests, and then disconnects permanently. */
   async close(lastUse: Promise<void>): Promise<void> {
     await keepingAlive(lastUse)
     this.#isClosed = true
@@ -166,7 +166,7 @@ export class Opener implements Source {
     await this.#end()
   }
 
-  /** As `close`. Returns null if the archive has all writes so far, and otherwise the reason. */
+  /** Like `close`. Returns null if the archive has all writes so far, and otherwise the reason. */
   async closeArchived(lastUse: Promise<void>): Promise<string | null> {
     await keepingAlive(lastUse)
     try {
@@ -188,7 +188,7 @@ export class Opener implements Source {
       try {
         const client = await this.#connected(remainingMs())
         const connection = this.#connection
-        // Also shows that a node that has just taken over leads, and has applied its log.
+        // This read also proves that a node that just took over is leader and has applied its log.
         const { header } = await client.range('/', { countOnly: true, timeoutMs: remainingMs() })
         revision ??= present(header).revision
         if (connection?.isHolder) await this.close(Promise.resolve())
@@ -202,7 +202,7 @@ export class Opener implements Source {
     return why
   }
 
-  /** Whether this error of work in the background only repeats the failure that was reported. */
+  /** True if a background error only repeats the connection failure that was already reported. */
   isReported(error: Error): boolean {
     return error.message === this.#failure?.error.message
   }
@@ -228,7 +228,7 @@ export class Opener implements Source {
     const { signal } = options
     const onDisconnect = (error: Error): void => {
       options.onDisconnect()
-      // After silence another endpoint takes the watch, and a new client would try the silent one again.
+      // Keep the client after a silent endpoint: it fails over, while a new one would try it again.
       if (this.#holds === 0 && !error.message.endsWith(SILENT)) this.#quieten()
     }
     const opened = this.#connected(Number.POSITIVE_INFINITY, signal).then((client) =>
@@ -245,7 +245,7 @@ export class Opener implements Source {
 
   async #send<T>(isRead: boolean, request: (client: EtcdClient) => Promise<T>): Promise<T> {
     const client = this.#client ?? (await this.#connected(WAIT_MS_MAX))
-    // The node would refuse it too, but the client would retry beyond the deadline of a short call.
+    // Fail fast. The node would reject it too, but the client would retry past a short deadline.
     const joining = this.#holds > 0 && this.#connection?.joining?.()
     if (joining) throw new ClientError('Unavailable', joining)
     try {
@@ -266,7 +266,7 @@ export class Opener implements Source {
     }
   }
 
-  /** Rejects with ClientError. */
+  /** Waits for a connection and returns its client. Rejects with a ClientError. */
   async #connected(waitMs: number, signal?: AbortSignal): Promise<EtcdClient> {
     for (const endsAt = performance.now() + waitMs; ; ) {
       if (this.#isClosed || signal?.aborted)
@@ -310,7 +310,7 @@ export class Opener implements Source {
     if (this.#isRetiring) this.retire()
   }
 
-  /** Closes the client, whose attempts would keep the process from ending. */
+  /** Closes the client, because its retries would keep the process alive. */
   #quieten(): void {
     this.#dropClient()
     this.#quiet ??= setTimeout(() => {
@@ -410,7 +410,7 @@ export class Opener implements Source {
     this.#failure = { error, at }
     this.#why = error.message
     this.#wake()
-    // What the listener throws must not end the attempts.
+    // Call the listener asynchronously, so that an exception cannot stop the reconnect loop.
     if (isNew) queueMicrotask(() => this.#onError(error))
   }
 }

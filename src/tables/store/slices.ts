@@ -1,14 +1,14 @@
-/** Spreads work over turns of the event loop, so that an embedded node keeps its heartbeats. */
+/** Runs work in time slices, yielding to the event loop so that an embedded node can heartbeat. */
 import { afterMicrotasks, nextTurn } from './waiting.js'
 
 export class Slices {
   readonly #sliceMs: number
-  /** Two stacks make a queue. */
+  /** A FIFO queue, implemented as two stacks. */
   #arrived: (() => void)[] = []
   #leaving: (() => void)[] = []
   #isActive = false
   #isPaused = false
-  /** Null until a step runs in this turn. */
+  /** The end of the current slice. Null until a step runs in this turn of the event loop. */
   #endsAt: number | null = null
 
   constructor(sliceMs: number) {

@@ -1,7 +1,7 @@
 /**
- * The store at one revision. The store of a node in this process is read directly. Otherwise the
- * first request determines the revision, the reads of one turn of the event loop share a request,
- * and none is sent twice. The holder of a directory is asked first, which costs less than a request.
+ * A consistent view of the store at one revision. It reads an in-process node's store directly.
+ * Otherwise the first request fixes the revision, and reads are cached and batched per event loop
+ * turn. With a shared directory it first asks the holder, which is cheaper than an etcd request.
  */
 import { AsyncResource } from 'node:async_hooks'
 import { TIMER_MS_MAX } from '../../base/timers.js'
@@ -25,15 +25,15 @@ import {
 import { nextTurn } from './waiting.js'
 
 const READS_PER_REQUEST_MAX = 120
-/** A request ends this long before its last caller does, which can then report the cause. */
+/** A request times out this long before its last caller, which can then report the cause. */
 const MARGIN_MS = 100
-/** A confirmation or an answer of the holder is late after about half of the callers' time, or after this. */
+/** The longest wait for a confirmation or for the holder before `#hedge` also sends a request. */
 const LATE_MS_MAX = 5_000
-/** At a time, once the revision is known. */
+/** The maximum number of concurrent requests, once the revision is known. */
 const REQUESTS_MAX = 4
-/** An answer is encoded and decoded in one piece, so a long list takes several. */
+/** Long lists are fetched in pages, because encoding or decoding a response blocks the thread. */
 const PAGE_LENGTH = 5_000
-/** The result of a read of a path whose budget was spent before. */
+/** The result of a Get that was skipped because its byte budget was already exhausted. */
 const SKIPPED: readonly Entry[] = []
 
 interface Read {
@@ -43,32 +43,32 @@ interface Read {
 }
 
 export class Snapshot {
-  /** How many it has sent. */
+  /** The number of requests sent so far. */
   requests = 0
-  /** 0 until the first answer. */
+  /** The snapshot's revision, or 0 until the first read has fixed it. */
   revision = 0
-  /** From then on it may miss what was committed before a new call. */
+  /** Once this is true, new calls must not share the snapshot: it may miss earlier commits. */
   hasBegun = false
-  /** When the last of its callers gives up, by `performance.now`. */
+  /** The latest deadline of the snapshot's callers, on the `performance.now` clock. */
   endsAt = 0
-  /** Its callers are content with the node's store if that has this revision. */
+  /** The node's store may be read without confirmation if it has at least this revision. */
   sufficient: number = Number.POSITIVE_INFINITY
-  /** It has taken the node's store as it was, so it may miss what was committed before its calls. */
+  /** The leader has not confirmed the snapshot, so it may miss commits that preceded its calls. */
   isUnconfirmed = false
-  /** Its functions may write, and then need the list of indexes. */
+  /** The snapshot's functions may write, in which case they need the index catalog. */
   isForWrites = false
   readonly store: Store
   readonly #slices: Slices
   readonly #isStale: boolean
   readonly #known = new Map<string, Promise<readonly Entry[]>>()
-  /** What reads with a budget have found, by path. */
+  /** Caches the entries that reads with a byte budget have returned, by path. */
   #fetched: Map<string, readonly Entry[]> | undefined
   readonly #waiting: Read[] = []
-  /** Otherwise all that a request sets off would count as a part of the function that read first. */
+  /** Keeps shared requests out of the async context of the function that happened to read first. */
   readonly #scope = new AsyncResource('quorate.tables')
   #direct: Direct | null = null
   #isFetching = false
-  /** False once the holder has left a read to a request, as it would probably do again. */
+  /** False once a read had to fall back to a request, because later reads probably would too. */
   #asksHolder = true
 
   constructor(store: Store, slices: Slices, isStale = false) {
@@ -82,12 +82,12 @@ export class Snapshot {
     return this.#direct !== null
   }
 
-  /** Null unless it reads directly. Snapshots with the same reader find the same. */
+  /** The local store's reader, or null. Snapshots with the same reader see the same data. */
   get reader(): RevisionReader | null {
     return this.#direct?.reader ?? null
   }
 
-  /** Takes the own store as it is, if that is recent enough. Otherwise the first read decides. */
+  /** Uses the local store if it is recent enough. Otherwise the first read fixes the revision. */
   begin(): void {
     const { own } = this.store
     if (own === null || this.revision > 0) return
@@ -97,10 +97,10 @@ export class Snapshot {
     else this.isUnconfirmed = this.#take(own, this.sufficient, 0)
   }
 
-  /** Resolves with whether nothing was committed after its revision and before this call. */
+  /** Asks the leader for confirmation. Resolves with true if the snapshot is still up to date. */
   async confirm(): Promise<boolean> {
     const { own } = this.store
-    // It leaves time for another attempt.
+    // Use half of the remaining time, to leave time for another attempt.
     const isConfirmed =
       own !== null && this.#mayConfirm(own) && (await own.confirm(this.#leftMs / 2))
     this.isUnconfirmed = !isConfirmed || this.#direct?.isLatestOf(own) !== true
@@ -113,12 +113,12 @@ export class Snapshot {
     return this.#read(path, { type: 'Get', path })
   }
 
-  /** Returns those that exist. */
+  /** Returns the entries of the paths that exist. */
   async getAll(paths: readonly string[]): Promise<readonly Entry[]> {
     return (await Promise.all(paths.map((path) => this.get(path)))).flat()
   }
 
-  /** Returns the entry of each of the first paths, until they have so many bytes. `get` then knows them. */
+  /** Reads the paths in order until their values reach `bytes`, and caches them for `get`. */
   async getFirst(paths: readonly string[], bytes: number): Promise<(Entry | undefined)[]> {
     const budget = new Budget(bytes)
     const sent = this.isDirect ? [] : await this.#getWithin(paths, bytes)
@@ -144,7 +144,7 @@ export class Snapshot {
     return entries
   }
 
-  /** As `list`, and keeps nothing. So one run can pass any number of keys. */
+  /** Like `list`, but caches nothing, so that one run can scan any number of keys. */
   async scan(
     span: Span,
     limit: number,
@@ -166,9 +166,9 @@ export class Snapshot {
     return this.#read(JSON.stringify([span.from, span.to]), { type: 'Count', span })
   }
 
-  /** Answers arrive in any order, so the paths of each request have a budget of their own. */
+  /** Gives each request its own byte budget, because responses can arrive in any order. */
   async #getWithin(paths: readonly string[], bytes: number): Promise<(readonly Entry[])[]> {
-    // The first read decides whether the own store is read directly, which needs no budgets.
+    // The first read decides whether the local store is read directly, which needs no budgets.
     if (this.store.own !== null && paths[0] !== undefined) await this.get(paths[0])
     if (this.isDirect) return []
     let budget: Budget | undefined
@@ -210,7 +210,7 @@ export class Snapshot {
     if (known !== undefined) return known
     const entries = this.#send(query)
     this.#known.set(name, entries)
-    // A write would otherwise ask for it in a request of its own.
+    // Prefetch the index catalog, which a write would otherwise need a separate request for.
     const { own, catalog } = this.store
     if (this.isForWrites && this.#known.size === 1 && own === null && catalog?.indexes.length !== 0)
       this.get(CATALOG).catch(() => {})
@@ -255,7 +255,7 @@ export class Snapshot {
     this.#isFetching = false
   }
 
-  /** Over PBFT a confirmation takes an entry, and a request without rights takes none. */
+  /** Checks permissions first, because under PBFT a confirmation would waste a log entry. */
   #mayConfirm(own: OwnStore): boolean {
     return own.isLed && own.mayRead({ key: this.store.prefix + FORMAT.path, end: '' })
   }
@@ -274,7 +274,7 @@ export class Snapshot {
     return leftMs > 0 ? Math.min(leftMs, TIMER_MS_MAX) : TIMER_MS_MAX
   }
 
-  /** Returns whether it reads directly now. Less than the revision `known` means a restore. */
+  /** Switches to direct reads if possible. A revision below `known` indicates a restore. */
   #take(own: OwnStore, revisionMin: number, known: number): boolean {
     const { store } = this
     const reader = own.applied()
@@ -310,7 +310,7 @@ export class Snapshot {
     })
   }
 
-  /** As `#take`, for the first answer of the holder. */
+  /** Fixes the revision from the holder's first response. Returns false for an unknown format. */
   #beginWith(answer: BatchAnswer, known: number): boolean {
     if (!isKnownFormat(answer.results.at(-1) ?? [])) return false
     if (answer.isConfirmed && answer.revision < known) this.store.noteRestore(answer.revision)
@@ -321,8 +321,9 @@ export class Snapshot {
   }
 
   /**
-   * Sends a request if `use` returns false. It also does so if `asked` is late, since only the error of
-   * a request tells the callers why. The first answer counts, so a slow cluster still has all their time.
+   * Waits for `asked`, and falls back to a request if `use` returns false or `asked` is late. Only
+   * a request reports the cause of a failure. The first response wins, so a slow cluster loses no
+   * time.
    */
   #hedge<T>(reads: Read[], asked: Promise<T>, use: (answer: T) => boolean): Promise<void> {
     const { revision } = this
@@ -346,7 +347,7 @@ export class Snapshot {
     })
   }
 
-  /** Any member can answer for a known revision by itself, unless it is behind. */
+  /** Reads by Txn. Any member that has the known revision can serve it, so it is serializable. */
   async #fetch(reads: Read[], serializable = this.#isStale || this.revision > 0): Promise<void> {
     const store = this.store
     const { revision } = this
@@ -364,7 +365,7 @@ export class Snapshot {
           ...(reads.some(hasBudget) && BUDGETED_ANSWER),
         },
       )
-      // The node's own answer has come first (`#hedge`).
+      // The local store or the holder responded first (`#hedge`).
       if (revision !== this.revision) return
       if (revision === 0) requireFormat(store.entriesOf(answer.responses.at(-1)))
       this.revision ||= answer.revision

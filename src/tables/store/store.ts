@@ -1,4 +1,4 @@
-/** All that tables need of a cluster, in terms of paths. Its requests reject with a TablesError. */
+/** The tables' access to the key-value store, by path. Its requests reject with a TablesError. */
 import type { OwnCallOptions } from '../../client/etcd/calls.js'
 import type { EtcdClient } from '../../client/etcd/client.js'
 import { isSerializable, op } from '../../client/etcd/txn.js'
@@ -24,16 +24,16 @@ import { median } from './waiting.js'
 const SAMPLES = 5
 const PREFIX_BYTES_MAX = 256
 export const SCRATCH_BYTES: number = 16 * 1024
-/** The tables repeat what has failed, so a write need not wait for a silent endpoint. */
+/** The tables retry failed requests themselves, so a write need not wait for a silent endpoint. */
 const REPEATED: OwnCallOptions = { endsIfSilent: true }
 
-/** The part of an EtcdClient that is used. */
+/** The subset of EtcdClient that the tables use, with optional faster ways to read. */
 export interface Source extends Pick<EtcdClient, 'txn' | 'grant'> {
-  /** The program uses the tables until it calls the result, which it does once (opener.ts). */
+  /** Marks the tables as in use until the returned function is called, exactly once (opener.ts). */
   hold?(): () => void
-  /** If the node is in this process, and may be read directly. */
+  /** Present if the node runs in this process and may be read directly. */
   readonly [OWN_STORE]?: OwnStore | null | undefined
-  /** If the node is in another process of the directory, which reads for this one. */
+  /** Present if another process holds the directory and serves batched reads for this one. */
   readonly holderStore?: HolderStore | null
   watch(
     key: Uint8Array,
@@ -44,31 +44,31 @@ export interface Source extends Pick<EtcdClient, 'txn' | 'grant'> {
 export interface Entry {
   readonly path: string
   readonly text: string
-  /** The revision that wrote it. */
+  /** The key's mod revision. */
   readonly revision: number
 }
 
 export class Store {
   readonly source: Source
   readonly counters = new Counters()
-  /** Called when the revision has gone back, as after a restore. */
+  /** Called when the store's revision has decreased, as it does after a restore. */
   onRestore = (): void => {}
-  /** Called whenever a read finds a list of indexes. */
+  /** Called whenever a read finds an index catalog. */
   onCatalog = (): void => {}
-  /** The indexes as they were last read, or null after a sign that they may have changed. */
+  /** The cached index catalog, or null if it may have changed. */
   catalog: {
     readonly revision: number
     readonly text: string | undefined
     readonly indexes: readonly StoredIndex[]
   } | null = null
-  /** What the last look at the fence has found, and the reader of its snapshot. */
+  /** The cached result of the last fence check (engine/fence.ts), valid for this reader. */
   fence: { readonly reader: RevisionReader; readonly found: readonly (readonly Entry[])[] } | null =
     null
-  /** One character for each byte. */
+  /** The key prefix of the tables, as a Latin-1 string with one character per byte. */
   readonly prefix: string
-  /** Direct reads copy small values here on their way to a text. */
+  /** A reusable buffer in which direct reads decode small values. */
   readonly scratch: Buffer = Buffer.alloc(SCRATCH_BYTES)
-  /** The readers of the own store that have shown a known format. */
+  /** The local store's readers for which the format version has been checked. */
   readonly accepted: WeakSet<RevisionReader> = new WeakSet()
   #revision = 0
   #roundTripsMs: number[] = []
@@ -86,12 +86,12 @@ export class Store {
     return this.source.holderStore ?? null
   }
 
-  /** The highest that it has seen since the last restore. */
+  /** The highest revision seen since the last restore. */
   get revision(): number {
     return this.#revision
   }
 
-  /** The median of the last requests. */
+  /** The median round-trip time of recent requests. */
   get roundTripMs(): number {
     return median(this.#roundTripsMs)
   }
@@ -109,7 +109,7 @@ export class Store {
     return op.get(this.keyOf(what.from), { ...options, rangeEnd: this.keyOf(what.to) })
   }
 
-  /** Undefined deletes. */
+  /** Returns a Put, or a DeleteRange if `text` is undefined. */
   set(path: string, text: string | undefined, lease = '0'): RequestOp {
     const key = this.keyOf(path)
     return text === undefined ? op.delete(key) : put(key, Buffer.from(text), lease)
@@ -146,7 +146,7 @@ export class Store {
     }
   }
 
-  /** A linearizable read has found a lower revision than was known before it. */
+  /** Records a restore: a linearizable read returned a lower revision than an earlier one. */
   noteRestore(revision: number): void {
     this.#revision = revision
     this.catalog = null
@@ -161,14 +161,14 @@ export class Store {
     return (await this.source.grant(seconds, id, REPEATED).catch(this.#translate)).ID
   }
 
-  /** A program that has passed a node does not know of its client. */
+  /** An application that passed a node never saw its client, so the message also names the node. */
   readonly #translate = (cause: Error & { readonly kind?: string }): never => {
     if (cause.kind !== 'Closed' || this.own?.isOpen !== false) translate(cause)
     throw new TablesError('Closed', 'the node or its client is closed', { cause })
   }
 }
 
-/** As `op.put`, without the checks of a program's arguments. */
+/** Like `op.put`, but skips the validation of arguments. */
 function put(key: Uint8Array, value: Uint8Array, lease: string): RequestOp {
   const request = { key, value, lease, prevKv: false, ignoreValue: false, ignoreLease: false }
   return { request: { $case: 'requestPut', value: request } }
@@ -193,7 +193,7 @@ export function requirePrefix(prefix: string): void {
   throw new TablesError('Invalid', message)
 }
 
-/** Stands for the result of a count. */
+/** Encodes a count as an entry, so that all reads have the same result type. */
 export const countEntry = (count: number): Entry => ({ path: '', text: `${count}`, revision: 0 })
 
 export const isKnownFormat = ([stored]: readonly Entry[]): boolean =>
@@ -211,7 +211,7 @@ export const isFull = (error: unknown): boolean =>
 export const hasLostLease = (error: unknown): boolean =>
   messageOf(error).endsWith(KV_ERRORS.leaseNotFound.message)
 
-/** By the kind of a ClientError. Any other is `Refused`. */
+/** Maps the kinds of ClientError to those of TablesError. All other kinds become `Refused`. */
 const KINDS: Readonly<Record<string, TablesErrorKind>> = {
   NoLeader: 'Unavailable',
   Unavailable: 'Unavailable',
@@ -220,10 +220,10 @@ const KINDS: Readonly<Record<string, TablesErrorKind>> = {
   Indeterminate: 'Indeterminate',
   Closed: 'Closed',
 }
-/** Another attempt has another revision or lease. */
+/** Errors that are transient here, because a retry uses a different revision or lease. */
 const PASSING = [KV_ERRORS.futureRevision, KV_ERRORS.leaseNotFound]
 
-/** Does not ask for the class: a program may `require` its client and `import` the tables. */
+/** Avoids `instanceof`: an application may `require` its client but `import` the tables. */
 function translate(cause: Error & { readonly kind?: string }): never {
   let kind = KINDS[cause.kind ?? 'Indeterminate'] ?? 'Refused'
   if (kind === 'Unavailable' && isFull(cause)) kind = 'Refused'

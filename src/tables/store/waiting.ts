@@ -5,28 +5,28 @@ import { backoffMs } from '../../consensus/client/retry.js'
 const PAUSE_MS_MIN = 10
 const PAUSE_MS_MAX = 500
 
-/** Whether Jest or Vitest has replaced this function by one that waits for the test to move the time. */
+/** True if Jest or Vitest has replaced this timer function with a fake one. */
 export function isFake(timer: object): boolean {
   return 'clock' in timer
 }
 
-/** Not `setImmediate`, which the fake timers of a program's tests would never call. */
+/** Yields to the event loop. Avoids `setImmediate`, which an application's tests may have faked. */
 export function nextTurn(): Promise<void> {
   return scheduler.yield()
 }
 
-/** Calls back when no promise can go on, and before any timer or I/O is handled. */
+/** Calls back once the microtask queue is empty, before any timer or I/O callback runs. */
 export function afterMicrotasks(callback: () => void): void {
   if (isFake(nextTick)) void nextTurn().then(callback)
   else void Promise.resolve().then(() => nextTick(callback))
 }
 
-/** What awaits it does not go on, and no rejection is left unhandled. */
+/** Never settles. This stops the code that awaits it without causing an unhandled rejection. */
 export function never(): Promise<never> {
   return new Promise(() => {})
 }
 
-/** A promise that knows whether anything waits for it. `await` calls `then` only of a subclass. */
+/** A promise that records whether it was awaited. `await` calls `then` only on a subclass. */
 export class WatchedPromise<T> extends Promise<T> {
   static override readonly [Symbol.species] = Promise
   isAwaited = false
@@ -40,19 +40,19 @@ export class WatchedPromise<T> extends Promise<T> {
     return super.then(resolved, rejected)
   }
 
-  /** Handles a rejection without counting as a wait. */
+  /** Handles a rejection without setting `isAwaited`. */
   onRejection(handle: (error: unknown) => void): void {
     void super.then(undefined, handle)
   }
 }
 
-/** Waits before another attempt. */
+/** Waits before a retry, with exponential backoff. */
 export function pause(failures: number): Promise<void> {
   const ms = backoffMs(PAUSE_MS_MIN, PAUSE_MS_MAX, failures)
   return new Promise((resolve) => setTimeout(resolve, ms))
 }
 
-/** The lower one of an even number, and 0 of none. */
+/** Returns the lower median, or 0 for an empty array. */
 export function median(times: readonly number[]): number {
   return [...times].sort((a, b) => a - b)[(times.length - 1) >> 1] ?? 0
 }
@@ -71,7 +71,7 @@ export class Sleeper {
       }
       const timer = ms === undefined ? undefined : setTimeout(end, ms, false)
       if (!ref) timer?.unref()
-      // V8 would create a function that is assigned to a property in its old generation.
+      // V8 would allocate a function literal that is assigned to a property in the old generation.
       this.#wake = end.bind(null, true)
     })
   }
