@@ -6,7 +6,7 @@ import type { IndexReport, StoredIndex, VerifyOptions } from './api/index-api.js
 import type { CronOptions, ListedCron } from './api/job-api.js'
 import { optionCheck } from './api/options.js'
 import type { RewriteOptions, RewriteReport } from './api/rewrite-api.js'
-import { RULE, type Run } from './commit/run.js'
+import { type Run, TRANSACTION_RULE } from './commit/run.js'
 import { Engine } from './engine/engine.js'
 import { expirySchedule } from './engine/expiry.js'
 import { LiveQueries } from './engine/live.js'
@@ -392,10 +392,10 @@ function ofJob<R>(change: Change<R>): Change<R> {
   }
 }
 
-const isNested = (): boolean => CALLING.getStore()?.isCalling === true
+const isNested = (): boolean => CALLING.getStore()?.isFunctionRunning === true
 
 /** The inner call would commit whatever becomes of the outer one, and again in each of its runs. */
 async function refuseNested(call: string): Promise<never> {
-  const message = `\`${call}\` was called by the function of another call, so pass its tables on: ${RULE}`
+  const message = `\`${call}\` was called by the function of another call, so pass its tables on: ${TRANSACTION_RULE}`
   throw new TablesError('Invalid', message)
 }

@@ -14,7 +14,7 @@ import type * as api from './api/api.js'
 import { TablesError } from './api/errors.js'
 import { optionCheck } from './api/options.js'
 import { Database } from './database.js'
-import { Opener, type Place } from './store/opener.js'
+import { Opener, type StoreLocation } from './store/opener.js'
 
 /** What other stores and shells take for something else than the name of a folder. */
 const HABITS = [
@@ -68,7 +68,7 @@ export interface OpenedCloseOptions extends api.CloseOptions {
  * export const db = openTables({ endpoints: ['10.0.0.1:2379'] }, { visits: table<number>() })
  */
 export function openTables<L extends api.Layout>(
-  place: DirectoryOptions | EtcdClientOptions,
+  location: DirectoryOptions | EtcdClientOptions,
   layout: L,
   options?: api.TablesOptions,
 ): OpenedTables<L>
@@ -124,8 +124,8 @@ function unexpected(): TablesError {
   return new TablesError('Invalid', `expected ${expected}`)
 }
 
-function directoryOf(options: DirectoryOptions): Place {
-  let directory: Place | undefined
+function directoryOf(options: DirectoryOptions): StoreLocation {
+  let directory: StoreLocation | undefined
   const { archive, peers, protocol } = options
   return {
     confirmsArchive:
@@ -138,7 +138,7 @@ function directoryOf(options: DirectoryOptions): Place {
   }
 }
 
-function serverOf(options: EtcdClientOptions): Place {
+function serverOf(options: EtcdClientOptions): StoreLocation {
   return {
     async connect() {
       const tls = options.tls === undefined ? {} : { tls: clientTls(options.tls) }
@@ -178,13 +178,13 @@ class OpenedDatabase<L extends api.Layout> extends Database<L> implements Opened
   /** Its entries of `replaceable`. */
   readonly #entries = new Map<string, () => void>()
 
-  constructor(place: Place, where: string, layout: L, options: api.TablesOptions) {
+  constructor(location: StoreLocation, where: string, layout: L, options: api.TablesOptions) {
     const report = options?.onError ?? ((error: Error) => console.error(error))
-    const opener = new Opener(place, report)
+    const opener = new Opener(location, report)
     const onError = (error: Error) => void (opener.isReported(error) || report(error))
     super(opener, layout, { ...options, onError }, () => Date.now())
     this.#opener = opener
-    this.#confirmsArchive = place.confirmsArchive === true
+    this.#confirmsArchive = location.confirmsArchive === true
     this.#onError = report
     this.#name = JSON.stringify([where, options?.prefix ?? '/tables/'])
     let isFirstUse = true
@@ -193,13 +193,13 @@ class OpenedDatabase<L extends api.Layout> extends Database<L> implements Opened
       if (isFirstUse)
         this.#replace('connection', () => {
           this.keeper.isReplaced = true
-          opener.retire()
+          opener.suspendWhenIdle()
         })
       isFirstUse = false
     }
     opener.onHolding = (isHolder) => {
-      if (isHolder) process.on('beforeExit', opener.rest)
-      else process.off('beforeExit', opener.rest)
+      if (isHolder) process.on('beforeExit', opener.suspend)
+      else process.off('beforeExit', opener.suspend)
     }
   }
 

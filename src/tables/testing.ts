@@ -68,7 +68,7 @@ class TestDatabase<L extends Layout> extends Database<L> {
   protected override bind<R>(change: (tx: Tx<L>) => R | Promise<R>): Change<R> {
     const bound = super.bind(change)
     return async (transaction) => {
-      await transaction.run.rehearse(async () => bound(transaction))
+      await transaction.run.dryRun(async () => bound(transaction))
       return bound(transaction)
     }
   }

@@ -13,10 +13,10 @@ export const BUGS: Bugs = {
     },
   },
   'tables-late-call-drops-its-group': {
-    file: 'tables/commit/line.ts',
+    file: 'tables/commit/commit-queue.ts',
     find: 'if (members.some(({ write }) => !write.isWaiting)) continue',
     replace: 'if (head.some((write) => write.call.isOver)) return',
-    // Without a pace the line refuses no call early.
+    // Without a pace the queue rejects no call early.
     also: [
       { find: 'await this.#attempt(', replace: 'next.lane.interrupted(); await this.#attempt(' },
     ],
@@ -27,7 +27,7 @@ export const BUGS: Bugs = {
     },
   },
   'tables-conflict-stays-in-its-group': {
-    file: 'tables/commit/line.ts',
+    file: 'tables/commit/commit-queue.ts',
     find: '++write.conflicts > SHARED_CONFLICTS_MAX',
     replace: '++write.conflicts > 1_000 * SHARED_CONFLICTS_MAX',
     why: 'One write that keeps conflicting fails every commit of its process.',
@@ -38,8 +38,8 @@ export const BUGS: Bugs = {
   },
   'tables-renewals-wait-behind-calls': {
     file: 'tables/engine/engine.ts',
-    find: "this.#claims.write(call, body, 'jobs')",
-    replace: "(this.#claims && this.#line).write(call, body, 'calls')",
+    find: "this.#claimQueue.write(call, body, 'jobs')",
+    replace: "(this.#claimQueue && this.#queue).write(call, body, 'calls')",
     why: 'A burst of writes delays the renewal of claims, so a sound job runs twice.',
     caughtBy: { mode: 'raft-progress' },
   },
@@ -54,7 +54,7 @@ export const BUGS: Bugs = {
     },
   },
   'tables-jobs-without-reserve': {
-    file: 'tables/commit/line.ts',
+    file: 'tables/commit/commit-queue.ts',
     find: '!members.some(addsData), isAwaited',
     replace: 'members.every(({ run }) => !storesValues(run)), isAwaited',
     why: 'Claims do not ask for the reserve, so a full store never drains.',

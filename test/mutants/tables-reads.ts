@@ -89,7 +89,7 @@ export const BUGS: Bugs = {
   },
   'tables-batch-counts-as-confirmed': {
     file: 'tables/store/snapshot.ts',
-    find: 'this.isUnconfirmed = !answer.isConfirmed',
+    find: 'this.isUnconfirmed = !response.isConfirmed',
     replace: '',
     why: 'A function of a second process that writes nothing reports what an old store has.',
     caughtBy: {
@@ -98,15 +98,15 @@ export const BUGS: Bugs = {
   },
   'tables-batch-of-any-format': {
     file: 'tables/store/snapshot.ts',
-    find: 'if (!isKnownFormat(answer.results.at(-1) ?? [])) return false',
+    find: 'if (!isKnownFormat(response.results.at(-1) ?? [])) return false',
     replace: '',
     why: 'A second process reads tables of a later format.',
     caughtBy: { test: { file: 'tables/direct.test.ts', title: 'refuses a newer format' } },
   },
   'tables-late-answer-moves-the-snapshot': {
     file: 'tables/store/snapshot.ts',
-    find: "state !== 'ended' && revision === this.revision && use(answer)",
-    replace: 'use(answer)',
+    find: "state !== 'ended' && revision === this.revision && use(response)",
+    replace: 'use(response)',
     why: 'A late confirmation changes the revision that a request has chosen.',
     caughtBy: { test: { file: 'tables/direct.test.ts', title: 'a late request that comes first' } },
   },

@@ -48,8 +48,8 @@ export const BUGS: Bugs = {
     caughtBy: { mode: 'raft-tables' },
   },
   'tables-group-ignores-its-writes': {
-    file: 'tables/commit/line.ts',
-    find: 'if (group.outdates(ran.run))',
+    file: 'tables/commit/commit-queue.ts',
+    find: 'if (group.outdates(executed.run))',
     replace: 'if (group.writes.size < 0)',
     why: 'A function does not see the writes of those before it in the same commit.',
     caughtBy: { mode: 'raft-tables' },
@@ -182,7 +182,7 @@ export const BUGS: Bugs = {
     },
   },
   'tables-idle-write-unconfirmed': {
-    file: 'tables/commit/line.ts',
+    file: 'tables/commit/commit-queue.ts',
     find: 'group.isEmpty ? run.steps > 0 : !isCheckedByCommit(run)',
     replace: '!isCheckedByCommit(run)',
     why: 'A function that writes nothing, or throws, reports what an old store has.',

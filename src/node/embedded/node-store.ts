@@ -55,7 +55,7 @@ export class NodeStore implements OwnStore {
     )
   }
 
-  get isLed(): boolean {
+  get hasLeader(): boolean {
     const { replica, status } = this.#node
     const isHeard = replica.leader !== null && replica.core?.isLeaderSilent !== true
     return this.isOpen && isHeard && (status.joining() ?? status.cannotOrder()) === null

@@ -3,7 +3,7 @@
  * An answer is such an array, a line feed, and the texts of all entries, which so need no escapes.
  */
 import type { Query } from '../../tables/store/direct.js'
-import type { BatchAnswer, ReadBatch } from '../../tables/store/holder-store.js'
+import type { BatchResponse, ReadBatch } from '../../tables/store/holder-store.js'
 
 /** The holder names it in its offer. Any change of the messages needs a new one, since releases mix. */
 export const BATCH_FORMAT = 1
@@ -23,13 +23,13 @@ export function encodeBatch(id: number, batch: ReadBatch): Buffer {
   })
   // JSON has null in place of infinity.
   return framed(
-    JSON.stringify([id, prefix, revision, isStale, batch.sufficient, timeoutMs, queries]),
+    JSON.stringify([id, prefix, revision, isStale, batch.revisionMin, timeoutMs, queries]),
   )
 }
 
 /** Throws if the message is malformed. */
 export function decodeBatch(message: Buffer): { id: number; batch: ReadBatch } {
-  const [id, prefix, revision, isStale, sufficient, timeoutMs, queries] = JSON.parse(
+  const [id, prefix, revision, isStale, revisionMin, timeoutMs, queries] = JSON.parse(
     message.toString(),
   )
   const batch = {
@@ -37,13 +37,13 @@ export function decodeBatch(message: Buffer): { id: number; batch: ReadBatch } {
     queries: queries.map(queryOf),
     revision: countOf(revision),
     isStale: isStale === true,
-    sufficient: sufficient === null ? Number.POSITIVE_INFINITY : countOf(sufficient),
+    revisionMin: revisionMin === null ? Number.POSITIVE_INFINITY : countOf(revisionMin),
     timeoutMs: countOf(timeoutMs),
   }
   return { id: countOf(id), batch }
 }
 
-export function encodeAnswer(id: number, answer: BatchAnswer | null): Buffer {
+export function encodeAnswer(id: number, answer: BatchResponse | null): Buffer {
   if (answer === null) return framed(`[${id}]\n`)
   let texts = ''
   const results = answer.results.map((entries) =>
@@ -56,7 +56,7 @@ export function encodeAnswer(id: number, answer: BatchAnswer | null): Buffer {
 }
 
 /** Throws if the message is malformed. */
-export function decodeAnswer(message: Buffer): { id: number; answer: BatchAnswer | null } {
+export function decodeAnswer(message: Buffer): { id: number; answer: BatchResponse | null } {
   const whole = message.toString()
   let end = whole.indexOf('\n') + 1
   const [id, revision, isConfirmed, found]: WireAnswer = JSON.parse(whole.slice(0, end))

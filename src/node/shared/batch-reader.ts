@@ -1,8 +1,8 @@
 /** Reads the holder's store for the tables of another process, by the same rules as for its own. */
 import { FORMAT } from '../../tables/format/paths.js'
 import { Budget } from '../../tables/store/budget.js'
-import { Direct } from '../../tables/store/direct.js'
-import type { BatchAnswer, HolderStore, ReadBatch } from '../../tables/store/holder-store.js'
+import { DirectReader } from '../../tables/store/direct.js'
+import type { BatchResponse, HolderStore, ReadBatch } from '../../tables/store/holder-store.js'
 import type { OwnStore } from '../../tables/store/own-store.js'
 import { Slices } from '../../tables/store/slices.js'
 import { type Entry, SCRATCH_BYTES } from '../../tables/store/store.js'
@@ -30,21 +30,21 @@ export class BatchReader implements HolderStore {
     this.#isJoining = isJoining
   }
 
-  async read(batch: ReadBatch): Promise<BatchAnswer | null> {
+  async read(batch: ReadBatch): Promise<BatchResponse | null> {
     if (this.#isJoining()) return null
     const own = this.#own
     const { prefix, revision } = batch
     let isConfirmed = revision === 0 && own.isCurrent
     if (revision === 0 && !isConfirmed && !batch.isStale) {
-      if (!own.isLed || !own.mayRead({ key: prefix + FORMAT.path, end: '' })) return null
-      isConfirmed = (own.applied()?.revision ?? 0) < batch.sufficient
+      if (!own.hasLeader || !own.mayRead({ key: prefix + FORMAT.path, end: '' })) return null
+      isConfirmed = (own.applied()?.revision ?? 0) < batch.revisionMin
       if (isConfirmed && !(await own.confirm(batch.timeoutMs))) return null
     }
     const applied = own.applied()
     // After a take-over, the new holder may not have applied what the former one has served.
     if (applied === null || applied.revision < revision) return null
     const reader = revision === 0 ? applied : applied.at(revision)
-    const direct = new Direct({ prefix, scratch: this.#scratch }, own, reader, this.#slices)
+    const direct = new DirectReader({ prefix, scratch: this.#scratch }, own, reader, this.#slices)
     const budget = new Budget(RESULT_BYTES_MAX)
     const results: Entry[][] = []
     for (const query of batch.queries) {

@@ -5,7 +5,7 @@
 import type { Duplex } from 'node:stream'
 import { ByteBudget } from '../../rpc/byte-budget.js'
 import { MessageReader } from '../../rpc/message-reader.js'
-import type { BatchAnswer, HolderStore } from '../../tables/store/holder-store.js'
+import type { BatchResponse, HolderStore } from '../../tables/store/holder-store.js'
 import { decodeAnswer, decodeBatch, encodeAnswer, encodeBatch } from './batch-codec.js'
 
 /** The unanswered batches of a connection. */
@@ -16,7 +16,7 @@ const ANSWER_BYTES_MAX = 4 * 1024 * 1024
 /** Returns the store of the holder at the other end. Its reads do not keep the process from ending. */
 export function holderStoreOn(socket: Duplex): HolderStore {
   /** A batch stays here after its call has ended, or those to a frozen holder would pile up in the socket. */
-  const open = new Map<number, (answer: BatchAnswer | null) => void>()
+  const open = new Map<number, (answer: BatchResponse | null) => void>()
   let lastId = 0
   socket.once('close', () => {
     for (const end of open.values()) end(null)
@@ -49,7 +49,7 @@ export interface BatchService {
 export function serveBatches(socket: Duplex, first: Buffer, service: BatchService): void {
   const { store, unread, onError } = service
   let open = 0
-  const send = (id: number, answer: BatchAnswer | null): void => {
+  const send = (id: number, answer: BatchResponse | null): void => {
     open--
     const message = encodeAnswer(id, answer)
     const { length } = message

@@ -6,7 +6,7 @@ import { unheld } from '../../client/unheld.js'
 import { dataRefused, type NodeError } from '../../replica/errors.js'
 import { SharedPort } from '../../rpc/port.js'
 import { dialSocket } from '../../rpc/socket-stream.js'
-import type { Attempt, Connection } from '../../tables/store/opener.js'
+import type { ConnectAttempt, Connection } from '../../tables/store/opener.js'
 import { isAlone, type NodeConfig } from '../config.js'
 import { startForProgram } from '../create-node.js'
 import { type DirectoryLock, lockDirectory } from '../directory/lock.js'
@@ -43,7 +43,7 @@ export const WAITS = 'its node is '
 export async function hold(
   options: NodeOptions | SoleNodeOptions,
   lock: DirectoryLock,
-  { signal, waitsFor }: Attempt,
+  { signal, waitsFor }: ConnectAttempt,
   /** Set for a command that borrows the directory (borrow.ts). */
   borrowed?: Partial<NodeConfig>,
 ): Promise<Connection & { readonly node: RunningNode }> {

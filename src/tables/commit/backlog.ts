@@ -15,7 +15,7 @@ const WAITING_SHARE = 0.75
 /** Commits per round for a long `calls` lane. With one, jobs and expiry could take two thirds. */
 const COMMITS_PER_TURN = 3
 const TOO_MANY = `${WAITING_MAX} writes are waiting, which is the limit`
-export const BEHIND = 'more writes are waiting in this process than it can commit in time'
+export const OVERLOADED = 'more writes are waiting in this process than it can commit in time'
 
 /** Admission control applies only to `calls`. The producers of the other lanes limit themselves. */
 export type LaneName = 'calls' | 'jobs' | 'expiry' | 'indexes'
@@ -26,10 +26,10 @@ export class Write {
   readonly lane: LaneName
   readonly addedAt = performance.now()
   /** The write is grouped only with writes that have the same key. Set by `Backlog.isolate`. */
-  party = ''
+  groupKey = ''
   conflicts = 0
   /** The write's function is slow and runs in the background, so the queue skips it for now. */
-  isAside = false
+  isDetached = false
   /** The previous run, if it made many sequential reads. The next run prefetches them together. */
   last: Run | null = null
   #resolve: ((outcome: Outcome) => void) | null
@@ -60,7 +60,7 @@ export class Lane {
   /** The expected number of writes per commit while the lane is long. */
   #groupLength = OPERATIONS_MAX
   /** Recent intervals between commit attempts. `#paceMs` is their median. */
-  #gapsMs: number[] = []
+  #intervalsMs: number[] = []
   #paceMs = 0
   #takenAt: number | null = null
 
@@ -70,17 +70,17 @@ export class Lane {
     const now = performance.now()
     this.writes = this.writes.filter(({ isWaiting }) => isWaiting)
     if (this.#takenAt !== null) {
-      this.#gapsMs = [...this.#gapsMs.slice(1 - SAMPLES), now - this.#takenAt]
-      this.#paceMs = median(this.#gapsMs)
+      this.#intervalsMs = [...this.#intervalsMs.slice(1 - SAMPLES), now - this.#takenAt]
+      this.#paceMs = median(this.#intervalsMs)
     }
     const head: Write[] = []
     let error: TablesError | undefined
     for (const [at, write] of this.writes.entries()) {
-      if (write.isAside || write.party !== (head[0] ?? write).party) continue
+      if (write.isDetached || write.groupKey !== (head[0] ?? write).groupKey) continue
       // Shed writes near their deadline, or a long lane would only ever run calls about to expire.
       const isLate = write.call.endsAt - now < Math.min(2 * this.#paceMs, now - write.addedAt)
       if (isLate && this.writes.length - at > this.#headLength) {
-        error ??= new TablesError('Unavailable', BEHIND)
+        error ??= new TablesError('Unavailable', OVERLOADED)
         write.settle({ type: 'Failed', error })
       } else if (head.push(write) === this.#headLength) break
     }
@@ -92,7 +92,7 @@ export class Lane {
   isTooLongFor(timeoutMs: number): boolean {
     const now = performance.now()
     // Until the first attempt completes, its elapsed time is the only estimate of the pace.
-    const paceMs = this.#gapsMs.length > 0 ? this.#paceMs : now - (this.#takenAt ?? now)
+    const paceMs = this.#intervalsMs.length > 0 ? this.#paceMs : now - (this.#takenAt ?? now)
     const waitMs = Math.floor(this.writes.length / this.#groupLength) * paceMs
     if (waitMs <= WAITING_SHARE * timeoutMs) return false
     // The pace may stem from earlier, slower writes, so admit a burst until it has been measured.
@@ -110,7 +110,7 @@ export class Lane {
     this.#takenAt = null
   }
 
-  fitted(count: number, isFull: boolean): void {
+  recordGroup(count: number, isFull: boolean): void {
     this.#headLength = Math.min(isFull ? count + 1 : 2 * this.#headLength, OPERATIONS_MAX)
     this.#groupLength = isFull ? count : this.#headLength
   }
@@ -122,7 +122,7 @@ export class Backlog {
     jobs: new Lane(),
     expiry: new Lane(),
     indexes: new Lane(),
-    parted: new Lane(),
+    isolated: new Lane(),
   }
   #order = Object.values(this.#lanes)
   /** The number of consecutive commit attempts that the `calls` lane has had in this round. */
@@ -133,14 +133,14 @@ export class Backlog {
   }
 
   get isReady(): boolean {
-    return this.#order.some(({ writes }) => writes.some((one) => one.isWaiting && !one.isAside))
+    return this.#order.some(({ writes }) => writes.some((one) => one.isWaiting && !one.isDetached))
   }
 
   /** Returns the reason to reject a new call with this timeout, or null to admit it. */
   refusal(timeoutMs: number): string | null {
-    const { calls, parted } = this.#lanes
-    if (calls.writes.length + parted.writes.length >= WAITING_MAX) return TOO_MANY
-    return calls.isTooLongFor(timeoutMs) ? BEHIND : null
+    const { calls, isolated } = this.#lanes
+    if (calls.writes.length + isolated.writes.length >= WAITING_MAX) return TOO_MANY
+    return calls.isTooLongFor(timeoutMs) ? OVERLOADED : null
   }
 
   add(write: Write): void {
@@ -169,12 +169,12 @@ export class Backlog {
    * writes that failed for the same cause. Writes with an empty cause did not conflict, and go
    * first.
    */
-  part(lane: Lane, causes: ReadonlyMap<Write, string>): void {
-    const { parted } = this.#lanes
+  isolate(lane: Lane, causes: ReadonlyMap<Write, string>): void {
+    const { isolated } = this.#lanes
     lane.writes = lane.writes.filter((write) => !causes.has(write))
-    for (const [write, cause] of causes) write.party = `${write.lane} ${cause}`
+    for (const [write, cause] of causes) write.groupKey = `${write.lane} ${cause}`
     const those = (hasCause: boolean) =>
       [...causes.keys()].filter((write) => (causes.get(write) !== '') === hasCause)
-    parted.writes = [...those(false), ...parted.writes, ...those(true)]
+    isolated.writes = [...those(false), ...isolated.writes, ...those(true)]
   }
 }

@@ -14,7 +14,7 @@ export class Call {
   /** The number of this call's commits that conflicted with another process. */
   conflicts = 0
   /** Why the last attempt failed. */
-  obstacle: unknown
+  lastError: unknown
   /** The deadline, on the `performance.now` clock. */
   endsAt = 0
 
@@ -33,7 +33,7 @@ export class Call {
         settle(value)
       }
       const giveUp = (error: unknown) => end(reject, call.mayCommit ? indeterminate(error) : error)
-      const late = () => giveUp(call.#late(timeoutMs))
+      const late = () => giveUp(call.#timeoutError(timeoutMs))
       const timer = timeoutMs > TIMER_MS_MAX ? undefined : setTimeout(late, timeoutMs)
       const forget = onAbort(signal, () => giveUp(signal?.reason))
       work(call).then(
@@ -44,13 +44,13 @@ export class Call {
   }
 
   /** Records that the last attempt definitely did not commit. */
-  failed(obstacle?: unknown): void {
+  failed(lastError?: unknown): void {
     this.mayCommit = false
-    this.obstacle = obstacle
+    this.lastError = lastError
   }
 
-  #late(timeoutMs: number): TablesError {
-    const cause = this.obstacle
+  #timeoutError(timeoutMs: number): TablesError {
+    const cause = this.lastError
     const why = cause === undefined ? '' : `: ${messageOf(cause)}`
     return new TablesError('Unavailable', `no result within ${timeoutMs} ms${why}`, { cause })
   }

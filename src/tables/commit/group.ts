@@ -45,8 +45,8 @@ export class Group {
     const success = all.map(([, one]) => nested({ compare: [comparisonOf(store, one, readAt)] }))
     const { responses } = success.length === 0 ? { responses: [] } : await store.txn({ success })
     const failed = all.filter((_, at) => {
-      const answer = responses[at]?.response
-      return answer?.$case === 'responseTxn' && !answer.value.succeeded
+      const response = responses[at]?.response
+      return response?.$case === 'responseTxn' && !response.value.succeeded
     })
     return ofRuns.map((conditions) => failed.find(([name]) => conditions.has(name))?.[0] ?? '')
   }

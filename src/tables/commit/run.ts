@@ -21,7 +21,8 @@ const GUARDED_BYTES_MAX = 700_000
 const READS_MAX = 10_000
 /** The number of rows that `convert` processes before it yields to other work. */
 const ROWS_PER_STEP = 500
-export const RULE = 'inside a transaction, await only the tables, and touch nothing else'
+export const TRANSACTION_RULE =
+  'inside a transaction, await only the tables, and touch nothing else'
 const UNAWAITED = 'the function returned before a read: await it, and `update` too'
 
 /** The text to store at each path. Undefined deletes the key. */
@@ -83,7 +84,7 @@ export class Run {
   /** The run's unvalidated listings may come from a snapshot older than the call. */
   acceptsOldHints = false
   /** True until the function settles. An aborted run can end before its function does. */
-  isCalling = true
+  isFunctionRunning = true
   /** The number of sequential rounds of reads. Concurrent reads count as one round. */
   steps = 0
   onStep: (() => void) | null = null
@@ -129,7 +130,7 @@ export class Run {
       }
       this.#end = end
       const ended = (outcome: Outcome<R>): void => {
-        this.isCalling = false
+        this.isFunctionRunning = false
         end(outcome)
       }
       body(this).then(
@@ -316,7 +317,7 @@ export class Run {
   }
 
   /** Tracks an async write. If it fails and was never awaited, the transaction gets its error. */
-  watched<T>(work: Promise<T>): Promise<T> {
+  trackWrite<T>(work: Promise<T>): Promise<T> {
     if (this.#end === null || this.isReadOnly) return work
     const call: WatchedPromise<T> = new WatchedPromise((resolve, reject) =>
       work.then(resolve, (error) => {
@@ -328,13 +329,13 @@ export class Run {
   }
 
   /** False once the run has ended. A call made after the function returned fails the run. */
-  goesOn(path: string): boolean {
+  acceptsCall(path: string): boolean {
     if (this.#refusesCalls && this.#end !== null) this.#fail('Invalid', UNAWAITED, path)
     return this.#end !== null
   }
 
   /** Runs a function and discards its writes and its outcome. */
-  async rehearse(work: () => Promise<unknown>): Promise<void> {
+  async dryRun(work: () => Promise<unknown>): Promise<void> {
     const before = [...this.writes]
     await work().then(
       () => this.requireNoOpenRead(),
@@ -388,7 +389,7 @@ export class Run {
       read.then(
         (result) => {
           this.#openReads--
-          if (this.#call.isOver) this.#end?.({ type: 'Interrupted', error: this.#call.obstacle })
+          if (this.#call.isOver) this.#end?.({ type: 'Interrupted', error: this.#call.lastError })
           this.#expectProgress()
           if (this.#end !== null) resolve(result)
         },
@@ -401,10 +402,14 @@ export class Run {
 
   /** Returns false for a late call. Throwing there would cause an unhandled rejection. */
   #use(path: string): boolean {
-    if (this.#refusesCalls) return this.goesOn(path)
+    if (this.#refusesCalls) return this.acceptsCall(path)
     if (this.#failure !== null) throw this.#failure
     if (this.#end === null)
-      throw new TablesError('Invalid', `the transaction has ended: ${RULE}`, placeOf(path))
+      throw new TablesError(
+        'Invalid',
+        `the transaction has ended: ${TRANSACTION_RULE}`,
+        placeOf(path),
+      )
     this.#lastPath = path
     return true
   }
@@ -417,7 +422,7 @@ export class Run {
     if (this.#openReads > 0 || this.#end === null) return
     afterMicrotasks(() => {
       if (this.#openReads === 0 && this.#end !== null)
-        this.#fail('Invalid', `the function hangs: ${RULE}`)
+        this.#fail('Invalid', `the function hangs: ${TRANSACTION_RULE}`)
     })
   }
 

@@ -72,12 +72,12 @@ export class Writer {
       } catch (error) {
         isInDoubt ||= hasKind(error, 'Indeterminate')
         if (hasLostLease(error)) this.#usableUntil = 0
-        const mayPass = hasKind(error, 'Indeterminate', 'Unavailable') && !isFull(error)
-        if (isInDoubt && mayPass && this.#usableUntil > 0 && isAwaited()) await pause(attempt)
+        const isTransient = hasKind(error, 'Indeterminate', 'Unavailable') && !isFull(error)
+        if (isInDoubt && isTransient && this.#usableUntil > 0 && isAwaited()) await pause(attempt)
         else {
           // Discard this writer: the next Txn could mistake a delayed duplicate's receipt for its
           // own.
-          if (isInDoubt || mayPass) this.#usableUntil = 0
+          if (isInDoubt || isTransient) this.#usableUntil = 0
           throw isInDoubt ? indeterminate(error) : error
         }
       }

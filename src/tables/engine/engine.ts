@@ -1,11 +1,11 @@
 /** Runs transactions to their end: through outages, conflicts and overdue rows. */
 import type { CallOptions, ReadOptions } from '../api/api.js'
 import { forCaller, hasKind, messageOf, TablesError } from '../api/errors.js'
-import { BEHIND, type LaneName } from '../commit/backlog.js'
+import { type LaneName, OVERLOADED } from '../commit/backlog.js'
 import { Call, TIMEOUT_MS } from '../commit/call.js'
-import { Line } from '../commit/line.js'
+import { CommitQueue } from '../commit/commit-queue.js'
 import { type Body, type Outcome, Run } from '../commit/run.js'
-import { Turns } from '../commit/turns.js'
+import { TicketQueue } from '../commit/ticket-queue.js'
 import { placeOf } from '../format/paths.js'
 import { parseTimer } from '../format/timers.js'
 import { Feed } from '../store/feed.js'
@@ -43,9 +43,9 @@ export class Engine {
   readonly liveSleepers = new Set<Sleeper>()
   openCalls = 0
   readonly #store: Store
-  readonly #line: Line
+  readonly #queue: CommitQueue
   /** For renewals and ends of jobs, which must wait for nothing else. */
-  readonly #claims: Line
+  readonly #claimQueue: CommitQueue
   /** Live queries have their own, as hundreds of them wake at once. */
   readonly #slices = { calls: new Slices(SLICE_MS), live: new Slices(SLICE_MS) }
   readonly #closing = new Sleeper()
@@ -61,8 +61,8 @@ export class Engine {
     this.isAlone = isAlone
     this.waitForIndex = waitForIndex
     this.#store = store
-    this.#line = new Line(store, new Turns(store, this.feed))
-    this.#claims = new Line(store, null)
+    this.#queue = new CommitQueue(store, new TicketQueue(store, this.feed))
+    this.#claimQueue = new CommitQueue(store, null)
   }
 
   get roundTripMs(): number {
@@ -83,7 +83,7 @@ export class Engine {
    * again at once would never let a commit happen.
    */
   refusal({ timeoutMs = TIMEOUT_MS }: CallOptions): Promise<never> | null {
-    const message = timeoutMs > 0 ? this.#line.backlog.refusal(timeoutMs) : null
+    const message = timeoutMs > 0 ? this.#queue.backlog.refusal(timeoutMs) : null
     if (message === null) return null
     this.#refusal ??= nextTurn().then(() => {
       this.#refusal = null
@@ -93,15 +93,15 @@ export class Engine {
   }
 
   write<R>(change: Change<R>, options: CallOptions = {}, lane: LaneName = 'calls'): Promise<R> {
-    return this.#call(change, options, (call, body) => this.#line.write(call, body, lane), true)
+    return this.#call(change, options, (call, body) => this.#queue.write(call, body, lane), true)
   }
 
   /** A write of the tables themselves. It waits through outages, until the signal is aborted. */
   background<R>(lane: LaneName | 'claims', signal: AbortSignal, change: Change<R>): Promise<R> {
     return this.#call(change, { signal, timeoutMs: Number.POSITIVE_INFINITY }, (call, body) =>
       lane === 'claims'
-        ? this.#claims.write(call, body, 'jobs')
-        : this.#line.write(call, body, lane),
+        ? this.#claimQueue.write(call, body, 'jobs')
+        : this.#queue.write(call, body, lane),
     )
   }
 
@@ -149,7 +149,7 @@ export class Engine {
       await slices.next()
       const isFirst = this.#snapshots.live?.hasBegun !== false
       const snapshot = this.#snapshotFor('live', slices, call)
-      snapshot.sufficient = Math.max(isFirst ? 0 : snapshot.sufficient, revision)
+      snapshot.revisionMin = Math.max(isFirst ? 0 : snapshot.revisionMin, revision)
       return new Run(snapshot, slices, call).execute(body)
     }
     return this.#call(query, { signal, timeoutMs: Number.POSITIVE_INFINITY }, attempt, true)
@@ -162,7 +162,7 @@ export class Engine {
 
   /** Whether a commit of jobs would wait for no other process. */
   get isUncontended(): boolean {
-    return !this.#line.isContended
+    return !this.#queue.isContended
   }
 
   /** For work in the background, which is tried again. An outage is not worth a report. */
@@ -213,12 +213,12 @@ export class Engine {
             await pause(failures++)
           }
         }
-        throw call.obstacle
+        throw call.lastError
       })
     } catch (error) {
       if (!(error instanceof TablesError) || error === options.signal?.reason) throw error
       // Thousands of stacks would take the time that an overloaded process needs for its commits.
-      if (error.message === BEHIND) throw error
+      if (error.message === OVERLOADED) throw error
       throw forCaller(error, error === thrown)
     } finally {
       release?.()
@@ -233,7 +233,7 @@ export class Engine {
       const change = (transaction: Transaction) =>
         expire(transaction, timers.slice(at, at + EXPIRIES_MAX))
       try {
-        at += await this.#call(change, {}, (own, body) => this.#line.write(own, body, 'expiry'))
+        at += await this.#call(change, {}, (own, body) => this.#queue.write(own, body, 'expiry'))
       } catch (cause) {
         if (hasKind(cause, 'Refused')) {
           const why = isFull(cause) ? `the store is full: ${messageOf(cause)}` : messageOf(cause)

@@ -1,6 +1,6 @@
 /** Rows and jobs on top of a run. It keeps their timers, entries and deletion marks, and notices expiry. */
 import { TablesError } from '../api/errors.js'
-import { type Body, type Page, RULE, type Run, type Writes } from '../commit/run.js'
+import { type Body, type Page, type Run, TRANSACTION_RULE, type Writes } from '../commit/run.js'
 import { replacing, runningMarkOf } from '../format/jobs.js'
 import { deletionMarkOf, folderOf, placeOf, type Span, startingWith } from '../format/paths.js'
 import { isOverdue, parseTimer, timerOf } from '../format/timers.js'
@@ -94,7 +94,11 @@ export class Transaction {
   set(path: string, text: string | undefined): void {
     // The entries of indexes may be made already, and this row would lack its own.
     if (this.#hasReturned && this.run.snapshot.store.catalog?.indexes.length !== 0)
-      throw new TablesError('Invalid', `the transaction has ended: ${RULE}`, placeOf(path))
+      throw new TablesError(
+        'Invalid',
+        `the transaction has ended: ${TRANSACTION_RULE}`,
+        placeOf(path),
+      )
     this.run.set(path, text)
   }
 

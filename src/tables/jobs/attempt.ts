@@ -5,7 +5,7 @@
 import { TIMER_MS_MAX } from '../../base/timers.js'
 import type { Job } from '../api/api.js'
 import { hasKind, TablesError } from '../api/errors.js'
-import { CONFLICT } from '../commit/line.js'
+import { CONFLICT } from '../commit/commit-queue.js'
 import type { Engine } from '../engine/engine.js'
 import type { Change, Transaction } from '../engine/transaction.js'
 import { holderOf, jobOf, payloadOf, renewed, type StoredJob, textOf } from '../format/jobs.js'

@@ -81,7 +81,7 @@ export function rowsOf(
     const expires = expiryIn(key, options.ttlMs)
     const [path, place, { writes }] = [pathOf(table, key), { table, key }, transaction.run]
     const read = await transaction.get(path)
-    if (!transaction.run.goesOn(path)) return never()
+    if (!transaction.run.acceptsCall(path)) return never()
     // Another update of this function may have waited for the same read.
     const old = writes.has(path) ? writes.get(path) : read
     if (old === undefined) return undefined
@@ -113,7 +113,7 @@ export function rowsOf(
           : lostSourceCheck(row, schema, { table, key }, reads.has(path) || writes.has(path))
       put(path, key, stored, expires, { check })
     },
-    update: (key, fields, options) => transaction.run.watched(update(key, fields, options)),
+    update: (key, fields, options) => transaction.run.trackWrite(update(key, fields, options)),
     delete(key, options?: unknown) {
       checkOptions('delete', options)
       transaction.set(pathOf(table, key), undefined)

@@ -1,7 +1,7 @@
 /** Limits the size of a read in bytes, which etcd's Range cannot do. */
 
 /** The client rejects a larger response from its header. The read then retries with fewer keys. */
-export const BUDGETED_ANSWER = { answerBytesMax: 8 * 1024 * 1024 } as const
+export const RESPONSE_LIMIT = { answerBytesMax: 8 * 1024 * 1024 } as const
 
 /** A read stops after the entry that exhausts its budget, so it always returns at least one. */
 export class Budget {

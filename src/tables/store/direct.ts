@@ -30,7 +30,7 @@ export type Query = { readonly budget?: Budget | undefined } & (
   | { readonly type: 'Count'; readonly span: Span }
 )
 
-export class Direct {
+export class DirectReader {
   readonly #store: Pick<Store, 'prefix' | 'scratch'>
   readonly #own: OwnStore
   readonly reader: RevisionReader

@@ -63,14 +63,14 @@ export class Feed {
 
   async #watch(folder: string, watched: Watched): Promise<void> {
     const store = this.#store
-    const tell = (notice: Notice): number => {
+    const notify = (notice: Notice): number => {
       const listeners = watched.listeners.of(notice.path)
       for (const listener of listeners) listener(notice)
       return listeners.length
     }
-    const tellAll = (revision: number): void => {
+    const notifyAll = (revision: number): void => {
       watched.revision = revision
-      tell({ path: null, revision })
+      notify({ path: null, revision })
     }
     for (let failures = 0, isFirst = true; !watched.isStopped; isFirst = false) {
       const stream = new AbortController()
@@ -86,26 +86,26 @@ export class Feed {
         const created = await watch.created.catch(() => null)
         isCreated = created !== null
         if (created !== null) {
-          tellAll(isFirst ? created : Number.POSITIVE_INFINITY)
+          notifyAll(isFirst ? created : Number.POSITIVE_INFINITY)
           watched.revision = created
           failures = 0
         }
-        let told = 0
+        let notified = 0
         for await (const { events } of watch)
           for (const { type, kv } of events) {
             const [path, revision] = [store.pathOf(kv.key), kv.modRevision]
             watched.revision = revision
             store.noteRevision(revision)
-            told += 1 + tell({ path, revision, isDeletion: type === 'delete' })
-            if (told < NOTICES_PER_TURN) continue
-            told = 0
+            notified += 1 + notify({ path, revision, isDeletion: type === 'delete' })
+            if (notified < NOTICES_PER_TURN) continue
+            notified = 0
             await nextTurn()
           }
         // The client was closed. Make the listeners read again, so that they get the error.
-        if (!signal.aborted) return tellAll(Number.POSITIVE_INFINITY)
+        if (!signal.aborted) return notifyAll(Number.POSITIVE_INFINITY)
       } catch {
         // Likewise for other failures, such as a missing permission.
-        if (!signal.aborted) tellAll(Number.POSITIVE_INFINITY)
+        if (!signal.aborted) notifyAll(Number.POSITIVE_INFINITY)
       }
       if (!watched.isStopped) await pause(failures++)
     }

@@ -4,7 +4,7 @@ import type { Entry } from './store.js'
 
 export interface HolderStore {
   /** Resolves with null if the caller must use a request instead. Hangs if the holder is frozen. */
-  read(batch: ReadBatch): Promise<BatchAnswer | null>
+  read(batch: ReadBatch): Promise<BatchResponse | null>
 }
 
 /** Queries of one snapshot. None of them has a byte budget. */
@@ -17,12 +17,12 @@ export interface ReadBatch {
   /** Any revision is acceptable. */
   readonly isStale: boolean
   /** This revision or any later one is acceptable, provided that the node has a leader. */
-  readonly sufficient: number
+  readonly revisionMin: number
   /** The timeout for confirming the revision with the leader. */
   readonly timeoutMs: number
 }
 
-export interface BatchAnswer {
+export interface BatchResponse {
   readonly revision: number
   /** The holder chose the revision, and it includes everything committed before the batch. */
   readonly isConfirmed: boolean

@@ -27,13 +27,13 @@ const WAIT_MS_MAX = 1_000
 /** The delay between connection attempts, as a fraction of the time spent disconnected. */
 const PAUSE = { share: 1 / 50, msMin: 5, msMax: 250 }
 /** The backoff before a process that failed to run the node tries to run it again. */
-const HOLD_AGAIN_MS = { min: 1_000, max: 30_000 }
+const HOLD_BACKOFF_MS = { min: 1_000, max: 30_000 }
 /** After the node fails, calls wait this long for another process to take over. */
-const SUCCESSOR_MS = 3_000
+const TAKEOVER_WAIT_MS = 3_000
 /** How long background work pauses in an outage. Its own timers expire first, allowing an exit. */
-const QUIET_MS = 2_000
+const BACKGROUND_PAUSE_MS = 2_000
 /** The interval at which `open` polls whether a new member is ready. */
-const JOINING_MS = 20
+const JOIN_POLL_INTERVAL_MS = 20
 /** How long to wait for another process to archive. A node allows the same time at shutdown. */
 const ARCHIVE_TIMEOUT_MS = 5_000
 const ARCHIVE_POLL_INTERVAL_MS = 100
@@ -42,16 +42,16 @@ const ARCHIVE_POLL_INTERVAL_MS = 100
 export type ArchiveCheck = (revision: number, timeoutMs: number) => Promise<string | null>
 
 /** A data directory or a cluster to which the tables can connect. */
-export interface Place {
+export interface StoreLocation {
   /** Whether `closeArchived` works. In a cluster, only the next leader would know the result. */
   readonly confirmsArchive?: boolean
   /** Resolves with null if the caller should retry. Rejects if this process cannot run the node. */
-  connect(attempt: Attempt): Promise<Connection | null>
+  connect(attempt: ConnectAttempt): Promise<Connection | null>
   /** Returns the node's metrics while there is no connection to it. */
   metrics?(): string
 }
 
-export interface Attempt {
+export interface ConnectAttempt {
   readonly signal: AbortSignal
   /** Whether this process may run the node. */
   readonly mayHold: boolean
@@ -66,7 +66,7 @@ export interface Connection {
   /** Present if another process runs the node and serves batched reads for this one. */
   readonly holderStore?: HolderStore | null
   /** The error message for a request that gets no response. */
-  readonly silence?: string
+  readonly timeoutMessage?: string
   /** Returns why a newly joined node has never been ready, or null once it has been. */
   joining?(): string | null
   /** Returns the metrics of the application's own node. A server has its own metrics endpoint. */
@@ -83,7 +83,7 @@ export class Opener implements Source {
   onUse = (): void => {}
   /** Called when this process starts or stops running the node. */
   onHolding = (_isHolder: boolean): void => {}
-  readonly #place: Place
+  readonly #location: StoreLocation
   readonly #onError: (error: Error) => void
   readonly #waiting = new Set<() => void>()
   /** Stops the reconnect loop. Null while suspended. */
@@ -96,13 +96,13 @@ export class Opener implements Source {
   #failure: { readonly error: Error; readonly at: number } | null = null
   #holds = 0
   #keepAlive: NodeJS.Timeout | null = null
-  #quiet: NodeJS.Timeout | null = null
-  #isRetiring = false
+  #backgroundPause: NodeJS.Timeout | null = null
+  #suspendsWhenIdle = false
   #isClosed = false
   #wasConnected = false
 
-  constructor(place: Place, onError: (error: Error) => void) {
-    this.#place = place
+  constructor(location: StoreLocation, onError: (error: Error) => void) {
+    this.#location = location
     this.#onError = onError
   }
 
@@ -120,7 +120,7 @@ export class Opener implements Source {
     if (isFake(setTimeout))
       throw new TablesError('Invalid', 'a store needs real timers: use testTables with fake ones')
     if (this.#run === null) this.#begin()
-    this.#isRetiring = false
+    this.#suspendsWhenIdle = false
     if (this.#holds++ === 0) {
       this.#keepAlive ??= setInterval(() => {}, TIMER_MS_MAX)
       this.#keepAlive.ref()
@@ -143,19 +143,19 @@ export class Opener implements Source {
   async metricsOfNode(timeoutMs: number): Promise<string> {
     const release = this.hold()
     try {
-      return (await this.#connection?.metrics?.(timeoutMs)) ?? this.#place.metrics?.() ?? ''
+      return (await this.#connection?.metrics?.(timeoutMs)) ?? this.#location.metrics?.() ?? ''
     } finally {
       release()
     }
   }
 
   /** Disconnects until the next use. */
-  readonly rest = (): void => void this.#end()
+  readonly suspend = (): void => void this.#end()
 
   /** Suspends once idle, unless this process runs the node or the tables are used again. */
-  retire(): void {
-    this.#isRetiring = this.#holds > 0
-    if (this.#holds === 0 && this.#connection?.isHolder !== true) this.rest()
+  suspendWhenIdle(): void {
+    this.#suspendsWhenIdle = this.#holds > 0
+    if (this.#holds === 0 && this.#connection?.isHolder !== true) this.suspend()
   }
 
   /** Waits for `lastUse`, which may still send requests, and then disconnects permanently. */
@@ -229,7 +229,7 @@ export class Opener implements Source {
     const onDisconnect = (error: Error): void => {
       options.onDisconnect()
       // Keep the client after a silent endpoint: it fails over, while a new one would try it again.
-      if (this.#holds === 0 && !error.message.endsWith(SILENT)) this.#quieten()
+      if (this.#holds === 0 && !error.message.endsWith(SILENT)) this.#pauseBackground()
     }
     const opened = this.#connected(Number.POSITIVE_INFINITY, signal).then((client) =>
       client.watch(key, { ...options, onDisconnect }),
@@ -252,15 +252,15 @@ export class Opener implements Source {
       return await request(client)
     } catch (error) {
       if (!(error instanceof ClientError)) throw error
-      const silence = isUnanswered(error) && this.#connection?.silence
-      if (silence) throw new ClientError(error.kind, silence, error.code)
+      const timeoutMessage = isUnanswered(error) && this.#connection?.timeoutMessage
+      if (timeoutMessage) throw new ClientError(error.kind, timeoutMessage, error.code)
       if (error.kind !== 'Closed' || this.#isClosed) throw error
       throw new ClientError(isRead ? 'Unavailable' : 'Indeterminate', 'the connection has ended')
     }
   }
 
   async #joined(): Promise<void> {
-    for (; ; await this.#changed(JOINING_MS, undefined)) {
+    for (; ; await this.#changed(JOIN_POLL_INTERVAL_MS, undefined)) {
       await this.#connected(Number.POSITIVE_INFINITY)
       if (this.#connection !== null && !this.#connection.joining?.()) return
     }
@@ -272,7 +272,7 @@ export class Opener implements Source {
       if (this.#isClosed || signal?.aborted)
         throw new ClientError('Closed', 'the tables are closed')
       const isHeld = this.#holds > 0
-      if (this.#connection !== null && (isHeld || this.#quiet === null)) {
+      if (this.#connection !== null && (isHeld || this.#backgroundPause === null)) {
         this.#client ??= this.#connection.newClient()
         return this.#client
       }
@@ -307,16 +307,16 @@ export class Opener implements Source {
   readonly #release = (): void => {
     if (--this.#holds > 0) return
     this.#keepAlive?.unref()
-    if (this.#isRetiring) this.retire()
+    if (this.#suspendsWhenIdle) this.suspendWhenIdle()
   }
 
   /** Closes the client, because its retries would keep the process alive. */
-  #quieten(): void {
+  #pauseBackground(): void {
     this.#dropClient()
-    this.#quiet ??= setTimeout(() => {
-      this.#quiet = null
+    this.#backgroundPause ??= setTimeout(() => {
+      this.#backgroundPause = null
       this.#wake()
-    }, QUIET_MS).unref()
+    }, BACKGROUND_PAUSE_MS).unref()
   }
 
   #dropClient(): void {
@@ -330,8 +330,8 @@ export class Opener implements Source {
     this.#connection = connection
     this.#wasConnected ||= connection !== null
     this.#dropClient()
-    clearTimeout(this.#quiet ?? undefined)
-    this.#quiet = null
+    clearTimeout(this.#backgroundPause ?? undefined)
+    this.#backgroundPause = null
     if (wasHolder || connection?.isHolder) this.onHolding(connection !== null)
     this.#wake()
   }
@@ -361,13 +361,13 @@ export class Opener implements Source {
     while (!signal.aborted) {
       try {
         const mayHold = performance.now() >= holdAt
-        const connection = await this.#place.connect({ signal, mayHold, waitsFor })
+        const connection = await this.#location.connect({ signal, mayHold, waitsFor })
         if (connection !== null) {
           wasConnected = true
           const connectedAt = performance.now()
           await this.#follow(connection, signal).finally(() => {
             lostAt = performance.now()
-            if (lostAt - connectedAt > HOLD_AGAIN_MS.max) failures = 0
+            if (lostAt - connectedAt > HOLD_BACKOFF_MS.max) failures = 0
           })
           holdAt = 0
           continue
@@ -376,8 +376,8 @@ export class Opener implements Source {
         if (signal.aborted) return
         const now = performance.now()
         if (now >= holdAt)
-          holdAt = now + backoffMs(HOLD_AGAIN_MS.min, HOLD_AGAIN_MS.max, failures++)
-        this.#fail(error, wasConnected ? lostAt + SUCCESSOR_MS : now)
+          holdAt = now + backoffMs(HOLD_BACKOFF_MS.min, HOLD_BACKOFF_MS.max, failures++)
+        this.#fail(error, wasConnected ? lostAt + TAKEOVER_WAIT_MS : now)
       }
       const ms = PAUSE.share * (performance.now() - lostAt)
       if (!signal.aborted)

@@ -13,7 +13,7 @@ export interface OwnStore {
   /** True if the store is known to have every committed write, without asking another member. */
   readonly isCurrent: boolean
   /** Whether the node knows a leader that can confirm a read, or commit a write. */
-  readonly isLed: boolean
+  readonly hasLeader: boolean
   /** True if the permissions that the node has applied so far allow reading these keys. */
   mayRead(range: KeyRange): boolean
   /**

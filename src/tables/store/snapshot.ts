@@ -9,9 +9,9 @@ import type { RequestOp, ResponseOp } from '../../gen/etcd/api/etcdserverpb/rpc.
 import type { RevisionReader } from '../../machine/kv/revision-reader.js'
 import { hasKind } from '../api/errors.js'
 import { beyond, CATALOG, FORMAT, type Span } from '../format/paths.js'
-import { BUDGETED_ANSWER, Budget } from './budget.js'
-import { Direct, type Query } from './direct.js'
-import type { BatchAnswer } from './holder-store.js'
+import { Budget, RESPONSE_LIMIT } from './budget.js'
+import { DirectReader, type Query } from './direct.js'
+import type { BatchResponse } from './holder-store.js'
 import type { OwnStore } from './own-store.js'
 import type { Slices } from './slices.js'
 import {
@@ -52,7 +52,7 @@ export class Snapshot {
   /** The latest deadline of the snapshot's callers, on the `performance.now` clock. */
   endsAt = 0
   /** The node's store may be read without confirmation if it has at least this revision. */
-  sufficient: number = Number.POSITIVE_INFINITY
+  revisionMin: number = Number.POSITIVE_INFINITY
   /** The leader has not confirmed the snapshot, so it may miss commits that preceded its calls. */
   isUnconfirmed = false
   /** The snapshot's functions may write, in which case they need the index catalog. */
@@ -60,13 +60,13 @@ export class Snapshot {
   readonly store: Store
   readonly #slices: Slices
   readonly #isStale: boolean
-  readonly #known = new Map<string, Promise<readonly Entry[]>>()
+  readonly #cache = new Map<string, Promise<readonly Entry[]>>()
   /** Caches the entries that reads with a byte budget have returned, by path. */
   #fetched: Map<string, readonly Entry[]> | undefined
   readonly #waiting: Read[] = []
   /** Keeps shared requests out of the async context of the function that happened to read first. */
   readonly #scope = new AsyncResource('quorate.tables')
-  #direct: Direct | null = null
+  #direct: DirectReader | null = null
   #isFetching = false
   /** False once a read had to fall back to a request, because later reads probably would too. */
   #asksHolder = true
@@ -75,7 +75,7 @@ export class Snapshot {
     this.store = store
     this.#slices = slices
     this.#isStale = isStale
-    if (isStale) this.sufficient = 0
+    if (isStale) this.revisionMin = 0
   }
 
   get isDirect(): boolean {
@@ -92,9 +92,9 @@ export class Snapshot {
     const { own } = this.store
     if (own === null || this.revision > 0) return
     const { isCurrent } = own
-    if (!isCurrent && this.sufficient === Number.POSITIVE_INFINITY) return
+    if (!isCurrent && this.revisionMin === Number.POSITIVE_INFINITY) return
     if (isCurrent) this.#take(own, 0, this.store.revision)
-    else this.isUnconfirmed = this.#take(own, this.sufficient, 0)
+    else this.isUnconfirmed = this.#take(own, this.revisionMin, 0)
   }
 
   /** Asks the leader for confirmation. Resolves with true if the snapshot is still up to date. */
@@ -139,8 +139,8 @@ export class Snapshot {
     if (budget !== undefined) return this.#listWithin(span, limit, reverse, budget)
     if (limit <= PAGE_LENGTH) return this.#page(span, limit, reverse)
     const name = JSON.stringify([span.from, span.to, limit, reverse])
-    const entries = this.#known.get(name) ?? this.#pages(span, limit, reverse)
-    this.#known.set(name, entries)
+    const entries = this.#cache.get(name) ?? this.#pages(span, limit, reverse)
+    this.#cache.set(name, entries)
     return entries
   }
 
@@ -206,22 +206,22 @@ export class Snapshot {
   }
 
   #read(name: string, query: Query): Promise<readonly Entry[]> {
-    const known = this.#known.get(name)
+    const known = this.#cache.get(name)
     if (known !== undefined) return known
     const entries = this.#send(query)
-    this.#known.set(name, entries)
+    this.#cache.set(name, entries)
     // Prefetch the index catalog, which a write would otherwise need a separate request for.
     const { own, catalog } = this.store
-    if (this.isForWrites && this.#known.size === 1 && own === null && catalog?.indexes.length !== 0)
+    if (this.isForWrites && this.#cache.size === 1 && own === null && catalog?.indexes.length !== 0)
       this.get(CATALOG).catch(() => {})
     return entries
   }
 
   #send(query: Query): Promise<readonly Entry[]> {
-    return new Promise((resolve, reject) => this.#answer({ query, resolve, reject }))
+    return new Promise((resolve, reject) => this.#serve({ query, resolve, reject }))
   }
 
-  #answer(read: Read): void {
+  #serve(read: Read): void {
     if (this.#direct === null) return this.#queue(read)
     this.#direct
       .read(read.query)
@@ -244,7 +244,7 @@ export class Snapshot {
     if (own !== null && this.revision === 0) {
       this.begin()
       if (this.revision === 0 && this.#mayConfirm(own)) await this.#takeConfirmed(own, known)
-      if (this.isDirect) for (const read of this.#waiting.splice(0)) this.#answer(read)
+      if (this.isDirect) for (const read of this.#waiting.splice(0)) this.#serve(read)
     }
     while (this.#waiting.length > 0) {
       const needed = Math.ceil(this.#waiting.length / READS_PER_REQUEST_MAX)
@@ -257,14 +257,14 @@ export class Snapshot {
 
   /** Checks permissions first, because under PBFT a confirmation would waste a log entry. */
   #mayConfirm(own: OwnStore): boolean {
-    return own.isLed && own.mayRead({ key: this.store.prefix + FORMAT.path, end: '' })
+    return own.hasLeader && own.mayRead({ key: this.store.prefix + FORMAT.path, end: '' })
   }
 
   #takeConfirmed(own: OwnStore, known: number): Promise<void> {
     const reads = this.#waiting.splice(0, READS_PER_REQUEST_MAX)
     return this.#hedge(reads, own.confirm(this.#leftMs), (isConfirmed) => {
       if (!isConfirmed || !this.#take(own, 0, known)) return false
-      for (const read of reads.splice(0)) this.#answer(read)
+      for (const read of reads.splice(0)) this.#serve(read)
       return true
     })
   }
@@ -279,11 +279,11 @@ export class Snapshot {
     const { store } = this
     const reader = own.applied()
     if (reader === null || reader.revision < revisionMin) return false
-    const direct = new Direct(store, own, reader, this.#slices)
-    if (!store.accepted.has(reader)) {
+    const direct = new DirectReader(store, own, reader, this.#slices)
+    if (!store.checkedReaders.has(reader)) {
       const format = direct.getAtOnce(FORMAT.path)
       if (format === null || !isKnownFormat(format)) return false
-      store.accepted.add(reader)
+      store.checkedReaders.add(reader)
     }
     if (reader.revision < known) store.noteRestore(reader.revision)
     store.noteRevision(reader.revision)
@@ -294,29 +294,29 @@ export class Snapshot {
   }
 
   #fetchBatch(reads: Read[]): Promise<void> {
-    const { revision, sufficient } = this
+    const { revision, revisionMin } = this
     const { holder, prefix, revision: known } = this.store
     if (holder === null || !this.#asksHolder || reads.some(hasBudget)) return this.#fetch(reads)
     this.requests++
     const queries = reads.map(({ query }) => query)
     if (revision === 0) queries.push({ type: 'Get', path: FORMAT.path })
     const [isStale, timeoutMs] = [this.#isStale, this.#leftMs]
-    const asked = holder.read({ prefix, queries, revision, isStale, sufficient, timeoutMs })
-    return this.#hedge(reads, asked, (answer) => {
-      if (answer?.results.length !== queries.length) return false
-      if (revision === 0 && !this.#beginWith(answer, known)) return false
-      for (const [at, { resolve }] of reads.splice(0).entries()) resolve(answer.results[at] ?? [])
+    const asked = holder.read({ prefix, queries, revision, isStale, revisionMin, timeoutMs })
+    return this.#hedge(reads, asked, (response) => {
+      if (response?.results.length !== queries.length) return false
+      if (revision === 0 && !this.#beginWith(response, known)) return false
+      for (const [at, { resolve }] of reads.splice(0).entries()) resolve(response.results[at] ?? [])
       return true
     })
   }
 
   /** Fixes the revision from the holder's first response. Returns false for an unknown format. */
-  #beginWith(answer: BatchAnswer, known: number): boolean {
-    if (!isKnownFormat(answer.results.at(-1) ?? [])) return false
-    if (answer.isConfirmed && answer.revision < known) this.store.noteRestore(answer.revision)
-    this.store.noteRevision(answer.revision)
-    this.revision = answer.revision
-    this.isUnconfirmed = !answer.isConfirmed
+  #beginWith(response: BatchResponse, known: number): boolean {
+    if (!isKnownFormat(response.results.at(-1) ?? [])) return false
+    if (response.isConfirmed && response.revision < known) this.store.noteRestore(response.revision)
+    this.store.noteRevision(response.revision)
+    this.revision = response.revision
+    this.isUnconfirmed = !response.isConfirmed
     return true
   }
 
@@ -325,7 +325,7 @@ export class Snapshot {
    * a request reports the cause of a failure. The first response wins, so a slow cluster loses no
    * time.
    */
-  #hedge<T>(reads: Read[], asked: Promise<T>, use: (answer: T) => boolean): Promise<void> {
+  #hedge<T>(reads: Read[], asked: Promise<T>, use: (response: T) => boolean): Promise<void> {
     const { revision } = this
     return new Promise((resolve) => {
       let state: 'asked' | 'requested' | 'ended' = 'asked'
@@ -339,9 +339,9 @@ export class Snapshot {
       const halfMs = this.#leftMs / 2
       const lateMs = Math.min(halfMs > MARGIN_MS ? halfMs - MARGIN_MS : halfMs, LATE_MS_MAX)
       const timer = setTimeout(request, lateMs).unref()
-      void asked.then((answer) => {
+      void asked.then((response) => {
         clearTimeout(timer)
-        if (state !== 'ended' && revision === this.revision && use(answer)) resolve()
+        if (state !== 'ended' && revision === this.revision && use(response)) resolve()
         else if (state === 'asked') void request()
       })
     })
@@ -358,19 +358,19 @@ export class Snapshot {
       Object.assign(request?.value ?? {}, { revision, serializable })
     try {
       const timeoutMs = this.endsAt - MARGIN_MS - performance.now()
-      const answer = await store.txn(
+      const response = await store.txn(
         { success },
         {
           ...(timeoutMs > MARGIN_MS && { timeoutMs }),
-          ...(reads.some(hasBudget) && BUDGETED_ANSWER),
+          ...(reads.some(hasBudget) && RESPONSE_LIMIT),
         },
       )
       // The local store or the holder responded first (`#hedge`).
       if (revision !== this.revision) return
-      if (revision === 0) requireFormat(store.entriesOf(answer.responses.at(-1)))
-      this.revision ||= answer.revision
+      if (revision === 0) requireFormat(store.entriesOf(response.responses.at(-1)))
+      this.revision ||= response.revision
       for (const [at, { query, resolve }] of reads.entries())
-        resolve(resultOf(store, query, answer.responses[at]))
+        resolve(resultOf(store, query, response.responses[at]))
     } catch (error) {
       if (reads.length === 0) return
       if (hasKind(error, 'Unavailable') && serializable && revision > 0)
@@ -396,7 +396,7 @@ const hasBudget = ({ query }: Read): boolean => query.budget !== undefined
 
 const isSkipped = ({ type, budget }: Query): boolean => type === 'Get' && budget?.isSpent === true
 
-function resultOf(store: Store, query: Query, answer: ResponseOp | undefined): readonly Entry[] {
-  if (query.type === 'Count') return [countEntry(countOf(answer))]
-  return isSkipped(query) ? SKIPPED : store.entriesOf(answer, query.budget)
+function resultOf(store: Store, query: Query, response: ResponseOp | undefined): readonly Entry[] {
+  if (query.type === 'Count') return [countEntry(countOf(response))]
+  return isSkipped(query) ? SKIPPED : store.entriesOf(response, query.budget)
 }

@@ -25,7 +25,7 @@ const SAMPLES = 5
 const PREFIX_BYTES_MAX = 256
 export const SCRATCH_BYTES: number = 16 * 1024
 /** The tables retry failed requests themselves, so a write need not wait for a silent endpoint. */
-const REPEATED: OwnCallOptions = { endsIfSilent: true }
+const RETRIED: OwnCallOptions = { endsIfSilent: true }
 
 /** The subset of EtcdClient that the tables use, with optional faster ways to read. */
 export interface Source extends Pick<EtcdClient, 'txn' | 'grant'> {
@@ -69,7 +69,7 @@ export class Store {
   /** A reusable buffer in which direct reads decode small values. */
   readonly scratch: Buffer = Buffer.alloc(SCRATCH_BYTES)
   /** The local store's readers for which the format version has been checked. */
-  readonly accepted: WeakSet<RevisionReader> = new WeakSet()
+  readonly checkedReaders: WeakSet<RevisionReader> = new WeakSet()
   #revision = 0
   #roundTripsMs: number[] = []
 
@@ -115,10 +115,10 @@ export class Store {
     return text === undefined ? op.delete(key) : put(key, Buffer.from(text), lease)
   }
 
-  entriesOf(answer: ResponseOp | undefined, budget?: Budget): Entry[] {
-    if (answer?.response?.$case !== 'responseRange') throw new Error('a range has no response')
+  entriesOf(response: ResponseOp | undefined, budget?: Budget): Entry[] {
+    if (response?.response?.$case !== 'responseRange') throw new Error('a range has no response')
     const entries: Entry[] = []
-    for (const { key, value, modRevision: revision } of answer.response.value.kvs) {
+    for (const { key, value, modRevision: revision } of response.response.value.kvs) {
       entries.push({ path: this.pathOf(key), text: bufferOf(value).toString(), revision })
       budget?.spend(key.length + value.length)
       if (budget?.isSpent) break
@@ -128,7 +128,7 @@ export class Store {
 
   async txn(
     { compare = [], success = [], failure = [] }: Partial<TxnRequest>,
-    options: OwnCallOptions = REPEATED,
+    options: OwnCallOptions = RETRIED,
   ): Promise<TxnResponse & { readonly revision: number }> {
     const [known, sentAt] = [this.#revision, performance.now()]
     const txn = this.source.txn(options).if(...compare)
@@ -158,7 +158,7 @@ export class Store {
   }
 
   async grant(seconds: number, id: string): Promise<string> {
-    return (await this.source.grant(seconds, id, REPEATED).catch(this.#translate)).ID
+    return (await this.source.grant(seconds, id, RETRIED).catch(this.#translate)).ID
   }
 
   /** An application that passed a node never saw its client, so the message also names the node. */
@@ -182,9 +182,9 @@ export function nested({
   return { request: { $case: 'requestTxn', value: { compare, success, failure } } }
 }
 
-export function countOf(answer: ResponseOp | undefined): number {
-  if (answer?.response?.$case !== 'responseRange') throw new Error('a range has no response')
-  return answer.response.value.count
+export function countOf(response: ResponseOp | undefined): number {
+  if (response?.response?.$case !== 'responseRange') throw new Error('a range has no response')
+  return response.response.value.count
 }
 
 export function requirePrefix(prefix: string): void {
@@ -221,13 +221,13 @@ const KINDS: Readonly<Record<string, TablesErrorKind>> = {
   Closed: 'Closed',
 }
 /** Errors that are transient here, because a retry uses a different revision or lease. */
-const PASSING = [KV_ERRORS.futureRevision, KV_ERRORS.leaseNotFound]
+const TRANSIENT = [KV_ERRORS.futureRevision, KV_ERRORS.leaseNotFound]
 
 /** Avoids `instanceof`: an application may `require` its client but `import` the tables. */
 function translate(cause: Error & { readonly kind?: string }): never {
   let kind = KINDS[cause.kind ?? 'Indeterminate'] ?? 'Refused'
   if (kind === 'Unavailable' && isFull(cause)) kind = 'Refused'
-  if (kind === 'Refused' && PASSING.some(({ message }) => cause.message.endsWith(message)))
+  if (kind === 'Refused' && TRANSIENT.some(({ message }) => cause.message.endsWith(message)))
     kind = 'Unavailable'
   throw new TablesError(kind, cause.message, { cause })
 }

@@ -10,7 +10,7 @@ import type { RequestOp, ResponseOp } from '../../gen/etcd/api/etcdserverpb/rpc.
 import { hasKind, messageOf, TablesError } from '../api/errors.js'
 import { type Batch, Batches } from '../engine/batches.js'
 import { contains, folderOf, type Span, startingWith, successorOf } from '../format/paths.js'
-import { BUDGETED_ANSWER } from '../store/budget.js'
+import { RESPONSE_LIMIT } from '../store/budget.js'
 import { countOf, type Store } from '../store/store.js'
 import { pause } from '../store/waiting.js'
 
@@ -119,7 +119,7 @@ export class Past {
       try {
         if (isCompacted) await this.#moveOn()
         const success = operationsAt(this.#readAt)
-        const { responses } = await this.#store.txn({ success }, { timeoutMs, ...BUDGETED_ANSWER })
+        const { responses } = await this.#store.txn({ success }, { timeoutMs, ...RESPONSE_LIMIT })
         if (this.#failure === undefined || this.#readAt === this.#revision) return responses
       } catch (error) {
         isCompacted = error instanceof Error && Object(error.cause).kind === 'Compacted'

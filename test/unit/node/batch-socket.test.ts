@@ -5,14 +5,18 @@ import { describe, expect, it, vi } from 'vitest'
 import { decodeAnswer, encodeAnswer, encodeBatch } from '../../../src/node/shared/batch-codec.js'
 import { BATCHES_MAX, holderStoreOn, serveBatches } from '../../../src/node/shared/batch-socket.js'
 import { ByteBudget } from '../../../src/rpc/byte-budget.js'
-import type { BatchAnswer, HolderStore, ReadBatch } from '../../../src/tables/store/holder-store.js'
+import type {
+  BatchResponse,
+  HolderStore,
+  ReadBatch,
+} from '../../../src/tables/store/holder-store.js'
 import { never, nextTurn } from '../../../src/tables/store/waiting.js'
 
 const BATCH: ReadBatch = {
   ...{ prefix: '/tables/', queries: [], revision: 0, isStale: false },
-  ...{ sufficient: Number.POSITIVE_INFINITY, timeoutMs: 3_600_000 },
+  ...{ revisionMin: Number.POSITIVE_INFINITY, timeoutMs: 3_600_000 },
 }
-const answerOf = (text: string): BatchAnswer => ({
+const answerOf = (text: string): BatchResponse => ({
   revision: 2,
   isConfirmed: true,
   results: [[{ path: 'a', text, revision: 2 }]],
@@ -58,13 +62,13 @@ it('carries any batch and its answer, in pieces of any size', async () => {
     fc.record({ type: fc.constant('Count' as const), span }),
     fc.record({ type: fc.constant('Page' as const), span, limit: fc.nat(), reverse: fc.boolean() }),
   )
-  const sufficient = fc.oneof(revision, fc.constant(Number.POSITIVE_INFINITY))
+  const revisionMin = fc.oneof(revision, fc.constant(Number.POSITIVE_INFINITY))
   const asked = fc.record({
     prefix: path,
     queries: fc.array(query),
     revision,
     isStale: fc.boolean(),
-    sufficient,
+    revisionMin,
   })
   const results = fc.array(fc.array(fc.record({ path, text, revision })))
   const answered = fc.option(fc.record({ revision, isConfirmed: fc.boolean(), results }))

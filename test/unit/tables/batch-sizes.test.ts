@@ -6,8 +6,8 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { ClientError } from '../../../src/client/index.js'
 import { BATCH_BYTES } from '../../../src/tables/engine/batches.js'
 import { indexed, openTables, table } from '../../../src/tables/index.js'
-import { BUDGETED_ANSWER } from '../../../src/tables/store/budget.js'
-import { Direct } from '../../../src/tables/store/direct.js'
+import { RESPONSE_LIMIT } from '../../../src/tables/store/budget.js'
+import { DirectReader } from '../../../src/tables/store/direct.js'
 import { Store } from '../../../src/tables/store/store.js'
 import { parseObject } from '../../../src/tables/tools/export-lines.js'
 import { Importer } from '../../../src/tables/tools/import.js'
@@ -97,7 +97,7 @@ it('bounds what the holder of a directory reads, and what a second process recei
   await using second = openTables({ dataDir }, layout)
   const ids = upTo(SMALL + 25)
   for (const id of ids) await holder.write(({ docs }) => docs.set(id, docOf(id)))
-  const [read, sent] = [vi.spyOn(Direct.prototype, 'read'), vi.spyOn(Store.prototype, 'txn')]
+  const [read, sent] = [vi.spyOn(DirectReader.prototype, 'read'), vi.spyOn(Store.prototype, 'txn')]
   onTestFinished(() => void vi.restoreAllMocks())
   for (const db of [holder, second]) {
     expect(await counted(db.each('docs'))).toBe(ids.length)
@@ -111,7 +111,7 @@ it('bounds what the holder of a directory reads, and what a second process recei
     BATCH_BYTES + ROW_BYTES,
   )
   const refusals = sent.mock.settledResults.filter(({ type }) => type === 'rejected')
-  expect(refusals[0]?.value.message).toContain(`vs. ${BUDGETED_ANSWER.answerBytesMax}`)
+  expect(refusals[0]?.value.message).toContain(`vs. ${RESPONSE_LIMIT.answerBytesMax}`)
 })
 
 it('imports beside a writer that changes rows between those of each batch', async () => {

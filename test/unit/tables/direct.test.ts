@@ -30,7 +30,7 @@ class Follower extends SharedStore implements OwnStore {
   readonly machine = new KvMachine()
   isOpen = true
   isCurrent = false
-  isLed = true
+  hasLeader = true
   isJoining = false
   confirmations = 0
   reader: RevisionReader | null = null
@@ -107,7 +107,7 @@ describe.each(PROCESSES)('a read in the %s process', (process) => {
   })
 
   it.each([
-    ['has no leader', (node: Follower) => Object.assign(node, { isLed: false })],
+    ['has no leader', (node: Follower) => Object.assign(node, { hasLeader: false })],
     ['is closed', (node: Follower) => Object.assign(node, { isOpen: false })],
     ['gets no answer', (node: Follower) => Object.assign(node, { confirm: async () => false })],
   ])('takes a request if the node %s', async (_, change) => {
@@ -313,7 +313,7 @@ describe.each(PROCESSES)('a write in the %s process', (process) => {
 
   it('sends no commit on an old store while there is no leader', async () => {
     const { node, db } = await behind(process)
-    node.isLed = false
+    node.hasLeader = false
     await db.write(async ({ rows }) => rows.set('a', Number(await rows.get('a')) + 1))
     expect(node).toMatchObject({ requests: 2, commits: 1 })
   })

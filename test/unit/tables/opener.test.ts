@@ -12,7 +12,7 @@ it('names a holder that has frozen before the first request', async () => {
   const connection: Connection = {
     isHolder: false,
     newClient: () => new EtcdClient({ endpoints, attemptTimeoutMs: Number.POSITIVE_INFINITY }),
-    silence: 'process 7 is frozen',
+    timeoutMessage: 'process 7 is frozen',
     ended: once(frozen, 'close').then(() => {}),
     close: async () => void frozen.close(),
   }

@@ -21,7 +21,7 @@ const QUIET_COMMITS = 4
 /** Marks the ticket of a process that lost during its own turn. All others must then queue too. */
 const URGENT = 'urgent'
 
-export class Turns {
+export class TicketQueue {
   readonly #store: Store
   readonly #feed: Feed
   readonly #path = `${TURNS}/${crypto.randomUUID()}`
@@ -33,7 +33,7 @@ export class Turns {
   /** The revision at which each ticket moved during the commit in flight. Null between commits. */
   #moved: Map<string, number> | null = null
   #commitsLeft = 0
-  #answeredAt = 0
+  #respondedAt = 0
   #committedAt = 0
   /** No other writer is active: the last two commits were consecutive, and left no ticket. */
   #isAlone = false
@@ -77,7 +77,7 @@ export class Turns {
       this.#commitsLeft = QUIET_COMMITS
     this.#moved = new Map()
     // A new ticket increments the store's revision, so the next commit at the latest finds it.
-    this.#skipsTickets = this.#isAlone && store.revision === this.#answeredAt
+    this.#skipsTickets = this.#isAlone && store.revision === this.#respondedAt
     this.#isAlone = false
     const all = this.#listAll
     const ticket = store.set(this.#path, this.#ticket > 0 ? URGENT : '', lease)
@@ -89,12 +89,12 @@ export class Turns {
     }
   }
 
-  answered({ succeeded, revision, last }: Receipt): void {
+  onResponse({ succeeded, revision, last }: Receipt): void {
     this.#ticket = !succeeded || this.#commitsLeft > 1 ? revision : 0
     const isSkipped = succeeded && this.#skipsTickets
     const tickets = isSkipped || last === undefined ? [] : this.#store.entriesOf(last)
     const isEmpty = succeeded && last !== undefined && tickets.length === 0
-    this.#isAlone = isEmpty && revision === this.#answeredAt + 1
+    this.#isAlone = isEmpty && revision === this.#respondedAt + 1
     const others = tickets
       .filter(({ path }) => path !== this.#path)
       .filter(({ path }) => (this.#moved?.get(path) ?? 0) <= revision)
@@ -103,12 +103,12 @@ export class Turns {
     this.#ahead = isContended || this.#ticket > 0 ? others : []
     this.#commitsLeft = isContended ? QUIET_COMMITS : Math.max(0, this.#commitsLeft - 1)
     this.#moved = null
-    this.#answeredAt = revision
+    this.#respondedAt = revision
     if (succeeded) this.#committedAt = revision
   }
 
   /** Gives up the ticket, because the process has nothing to commit. */
-  pass(): void {
+  release(): void {
     if (this.#ticket > 0) this.#delete(this.#path, this.#ticket)
     this.#ticket = 0
     this.#commitsLeft = 0
@@ -117,7 +117,7 @@ export class Turns {
 
   readonly #onChange: Listener = ({ path, revision }) => {
     if (path !== null) this.#moved?.set(path, revision)
-    if (revision <= this.#answeredAt) return
+    if (revision <= this.#respondedAt) return
     const [first] = this.#ahead
     this.#ahead = path === null ? [] : this.#ahead.filter((one) => one.path !== path)
     if (this.#ahead[0] !== first) this.#sleeper.wake()

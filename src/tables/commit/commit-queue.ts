@@ -14,7 +14,7 @@ import { Backlog, type Lane, type LaneName, Write } from './backlog.js'
 import type { Call } from './call.js'
 import { Group, isCheckedByCommit, onlyDeletes, storesValues } from './group.js'
 import { type Body, type Outcome, Run } from './run.js'
-import type { Turns } from './turns.js'
+import type { TicketQueue } from './ticket-queue.js'
 import { Writer } from './writer.js'
 
 /** A function counts as slow after both this many rounds of reads and this much time. */
@@ -26,28 +26,28 @@ const SHARED_CONFLICTS_MAX = 2
 const SLICE_MS = 20
 export const CONFLICT = 'other processes keep changing what the function reads'
 
-interface Ran {
+interface Executed {
   readonly write: Write
   readonly run: Run
   readonly outcome: Outcome
 }
 
-export class Line {
+export class CommitQueue {
   readonly backlog = new Backlog()
   readonly #store: Store
-  readonly #turns: Turns | null
+  readonly #tickets: TicketQueue | null
   readonly #slices = new Slices(SLICE_MS)
   #writer: Writer | null = null
   #isWorking = false
 
   /** If `tickets` is null, the queue never waits for another process. */
-  constructor(store: Store, turns: Turns | null) {
+  constructor(store: Store, tickets: TicketQueue | null) {
     this.#store = store
-    this.#turns = turns
+    this.#tickets = tickets
   }
 
   get isContended(): boolean {
-    return this.#turns?.isContended === true
+    return this.#tickets?.isContended === true
   }
 
   /** Resolves with the outcome of the committed run. Never settles if the call ends first. */
@@ -64,20 +64,20 @@ export class Line {
     for (let failures = 0; ; ) {
       // Let the callers of the previous group submit their next writes.
       await nextTurn()
-      if (this.backlog.isReady) await this.#turns?.wait()
+      if (this.backlog.isReady) await this.#tickets?.wait()
       const next = this.backlog.next()
       if (next === null) break
       try {
         await this.#attempt(next.lane, next.head)
         failures = 0
       } catch (error) {
-        for (const { call } of this.backlog.writes) call.obstacle = error
+        for (const { call } of this.backlog.writes) call.lastError = error
         next.lane.interrupted()
         await pause(failures++)
       }
     }
     this.#isWorking = false
-    this.#turns?.pass()
+    this.#tickets?.release()
   }
 
   /** Runs and commits one group of writes. Throws if the store is unavailable. */
@@ -86,8 +86,8 @@ export class Line {
     // The functions first run concurrently, so that their reads share requests.
     const firsts = head.map((write) => this.#runFirst(write, snapshot, head.length === 1))
     for (;;) {
-      const { group, members, tooLarge } = await this.#gather(lane, snapshot, firsts)
-      const isUnchecked = ({ run }: Ran) =>
+      const { group, members, tooLarge } = await this.#buildGroup(lane, snapshot, firsts)
+      const isUnchecked = ({ run }: Executed) =>
         group.isEmpty ? run.steps > 0 : !isCheckedByCommit(run)
       lane.confirmsFirst = tooLarge.size > 0 || members.some(isUnchecked)
       if (lane.confirmsFirst && snapshot.isUnconfirmed && !(await snapshot.confirm())) return
@@ -98,7 +98,7 @@ export class Line {
         // the other runs may have read their writes.
         if (members.some(({ write }) => !write.isWaiting)) continue
         // The snapshot is newer than all these calls, so a read-only group needs no validation.
-        if (writer === null) this.#passUnusedTurn(members)
+        if (writer === null) this.#releaseUnusedTicket(members)
         else if (!(await this.#commit(writer, group, members)))
           return await this.#conflicted(lane, members)
         // Exceptions also wait for the commit, since they may depend on the group's writes.
@@ -123,8 +123,8 @@ export class Line {
     snapshot.endsAt = Math.max(0, ...head.map(({ call }) => call.endsAt).filter(Number.isFinite))
     const isContended = this.isContended || head.some(({ conflicts }) => conflicts > 0)
     // A directory's holder checks for a leader itself when it serves the reads.
-    const mayBeOld = this.#store.own?.isLed ?? this.#store.holder !== null
-    if (!lane.confirmsFirst && !isContended && mayBeOld) snapshot.sufficient = 0
+    const mayBeOld = this.#store.own?.hasLeader ?? this.#store.holder !== null
+    if (!lane.confirmsFirst && !isContended && mayBeOld) snapshot.revisionMin = 0
     snapshot.begin()
     return snapshot
   }
@@ -133,8 +133,8 @@ export class Line {
    * Runs a write's function. Resolves with null if it is slow while other writes are waiting. It
    * then continues in the background, only to discover the reads that its next run can prefetch.
    */
-  #runFirst(write: Write, snapshot: Snapshot, isOnly: boolean): Promise<Ran | null> {
-    const isKnown = write.last?.isCalling === false
+  #runFirst(write: Write, snapshot: Snapshot, isOnly: boolean): Promise<Executed | null> {
+    const isKnown = write.last?.isFunctionRunning === false
     const slowAt = isKnown ? Number.POSITIVE_INFINITY : performance.now() + SLOW_MS
     write.last?.prefetch(snapshot)
     return new Promise((resolve) => {
@@ -142,9 +142,9 @@ export class Line {
       // V8 allocates a function literal that is assigned to a property in the old generation. The
       // run and everything it references would then survive until the next full collection.
       const onStep = (): void => {
-        if (write.isAside || run.steps < SLOW_STEPS || performance.now() < slowAt) return
-        write.isAside = this.backlog.hasOtherThan(write)
-        if (write.isAside) resolve(null)
+        if (write.isDetached || run.steps < SLOW_STEPS || performance.now() < slowAt) return
+        write.isDetached = this.backlog.hasOtherThan(write)
+        if (write.isDetached) resolve(null)
       }
       run.onStep = onStep
       const execute = async (): Promise<void> => {
@@ -152,8 +152,8 @@ export class Line {
         resolve({ write, run, outcome })
         run.onStep = null
         if (run.steps >= SLOW_STEPS) write.last = run
-        if (write.isAside) void this.#work()
-        write.isAside = false
+        if (write.isDetached) void this.#work()
+        write.isDetached = false
       }
       // A single write can start immediately, because `#work` has just yielded to the event loop.
       void (isOnly ? execute() : this.#slices.next().then(execute))
@@ -161,51 +161,51 @@ export class Line {
   }
 
   /** Builds a group in call order. A run that read the group's writes reruns on top of them. */
-  async #gather(lane: Lane, snapshot: Snapshot, firsts: readonly Promise<Ran | null>[]) {
+  async #buildGroup(lane: Lane, snapshot: Snapshot, firsts: readonly Promise<Executed | null>[]) {
     const group = new Group()
-    const members: Ran[] = []
+    const members: Executed[] = []
     const tooLarge = new Map<Write, unknown>()
     let [isFull, waits] = [false, 0]
     const slowAt = performance.now() + SLOW_MS
     for (const first of firsts) {
-      let ran = await first
-      if (ran === null || !ran.write.isWaiting) continue
-      const { write } = ran
-      if (group.outdates(ran.run)) {
+      let executed = await first
+      if (executed === null || !executed.write.isWaiting) continue
+      const { write } = executed
+      if (group.outdates(executed.run)) {
         // Reruns are sequential and may each need new reads, so limit how long they take.
         isFull = waits >= SLOW_STEPS && performance.now() > slowAt
         if (isFull) break
         const { requests } = snapshot
         const run = new Run(snapshot, this.#slices, write.call, group.writes)
-        ran = { write, run, outcome: await run.execute(write.body) }
+        executed = { write, run, outcome: await run.execute(write.body) }
         waits += snapshot.requests - requests
         if (!write.isWaiting) continue
       }
-      if (ran.outcome.type === 'Interrupted') {
+      if (executed.outcome.type === 'Interrupted') {
         if (members.length > 0) break
         // Other reads succeeded, so this write's reads may never succeed. Isolate it.
         if (snapshot.revision > 0 && write.last !== null) this.#isolate(lane, [write])
-        throw ran.outcome.error
+        throw executed.outcome.error
       }
-      const error = group.add(ran.run)
+      const error = group.add(executed.run)
       isFull = error !== null && members.length > 0
       if (isFull) break
-      if (error === null) members.push(ran)
+      if (error === null) members.push(executed)
       else if (snapshot.isUnconfirmed) tooLarge.set(write, error)
       else write.settle({ type: 'Failed', error })
     }
-    lane.fitted(members.length, isFull)
+    lane.recordGroup(members.length, isFull)
     return { group, members, tooLarge }
   }
 
   /** Releases the ticket, unless a write that has conflicted before is still waiting for it. */
-  #passUnusedTurn(members: readonly Ran[]): void {
+  #releaseUnusedTicket(members: readonly Executed[]): void {
     const needsTurn = (write: Write): boolean =>
       write.conflicts > 0 &&
       write.isWaiting &&
-      !write.isAside &&
+      !write.isDetached &&
       !members.some((one) => one.write === write)
-    if (!this.isContended || !this.backlog.writes.some(needsTurn)) this.#turns?.pass()
+    if (!this.isContended || !this.backlog.writes.some(needsTurn)) this.#tickets?.release()
   }
 
   async #usableWriter(): Promise<Writer> {
@@ -214,10 +214,10 @@ export class Line {
   }
 
   /** Returns whether the group has committed. */
-  async #commit(writer: Writer, group: Group, members: readonly Ran[]): Promise<boolean> {
+  async #commit(writer: Writer, group: Group, members: readonly Executed[]): Promise<boolean> {
     const wantsTurn = members.some(({ write, run }) => !run.isRace || write.conflicts > 0)
     const { success = [], failure = [] } =
-      this.#turns?.operations(group, writer.lease, wantsTurn) ?? {}
+      this.#tickets?.operations(group, writer.lease, wantsTurn) ?? {}
     const compare = group.comparisons(this.#store)
     const txn = { compare, success: [...group.operations(this.#store), ...success], failure }
     const calls = members.map(({ write }) => write.call)
@@ -225,7 +225,7 @@ export class Line {
     for (const call of calls) call.mayCommit = true
     try {
       const receipt = await writer.commit(txn, !members.some(addsData), isAwaited)
-      if (receipt.succeeded || failure.length > 0) this.#turns?.answered(receipt)
+      if (receipt.succeeded || failure.length > 0) this.#tickets?.onResponse(receipt)
       if (!receipt.succeeded) this.#store.catalog = null
       if (!receipt.succeeded) for (const call of calls) call.failed(CONFLICTED)
       return receipt.succeeded
@@ -235,20 +235,20 @@ export class Line {
     }
   }
 
-  async #conflicted(lane: Lane, members: readonly Ran[]): Promise<void> {
+  async #conflicted(lane: Lane, members: readonly Executed[]): Promise<void> {
     for (const { write } of members) if (write.lane === 'calls') this.#store.counters.conflicts++
     for (const { write } of members) write.call.conflicts++
-    const parting = members.filter(({ write }) => ++write.conflicts > SHARED_CONFLICTS_MAX)
-    const isAlone = members.length === 1 && members[0]?.write.party === ''
-    if (parting.length === 0 || isAlone) return
-    const runs = parting.map(({ run }) => run)
+    const toIsolate = members.filter(({ write }) => ++write.conflicts > SHARED_CONFLICTS_MAX)
+    const isAlone = members.length === 1 && members[0]?.write.groupKey === ''
+    if (toIsolate.length === 0 || isAlone) return
+    const runs = toIsolate.map(({ run }) => run)
     const causes = await Group.causesOfConflict(this.#store, runs).catch(() => null)
     if (causes === null) return
-    this.backlog.part(lane, new Map(parting.map(({ write }, at) => [write, causes[at] ?? ''])))
+    this.backlog.isolate(lane, new Map(toIsolate.map(({ write }, at) => [write, causes[at] ?? ''])))
   }
 
-  #failed(lane: Lane, members: readonly Ran[], error: unknown): void {
-    const writesOf = (some: readonly Ran[]) => some.map(({ write }) => write)
+  #failed(lane: Lane, members: readonly Executed[], error: unknown): void {
+    const writesOf = (some: readonly Executed[]) => some.map(({ write }) => write)
     let failing = members
     if (hasKind(error, 'Refused') && isFull(error)) failing = needingMostSpace(members)
     else if (members.length > 1 && !hasKind(error, 'Indeterminate', 'Closed'))
@@ -257,20 +257,20 @@ export class Line {
   }
 
   #isolate(lane: Lane, writes: readonly Write[]): void {
-    this.backlog.part(lane, new Map(writes.map((write) => [write, crypto.randomUUID()])))
+    this.backlog.isolate(lane, new Map(writes.map((write) => [write, crypto.randomUUID()])))
   }
 }
 
 const CONFLICTED = new Error(CONFLICT)
 
 /** Writes that do not add data eventually free space, so they may use a full store's reserve. */
-function addsData({ write, run }: Ran): boolean {
+function addsData({ write, run }: Executed): boolean {
   if (run.needsSpace) return true
   return write.lane === 'calls' && !run.freesSpace && storesValues(run) && !onlyDeletes(run)
 }
 
 /** Selects the members to fail when the store is full. The others may still be able to commit. */
-function needingMostSpace(members: readonly Ran[]): readonly Ran[] {
+function needingMostSpace(members: readonly Executed[]): readonly Executed[] {
   const levels = [
     members.filter(addsData),
     members.filter(({ run }) => storesValues(run)),
