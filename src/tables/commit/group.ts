@@ -81,7 +81,7 @@ export class Group {
       (keys > OPERATIONS_MAX && !this.isEmpty) ||
       this.#guarded.size + guarded.length > GUARDED_MAX ||
       catalog !== (this.#catalog ?? catalog)
-    if (isApart) return tooLarge('has no space in this group', run)
+    if (isApart) return tooLarge('does not fit into this group', run)
     if (this.#conditions.size + conditions.length > conditionsMax(keys))
       return tooLarge(`reads more than ${conditionsMax(keys) / 2} tables`, run)
     if (keys > KEYS_MAX) return tooLarge(`writes ${keys} keys, and the limit is ${KEYS_MAX}`, run)

@@ -22,8 +22,8 @@ const READS_MAX = 10_000
 /** The number of rows that `convert` processes before it yields to other work. */
 const ROWS_PER_STEP = 500
 export const TRANSACTION_RULE =
-  'inside a transaction, await only the tables, and touch nothing else'
-const UNAWAITED = 'the function returned before a read: await it, and `update` too'
+  'a transaction may only await its own tables, and must have no side effects'
+const UNAWAITED = 'the transaction returned with a pending read or `update`; await it first'
 
 /** The text to store at each path. Undefined deletes the key. */
 export type Writes = Map<string, string | undefined>

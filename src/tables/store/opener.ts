@@ -118,7 +118,10 @@ export class Opener implements Source {
   hold(): () => void {
     if (this.#isClosed) return () => {}
     if (isFake(setTimeout))
-      throw new TablesError('Invalid', 'a store needs real timers: use testTables with fake ones')
+      throw new TablesError(
+        'Invalid',
+        'a real store needs real timers; with fake timers, use testTables',
+      )
     if (this.#run === null) this.#begin()
     this.#suspendsWhenIdle = false
     if (this.#holds++ === 0) {

@@ -117,7 +117,7 @@ describe('bad input fails its call alone', () => {
     [(tx) => tx.any.count({ lt: 1.5 }), /^any: a key must be/],
     [(tx) => upTo(2).map((n) => tx.any.set(n, 'x'.repeat(800_000))), /limit is 1400000/],
     [(tx) => new Promise(() => tx.any.set('k', 0)), /^any "k": the function hangs/],
-    [(tx) => void tx.any.get('k').then(() => tx.any.set('k', 0)), /returned before a read/],
+    [(tx) => void tx.any.get('k').then(() => tx.any.set('k', 0)), /returned with a pending read/],
     [poll, /^any "k": the function reads more than 10000 times/],
   ])('$1', async (bad, message) => {
     const db = testTables(layout)
