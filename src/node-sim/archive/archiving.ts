@@ -1,4 +1,4 @@
-/** A cluster with an archive: each restore is a state that it has had, or a refusal. */
+/** Simulates a cluster with an archive. Each restore must yield a real past state, or fail. */
 import { present } from '../../base/assert.js'
 import { utf8Encode } from '../../base/utf8.js'
 import type { EtcdClient } from '../../client/etcd/client.js'
@@ -6,7 +6,7 @@ import { BoltReader } from '../../machine/backup/bolt-reader.js'
 import type { Store } from '../../machine/kv/store.js'
 import { NodeError } from '../../replica/errors.js'
 import { check, Violation } from '../../sim/checkers/violation.js'
-// Loaded before a run, as in run.ts.
+// Preload the module that nodes import lazily, as run.ts does.
 import '../../node/archive/archiver.js'
 import { chainTo, lineIn, Replay } from '../../node/archive/moments.js'
 import type { Objects } from '../../node/archive/objects.js'
@@ -16,7 +16,7 @@ import { attempt, type Cluster } from '../cluster.js'
 import { BUCKET_FAULTS, BUCKET_URL, frozen, SimBucket } from './bucket.js'
 import { describe, Past } from './past.js'
 
-/** The clocks of two members differ by less, and a moment is shorter. */
+/** An upper bound on the members' clock skew, and on the time span of a journal batch. */
 const SKEW_MS = 350
 const SUM_BYTES = 32
 const QUICK = { timeoutMs: 1_500 }
@@ -31,7 +31,7 @@ export class Archiving {
   readonly #leases: string[] = []
   #revision = 1
 
-  /** To be called before the members start. */
+  /** Call this before the members start. */
   constructor(cluster: Cluster, struck: Map<string, number>) {
     this.#cluster = cluster
     this.#struck = struck
@@ -87,7 +87,7 @@ export class Archiving {
       () => lone.node?.data.archiver?.status().behindMs === 0,
     )
     const image = lone.disk.files.snapshotImage()
-    // A near bucket would get the last piece even if the stop did not wait for it.
+    // Add latency, or the last upload would arrive even if the shutdown did not wait for it.
     this.#bucket.distanceMs = 300
     await write()
     await write()
@@ -96,7 +96,7 @@ export class Archiving {
     check(await headIs(), 'last-piece', () => 'a node has stopped without sending its last changes')
     this.#bucket.distanceMs = 0
 
-    // An old copy of the directory takes the place of the node.
+    // Restart the node from an old copy of its directory.
     const original = lineIn(this.#objects, await survey(this.#objects), undefined)
     this.#past.isNoting = false
     lone.disk.files.restoreImage(image)
@@ -127,10 +127,10 @@ export class Archiving {
     return frozen(this.#bucket.objects)
   }
 
-  /** Somebody deletes all objects, while no client writes. */
+  /** Deletes all objects while no client writes, and expects the leader to refill the archive. */
   async #empty(): Promise<void> {
     const cluster = this.#cluster
-    // The leader looks twice within the retention.
+    // The leader inspects twice per retention period, so only a short one is quick enough.
     if (this.#keepMs > 6_000) return
     this.#bucket.objects.clear()
     const isBack = async () => {
@@ -186,7 +186,7 @@ export class Archiving {
     }
   }
 
-  /** It takes no simulated time, so it sees the bucket of one instant. */
+  /** Checks restores. Takes no simulated time, so it sees a consistent state of the bucket. */
   async #audit(restores: number): Promise<void> {
     const cluster = this.#cluster
     const { world } = cluster

@@ -1,4 +1,4 @@
-/** A bucket that fails, is slow and loses answers. A request outlives the process that has sent it. */
+/** A simulated bucket that fails, lags and loses responses. Requests outlive their senders. */
 import { equalBytes } from '../../base/bytes.js'
 import {
   type Chunks,
@@ -16,23 +16,23 @@ export const BUCKET_URL = 's3://simulated'
 
 const SLOW_MS_MAX = 5_000
 
-/** Carries a request out. */
+/** Executes one request against the bucket. */
 type Send = <T>(act: () => T) => Promise<T>
 
 type Limits = Pick<SimBucket, 'pageKeys' | 'isFull'>
 
 export class SimBucket {
   readonly objects: Map<string, Uint8Array> = new Map()
-  /** Also those that were deleted. */
+  /** Every object ever written, including deleted ones. */
   readonly everPut: Map<string, Uint8Array> = new Map()
   fault: (typeof BUCKET_FAULTS)[number] | null = null
-  /** Whether it refuses uploads until an object is deleted. */
+  /** If true, the bucket rejects uploads until an object is deleted. */
   isFull = false
-  /** Added to each way of a request. */
+  /** Extra latency in each direction. */
   distanceMs = 0
-  /** Called when a request has been carried out, before its answer. */
+  /** Called after a request is executed, before its response is sent. */
   onRequest: (process: SimProcess) => void = () => {}
-  /** So few that a listing often sees the bucket change between its pages. */
+  /** Pages are small, so that the bucket often changes during a listing. */
   pageKeys = 4
   readonly #runtime: Runtime
 
@@ -40,7 +40,7 @@ export class SimBucket {
     this.#runtime = runtime
   }
 
-  /** The bucket as a process reaches it. */
+  /** Returns a client of this bucket for one process. */
   of(process: SimProcess): Objects {
     return new Reached(
       this.objects,
@@ -66,7 +66,7 @@ export class SimBucket {
       if (isLost || fault === 'bucket-down')
         process.after(world.int(1, 300), () => reject(new ObjectError(BUCKET_URL, failure)))
       if (fault === 'bucket-down') return
-      // One that was given up may arrive after later ones.
+      // A request that the client gave up on may arrive after later requests.
       world.after(isLost ? world.int(1, SLOW_MS_MAX) : delay(), () => {
         const result = act()
         this.onRequest(process)
@@ -76,7 +76,7 @@ export class SimBucket {
   }
 }
 
-/** A copy of these objects, which answers at once. */
+/** Returns a copy of these objects that responds immediately. */
 export function frozen(objects: ReadonlyMap<string, Uint8Array>): Objects {
   return new Reached(
     new Map(objects),
@@ -110,7 +110,7 @@ class Reached implements Objects {
     const parts: Uint8Array[] = []
     for await (const chunk of chunks) {
       parts.push(chunk)
-      // As a multipart upload: the store changes while it is read.
+      // Wait as a multipart upload would, so that the store changes while it is being read.
       if (parts.length === 2) await this.#send(() => {})
     }
     const bytes = Buffer.concat(parts)

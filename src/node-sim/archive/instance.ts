@@ -1,4 +1,4 @@
-/** A program with `archive` and `restoreFrom`, on a machine of its own. Each write has a number. */
+/** A simulated single-node application with `archive` and `restoreFrom`. Writes are numbered. */
 
 import { present } from '../../base/assert.js'
 import { concat } from '../../base/bytes.js'
@@ -37,15 +37,15 @@ export interface Site {
   readonly cluster: Cluster
   readonly bucket: SimBucket
   readonly archive: ArchiveConfig
-  /** Whether the program has a machine of its own, and so only whole backups. */
+  /** True if the application has a custom state machine, and so only full backups. */
   readonly isWhole: boolean
-  /** `writes`: those that a new directory got. Null: it begins empty. */
+  /** Called after a restore with the writes that it recovered, or null for an empty archive. */
   restored(settings: Settings, writes: readonly number[] | null): Promise<void>
 }
 
 export class Instance {
   readonly member: Member
-  /** Whether its directory is past the restore. */
+  /** True once the restore into this instance's data directory has finished. */
   isFilled = false
   readonly #site: Site
 
@@ -66,7 +66,7 @@ export class Instance {
     const empty = member.disk.files.snapshotImage()
     member.mayEnd = true
     member.archiveOf = (process) => bucket.of(process)
-    // The real restore, except for its temporary files and the last renames.
+    // Runs the production restore, except for its temporary files and final renames.
     member.prepare = async (process) => {
       if (this.isFilled) return
       member.disk.files.restoreImage(empty)
@@ -103,7 +103,7 @@ export class Instance {
     return this.member.node?.status.problems.list().find(({ kind }) => kind === 'archive-forked')
   }
 
-  /** Resolves once it serves, or has ended. */
+  /** Resolves once the node is ready, or has exited. */
   async start(): Promise<void> {
     const { member } = this
     member.start()
@@ -118,7 +118,7 @@ export class Instance {
     await this.#site.cluster.until(`${this.member.label} stops`, () => !this.isUp)
   }
 
-  /** Runs once without the archive, takes these writes, and compacts its history. */
+  /** Runs the node once without the archive, makes these writes, and compacts its history. */
   async runAhead(writes: readonly number[]): Promise<void> {
     const { member } = this
     const { cluster } = this.#site

@@ -1,4 +1,4 @@
-/** Each state that a member's store has had, noted without the code of the archive. */
+/** Records every state of every member's store, independently of the archive's code. */
 import { latin1Decode } from '../../base/latin1.js'
 import { KvMachine, type StoreFollower } from '../../machine/kv/kv-machine.js'
 import { KV_LIMITS } from '../../machine/kv/limits.js'
@@ -6,10 +6,10 @@ import type { Store } from '../../machine/kv/store.js'
 import type { Runtime } from '../runtime.js'
 
 export class Past {
-  /** The time at which each state was first there. */
+  /** When each state first appeared on any member. */
   readonly firstAt: Map<string, number> = new Map()
   isNoting = true
-  /** By revision: when a member last applied it, or something between it and the one before. */
+  /** By revision: the last time that a member applied it, or a metadata change just before it. */
   readonly #lastAt: number[] = []
   readonly #runtime: Runtime
 
@@ -17,7 +17,7 @@ export class Past {
     this.#runtime = runtime
   }
 
-  /** Returns the last revision that no member has applied later than this. */
+  /** Returns the last revision that no member applied after `time`. */
   settledAt(time: number): number {
     const late = this.#lastAt.findIndex((at) => at > time)
     return (late < 0 ? this.#lastAt.length : late) - 1
@@ -38,7 +38,7 @@ export class Past {
     return machine
   }
 
-  /** Every command and every expiry ends with a commit. */
+  /** Hooks `commit`, which ends every command and every lease expiry. */
   #watch(store: Store): void {
     if (Object.hasOwn(store, 'commit')) return
     const commit = store.commit.bind(store)

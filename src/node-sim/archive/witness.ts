@@ -1,4 +1,4 @@
-/** Follows which writes an archive has had, and who has asked to drop which. It takes no simulated time. */
+/** Checks that no archived write is lost unless an operator undid it. Takes no simulated time. */
 
 import type { Objects } from '../../node/archive/objects.js'
 import { forgetBranch } from '../../node/archive/retention.js'
@@ -7,7 +7,7 @@ import { check, Violation } from '../../sim/checkers/violation.js'
 import { frozen, type SimBucket } from './bucket.js'
 import { restoreIn, writesIn } from './instance.js'
 
-/** A history that `snapshot list` shows, and the writes of its newest state. */
+/** A lineage that `snapshot list` shows, and the writes in its newest state. */
 export interface Shown extends Line {
   readonly writes: readonly number[]
 }
@@ -17,22 +17,22 @@ export class Witness {
   readonly #bucket: SimBucket
   readonly #archived = new Set<number>()
   readonly #mayGo = new Set<number>()
-  /** By the objects that lead to them. */
+  /** Caches the writes of each restored state, keyed by the objects that produce it. */
   readonly #states = new Map<string, readonly number[]>()
-  /** The ends of the last fork that was forgotten on trial. */
+  /** The branch ids of the last fork on which `snapshot forget` was tested. */
   #tried = ''
 
   constructor(bucket: SimBucket) {
     this.#bucket = bucket
   }
 
-  /** Somebody has asked for a state with these writes, in place of what is archived now. */
+  /** Records a requested rollback to these writes. All other archived writes may disappear. */
   async undoesTo(writes: readonly number[]): Promise<void> {
     await this.audit()
     for (const n of this.#archived) if (!writes.includes(n)) this.#mayGo.add(n)
   }
 
-  /** Somebody forgets all other histories. */
+  /** Records that the operator deletes all lineages except this one. */
   keepsOnly({ writes }: Shown): void {
     for (const n of this.#archived) if (!writes.includes(n)) this.#archived.delete(n)
   }

@@ -1,4 +1,7 @@
-/** Decides which history of an archive a leader continues, and what its branch records. It sends no request. */
+/**
+ * Decides which lineage in the archive a leader continues, and creates its branch. Does no I/O on
+ * the archive.
+ */
 import { createHash, randomBytes } from 'node:crypto'
 import { assert, present } from '../../base/assert.js'
 import type { Node } from '../node.js'
@@ -15,15 +18,15 @@ interface Source {
 }
 
 export class Ancestry {
-  /** The ends of the archive's histories, as of the last survey. */
+  /** All lineages in the archive, as of the last survey. */
   lines: readonly Line[] = []
-  /** The one that this store writes. Null: other stores have written all of them, if there are any. */
+  /** The lineage that this store writes. Null if no lineage in the archive is its own. */
   ownLine: Line | null = null
-  /** Whether it has begun beside histories that it could not continue. */
+  /** True if this leader started a new root because it could continue no existing lineage. */
   isFork = false
-  /** Whether it continues the point of a restore. */
+  /** True if this leader continues from a point that its cluster was restored from. */
   #isRestored = false
-  /** How far it follows each earlier branch. */
+  /** For each ancestor branch, the last sequence number that belongs to this lineage. */
   #ancestors = new Map<string, number>()
   #since = { since: 0, sinceRevision: 0 }
   #parent: Branch['parent'] = null
@@ -34,7 +37,7 @@ export class Ancestry {
     this.#with = source
   }
 
-  /** The point that its branch follows. */
+  /** The point from which this leader's branch continues. */
   get parent(): Branch['parent'] {
     return this.#parent
   }
@@ -44,28 +47,28 @@ export class Ancestry {
     return this.#branch
   }
 
-  /** Whether the archive has gone on without this store, which has no history of its own there. */
+  /** True if the archive has lineages, but all of them end in another store's writes. */
   get isOvertaken(): boolean {
     return this.lines.length > 0 && this.ownLine === null
   }
 
-  /** Whether it continues a restore, and has peers that cannot know that. */
+  /** True if this leader continues a restored lineage, and its peers may not know which. */
   get isRestoredWithPeers(): boolean {
     return this.#isRestored && membersOf(this.#with.node).length > 1
   }
 
-  /** Call it when a quorum has confirmed this leader. Only the first call counts. */
+  /** Call this once a quorum has confirmed this leader. Later calls have no effect. */
   noteElected(): void {
     if (this.#since.since === 0) this.#markSince()
   }
 
-  /** Whether a member of this cluster has written one of these lines. */
+  /** True if a member of this cluster wrote the last branch of one of these lineages. */
   hasKinIn(lines: readonly Line[]): boolean {
     const own = { members: membersOf(this.#with.node) }
     return lines.some(({ branch }) => isKin(branch, own))
   }
 
-  /** Continues the line of this place. Without a place, it starts a new root. */
+  /** Continues the lineage at `position`. If that is null, starts a new root. */
   begin(found: Survey, place: Place | null): void {
     assert(this.#branch === null && this.#parent === null, 'a leader chooses its parent once')
     this.observe(found, place?.line)
@@ -86,24 +89,27 @@ export class Ancestry {
     this.ownLine = ownLine ?? null
   }
 
-  /** Returns the branch for the next point, and creates it if there is none. */
+  /** Returns the branch for the next point, and creates one if none is open. */
   openBranch(): Branch {
     this.#branch ??= this.#newBranch()
     return this.#branch
   }
 
-  /** The next point gets a new branch. */
+  /** Makes the next point start a new branch. */
   closeBranch(): void {
     this.#markSince()
     this.#branch = null
   }
 
-  /** The next branch follows this point of the current one. */
+  /** Makes this point of the current branch the parent of the next branch. */
   follow(point: Point): void {
     this.#parent = { id: present(this.#branch, 'the branch of a point').id, ...point }
   }
 
-  /** Beside a copy that is further in its log, its points would pass for those of a former leader. */
+  /**
+   * Starts a new root if a copy of this cluster has overtaken this store. If the copy's log is
+   * ahead, this store's points would otherwise look like late uploads of a deposed leader.
+   */
   forkFromCopy(head: Point | null): void {
     assert(this.isOvertaken, 'only an overtaken store leaves its line')
     const isNewRoot = this.#branch?.isFork === true && this.#branch.time > (head?.time ?? 0)
@@ -117,7 +123,7 @@ export class Ancestry {
     return (
       found.lines.find(({ branch }) => branch.id === this.#branch?.id) ??
       this.placeIn(found)?.line ??
-      // Its own points were deleted.
+      // This leader's own points were deleted, so look for an ancestor branch.
       found.lines.find(({ branch, head }) => head.sequence <= (this.#ancestors.get(branch.id) ?? 0))
     )
   }
@@ -134,8 +140,9 @@ export class Ancestry {
   }
 
   /**
-   * A member without peers claims all indices since its last branch, also those of starts that sent nothing.
-   * So the range of a copy overlaps that of its original, however far it has run meanwhile.
+   * A single-node cluster claims every log index since its last branch, including those from runs
+   * that uploaded nothing. A copy's index range then always overlaps its original's, which reveals
+   * the fork.
    */
   #claimSince({ branches }: Survey, { isOwn, line }: Place): void {
     const { node } = this.#with
@@ -161,7 +168,7 @@ export class Ancestry {
   }
 }
 
-/** Clusters with the same names have the same id, but their directories have random uids. */
+/** Hashes the members' random directory uids. Cluster ids repeat if member names do. */
 function membersOf({ replica }: Node): string[] {
   const members = replica.core?.configuration.members ?? []
   return members.flatMap(({ uid }) => (uid === '' ? [] : digestOf(uid, 8))).slice(0, MEMBERS_MAX)

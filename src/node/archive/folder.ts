@@ -1,4 +1,4 @@
-/** Objects as files. Each is synced before it gets its name. */
+/** An object store in a local directory. Each file is synced, then renamed into place. */
 import { randomBytes } from 'node:crypto'
 import { mkdir, open, readdir, rm, rmdir, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
@@ -17,7 +17,7 @@ import {
 } from './objects.js'
 
 const UNFINISHED = '.unfinished'
-/** A file that has not grown for so long has no writer any more. */
+/** A temporary file that has not been modified for this long is deleted as abandoned. */
 const ABANDONED_MS = 3_600_000
 
 export class Folder implements Objects {
@@ -85,7 +85,7 @@ export class Folder implements Objects {
   delete(name: string): Promise<void> {
     return this.#io(async () => {
       await rm(this.pathOf(name), { force: true })
-      // As in a bucket, a folder ends with its last object.
+      // Remove parent directories that are now empty, as they would vanish in a bucket.
       for (let up = dirname(name); up !== '.'; up = dirname(up))
         await rmdir(this.pathOf(up)).catch(() => {})
     })
@@ -98,7 +98,7 @@ export class Folder implements Objects {
   volume(): Promise<string> {
     return this.#io(async () => {
       const above = await stat(dirname(this.url))
-      // The folder may be the mount point itself.
+      // The archive's directory may itself be the mount point.
       const { dev } = (await unlessAbsent(stat(this.url))) ?? above
       return `${above.dev} ${above.ino} ${dev}`
     })
@@ -111,13 +111,13 @@ export class Folder implements Objects {
   #namesIn(folder: string): Promise<string[]> {
     return this.#io(async () => {
       const names = await unlessAbsent(readdir(this.pathOf(folder)))
-      // A folder that is not there yet is empty, but a volume that is not mounted is not.
+      // A missing directory counts as empty. A missing parent suggests an unmounted volume: throw.
       if (names === null) await stat(dirname(this.url))
       return names ?? []
     })
   }
 
-  /** Makes the folder if `act` misses it, but nothing above this place. */
+  /** Runs `act`, creating `folder` if it is missing. Never creates the archive's parent. */
   async #inFolder<T>(folder: string, act: () => Promise<T>): Promise<T> {
     try {
       return await act()

@@ -1,8 +1,9 @@
 /**
- * Notices that an archive in which this member has seen a backup has become empty. A bucket then begins
- * anew. A folder does not, unless it was emptied in place while the node ran:
+ * Detects that an archive has become empty after this member saw a backup in it. In a bucket, the
+ * leader then starts a new archive. In a directory, requests fail instead, unless the directory was
+ * emptied in place while the node ran. The danger is an unmounted disk:
  *
- * 1. Its disk is not mounted, so the new archive would lie on the disk that it is meant to outlast.
+ * 1. The new archive would be written to the very disk whose loss it should survive.
  * 2. The next mount would hide that archive, and the leader would fork the old one.
  */
 import { detachCommand } from '../data/archive-record.js'
@@ -10,7 +11,7 @@ import type { Node } from '../node.js'
 import { BACKUPS, BRANCHES } from './names.js'
 import { ObjectError, type Objects } from './objects.js'
 
-/** Between two looks for the first backup, which another member may save. Doubled up to the maximum. */
+/** Poll interval for the first backup, which another member may save. Doubles up to `max`. */
 const LOOK_MS = { min: 1_000, max: 60_000 }
 const REPORTED_MS = 3_600_000
 
@@ -40,7 +41,7 @@ export function guarded(objects: Objects, node: Node): Objects {
 class Guard {
   readonly #objects: Objects
   readonly #node: Node
-  /** The volume that has passed the check. A bucket has only one. */
+  /** The volume that last passed the check. For a bucket this is always ''. */
   #volume: string | null = null
   #lookAt: number
   #pauseMs = LOOK_MS.min
@@ -52,7 +53,7 @@ class Guard {
     this.#lookAt = node.life.clock.now() + LOOK_MS.min
   }
 
-  /** Throws ObjectError. */
+  /** Throws ObjectError if the archive is a directory that has become empty. */
   async check(): Promise<void> {
     const volume = (await this.#objects.volume?.()) ?? ''
     if (volume === this.#volume) return
@@ -73,7 +74,7 @@ class Guard {
     const pause = (): void => {
       this.#lookAt = life.clock.now() + this.#pauseMs
     }
-    // The archiver reports an archive that cannot be read.
+    // Ignore errors: the archiver already reports an unreadable archive.
     this.#findBackup().then(pause, pause)
   }
 

@@ -1,7 +1,7 @@
 /**
- * What a piece needs besides the history of the keys: when each revision came about, and the changes of
- * leases and users between them. Every member keeps one, so that a new leader goes on where the last has
- * stopped. Values are not copied: a piece reads them from the store.
+ * Records what incremental uploads need beyond the store's key history: when each revision was
+ * applied, and the lease and user changes between revisions. Every member keeps a journal, so a new
+ * leader can resume where the previous one stopped. Keys and values stay in the store.
  */
 import { present } from '../../base/assert.js'
 import type { Entry } from '../../consensus/contract.js'
@@ -11,11 +11,11 @@ import type { Clock } from '../../replica/surroundings.js'
 import type { Point } from './names.js'
 import { type OtherChange, Others } from './others.js'
 
-/** A restore to a time is exact for multiples of this. */
+/** The time span of a batch. A point-in-time restore is exact at multiples of this. */
 const MOMENT_MS = 100
-/** More than a commit and a heartbeat usually take. */
+/** A batch applied with more lag than this is late. Exceeds a usual commit plus heartbeat. */
 const LATE_MS = 1_000
-/** Of moments and their other changes: more than an hour of steady writes. The oldest are dropped. */
+/** Limit on batches plus metadata changes (over an hour of writes). The oldest are dropped. */
 const RECORDS_MAX = 50_000
 
 interface State {
@@ -23,17 +23,17 @@ interface State {
   readonly othersHash: number
 }
 
-/** It followed this revision, and has led to this hash. */
+/** A metadata change, with the revision that it followed and the hash that it produced. */
 interface Noted extends State {
   readonly change: OtherChange
 }
 
-/** Entries that were applied one after the other, with the state after the last. */
+/** Entries applied consecutively within about 100 ms, and the state after the last one. */
 export interface Moment {
   /**
-   * `Late`: it was applied again after a start, or after a lag, so it came about before its time.
-   * `Bridge`: the order of
-   * its changes is not known either, and only its end is a state that the store has had.
+   * `Late`: applied during log replay or after a lag, so the changes happened before `time`.
+   * `Bridge`: the order of key and metadata changes is also unknown, so only the final state can be
+   * restored.
    */
   type: 'Exact' | 'Late' | 'Bridge'
   /** On the monotonic clock. */
@@ -55,31 +55,31 @@ export function hashOf(store: Store, { revision, othersHash }: State): string {
 export class Journal implements StoreFollower {
   store!: Store
   #others!: Others
-  /** The state before the first moment. */
+  /** The state before the first batch. */
   #base!: State
   #moments: Moment[] = []
-  /** The last moment, while entries may be added to it. */
+  /** The last batch, as long as it still accepts entries. */
   #open: Moment | null = null
   #records = 0
-  /** Of the entry that is being applied. */
+  /** The metadata changes of the entry that is being applied. */
   #noted: Noted[] = []
   #pinned = 0
   readonly #clock: Pick<Clock, 'now' | 'wall'>
   readonly #replayedThrough: number
 
-  /** `replayedThrough`: the last index of the log at this start. */
+  /** `replayedThrough` is the log's last index at startup. */
   constructor(kv: KvMachine, clock: Pick<Clock, 'now' | 'wall'>, replayedThrough: number) {
     this.#clock = clock
     this.#replayedThrough = replayedThrough
     kv.follow(this)
   }
 
-  /** The oldest that it has. */
+  /** The oldest batch in the journal. */
   get first(): Moment | undefined {
     return this.#moments[0]
   }
 
-  /** Of the store between two entries. */
+  /** The store's current revision and hash. Valid only between two entries. */
   get state(): Pick<Point, 'revision' | 'hash'> {
     const { revision } = this.store
     return { revision, hash: hashOf(this.store, { revision, othersHash: this.#others.hash }) }
@@ -130,7 +130,7 @@ export class Journal implements StoreFollower {
     if (this.#records > RECORDS_MAX) this.#drop(Math.ceil(this.#moments.length / 8))
   }
 
-  /** Forgets all moments. The store must be between two entries. */
+  /** Drops all batches. The store must be between two entries. */
   clear(): void {
     this.#base = { revision: this.store.revision, othersHash: this.#others.hash }
     this.#moments = []
@@ -139,18 +139,18 @@ export class Journal implements StoreFollower {
     this.#records = 0
   }
 
-  /** Whether the keys were once as the point says, or null if their history does not reach back so far. */
+  /** Whether the store's keys once matched this point. Null if that revision is collected. */
   hasHad({ revision, hash }: Point): boolean | null {
     if (revision > this.store.revision) return false
     if (revision < this.store.oldestKept) return null
     return hashOf(this.store, { revision, othersHash: 0 }).slice(0, 8) === hash.slice(0, 8)
   }
 
-  /** Forgets what has led to a point of this store. Returns false if it does not know what has followed. */
+  /** Drops everything up to this point. Returns false if the journal lacks what followed. */
   seek({ revision, hash }: Point): boolean {
     const othersHash = Number.parseInt(hash.slice(8), 16)
     const isIt = (one: State) => one.revision <= revision && one.othersHash === othersHash
-    // The number of other changes before the point.
+    // The number of metadata changes before the point, or -1 if it has not been found.
     let found = isIt(this.#base) ? 0 : -1
     let count = 0
     let last = this.#base
@@ -178,14 +178,14 @@ export class Journal implements StoreFollower {
     return true
   }
 
-  /** Returns the oldest moments, which do not change any more, and whether that is all. */
+  /** Closes and returns the oldest batches. `isAll` is true if no others remain. */
   take(momentsMax: number): { moments: Moment[]; isAll: boolean } {
     const isAll = this.#moments.length <= momentsMax
     if (isAll) this.#open = null
     return { moments: this.#moments.slice(0, momentsMax), isAll }
   }
 
-  /** Returns one moment from any earlier state to this one. The store must be between two entries. */
+  /** Returns a batch that leads from any earlier state to this one. Call between entries. */
   bridge(index: number): Moment {
     this.clear()
     const others = this.#others.whole().map((change) => ({ ...this.#base, change }))
@@ -193,8 +193,9 @@ export class Journal implements StoreFollower {
   }
 
   /**
-   * A member that was cut off has applied entries long after their leader. Agreed time never runs faster
-   * than the clocks, so later entries show that. It does not say when such an entry was committed.
+   * Marks batches that this member applied long after the leader did, as after a partition. Cluster
+   * time never runs faster than wall clocks, so comparing the offset between the two with that of
+   * later batches reveals the lag. It does not reveal when an entry was committed.
    */
   markLate(agreedNow: number): void {
     let offset = this.#clock.wall() - agreedNow
@@ -205,7 +206,7 @@ export class Journal implements StoreFollower {
     }
   }
 
-  /** Keeps the changes since then (monotonic ms) from being collected, even if they are compacted. */
+  /** Protects changes after `since` (monotonic ms) from collection, even if compacted. */
   holdSince(since: number): void {
     const { revision } = this.#moments.findLast(({ beganAt }) => beganAt <= since) ?? this.#base
     if (revision <= this.#pinned) return

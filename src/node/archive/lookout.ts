@@ -1,13 +1,13 @@
-/** A leader's surveys, and how an idle one finds out with few requests that it needs another. */
+/** Runs a leader's surveys of the archive, and polls cheaply for changes while it is idle. */
 import { BACKUPS, BRANCHES } from './names.js'
 import { all, type Objects } from './objects.js'
 import { piecesOf, type Survey, survey } from './survey.js'
 
 export class Lookout {
   last: Survey | null = null
-  /** The last point of a branch whose writer may still run. Its next piece would be a fork. */
+  /** The parent branch's last point. If its writer still runs, its next piece is a fork. */
   rival: { readonly id: string; readonly sequence: number } | null = null
-  /** A new branch may get its first point, and the writer before it one more, a moment later. */
+  /** Forces another survey: a new branch and its parent may each get a point soon after. */
   #hasNewBranch = false
   #looks = 0
   readonly #objects: Objects
@@ -16,7 +16,7 @@ export class Lookout {
     this.#objects = objects
   }
 
-  /** `own`: the branch with the leader's newest point. */
+  /** Surveys the archive. `own` is the branch that has the leader's newest point. */
   async survey(isComplete: boolean, own?: string): Promise<Survey> {
     const { last } = this
     const known = [own, this.rival?.id, ...(last?.lines ?? []).map(({ branch }) => branch.id)]
@@ -27,7 +27,7 @@ export class Lookout {
     return found
   }
 
-  /** Whether the archive may differ from the last survey. `backup`: the name of the newest. */
+  /** True if the archive may differ from the last survey. `backup` names the newest backup. */
   async seesChange(backup: string): Promise<boolean> {
     const { last, rival } = this
     if (last === null || this.#hasNewBranch) return true
@@ -39,7 +39,7 @@ export class Lookout {
     return value !== undefined && value.sequence > (last.heads.get(rival.id) ?? rival).sequence
   }
 
-  /** Of backups and branches. A bucket needs one request for both, as no other folder begins like them. */
+  /** Lists backups and branches. In a bucket one request suffices: only they begin with "b". */
   async #namesAfter(after: string): Promise<string[]> {
     const objects = this.#objects
     const both = await objects.namesFrom?.('b', after)

@@ -1,4 +1,7 @@
-/** The names of an archive's objects (docs/internals/archive-format.md). Listings alone say what can be restored. */
+/**
+ * Builds and parses the names of an archive's objects (docs/internals/archive-format.md). The names
+ * alone determine what can be restored.
+ */
 import type { Listed } from './objects.js'
 
 export const FORMAT = 1
@@ -6,60 +9,60 @@ export const BRANCHES = 'branches'
 export const CHANGES = 'changes'
 export const BACKUPS = 'backups'
 export const UNDOS = 'undos'
-/** Before the id of an archive's first branch: an empty object that is there until a backup has arrived. */
+/** With a branch id, names an empty marker that exists until the archive's first backup. */
 export const FIRST: string = `${BRANCHES}/first_`
-/** After the name of a backup: an empty object that asks the leader for a newer one. */
+/** After a backup's name, names an empty marker that asks the leader for a new backup. */
 export const RENEW = '.renew'
 
-/** A state of the store that the archive has. */
+/** An archived state of the store. */
 export interface Point {
-  /** Counts up along a line of branches. */
+  /** The point's number in its lineage. It continues from one branch to the next. */
   readonly sequence: number
-  /** When it came about, in ms since 1970. */
+  /** When the store reached this state, in ms since 1970. */
   readonly time: number
-  /** In the log. */
+  /** The log index. */
   readonly index: number
-  /** 0 for a program's own machine. */
+  /** 0 for a custom state machine. */
   readonly revision: number
   /** 8 hex digits for the keys, and 8 for leases and users. */
   readonly hash: string
 }
 
-/** A backup of this point, or a piece with the changes since the point before. */
+/** A point's object: a full backup, or a piece with the changes since the previous point. */
 export interface Stored extends Point, Listed {
   readonly branch: string
 }
 
-/** What one leader has written. */
+/** The sequence of points that one leader has written. */
 export interface Branch {
   readonly id: string
   readonly time: number
-  /** Whether it has only whole backups. */
+  /** True if the branch has only full backups. */
   readonly isWhole: boolean
-  /** An index that the leader had applied before it wrote anything, and no earlier leader had. */
+  /** A log index that this leader applied before its first write, and no earlier leader had. */
   readonly since: number
-  /** The revision that it had reached by then. */
+  /** The revision that this leader had reached before its first write. */
   readonly sinceRevision: number
-  /** Whether it is a root, although its leader has found other histories in the archive. */
+  /** True if the branch is a new root in an archive that already had other lineages. */
   readonly isFork: boolean
-  /** The point that it follows. */
+  /** The point from which the branch continues, or null for a root. */
   readonly parent: Parent | null
-  /** 8 hex digits for each data directory of the cluster. */
+  /** Identifies each member's data directory by 8 hex digits. */
   readonly members: readonly string[]
-  /** Whether its only member has noted it in its directory (data/own-branches.ts). */
+  /** True if a single node wrote the branch, and recorded it (data/own-branches.ts). */
   readonly isRecorded?: boolean
 }
 
 export interface Parent extends Pick<Point, 'sequence' | 'index'> {
   readonly id: string
-  /** The state that a restore has gone back to. The points from there to the parent are undone. */
+  /** The earlier state that a restore rolled back to. All points after it are undone. */
   readonly restored?: Restored | undefined
 }
 
-/** A state in the object with this sequence. */
+/** A restored state: the sequence number of the object that contains it, and its revision. */
 export type Restored = Pick<Point, 'sequence' | 'revision'>
 
-/** Pieces are named by what is left to this, so that a listing begins with the newest. */
+/** Piece names start with this minus the sequence, so that listings return the newest first. */
 const SEQUENCE_MAX = 999_999_999_999
 const TIME = String.raw`(\d{4}-\d\d-\d\dT\d{6}\.\d{3}Z)`
 const ID = '([0-9a-f]{12})'
@@ -77,7 +80,7 @@ export function branchName(branch: Branch): string {
   const back = parent?.restored ? `-${parent.restored.sequence}-${parent.restored.revision}` : ''
   const follows = parent === null ? root : `${parent.id}-${parent.sequence}-${parent.index}${back}`
   const begins = `${timeName(time)}_${id}_${isWhole ? 'whole' : 'changes'}_${since}-${sinceRevision}`
-  // 0.5.0 takes it for another member, which it never meets.
+  // Version 0.5.0 parses this mark as an additional member, which matches no real one.
   const mark = branch.isRecorded ? id.slice(0, 8) : ''
   return `${BRANCHES}/v${FORMAT}_${begins}_${follows}_${members.join('')}${mark}`
 }
@@ -90,7 +93,7 @@ export function pieceName(branch: string, point: Point): string {
   return `${piecesFolder(branch)}/${reversed(point.sequence)}_${stateName(point)}`
 }
 
-/** The pieces up to this sequence are listed after the result. */
+/** Returns the name after which a listing yields the pieces from `sequence` downwards. */
 export function beforePiece(sequence: number): string {
   return reversed(sequence)
 }
@@ -99,7 +102,7 @@ export function backupName(branch: string, point: Point): string {
   return `${BACKUPS}/${stateName(point)}_${branch}_${point.sequence}.db`
 }
 
-/** The parsers return null for the name of something else. */
+/** Like the other parsers, returns null if the name has a different format. */
 export function parseBranch(name: string): Branch | null {
   const [, time, id, mode, since, revision, follows, parent, ...rest] = BRANCH.exec(name) ?? []
   if (id === undefined) return null
@@ -139,7 +142,7 @@ export function parseBackup({ name, bytes }: Listed): Stored | null {
   }
 }
 
-/** What a data directory notes about the state that it was restored to. `id`: the end of its line. */
+/** Encodes a restored state for the data directory. `id` is its lineage's last branch. */
 export function originName(id: string, { sequence, revision }: Restored): string {
   return `${id}-${sequence}-${revision}`
 }
@@ -149,10 +152,10 @@ export function parseOrigin(text = ''): (Restored & { readonly id: string }) | n
   return id === undefined ? null : { id, sequence: Number(sequence), revision: Number(revision) }
 }
 
-/** A start whose settings have named a moment. */
+/** Records a startup whose settings restored the archive to a given time or revision. */
 interface UndoRecord {
   readonly time: number
-  /** 16 hex digits. */
+  /** 16 hex digits of the hash of that setting. */
   readonly setting: string
   /** `ID-SEQUENCE` of the newest point at that time. */
   readonly head: string
@@ -179,7 +182,7 @@ function stateOf([time, index, revision, hash = '']: string[]): Omit<Point, 'seq
   return { time: timeOf(time), index: Number(index), revision: Number(revision), hash }
 }
 
-/** Windows has no colon in a file's name. */
+/** Omits colons, which Windows does not allow in file names. */
 function timeName(ms: number): string {
   return new Date(ms).toISOString().replaceAll(':', '')
 }

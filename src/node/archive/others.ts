@@ -1,4 +1,4 @@
-/** What a store has besides its keys, and what its history therefore lacks: leases, users and roles. */
+/** Tracks and hashes a store's metadata (leases, users and roles), which its history omits. */
 import { utf8Encode } from '../../base/utf8.js'
 import type { AuthState, Role, User } from '../../machine/auth/records.js'
 import { Hasher } from '../../machine/hash.js'
@@ -8,25 +8,25 @@ interface Granted {
   readonly ttl: number
 }
 
-/** `users` and `roles` are those that are new or have changed. */
+/** `users` and `roles` list only new and modified records. */
 interface UsersChange extends AuthState {
   readonly type: 'Users'
   readonly deletedUsers: readonly string[]
   readonly deletedRoles: readonly string[]
 }
 
-/** A piece has these as JSON. */
+/** A change of leases, users or roles. The archive stores it as JSON. */
 export type OtherChange =
   | ({ readonly type: 'Grant' } & Granted)
   | { readonly type: 'End'; readonly id: string }
   | UsersChange
-  /** Everything is removed. The changes that follow bring back what there is. */
+  /** Removes all metadata. The changes that follow add the current metadata back. */
   | { readonly type: 'Clear' }
 
 const SEED = 0x61
 
 export class Others {
-  /** The granted times (s), by id. */
+  /** The granted TTL of each lease in seconds, by lease id. */
   readonly leases: Map<string, number> = new Map()
   readonly #users = new Map<string, User>()
   readonly #roles = new Map<string, Role>()
@@ -40,7 +40,7 @@ export class Others {
     this.apply({ type: 'Users', ...auth, deletedUsers: [], deletedRoles: [] })
   }
 
-  /** 32 bits, which do not depend on the order of the changes. */
+  /** A 32-bit hash of the current state, independent of the order of the changes. */
   get hash(): number {
     return (this.#sum + 2 * this.#revision + Number(this.#enabled)) >>> 0
   }
@@ -70,12 +70,12 @@ export class Others {
     }
   }
 
-  /** Whether the users of a store have changed. */
+  /** True if the store's authentication state has changed since the last applied change. */
   differs({ enabled, revision }: Pick<AuthState, 'enabled' | 'revision'>): boolean {
     return enabled !== this.#enabled || revision !== this.#revision
   }
 
-  /** Returns what leads to this state. A store replaces its records, and never modifies one. */
+  /** Returns the diff to this state. Compares by identity, as stored records are immutable. */
   changeTo({ enabled, revision, users, roles }: AuthState): UsersChange {
     const deleted = (before: Map<string, unknown>, now: readonly { name: string }[]) => {
       const names = new Set(now.map(({ name }) => name))
@@ -90,7 +90,7 @@ export class Others {
     }
   }
 
-  /** Returns what leads to this state from any other. */
+  /** Returns changes that rebuild the current state from any other state. */
   whole(): OtherChange[] {
     return [
       { type: 'Clear' },

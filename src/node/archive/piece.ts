@@ -1,4 +1,7 @@
-/** The content of a piece: records in blocks with checksums (docs/internals/archive-format.md). */
+/**
+ * Encodes and decodes a piece, which is one incremental upload of the archive. It consists of
+ * records in checksummed blocks (docs/internals/archive-format.md).
+ */
 import { crc32c } from '../../base/crc32c.js'
 import { latin1Decode } from '../../base/latin1.js'
 import { utf8Decode, utf8Encode } from '../../base/utf8.js'
@@ -11,11 +14,11 @@ import type { OtherChange } from './others.js'
 
 const TAG = { Moment: 1, Put: 2, Delete: 3, Commit: 4, Other: 5, Compact: 6, End: 7 } as const
 const MOMENT_TYPES = ['Exact', 'Late', 'Bridge'] as const
-/** A block ends before the record that would make it longer, unless that is its first. */
+/** The maximum size of a block, unless its first record alone is larger. */
 const BLOCK_BYTES = 64 * 1024
-/** The length, its checksum, and the checksum of the records. */
+/** A block's header: the length, the length's checksum, and the records' checksum. */
 const HEAD_BYTES = 12
-/** What a record needs at most besides its key and value. */
+/** An upper bound on a record's size, excluding its key and value. */
 const RECORD_BYTES = 64
 
 export type PieceRecord =
@@ -26,12 +29,12 @@ export type PieceRecord =
   | { readonly type: 'Other'; readonly change: OtherChange }
   | { readonly type: 'Compact'; readonly revision: number }
 
-/** The store has compacted changes that were not sent yet. */
+/** Thrown if the store has compacted changes that were not uploaded yet. */
 export class HistoryLost extends Error {}
 
 /**
- * Yields the piece that leads from a revision through these moments. The store may change between two
- * blocks. Throws HistoryLost.
+ * Yields the blocks of a piece with these batches, starting after revision `from`. The store may
+ * change between two blocks. Throws HistoryLost.
  */
 export function* writePiece(
   name: string,
@@ -78,7 +81,7 @@ export function* writePiece(
   yield* out.full
 }
 
-/** Each checksum continues the one before, and the first that of the name, so nothing can be swapped. */
+/** Writes blocks. Checksums are chained from the object's name, so nothing can be swapped. */
 class Blocks {
   readonly full: Uint8Array[] = []
   #bytes = Buffer.allocUnsafe(BLOCK_BYTES)
@@ -175,7 +178,7 @@ export async function* readPiece(
   if (!hasEnded) throw new BackupError('it is damaged: its end is missing')
 }
 
-/** Returns null for the end. */
+/** Returns null for the end marker. */
 function readRecord(reader: Reader): PieceRecord | null {
   switch (reader.byte()) {
     case TAG.Moment: {

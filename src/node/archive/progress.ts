@@ -3,12 +3,12 @@ import type { Listed } from './objects.js'
 
 const REPORT_MS = 5_000
 
-/** Takes a number of bytes that were read. */
+/** Called with the number of bytes read since the previous call. */
 export type Progress = (bytes: number) => void
 
 type Report = (text: string) => void
 
-/** Reports how much of these objects has been read. */
+/** Returns a callback that reports how much of these objects has been read. */
 export function progressOf(objects: readonly Listed[], report: Report): Progress {
   const total = bytesText(objects.reduce((sum, { bytes }) => sum + bytes, 0))
   let done = 0
@@ -18,7 +18,7 @@ export function progressOf(objects: readonly Listed[], report: Report): Progress
   }
 }
 
-/** Drops all but a line now and then, so that short work reports nothing. */
+/** Throttles `report` to one message per interval. Short operations report nothing. */
 export function everyFewSeconds(report?: Report): Report {
   let dueAt = performance.now() + REPORT_MS
   return (text) => {

@@ -1,4 +1,4 @@
-/** What is deleted from an archive. An interruption at any step leaves all kept moments whole. */
+/** Deletes expired or forked history. Retained points stay restorable if it is interrupted. */
 import { dataRefused, NodeError, USAGE } from '../../replica/errors.js'
 import { endsText } from './moments.js'
 import { type Branch, branchName, type Point, RENEW } from './names.js'
@@ -6,8 +6,8 @@ import { all, inParallel, type Objects } from './objects.js'
 import { type Line, piecesOf, REQUESTS_AT_ONCE, type Survey, strays, survey } from './survey.js'
 
 /**
- * Deletes what no moment from `since` on needs. It deletes nothing while the archive is forked, or if
- * the branch `own` is not its end. `found` must be of a complete survey.
+ * Deletes the objects that no restore to `since` or later needs. Deletes nothing if the archive is
+ * forked, or does not end in the branch `own`. `found` must be a complete survey.
  */
 export async function prune(
   objects: Objects,
@@ -17,11 +17,11 @@ export async function prune(
 ): Promise<void> {
   const [line] = found.lines
   if (line?.branch.id !== own || found.lines.length > 1) return
-  // The first backup after `since` ends the search, so that one with a wrong date further on cannot.
+  // Stop at the first backup after `since`, so that a misdated later backup is never the base.
   const newer = line.backups.findIndex(({ time }) => time > since)
   const base = (newer < 0 ? line.backups : line.backups.slice(0, newer)).at(-1)
   if (base === undefined) return
-  // These go first: without their ancestors it could not be told that they are no fork.
+  // Delete late uploads first: without their ancestors they would look like a fork.
   for (const late of found.late)
     if (partingOf(late, line) <= base.sequence) await dropLine(objects, found, late, [line])
   for (const { name, sequence } of line.backups)
@@ -32,26 +32,26 @@ export async function prune(
     await objects.delete(branchName(branch))
   }
   const used = [line, ...found.late].flatMap(({ stretches }) => stretches.map((one) => one.branch))
-  // Their leaders have ended before the first point.
+  // Delete old branches whose leaders stopped before writing a point.
   for (const branch of without(found.branches, used))
     if (branch.time < base.time) await objects.delete(branchName(branch))
 }
 
-/** Ends a fork: deletes the history that ends in this branch, and returns its last point. Throws NodeError. */
+/** Resolves a fork: deletes the lineage that ends in this branch, and returns its head. */
 export async function forgetBranch(objects: Objects, id: string): Promise<Point> {
   const found = await survey(objects)
-  // Any other id would let the same command delete a second history when it is repeated.
+  // Match only a last branch. With an ancestor's id, a rerun could delete a second lineage.
   const line = found.lines.find(({ branch }) => branch.id === id)
   if (line === undefined) return forgetStray(objects, found, id)
   const others = found.lines.filter((one) => one !== line)
   if (others.length === 0)
     throw new NodeError(USAGE, `${objects.url} is not forked, and ${id} is its only history`)
-  // The late points of this history would be left as a fork.
+  // Delete late uploads too, or they would remain as a fork.
   for (const one of [...found.late, line]) await dropLine(objects, found, one, others)
   return line.head
 }
 
-/** A store that ran on while its branch was forgotten leaves such objects. */
+/** Deletes the objects that a running store wrote after its branch had been deleted. */
 async function forgetStray(objects: Objects, found: Survey, id: string): Promise<Point> {
   const stray = (await strays(objects)).find(({ branch }) => branch === id)
   if (stray === undefined)
@@ -64,7 +64,7 @@ async function forgetStray(objects: Objects, found: Survey, id: string): Promise
   return stray
 }
 
-/** Deletes what only this line has, and none of the others. */
+/** Deletes the objects of a lineage that it does not share with any of `others`. */
 export async function dropLine(
   objects: Objects,
   found: Survey,
@@ -85,7 +85,7 @@ export async function dropLine(
   }
 }
 
-/** Returns the sequence of the last point that both have, or 0. */
+/** Returns the sequence number of the last point that both lineages share, or 0. */
 function partingOf(a: Line, b: Line): number {
   const ends = new Map(b.stretches.map(({ branch, sequence }) => [branch, sequence]))
   const last = a.stretches.findLast(({ branch }) => ends.has(branch))

@@ -1,4 +1,4 @@
-/** What a restore can be given besides a local backup: an archive, or backups in a bucket. */
+/** Finds and reads the source of a restore: an archive, or a backup in a bucket. */
 import { mkdir, mkdtemp, open, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { dataRefused, NodeError } from '../../replica/errors.js'
@@ -25,7 +25,7 @@ export type Source = { readonly objects: Objects } & (
   | { readonly type: 'Empty' }
 )
 
-/** Calls `use` with what a place has, again if that was pruned meanwhile. Throws NodeError. */
+/** Calls `use` with the source at `location`. Retries if it is pruned. Throws NodeError. */
 export async function withSource<T>(
   location: Location,
   wanted: Wanted,
@@ -41,8 +41,8 @@ export async function withSource<T>(
 }
 
 /**
- * Repeats a read that is refused if the backups have changed meanwhile. A leader deletes a backup before
- * its pieces, so otherwise pruning is not the cause.
+ * Retries a failed read if the list of backups changed meanwhile. A leader deletes a backup before
+ * its pieces, so an unchanged list means that pruning did not cause the failure.
  */
 export async function despitePruning<T>(objects: Objects, read: () => Promise<T>): Promise<T> {
   const backups = async () => (await all(objects.list(BACKUPS))).map(({ name }) => name).join()
@@ -58,7 +58,7 @@ export async function despitePruning<T>(objects: Objects, read: () => Promise<T>
     }
 }
 
-/** Throws NodeError, also if the place has objects and nothing to restore. */
+/** Selects what to restore. Throws NodeError if there are objects but none is restorable. */
 export async function sourceIn(objects: Objects, wanted: Wanted): Promise<Source> {
   const found = await survey(objects)
   const isUnused = neverHadState(found)
@@ -79,13 +79,13 @@ export async function sourceIn(objects: Objects, wanted: Wanted): Promise<Source
   if (backup !== undefined) return { type: 'Backup', objects, backup }
   if (!isUnused)
     await requireEmpty(objects).catch(async (error: unknown) => {
-      // The first request of a start that has crashed may have arrived since the survey.
+      // Survey again: the first upload of a crashed node may have arrived in the meantime.
       if (!neverHadState(await survey(objects))) throw error
     })
   return { type: 'Empty', objects }
 }
 
-/** For a place without a branch or a dated backup. Throws NodeError. */
+/** Throws NodeError unless a location without branches or dated backups is really empty. */
 export async function requireEmpty(objects: Objects): Promise<void> {
   if ((await objects.isEmpty()) || (await hasBareFolder(objects))) return
   const why =
@@ -95,7 +95,7 @@ export async function requireEmpty(objects: Objects): Promise<void> {
   throw dataRefused(`${objects.url} is not empty, but has no archive${why}`)
 }
 
-/** In a folder, a crash may come between the making of `branches` and its first object. */
+/** True if only an empty `branches` directory exists, as after a crash in the first write. */
 async function hasBareFolder(objects: Objects): Promise<boolean> {
   if (objects.pathOf === undefined) return false
   const folders = (await objects.folders('')).filter((name) => !/^(\.|lost\+found$)/.test(name))
@@ -103,14 +103,14 @@ async function hasBareFolder(objects: Objects): Promise<boolean> {
   return folders.join() === BRANCHES && files.length === 0
 }
 
-/** The oldest comes first. */
+/** Returns the backups with a date in their name, oldest first. */
 export async function datedBackupsIn(objects: Objects): Promise<Listed[]> {
   return (await all(objects.list(''))).filter(({ name }) => isBackup(name))
 }
 
 async function singleObject(location: Location, access: Access): Promise<Source | null> {
   const [parent, name] = (location.type === 'Bucket' && parentOf(location)) || []
-  // Credentials for an archive need not allow a listing of what is beside it.
+  // An archive's credentials may not allow listing its parent prefix.
   if (parent === undefined || name === undefined || access.isArchive) return null
   const objects = await openObjects(parent, access)
   for await (const backup of objects.list('', { after: name.slice(0, -1) })) {
@@ -121,7 +121,7 @@ async function singleObject(location: Location, access: Access): Promise<Source 
   return null
 }
 
-/** Calls `use` with the object as a local file. One from a bucket is kept below `scratch` meanwhile. */
+/** Calls `use` with the object's local path. Bucket objects are downloaded to `scratch`. */
 export async function withFile<T>(
   objects: Objects,
   object: Listed,

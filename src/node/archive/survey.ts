@@ -1,4 +1,4 @@
-/** The branches of an archive, and which of them are the ends of a history. */
+/** Surveys an archive: lists its branches and backups, and links them into lineages. */
 import { dataRefused } from '../../replica/errors.js'
 import {
   BACKUPS,
@@ -18,44 +18,44 @@ import {
 } from './names.js'
 import { all, inParallel, type Listed, type ListRange, type Objects } from './objects.js'
 
-/** A branch, as far as a line follows it. */
+/** The part of a branch that belongs to a lineage, up to this sequence and log index. */
 export interface Stretch {
   readonly branch: Branch
   readonly sequence: number
   readonly index: number
 }
 
-/** A history: a branch up to its newest point, after its ancestors. */
+/** One store's archived history: a branch up to its newest point, and its ancestors. */
 export interface Line {
   readonly branch: Branch
   readonly head: Stored
-  /** The oldest comes first, also among the backups. */
+  /** Oldest first, as are `backups`. */
   readonly stretches: readonly Stretch[]
   readonly backups: readonly Stored[]
 }
 
 export interface Survey {
-  /** Of all objects in the folders of the backups and the branches, in their order. */
+  /** The sorted names of all objects in `backups/` and `branches/`. */
   readonly names: readonly string[]
-  /** The newest point of each branch that it has looked at. */
+  /** The newest point of each branch that the survey examined. */
   readonly heads: ReadonlyMap<string, Stored | undefined>
   readonly branches: readonly Branch[]
   readonly backups: readonly Stored[]
-  /** The names of the backups after which an operator has asked for a new one. */
+  /** The names of the backups that have a `snapshot renew` marker. */
   readonly renewed: ReadonlySet<string>
-  /** The newest comes first. More than one is a fork. */
+  /** Newest first. More than one lineage means that the archive is forked. */
   readonly lines: readonly Line[]
-  /** What former leaders delivered after their successors had begun. The lines have it too. */
+  /** Late uploads of deposed leaders. They are not forks: `lineages` has the same changes. */
   readonly late: readonly Line[]
 }
 
-/** A quick survey looks for late points in so many of the newest branches. */
+/** A quick survey checks this many of the newest branches for late uploads. */
 const RECENT_BRANCHES = 4
 export const REQUESTS_AT_ONCE = 16
 
 /**
- * With `quickly`, the number of requests does not grow with the number of branches: it takes old ones
- * to end where their successors begin, except those which it names. Throws NodeError.
+ * Lists the archive. With `quickly`, it assumes that old branches end where their successors begin,
+ * except for the branches named there. This bounds the number of requests. Throws NodeError.
  */
 export async function survey(
   objects: Objects,
@@ -80,7 +80,7 @@ export async function survey(
     const piece = isWhole ? undefined : (await piecesOf(objects, id, { few: 1 }).next()).value
     heads.set(id, piece && piece.sequence >= (backup?.sequence ?? 0) ? piece : backup)
   }
-  // A branch that has got no point continues nothing, which may make its parent an end again.
+  // Drop branches without points, and repeat: the parent of such a branch may end a lineage.
   for (let kept = branches; ; ) {
     const continued = new Map<string | undefined, number>()
     for (const { parent } of kept)
@@ -107,19 +107,19 @@ export async function survey(
   }
 }
 
-/** Whether stores have begun an archive, and each has ended before its first backup arrived. */
+/** True if every store that started this archive stopped before its first backup arrived. */
 export function neverHadState({ names, branches, backups, lines }: Survey): boolean {
   const isBegun = names.some((name) => name.startsWith(FIRST))
   const hasPoints = backups.length > 0 || lines.length > 0
   return isBegun && !hasPoints && branches.every(({ id }) => names.includes(FIRST + id))
 }
 
-/** If a restore has undone this state of the line, returns the state that it has gone back to. */
+/** If a restore has undone this state, returns the state that it rolled back to. */
 export function undoneTo({ stretches }: Line, { sequence, revision }: Restored): Restored | null {
   let reach = Number.POSITIVE_INFINITY
   for (const { branch } of stretches.toReversed()) {
     const { parent } = branch
-    // A restore that was undone itself does not count.
+    // Skip a restore that was itself undone.
     if (parent?.restored === undefined || parent.sequence >= reach) continue
     if (sequence > parent.sequence) break
     const { restored } = parent
@@ -130,11 +130,11 @@ export function undoneTo({ stretches }: Line, { sequence, revision }: Restored):
 }
 
 /**
- * Returns the newest point of each branch that has objects, and none in `branches`. Such a branch is in
- * no line, so a restore would silently go back to its parent.
+ * Returns the newest point of each branch that has data but no object in `branches/`. Such a branch
+ * is in no lineage, so a restore would silently fall back to its parent.
  */
 export async function strays(objects: Objects): Promise<Stored[]> {
-  // The branches are listed last, since a leader writes its branch first.
+  // List the branches last, because a leader writes its branch object before any data.
   const folders = await objects.folders(CHANGES)
   const backups = (await all(objects.list(BACKUPS))).flatMap((one) => parseBackup(one) ?? [])
   const known = new Set(branchesOf(objects, await all(objects.list(BRANCHES))).map(({ id }) => id))
@@ -146,7 +146,7 @@ export async function strays(objects: Objects): Promise<Stored[]> {
   return [...new Map(found.map((one) => [one.branch, one])).values()]
 }
 
-/** Yields the pieces of a branch from the newest on, or from that with the sequence `through`. */
+/** Yields a branch's pieces, newest first, optionally starting at the sequence `through`. */
 export async function* piecesOf(
   objects: Objects,
   branch: string,
@@ -159,7 +159,7 @@ export async function* piecesOf(
   }
 }
 
-/** Whether both were written by the same cluster, or by copies of it. */
+/** True if both branches were written by the same cluster, or by copies of it. */
 export function isKin(a: Pick<Branch, 'members'>, b: Pick<Branch, 'members'>): boolean {
   return a.members.some((member) => b.members.includes(member))
 }
@@ -190,11 +190,11 @@ function lineTo(
 }
 
 /**
- * Whether all that only `other` has is a part of the history of `line`:
- * 1. A leads, and sends a piece that is slow to arrive.
- * 2. B is elected, does not see that piece, and sends the same changes itself.
- * The leaders of one cluster follow each other in the log. Those of a copy have the same indices or
- * revisions twice.
+ * True if `lineage` contains every change that `other` has, so `other` is not a fork:
+ * 1. A is leader, and uploads a piece that is slow to arrive.
+ * 2. B is elected, does not see that piece, and uploads the same changes itself.
+ * Successive leaders of one cluster cover disjoint ranges of the log. A copy of the cluster repeats
+ * its original's indices or revisions.
  */
 function covers(line: Line, other: Line): boolean {
   const shared = new Map(line.stretches.map(({ branch, sequence }) => [branch, sequence]))
@@ -204,7 +204,7 @@ function covers(line: Line, other: Line): boolean {
   return other.stretches.every((x) => {
     if (x.sequence <= (shared.get(x.branch) ?? 0)) return true
     const kin = line.stretches.filter((y) => y.branch !== x.branch && isKin(x.branch, y.branch))
-    // Two primaries of PBFT may save the same state.
+    // Two PBFT primaries may back up the same state.
     const isTwin = ({ branch }: Stretch) =>
       branch.isWhole && branch.since === x.branch.since && branch.since === lastOf(x)
     const follows = (y: Stretch) =>

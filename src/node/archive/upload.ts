@@ -8,10 +8,10 @@ import type { Node } from '../node.js'
 
 const SLICE_MS = 2
 
-/** The work is given up for a reason that is no fault of the archive. */
+/** Thrown when work is abandoned for a local reason. It is not reported as a failure. */
 export class Interrupted extends Error {}
 
-/** The state as of one instant. */
+/** A consistent snapshot of the state machine, held open while it is uploaded. */
 export interface Captured {
   readonly steps: BackupSteps
   close(): void
@@ -25,7 +25,7 @@ export function capture({ replica, members }: Node): Captured {
     return { steps: exportStore(frozen, origin), close: () => frozen.close() }
   }
   const steps = exportMachine(replica.machine, clusterId)
-  // The first pull takes the snapshot.
+  // Advance the generator now, because its first step takes the snapshot.
   const first = present(steps.next().value)
   function* all(): BackupSteps {
     yield first
@@ -34,7 +34,7 @@ export function capture({ replica, members }: Node): Captured {
   return { steps: all(), close: () => void steps.return(undefined) }
 }
 
-/** Yields a backup file and its checksum. Null: the caller may pause. */
+/** Yields a backup's chunks, then its checksum. Yields null where the caller may pause. */
 export function* backupChunks(
   node: Node,
   { steps, close }: Captured,
@@ -42,24 +42,24 @@ export function* backupChunks(
   const { kv } = node.replica
   const hash = createHash('sha256')
   for (const step of steps) {
-    // The backup keeps compacted versions, and writes would wait for their space.
+    // Give up if the store is full: this backup pins compacted versions, which blocks writes.
     if (kv?.isHeldBack && kv.alarms.length > 0) throw new Interrupted()
     if (ArrayBuffer.isView(step)) hash.update(step)
-    // They share their memory.
+    // Copy the chunk, because the exporter reuses its buffer.
     yield ArrayBuffer.isView(step) ? new Uint8Array(step) : null
   }
   close()
   yield hash.digest()
 }
 
-/** Lets the node work between the steps. */
+/** Yields the chunks, and returns to the event loop after each time slice. */
 export async function* sliced(
   { life }: Node,
   steps: Iterable<Uint8Array | null>,
   count: (bytes: number) => void,
 ): AsyncGenerator<Uint8Array> {
   let isOver = life.clock.slice(SLICE_MS)
-  // The files of the store are closed at the end of the node.
+  // A stopped node has closed the store's files.
   if (life.hasEnded) throw new Interrupted()
   for (const step of steps) {
     if (step !== null) {
