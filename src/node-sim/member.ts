@@ -3,7 +3,7 @@ import type { Log } from '../base/log.js'
 import { utf8Encode } from '../base/utf8.js'
 import { digest } from '../crypto/hashing.js'
 import type { StateMachine } from '../machine/state-machine.js'
-import type { Objects } from '../node/archive/objects.js'
+import type { ObjectStore } from '../node/archive/objects.js'
 import type { NodeConfig } from '../node/config.js'
 import type { Host } from '../node/host/host.js'
 import { MemoryWatch } from '../node/host/memory.js'
@@ -56,7 +56,7 @@ export class Member {
   /** Whether the adversary changes its messages. */
   isByzantine = false
   /** The bucket, if its settings have an archive. */
-  archiveOf: ((process: SimProcess) => Objects) | null = null
+  archiveOf: ((process: SimProcess) => ObjectStore) | null = null
   /** Runs in each process before its node starts. A NodeError ends the process. */
   prepare: ((process: SimProcess) => Promise<void>) | null = null
   /** Called with the node of each process once it has opened its ports. */

@@ -206,7 +206,7 @@ export const PROMISES = {
 
   async archive(scene) {
     const { url, objects } = scene.site.archive
-    const archived = async () => (await survey(objects)).lines[0]?.head.revision ?? -1
+    const archived = async () => (await survey(objects)).lineages[0]?.head.revision ?? -1
     const program = await scene.start({ flags: { archive: url }, options: { archive: url } })
     await program.put('key', 'first')
     await until('the first backup', async () => (await archived()) >= 0)

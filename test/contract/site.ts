@@ -1,7 +1,7 @@
 /** The machines on which a cell runs: simulated ones, or processes on loopback. */
 import type { Dial } from '../../src/client/options.js'
 import type { EmbeddedNode, NodeOptions } from '../../src/index.js'
-import type { Objects } from '../../src/node/archive/objects.js'
+import type { ObjectStore } from '../../src/node/archive/objects.js'
 
 /** By their names in camel case, as the parser of the command line has them. */
 export type Flags = Readonly<Record<string, string | true>>
@@ -10,7 +10,7 @@ export type GatewayFlags = Readonly<Record<'clusterFile' | 'signingKeyFile' | 'e
 export interface Site {
   /** Only then does a cell judge how long something takes. */
   readonly isSimulated: boolean
-  readonly archive: { readonly url: string; readonly objects: Objects }
+  readonly archive: { readonly url: string; readonly objects: ObjectStore }
   /** Lets a client reach these machines. */
   readonly reach: { readonly dial?: Dial }
   seat(name: string): { readonly peer: string; readonly client: string; readonly dataDir: string }

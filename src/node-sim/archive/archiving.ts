@@ -8,13 +8,13 @@ import { NodeError } from '../../replica/errors.js'
 import { check, Violation } from '../../sim/checkers/violation.js'
 // Preload the module that nodes import lazily, as run.ts does.
 import '../../node/archive/archiver.js'
-import { chainTo, lineIn, Replay } from '../../node/archive/moments.js'
-import type { Objects } from '../../node/archive/objects.js'
+import type { ObjectStore } from '../../node/archive/objects.js'
+import { chainTo, lineageIn, Replay } from '../../node/archive/replay.js'
 import { survey } from '../../node/archive/survey.js'
 import type { Wanted } from '../../node/config.js'
 import { attempt, type Cluster } from '../cluster.js'
 import { BUCKET_FAULTS, BUCKET_URL, frozen, SimBucket } from './bucket.js'
-import { describe, Past } from './past.js'
+import { describe, StateHistory } from './state-history.js'
 
 /** An upper bound on the members' clock skew, and on the time span of a journal batch. */
 const SKEW_MS = 350
@@ -25,7 +25,7 @@ export class Archiving {
   readonly #cluster: Cluster
   readonly #struck: Map<string, number>
   readonly #bucket: SimBucket
-  readonly #past: Past
+  readonly #history: StateHistory
   readonly #keepMs: number
   readonly #beganAt: number
   readonly #leases: string[] = []
@@ -36,12 +36,12 @@ export class Archiving {
     this.#cluster = cluster
     this.#struck = struck
     this.#bucket = new SimBucket(cluster.runtime)
-    this.#past = new Past(cluster.runtime)
+    this.#history = new StateHistory(cluster.runtime)
     this.#keepMs = cluster.one(2_000, 6_000, 60_000)
     this.#beganAt = this.#now
     const location = { type: 'Folder', url: BUCKET_URL } as const
     const archive = { location, keepMs: this.#keepMs, backupIntervalMs: cluster.one(2_000, 5_000) }
-    cluster.newMachine = () => this.#past.newMachine()
+    cluster.newMachine = () => this.#history.newMachine()
     for (const member of cluster.members) {
       member.config = { ...member.config, archive }
       member.archiveOf = (process) => this.#bucket.of(process)
@@ -75,7 +75,7 @@ export class Archiving {
       this.#revision = present(header).revision
     }
     const headIs = async () =>
-      ((await survey(this.#objects)).lines[0]?.head.revision ?? 0) >= this.#revision
+      ((await survey(this.#objects)).lineages[0]?.head.revision ?? 0) >= this.#revision
     await cluster.sleep(Math.max(0, cluster.faultsEndAt - cluster.world.now))
     await write()
     await cluster.until('the archive has the last write', headIs, 500)
@@ -88,17 +88,17 @@ export class Archiving {
     )
     const image = lone.disk.files.snapshotImage()
     // Add latency, or the last upload would arrive even if the shutdown did not wait for it.
-    this.#bucket.distanceMs = 300
+    this.#bucket.latencyMs = 300
     await write()
     await write()
     lone.stop()
     await cluster.until('it stops', () => lone.process === null)
     check(await headIs(), 'last-piece', () => 'a node has stopped without sending its last changes')
-    this.#bucket.distanceMs = 0
+    this.#bucket.latencyMs = 0
 
     // Restart the node from an old copy of its directory.
-    const original = lineIn(this.#objects, await survey(this.#objects), undefined)
-    this.#past.isNoting = false
+    const original = lineageIn(this.#objects, await survey(this.#objects), undefined)
+    this.#history.isRecording = false
     lone.disk.files.restoreImage(image)
     lone.start()
     for (let i = 0; i < 8; i++) await write().then(() => cluster.sleep(800))
@@ -108,7 +108,7 @@ export class Archiving {
     const guessed = await this.#restore(this.#objects, {})
     check(guessed instanceof Error, 'fork-asks', () => 'a restore has chosen a branch of a fork')
     const kept = await this.#restore(this.#objects, { branch: original.branch.id })
-    const isKept = !(kept instanceof Error) && this.#past.firstAt.has(describe(kept))
+    const isKept = !(kept instanceof Error) && this.#history.firstAt.has(describe(kept))
     check(isKept, 'fork-kept', () => `a copy has damaged the history of its original: ${kept}`)
     cluster.mark('archive-forked')
   }
@@ -123,7 +123,7 @@ export class Archiving {
     return this.#cluster.runtime.outside.wall
   }
 
-  get #objects(): Objects {
+  get #objects(): ObjectStore {
     return frozen(this.#bucket.objects)
   }
 
@@ -193,16 +193,16 @@ export class Archiving {
     const [objects, unpruned] = [this.#objects, frozen(this.#bucket.everPut)]
     const [found, whole] = [await survey(objects), await survey(unpruned)]
     check(!this.#isLossReported, 'no-loss', () => 'a leader reports objects as lost')
-    check(found.lines.length <= 1, 'no-fork', () => 'the archive of one cluster is forked')
-    const [[line], [wholeLine]] = [found.lines, whole.lines]
-    if (wholeLine === undefined) return
-    if (line?.head.sequence !== wholeLine.head.sequence)
+    check(found.lineages.length <= 1, 'no-fork', () => 'the archive of one cluster is forked')
+    const [[lineage], [unprunedLineage]] = [found.lineages, whole.lineages]
+    if (unprunedLineage === undefined) return
+    if (lineage?.head.sequence !== unprunedLineage.head.sequence)
       throw new Violation('kept', 'the newest state was pruned')
     if (found.late.length > 0) cluster.mark('archive-late')
-    if (line.backups.length < wholeLine.backups.length) cluster.mark('archive-pruned')
+    if (lineage.backups.length < unprunedLineage.backups.length) cluster.mark('archive-pruned')
     if (
-      wholeLine.stretches.some(
-        ({ branch }) => !wholeLine.backups.some((one) => one.branch === branch.id),
+      unprunedLineage.ranges.some(
+        ({ branch }) => !unprunedLineage.backups.some((one) => one.branch === branch.id),
       )
     )
       cluster.mark('archive-continued')
@@ -212,14 +212,14 @@ export class Archiving {
     this.#requireReal(newest, {})
     const oldestKept = Math.max(this.#beganAt, this.#now - this.#keepMs + SKEW_MS)
     for (const at of [oldestKept, world.int(oldestKept, this.#now)]) {
-      const had = await refusalOr(chainTo(unpruned, wholeLine, { at }))
-      const has = await refusalOr(chainTo(objects, line, { at }))
+      const had = await refusalOr(chainTo(unpruned, unprunedLineage, { at }))
+      const has = await refusalOr(chainTo(objects, lineage, { at }))
       check(had instanceof Error || !(has instanceof Error), 'kept', () => `a kept moment: ${has}`)
     }
     for (let i = 0; i < restores; i++) {
       const wanted = world.chance(0.5)
-        ? { at: world.int(this.#beganAt, line.head.time + SKEW_MS) }
-        : { revision: world.int(1, line.head.revision) }
+        ? { at: world.int(this.#beganAt, lineage.head.time + SKEW_MS) }
+        : { revision: world.int(1, lineage.head.revision) }
       const store = await this.#restore(unpruned, wanted)
       if (store instanceof Error) {
         if (store.message.includes('does not know')) cluster.mark('archive-gap')
@@ -229,8 +229,8 @@ export class Archiving {
       }
       cluster.mark(wanted.at === undefined ? 'restored-revision' : 'restored-time')
       this.#requireReal(store, wanted)
-      if (wanted.at === undefined || line.branch.isWhole) continue
-      const least = Math.min(line.head.revision, this.#past.settledAt(wanted.at - SKEW_MS))
+      if (wanted.at === undefined || lineage.branch.isWhole) continue
+      const least = Math.min(lineage.head.revision, this.#history.settledAt(wanted.at - SKEW_MS))
       check(
         store.revision >= least,
         'on-time',
@@ -244,7 +244,7 @@ export class Archiving {
     { at = Number.POSITIVE_INFINITY, revision = store.revision }: Wanted,
   ): void {
     const state = describe(store)
-    const firstAt = this.#past.firstAt.get(state)
+    const firstAt = this.#history.firstAt.get(state)
     if (firstAt === undefined) throw new Violation('real-state', `no member has had ${state}`)
     check(
       revision === store.revision,
@@ -254,10 +254,10 @@ export class Archiving {
     check(firstAt <= at + SKEW_MS, 'on-time', () => `a restore to ${at} has a write of ${firstAt}`)
   }
 
-  #restore(objects: Objects, wanted: Wanted): Promise<Store | NodeError> {
+  #restore(objects: ObjectStore, wanted: Wanted): Promise<Store | NodeError> {
     const restore = async (): Promise<Store> => {
-      const line = lineIn(objects, await survey(objects), wanted.branch)
-      const chain = await chainTo(objects, line, wanted)
+      const lineage = lineageIn(objects, await survey(objects), wanted.branch)
+      const chain = await chainTo(objects, lineage, wanted)
       const bytes = await objects.get(chain.backup.name, 0, chain.backup.bytes - SUM_BYTES)
       const read = (at: number, length: number) => bytes.subarray(at, at + length)
       const replay = new Replay(objects, chain, new BoltReader({ bytes: bytes.length, read }))

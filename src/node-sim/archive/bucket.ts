@@ -2,11 +2,11 @@
 import { equalBytes } from '../../base/bytes.js'
 import {
   type Chunks,
-  type Listed,
+  type ListedObject,
   type ListRange,
   missing,
   ObjectError,
-  type Objects,
+  type ObjectStore,
 } from '../../node/archive/objects.js'
 import { check } from '../../sim/checkers/violation.js'
 import type { Runtime, SimProcess } from '../runtime.js'
@@ -29,7 +29,7 @@ export class SimBucket {
   /** If true, the bucket rejects uploads until an object is deleted. */
   isFull = false
   /** Extra latency in each direction. */
-  distanceMs = 0
+  latencyMs = 0
   /** Called after a request is executed, before its response is sent. */
   onRequest: (process: SimProcess) => void = () => {}
   /** Pages are small, so that the bucket often changes during a listing. */
@@ -41,8 +41,8 @@ export class SimBucket {
   }
 
   /** Returns a client of this bucket for one process. */
-  of(process: SimProcess): Objects {
-    return new Reached(
+  of(process: SimProcess): ObjectStore {
+    return new BucketClient(
       this.objects,
       (act) => this.#send(process, act),
       (name, bytes) => {
@@ -58,9 +58,8 @@ export class SimBucket {
     const { world } = this.#runtime
     const { fault } = this
     const delay = () =>
-      this.distanceMs +
-      world.int(1, fault === 'bucket-slow' && world.chance(0.4) ? SLOW_MS_MAX : 20)
-    const failure = { why: 'it does not answer', next: 'wait', isLasting: false }
+      this.latencyMs + world.int(1, fault === 'bucket-slow' && world.chance(0.4) ? SLOW_MS_MAX : 20)
+    const failure = { why: 'it does not answer', next: 'wait', isPermanent: false }
     return new Promise((resolve, reject) => {
       const isLost = fault === 'bucket-loses-answers' && world.chance(0.5)
       if (isLost || fault === 'bucket-down')
@@ -77,8 +76,8 @@ export class SimBucket {
 }
 
 /** Returns a copy of these objects that responds immediately. */
-export function frozen(objects: ReadonlyMap<string, Uint8Array>): Objects {
-  return new Reached(
+export function frozen(objects: ReadonlyMap<string, Uint8Array>): ObjectStore {
+  return new BucketClient(
     new Map(objects),
     async (act) => act(),
     () => {},
@@ -86,7 +85,7 @@ export function frozen(objects: ReadonlyMap<string, Uint8Array>): Objects {
   )
 }
 
-class Reached implements Objects {
+class BucketClient implements ObjectStore {
   readonly url = BUCKET_URL
   readonly #objects: Map<string, Uint8Array>
   readonly #send: Send
@@ -126,7 +125,7 @@ class Reached implements Objects {
     return part
   }
 
-  async *list(folder: string, { after = '' }: ListRange = {}): AsyncGenerator<Listed> {
+  async *list(folder: string, { after = '' }: ListRange = {}): AsyncGenerator<ListedObject> {
     for (let last = `${folder}/${after}`; ; ) {
       const { pageKeys } = this.#limits
       const page = await this.#send(() =>

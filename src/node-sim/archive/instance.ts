@@ -9,9 +9,9 @@ import { clusterIdOf } from '../../crypto/cluster-id.js'
 import type { Problem } from '../../gen/quorate/v1/quorate.js'
 import { isMachineBackup, type MachineBackup } from '../../machine/backup/own-machine.js'
 import type { Store } from '../../machine/kv/store.js'
-import type { Objects } from '../../node/archive/objects.js'
-import { type Rebuilt, rebuild } from '../../node/archive/restore.js'
-import { despitePruning, sourceIn } from '../../node/archive/sources.js'
+import type { ObjectStore } from '../../node/archive/objects.js'
+import { type RebuiltState, rebuild } from '../../node/archive/restore.js'
+import { retryIfPruned, sourceIn } from '../../node/archive/sources.js'
 import type { ArchiveConfig, Restore } from '../../node/config.js'
 import { type Target, writeParts } from '../../node/restore/data-dir.js'
 import { restoreOf } from '../../node/rules/archive.js'
@@ -20,7 +20,7 @@ import { attempt, type Cluster, DATA_DIR } from '../cluster.js'
 import { Journal } from '../journal.js'
 import { type Member, PEER_PORT } from '../member.js'
 import { BUCKET_URL, type SimBucket } from './bucket.js'
-import { describe } from './past.js'
+import { describe } from './state-history.js'
 
 const SUM_BYTES = 32
 const NAME = 'n1'
@@ -72,7 +72,7 @@ export class Instance {
       member.disk.files.restoreImage(empty)
       const { restore } = restoreOf({ ...settings, restoreFrom: BUCKET_URL }, archive)
       const objects = bucket.of(process)
-      const result = await despitePruning(objects, () => restoreIn(objects, present(restore)))
+      const result = await retryIfPruned(objects, () => restoreIn(objects, present(restore)))
       await site.restored(settings, result && writesIn(result.state))
       if (result !== null)
         await writeParts(
@@ -156,7 +156,10 @@ export function newJournal(): Journal {
 }
 
 /** Returns null if the archive is empty. Throws NodeError. */
-export async function restoreIn(objects: Objects, from: Partial<Restore>): Promise<Rebuilt | null> {
+export async function restoreIn(
+  objects: ObjectStore,
+  from: Partial<Restore>,
+): Promise<RebuiltState | null> {
   const source = await sourceIn(objects, from.wanted ?? {})
   if (source.type === 'Empty') return null
   const bytes = await objects.get(source.backup.name, 0, source.backup.bytes - SUM_BYTES)

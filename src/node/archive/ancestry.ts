@@ -7,8 +7,8 @@ import { assert, present } from '../../base/assert.js'
 import type { Node } from '../node.js'
 import type { Journal } from './journal.js'
 import type { Branch, Point } from './names.js'
-import { type Place, placeOf } from './place.js'
-import { isKin, type Line, type Survey } from './survey.js'
+import { findResumePosition, type ResumePosition } from './resume-position.js'
+import { type Lineage, type Survey, sharesMember } from './survey.js'
 
 const MEMBERS_MAX = 12
 
@@ -19,9 +19,9 @@ interface Source {
 
 export class Ancestry {
   /** All lineages in the archive, as of the last survey. */
-  lines: readonly Line[] = []
+  lineages: readonly Lineage[] = []
   /** The lineage that this store writes. Null if no lineage in the archive is its own. */
-  ownLine: Line | null = null
+  ownLineage: Lineage | null = null
   /** True if this leader started a new root because it could continue no existing lineage. */
   isFork = false
   /** True if this leader continues from a point that its cluster was restored from. */
@@ -31,10 +31,10 @@ export class Ancestry {
   #since = { since: 0, sinceRevision: 0 }
   #parent: Branch['parent'] = null
   #branch: Branch | null = null
-  readonly #with: Source
+  readonly #context: Source
 
   constructor(source: Source) {
-    this.#with = source
+    this.#context = source
   }
 
   /** The point from which this leader's branch continues. */
@@ -49,12 +49,12 @@ export class Ancestry {
 
   /** True if the archive has lineages, but all of them end in another store's writes. */
   get isOvertaken(): boolean {
-    return this.lines.length > 0 && this.ownLine === null
+    return this.lineages.length > 0 && this.ownLineage === null
   }
 
   /** True if this leader continues a restored lineage, and its peers may not know which. */
   get isRestoredWithPeers(): boolean {
-    return this.#isRestored && membersOf(this.#with.node).length > 1
+    return this.#isRestored && membersOf(this.#context.node).length > 1
   }
 
   /** Call this once a quorum has confirmed this leader. Later calls have no effect. */
@@ -63,30 +63,33 @@ export class Ancestry {
   }
 
   /** True if a member of this cluster wrote the last branch of one of these lineages. */
-  hasKinIn(lines: readonly Line[]): boolean {
-    const own = { members: membersOf(this.#with.node) }
-    return lines.some(({ branch }) => isKin(branch, own))
+  sharesMemberWith(lineages: readonly Lineage[]): boolean {
+    const own = { members: membersOf(this.#context.node) }
+    return lineages.some(({ branch }) => sharesMember(branch, own))
   }
 
   /** Continues the lineage at `position`. If that is null, starts a new root. */
-  begin(found: Survey, place: Place | null): void {
+  begin(found: Survey, position: ResumePosition | null): void {
     assert(this.#branch === null && this.#parent === null, 'a leader chooses its parent once')
-    this.observe(found, place?.line)
+    this.observe(found, position?.lineage)
     this.isFork = this.isOvertaken
-    if (place === null) return
-    this.#claimSince(found, place)
-    const { line, isOwn, hasHead, restored } = place
+    if (position === null) return
+    this.#claimSince(found, position)
+    const { lineage, isOwn, hasHead, restored } = position
     assert(restored === undefined || !hasHead, 'an undo starts with a backup')
-    const { sequence, index } = line.head
-    this.#parent = { id: line.branch.id, sequence, index, restored }
-    this.#ancestors = new Map(line.stretches.map((one) => [one.branch.id, one.sequence]))
+    const { sequence, index } = lineage.head
+    this.#parent = { id: lineage.branch.id, sequence, index, restored }
+    this.#ancestors = new Map(lineage.ranges.map((one) => [one.branch.id, one.sequence]))
     this.#isRestored = !isOwn
   }
 
-  observe({ lines }: Survey, ownLine: Line | undefined): void {
-    assert(ownLine === undefined || lines.includes(ownLine), "a leader's line is in its survey")
-    this.lines = lines
-    this.ownLine = ownLine ?? null
+  observe({ lineages }: Survey, ownLineage: Lineage | undefined): void {
+    assert(
+      ownLineage === undefined || lineages.includes(ownLineage),
+      "a leader's line is in its survey",
+    )
+    this.lineages = lineages
+    this.ownLineage = ownLineage ?? null
   }
 
   /** Returns the branch for the next point, and creates one if none is open. */
@@ -113,24 +116,26 @@ export class Ancestry {
   forkFromCopy(head: Point | null): void {
     assert(this.isOvertaken, 'only an overtaken store leaves its line')
     const isNewRoot = this.#branch?.isFork === true && this.#branch.time > (head?.time ?? 0)
-    if (isNewRoot || !this.hasKinIn(this.lines)) return
+    if (isNewRoot || !this.sharesMemberWith(this.lineages)) return
     this.isFork = true
     this.#parent = null
     this.#branch = null
   }
 
-  lineIn(found: Survey): Line | undefined {
+  lineageIn(found: Survey): Lineage | undefined {
     return (
-      found.lines.find(({ branch }) => branch.id === this.#branch?.id) ??
-      this.placeIn(found)?.line ??
+      found.lineages.find(({ branch }) => branch.id === this.#branch?.id) ??
+      this.resumePositionIn(found)?.lineage ??
       // This leader's own points were deleted, so look for an ancestor branch.
-      found.lines.find(({ branch, head }) => head.sequence <= (this.#ancestors.get(branch.id) ?? 0))
+      found.lineages.find(
+        ({ branch, head }) => head.sequence <= (this.#ancestors.get(branch.id) ?? 0),
+      )
     )
   }
 
-  placeIn(found: Survey): Place | null {
-    const { node, journal } = this.#with
-    return placeOf(found, {
+  resumePositionIn(found: Survey): ResumePosition | null {
+    const { node, journal } = this.#context
+    return findResumePosition(found, {
       members: membersOf(node),
       index: node.replica.appliedIndex(),
       mark: node.dataDir.identity,
@@ -144,21 +149,21 @@ export class Ancestry {
    * that uploaded nothing. A copy's index range then always overlaps its original's, which reveals
    * the fork.
    */
-  #claimSince({ branches }: Survey, { isOwn, line }: Place): void {
-    const { node } = this.#with
-    if (!isAlone(node) || (isOwn && !line.branch.isRecorded)) return
+  #claimSince({ branches }: Survey, { isOwn, lineage }: ResumePosition): void {
+    const { node } = this.#context
+    if (!isAlone(node) || (isOwn && !lineage.branch.isRecorded)) return
     const { ownBranches } = node.data
     const last = branches.reduce((most, { id }) => Math.max(most, ownBranches.through(id)), 0)
     this.#since.since = Math.min(this.#since.since, last + 1)
   }
 
   #markSince(): void {
-    const { replica } = this.#with.node
+    const { replica } = this.#context.node
     this.#since = { since: replica.appliedIndex(), sinceRevision: replica.kv?.revision ?? 0 }
   }
 
   #newBranch(): Branch {
-    const { node, journal } = this.#with
+    const { node, journal } = this.#context
     const id = randomBytes(6).toString('hex')
     return {
       ...{ id, time: node.life.clock.wall(), members: membersOf(node) },

@@ -6,23 +6,23 @@ import { messageOf, systemCode } from '../../base/error-code.js'
 import { rename } from '../host/file-names.js'
 import { syncDirectory, syncFile } from '../host/small-file.js'
 import {
-  all,
   type Chunks,
+  collect,
   inParallel,
-  type Listed,
+  type ListedObject,
   type ListRange,
   missing,
   ObjectError,
-  type Objects,
+  type ObjectStore,
 } from './objects.js'
 
 const UNFINISHED = '.unfinished'
 /** A temporary file that has not been modified for this long is deleted as abandoned. */
 const ABANDONED_MS = 3_600_000
 
-export class Folder implements Objects {
+export class Folder implements ObjectStore {
   readonly url: string
-  #isTidy = false
+  #hasCleanedUp = false
   #isClosed = false
 
   constructor(path: string) {
@@ -37,7 +37,7 @@ export class Folder implements Objects {
     const path = this.pathOf(name)
     const part = join(this.url, UNFINISHED, randomBytes(8).toString('hex'))
     const file = await this.#io(async () => {
-      if (!this.#isTidy) await this.#tidy()
+      if (!this.#hasCleanedUp) await this.#deleteAbandoned()
       return this.#inFolder(dirname(part), () => open(part, 'wx', 0o600))
     })
     try {
@@ -66,19 +66,22 @@ export class Folder implements Objects {
     })
   }
 
-  async *list(folder: string, { after = '', few = 16 }: ListRange = {}): AsyncGenerator<Listed> {
+  async *list(
+    folder: string,
+    { after = '', pageHint = 16 }: ListRange = {},
+  ): AsyncGenerator<ListedObject> {
     const names = (await this.#namesIn(folder)).filter((name) => name > after).sort()
     const look = (name: string) =>
       this.#io(async () => ({
         name,
         found: await unlessAbsent(stat(join(this.url, folder, name))),
       }))
-    for await (const { name, found } of inParallel(names, few, look))
+    for await (const { name, found } of inParallel(names, pageHint, look))
       if (found?.isFile()) yield { name, bytes: found.size }
   }
 
   async folders(folder: string): Promise<string[]> {
-    const files = new Set((await all(this.list(folder))).map(({ name }) => name))
+    const files = new Set((await collect(this.list(folder))).map(({ name }) => name))
     return (await this.#namesIn(folder)).filter((name) => !files.has(name))
   }
 
@@ -131,14 +134,14 @@ export class Folder implements Objects {
     return act()
   }
 
-  async #tidy(): Promise<void> {
+  async #deleteAbandoned(): Promise<void> {
     for (const name of await this.#namesIn(UNFINISHED)) {
       const path = join(this.url, UNFINISHED, name)
       const found = await unlessAbsent(stat(path))
       if (found !== null && Date.now() - found.mtimeMs > ABANDONED_MS)
         await rm(path, { force: true })
     }
-    this.#isTidy = true
+    this.#hasCleanedUp = true
   }
 
   async #io<T>(act: () => Promise<T>): Promise<T> {

@@ -2,7 +2,7 @@
  * Builds and parses the names of an archive's objects (docs/internals/archive-format.md). The names
  * alone determine what can be restored.
  */
-import type { Listed } from './objects.js'
+import type { ListedObject } from './objects.js'
 
 export const FORMAT = 1
 export const BRANCHES = 'branches'
@@ -10,9 +10,9 @@ export const CHANGES = 'changes'
 export const BACKUPS = 'backups'
 export const UNDOS = 'undos'
 /** With a branch id, names an empty marker that exists until the archive's first backup. */
-export const FIRST: string = `${BRANCHES}/first_`
+export const FIRST_BRANCH_PREFIX: string = `${BRANCHES}/first_`
 /** After a backup's name, names an empty marker that asks the leader for a new backup. */
-export const RENEW = '.renew'
+export const RENEW_SUFFIX = '.renew'
 
 /** An archived state of the store. */
 export interface Point {
@@ -29,7 +29,7 @@ export interface Point {
 }
 
 /** A point's object: a full backup, or a piece with the changes since the previous point. */
-export interface Stored extends Point, Listed {
+export interface StoredPoint extends Point, ListedObject {
   readonly branch: string
 }
 
@@ -56,11 +56,11 @@ export interface Branch {
 export interface Parent extends Pick<Point, 'sequence' | 'index'> {
   readonly id: string
   /** The earlier state that a restore rolled back to. All points after it are undone. */
-  readonly restored?: Restored | undefined
+  readonly restored?: RestoredState | undefined
 }
 
 /** A restored state: the sequence number of the object that contains it, and its revision. */
-export type Restored = Pick<Point, 'sequence' | 'revision'>
+export type RestoredState = Pick<Point, 'sequence' | 'revision'>
 
 /** Piece names start with this minus the sequence, so that listings return the newest first. */
 const SEQUENCE_MAX = 999_999_999_999
@@ -122,14 +122,14 @@ export function parseBranch(name: string): Branch | null {
   }
 }
 
-export function parsePiece(branch: string, { name, bytes }: Listed): Stored | null {
+export function parsePiece(branch: string, { name, bytes }: ListedObject): StoredPoint | null {
   const [, left, ...state] = PIECE.exec(name) ?? []
   if (left === undefined) return null
   const sequence = SEQUENCE_MAX - Number(left)
   return { name: `${piecesFolder(branch)}/${name}`, bytes, branch, sequence, ...stateOf(state) }
 }
 
-export function parseBackup({ name, bytes }: Listed): Stored | null {
+export function parseBackup({ name, bytes }: ListedObject): StoredPoint | null {
   const [, ...fields] = BACKUP.exec(name) ?? []
   const [branch, sequence] = fields.slice(4)
   if (branch === undefined) return null
@@ -143,11 +143,11 @@ export function parseBackup({ name, bytes }: Listed): Stored | null {
 }
 
 /** Encodes a restored state for the data directory. `id` is its lineage's last branch. */
-export function originName(id: string, { sequence, revision }: Restored): string {
+export function originName(id: string, { sequence, revision }: RestoredState): string {
   return `${id}-${sequence}-${revision}`
 }
 
-export function parseOrigin(text = ''): (Restored & { readonly id: string }) | null {
+export function parseOrigin(text = ''): (RestoredState & { readonly id: string }) | null {
   const [, id, sequence, revision] = /^(\w+)-(\d+)-(\d+)$/.exec(text) ?? []
   return id === undefined ? null : { id, sequence: Number(sequence), revision: Number(revision) }
 }

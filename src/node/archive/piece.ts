@@ -9,11 +9,19 @@ import { Reader, writeVarint } from '../../base/varint.js'
 import { BackupError } from '../../machine/backup/bolt-reader.js'
 import type { Store } from '../../machine/kv/store.js'
 import type { Position, Version } from '../../machine/kv/version.js'
-import type { Moment } from './journal.js'
-import type { OtherChange } from './others.js'
+import type { ChangeBatch } from './journal.js'
+import type { MetadataChange } from './metadata.js'
 
-const TAG = { Moment: 1, Put: 2, Delete: 3, Commit: 4, Other: 5, Compact: 6, End: 7 } as const
-const MOMENT_TYPES = ['Exact', 'Late', 'Bridge'] as const
+const TAG = {
+  ChangeBatch: 1,
+  Put: 2,
+  Delete: 3,
+  Commit: 4,
+  Metadata: 5,
+  Compact: 6,
+  End: 7,
+} as const
+const BATCH_TYPES = ['Exact', 'Late', 'Bridge'] as const
 /** The maximum size of a block, unless its first record alone is larger. */
 const BLOCK_BYTES = 64 * 1024
 /** A block's header: the length, the length's checksum, and the records' checksum. */
@@ -22,11 +30,11 @@ const HEAD_BYTES = 12
 const RECORD_BYTES = 64
 
 export type PieceRecord =
-  | { readonly type: 'Moment'; readonly kind: Moment['type']; readonly time: number }
+  | { readonly type: 'ChangeBatch'; readonly kind: ChangeBatch['type']; readonly time: number }
   | { readonly type: 'Put'; readonly key: Uint8Array; readonly value: Uint8Array; lease: string }
   | { readonly type: 'Delete'; readonly key: string }
   | { readonly type: 'Commit' }
-  | { readonly type: 'Other'; readonly change: OtherChange }
+  | { readonly type: 'Metadata'; readonly change: MetadataChange }
   | { readonly type: 'Compact'; readonly revision: number }
 
 /** Thrown if the store has compacted changes that were not uploaded yet. */
@@ -40,7 +48,7 @@ export function* writePiece(
   name: string,
   source: { readonly store: Store },
   from: number,
-  moments: readonly Moment[],
+  batches: readonly ChangeBatch[],
 ): Generator<Uint8Array> {
   const out = new Blocks(name)
   let next: Position = { mod: from + 1, sub: 0 }
@@ -65,11 +73,11 @@ export function* writePiece(
     }
   }
   let compacted = 0
-  for (const { type, time, others, revision, compactRevision } of moments) {
-    out.numbers(TAG.Moment, MOMENT_TYPES.indexOf(type), time)
-    for (const other of others) {
+  for (const { type, time, metadataChanges, revision, compactRevision } of batches) {
+    out.numbers(TAG.ChangeBatch, BATCH_TYPES.indexOf(type), time)
+    for (const other of metadataChanges) {
       yield* through(other.revision)
-      out.other(other.change)
+      out.metadata(other.change)
       yield* out.full.splice(0)
     }
     yield* through(revision)
@@ -109,9 +117,9 @@ class Blocks {
     this.#at += length
   }
 
-  other(change: OtherChange): void {
+  metadata(change: MetadataChange): void {
     const json = utf8Encode(JSON.stringify(change))
-    this.#begin(TAG.Other, json.length)
+    this.#begin(TAG.Metadata, json.length)
     this.#number(json.length)
     this.#bytes.set(json, this.#at)
     this.#at += json.length
@@ -181,10 +189,10 @@ export async function* readPiece(
 /** Returns null for the end marker. */
 function readRecord(reader: Reader): PieceRecord | null {
   switch (reader.byte()) {
-    case TAG.Moment: {
-      const kind = MOMENT_TYPES[reader.varint()]
+    case TAG.ChangeBatch: {
+      const kind = BATCH_TYPES[reader.varint()]
       if (kind === undefined) throw damaged()
-      return { type: 'Moment', kind, time: reader.varint() }
+      return { type: 'ChangeBatch', kind, time: reader.varint() }
     }
     case TAG.Put: {
       const key = reader.chunk()
@@ -195,8 +203,8 @@ function readRecord(reader: Reader): PieceRecord | null {
       return { type: 'Delete', key: latin1Decode(reader.chunk()) }
     case TAG.Commit:
       return { type: 'Commit' }
-    case TAG.Other:
-      return { type: 'Other', change: JSON.parse(utf8Decode(reader.chunk())) }
+    case TAG.Metadata:
+      return { type: 'Metadata', change: JSON.parse(utf8Decode(reader.chunk())) }
     case TAG.Compact:
       return { type: 'Compact', revision: reader.varint() }
     case TAG.End:

@@ -1,5 +1,5 @@
 import { bytesText } from '../../base/bytes-text.js'
-import type { Listed } from './objects.js'
+import type { ListedObject } from './objects.js'
 
 const REPORT_MS = 5_000
 
@@ -9,7 +9,7 @@ export type Progress = (bytes: number) => void
 type Report = (text: string) => void
 
 /** Returns a callback that reports how much of these objects has been read. */
-export function progressOf(objects: readonly Listed[], report: Report): Progress {
+export function progressOf(objects: readonly ListedObject[], report: Report): Progress {
   const total = bytesText(objects.reduce((sum, { bytes }) => sum + bytes, 0))
   let done = 0
   return (bytes) => {

@@ -1,78 +1,86 @@
 /** Deletes expired or forked history. Retained points stay restorable if it is interrupted. */
 import { dataRefused, NodeError, USAGE } from '../../replica/errors.js'
-import { endsText } from './moments.js'
-import { type Branch, branchName, type Point, RENEW } from './names.js'
-import { all, inParallel, type Objects } from './objects.js'
-import { type Line, piecesOf, REQUESTS_AT_ONCE, type Survey, strays, survey } from './survey.js'
+import { type Branch, branchName, type Point, RENEW_SUFFIX } from './names.js'
+import { collect, inParallel, type ObjectStore } from './objects.js'
+import { endsText } from './replay.js'
+import {
+  type Lineage,
+  orphanedHeads,
+  piecesOf,
+  REQUESTS_AT_ONCE,
+  type Survey,
+  survey,
+} from './survey.js'
 
 /**
  * Deletes the objects that no restore to `since` or later needs. Deletes nothing if the archive is
  * forked, or does not end in the branch `own`. `found` must be a complete survey.
  */
 export async function prune(
-  objects: Objects,
+  objects: ObjectStore,
   found: Survey,
   own: string,
   since: number,
 ): Promise<void> {
-  const [line] = found.lines
-  if (line?.branch.id !== own || found.lines.length > 1) return
+  const [lineage] = found.lineages
+  if (lineage?.branch.id !== own || found.lineages.length > 1) return
   // Stop at the first backup after `since`, so that a misdated later backup is never the base.
-  const newer = line.backups.findIndex(({ time }) => time > since)
-  const base = (newer < 0 ? line.backups : line.backups.slice(0, newer)).at(-1)
+  const newer = lineage.backups.findIndex(({ time }) => time > since)
+  const base = (newer < 0 ? lineage.backups : lineage.backups.slice(0, newer)).at(-1)
   if (base === undefined) return
   // Delete late uploads first: without their ancestors they would look like a fork.
   for (const late of found.late)
-    if (partingOf(late, line) <= base.sequence) await dropLine(objects, found, late, [line])
-  for (const { name, sequence } of line.backups)
+    if (lastSharedSequence(late, lineage) <= base.sequence)
+      await deleteLineage(objects, found, late, [lineage])
+  for (const { name, sequence } of lineage.backups)
     if (sequence < base.sequence) await deleteBackup(objects, found, name)
-  for (const { branch, sequence } of line.stretches) {
+  for (const { branch, sequence } of lineage.ranges) {
     await deletePieces(objects, branch.id, 0, base.sequence)
     if (sequence >= base.sequence) break
     await objects.delete(branchName(branch))
   }
-  const used = [line, ...found.late].flatMap(({ stretches }) => stretches.map((one) => one.branch))
+  const used = [lineage, ...found.late].flatMap(({ ranges }) => ranges.map((one) => one.branch))
   // Delete old branches whose leaders stopped before writing a point.
   for (const branch of without(found.branches, used))
     if (branch.time < base.time) await objects.delete(branchName(branch))
 }
 
 /** Resolves a fork: deletes the lineage that ends in this branch, and returns its head. */
-export async function forgetBranch(objects: Objects, id: string): Promise<Point> {
+export async function forgetBranch(objects: ObjectStore, id: string): Promise<Point> {
   const found = await survey(objects)
   // Match only a last branch. With an ancestor's id, a rerun could delete a second lineage.
-  const line = found.lines.find(({ branch }) => branch.id === id)
-  if (line === undefined) return forgetStray(objects, found, id)
-  const others = found.lines.filter((one) => one !== line)
+  const lineage = found.lineages.find(({ branch }) => branch.id === id)
+  if (lineage === undefined) return forgetOrphan(objects, found, id)
+  const others = found.lineages.filter((one) => one !== lineage)
   if (others.length === 0)
     throw new NodeError(USAGE, `${objects.url} is not forked, and ${id} is its only history`)
   // Delete late uploads too, or they would remain as a fork.
-  for (const one of [...found.late, line]) await dropLine(objects, found, one, others)
-  return line.head
+  for (const one of [...found.late, lineage]) await deleteLineage(objects, found, one, others)
+  return lineage.head
 }
 
 /** Deletes the objects that a running store wrote after its branch had been deleted. */
-async function forgetStray(objects: Objects, found: Survey, id: string): Promise<Point> {
-  const stray = (await strays(objects)).find(({ branch }) => branch === id)
-  if (stray === undefined)
+async function forgetOrphan(objects: ObjectStore, found: Survey, id: string): Promise<Point> {
+  const orphan = (await orphanedHeads(objects)).find(({ branch }) => branch === id)
+  if (orphan === undefined)
     throw dataRefused(
-      `${objects.url} has no history that ends in the branch ${id}: ${endsText(found.lines) || 'it has none at all'}`,
+      `${objects.url} has no history that ends in the branch ${id}: ${endsText(found.lineages) || 'it has none at all'}`,
     )
   await deletePieces(objects, id, 0)
   for (const { branch, name } of found.backups)
     if (branch === id) await deleteBackup(objects, found, name)
-  return stray
+  return orphan
 }
 
 /** Deletes the objects of a lineage that it does not share with any of `others`. */
-export async function dropLine(
-  objects: Objects,
+export async function deleteLineage(
+  objects: ObjectStore,
   found: Survey,
-  line: Line,
-  others: readonly Line[],
+  lineage: Lineage,
+  others: readonly Lineage[],
 ): Promise<void> {
-  const shared = others.flatMap(({ stretches }) => stretches)
-  for (const { branch } of line.stretches.toReversed()) {
+  const shared = others.flatMap(({ ranges }) => ranges)
+  for (const { branch } of lineage.ranges.toReversed()) {
     const kept = shared.reduce(
       (most, one) => (one.branch === branch ? Math.max(most, one.sequence) : most),
       0,
@@ -86,25 +94,29 @@ export async function dropLine(
 }
 
 /** Returns the sequence number of the last point that both lineages share, or 0. */
-function partingOf(a: Line, b: Line): number {
-  const ends = new Map(b.stretches.map(({ branch, sequence }) => [branch, sequence]))
-  const last = a.stretches.findLast(({ branch }) => ends.has(branch))
+function lastSharedSequence(a: Lineage, b: Lineage): number {
+  const ends = new Map(b.ranges.map(({ branch, sequence }) => [branch, sequence]))
+  const last = a.ranges.findLast(({ branch }) => ends.has(branch))
   return last === undefined ? 0 : Math.min(last.sequence, ends.get(last.branch) ?? 0)
 }
 
-async function deleteBackup(objects: Objects, { renewed }: Survey, name: string): Promise<void> {
-  if (renewed.has(name)) await objects.delete(name + RENEW)
+async function deleteBackup(
+  objects: ObjectStore,
+  { renewed }: Survey,
+  name: string,
+): Promise<void> {
+  if (renewed.has(name)) await objects.delete(name + RENEW_SUFFIX)
   await objects.delete(name)
 }
 
-async function deletePieces(objects: Objects, branch: string, after: number, through?: number) {
+async function deletePieces(objects: ObjectStore, branch: string, after: number, through?: number) {
   async function* names(): AsyncGenerator<string> {
     for await (const one of piecesOf(objects, branch, through === undefined ? {} : { through })) {
       if (one.sequence <= after) return
       yield one.name
     }
   }
-  await all(inParallel(names(), REQUESTS_AT_ONCE, (name) => objects.delete(name)))
+  await collect(inParallel(names(), REQUESTS_AT_ONCE, (name) => objects.delete(name)))
 }
 
 function without(branches: readonly Branch[], others: readonly Branch[]): Branch[] {

@@ -6,22 +6,29 @@ import type { Wanted } from '../config.js'
 import { onDisk } from '../host/small-file.js'
 import { isBackup } from '../restore/backup-folder.js'
 import { type Location, parentOf } from '../rules/location.js'
-import { type Chain, chainTo, lineIn, pointText, strayText } from './moments.js'
 import { BACKUPS, BRANCHES } from './names.js'
-import { type Access, all, chunksOf, type Listed, type Objects, openObjects } from './objects.js'
+import {
+  chunksOf,
+  collect,
+  type ListedObject,
+  type ObjectStore,
+  type ObjectStoreOptions,
+  openObjectStore,
+} from './objects.js'
 import type { Progress } from './progress.js'
-import { type Line, neverHadState, strays, survey } from './survey.js'
+import { chainTo, lineageIn, orphanText, pointText, type RestoreChain } from './replay.js'
+import { type Lineage, neverHadState, orphanedHeads, survey } from './survey.js'
 
 const READS_MAX = 10
 
-export type Source = { readonly objects: Objects } & (
+export type RestoreSource = { readonly objects: ObjectStore } & (
   | {
       readonly type: 'Archive'
-      readonly line: Line
-      readonly chain: Chain
-      readonly backup: Listed
+      readonly lineage: Lineage
+      readonly chain: RestoreChain
+      readonly backup: ListedObject
     }
-  | { readonly type: 'Backup'; readonly backup: Listed }
+  | { readonly type: 'Backup'; readonly backup: ListedObject }
   | { readonly type: 'Empty' }
 )
 
@@ -29,11 +36,11 @@ export type Source = { readonly objects: Objects } & (
 export async function withSource<T>(
   location: Location,
   wanted: Wanted,
-  access: Access,
-  use: (source: Source) => Promise<T>,
+  access: ObjectStoreOptions,
+  use: (source: RestoreSource) => Promise<T>,
 ): Promise<T> {
-  const objects = await openObjects(location, access)
-  return despitePruning(objects, async () => {
+  const objects = await openObjectStore(location, access)
+  return retryIfPruned(objects, async () => {
     const source = await sourceIn(objects, wanted)
     const single = source.type === 'Empty' ? await singleObject(location, access) : null
     return use(single ?? source).finally(() => single?.objects.close())
@@ -44,8 +51,8 @@ export async function withSource<T>(
  * Retries a failed read if the list of backups changed meanwhile. A leader deletes a backup before
  * its pieces, so an unchanged list means that pruning did not cause the failure.
  */
-export async function despitePruning<T>(objects: Objects, read: () => Promise<T>): Promise<T> {
-  const backups = async () => (await all(objects.list(BACKUPS))).map(({ name }) => name).join()
+export async function retryIfPruned<T>(objects: ObjectStore, read: () => Promise<T>): Promise<T> {
+  const backups = async () => (await collect(objects.list(BACKUPS))).map(({ name }) => name).join()
   for (let count = 1, before = await backups(); ; count++)
     try {
       return await read()
@@ -59,21 +66,22 @@ export async function despitePruning<T>(objects: Objects, read: () => Promise<T>
 }
 
 /** Selects what to restore. Throws NodeError if there are objects but none is restorable. */
-export async function sourceIn(objects: Objects, wanted: Wanted): Promise<Source> {
+export async function sourceIn(objects: ObjectStore, wanted: Wanted): Promise<RestoreSource> {
   const found = await survey(objects)
   const isUnused = neverHadState(found)
   if (found.branches.length > 0 && !isUnused) {
-    const line = lineIn(objects, found, wanted.branch)
-    const { head } = line
+    const lineage = lineageIn(objects, found, wanted.branch)
+    const { head } = lineage
     const isPastHead =
       wanted.revision === undefined && (wanted.at ?? Number.POSITIVE_INFINITY) > head.time
-    const stray = isPastHead && (await strays(objects)).find(({ time }) => time >= head.time)
-    if (stray)
+    const orphan =
+      isPastHead && (await orphanedHeads(objects)).find(({ time }) => time >= head.time)
+    if (orphan)
       throw dataRefused(
-        `${objects.url}: ${strayText(stray)}; the last moment before it is ${pointText(head)}`,
+        `${objects.url}: ${orphanText(orphan)}; the last moment before it is ${pointText(head)}`,
       )
-    const chain = await chainTo(objects, line, wanted)
-    return { type: 'Archive', objects, line, chain, backup: chain.backup }
+    const chain = await chainTo(objects, lineage, wanted)
+    return { type: 'Archive', objects, lineage, chain, backup: chain.backup }
   }
   const backup = (await datedBackupsIn(objects)).at(-1)
   if (backup !== undefined) return { type: 'Backup', objects, backup }
@@ -86,33 +94,36 @@ export async function sourceIn(objects: Objects, wanted: Wanted): Promise<Source
 }
 
 /** Throws NodeError unless a location without branches or dated backups is really empty. */
-export async function requireEmpty(objects: Objects): Promise<void> {
+export async function requireEmpty(objects: ObjectStore): Promise<void> {
   if ((await objects.isEmpty()) || (await hasBareFolder(objects))) return
   const why =
-    (await strays(objects)).length > 0
+    (await orphanedHeads(objects)).length > 0
       ? ': its objects in branches/ were deleted, and a running leader starts a new archive within a minute'
       : ', and no quorate-TIME.db'
   throw dataRefused(`${objects.url} is not empty, but has no archive${why}`)
 }
 
 /** True if only an empty `branches` directory exists, as after a crash in the first write. */
-async function hasBareFolder(objects: Objects): Promise<boolean> {
+async function hasBareFolder(objects: ObjectStore): Promise<boolean> {
   if (objects.pathOf === undefined) return false
   const folders = (await objects.folders('')).filter((name) => !/^(\.|lost\+found$)/.test(name))
-  const files = [...(await all(objects.list(''))), ...(await all(objects.list(BRANCHES)))]
+  const files = [...(await collect(objects.list(''))), ...(await collect(objects.list(BRANCHES)))]
   return folders.join() === BRANCHES && files.length === 0
 }
 
 /** Returns the backups with a date in their name, oldest first. */
-export async function datedBackupsIn(objects: Objects): Promise<Listed[]> {
-  return (await all(objects.list(''))).filter(({ name }) => isBackup(name))
+export async function datedBackupsIn(objects: ObjectStore): Promise<ListedObject[]> {
+  return (await collect(objects.list(''))).filter(({ name }) => isBackup(name))
 }
 
-async function singleObject(location: Location, access: Access): Promise<Source | null> {
+async function singleObject(
+  location: Location,
+  access: ObjectStoreOptions,
+): Promise<RestoreSource | null> {
   const [parent, name] = (location.type === 'Bucket' && parentOf(location)) || []
   // An archive's credentials may not allow listing its parent prefix.
   if (parent === undefined || name === undefined || access.isArchive) return null
-  const objects = await openObjects(parent, access)
+  const objects = await openObjectStore(parent, access)
   for await (const backup of objects.list('', { after: name.slice(0, -1) })) {
     if (backup.name === name) return { type: 'Backup', objects, backup }
     if (backup.name > name) break
@@ -123,8 +134,8 @@ async function singleObject(location: Location, access: Access): Promise<Source 
 
 /** Calls `use` with the object's local path. Bucket objects are downloaded to `scratch`. */
 export async function withFile<T>(
-  objects: Objects,
-  object: Listed,
+  objects: ObjectStore,
+  object: ListedObject,
   scratch: string,
   use: (path: string) => T | Promise<T>,
   progress?: Progress,

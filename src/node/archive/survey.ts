@@ -6,47 +6,53 @@ import {
   type Branch,
   beforePiece,
   CHANGES,
-  FIRST,
+  FIRST_BRANCH_PREFIX,
   FORMAT,
   parseBackup,
   parseBranch,
   parsePiece,
   piecesFolder,
-  RENEW,
-  type Restored,
-  type Stored,
+  RENEW_SUFFIX,
+  type RestoredState,
+  type StoredPoint,
 } from './names.js'
-import { all, inParallel, type Listed, type ListRange, type Objects } from './objects.js'
+import {
+  collect,
+  inParallel,
+  type ListedObject,
+  type ListRange,
+  type ObjectStore,
+} from './objects.js'
 
 /** The part of a branch that belongs to a lineage, up to this sequence and log index. */
-export interface Stretch {
+export interface BranchRange {
   readonly branch: Branch
   readonly sequence: number
   readonly index: number
 }
 
 /** One store's archived history: a branch up to its newest point, and its ancestors. */
-export interface Line {
+export interface Lineage {
   readonly branch: Branch
-  readonly head: Stored
+  readonly head: StoredPoint
   /** Oldest first, as are `backups`. */
-  readonly stretches: readonly Stretch[]
-  readonly backups: readonly Stored[]
+  readonly ranges: readonly BranchRange[]
+  readonly backups: readonly StoredPoint[]
 }
 
 export interface Survey {
   /** The sorted names of all objects in `backups/` and `branches/`. */
   readonly names: readonly string[]
   /** The newest point of each branch that the survey examined. */
-  readonly heads: ReadonlyMap<string, Stored | undefined>
+  readonly heads: ReadonlyMap<string, StoredPoint | undefined>
   readonly branches: readonly Branch[]
-  readonly backups: readonly Stored[]
+  readonly backups: readonly StoredPoint[]
   /** The names of the backups that have a `snapshot renew` marker. */
   readonly renewed: ReadonlySet<string>
   /** Newest first. More than one lineage means that the archive is forked. */
-  readonly lines: readonly Line[]
+  readonly lineages: readonly Lineage[]
   /** Late uploads of deposed leaders. They are not forks: `lineages` has the same changes. */
-  readonly late: readonly Line[]
+  readonly late: readonly Lineage[]
 }
 
 /** A quick survey checks this many of the newest branches for late uploads. */
@@ -54,30 +60,32 @@ const RECENT_BRANCHES = 4
 export const REQUESTS_AT_ONCE = 16
 
 /**
- * Lists the archive. With `quickly`, it assumes that old branches end where their successors begin,
+ * Lists the archive. With `quickFor`, it assumes that old branches end where their successors begin,
  * except for the branches named there. This bounds the number of requests. Throws NodeError.
  */
 export async function survey(
-  objects: Objects,
-  quickly?: readonly (string | undefined)[],
+  objects: ObjectStore,
+  quickFor?: readonly (string | undefined)[],
 ): Promise<Survey> {
-  const announced = await all(objects.list(BRANCHES))
+  const announced = await collect(objects.list(BRANCHES))
   const branches = branchesOf(objects, announced)
-  const listed = await all(objects.list(BACKUPS))
+  const listed = await collect(objects.list(BACKUPS))
   const names = [
     ...listed.map(({ name }) => `${BACKUPS}/${name}`),
     ...announced.map(({ name }) => `${BRANCHES}/${name}`),
   ]
   const backups = listed.flatMap((one) => parseBackup(one) ?? [])
-  const asked = listed.filter(({ name }) => name.endsWith(RENEW))
-  const renewed = new Set(asked.map(({ name }) => `${BACKUPS}/${name.slice(0, -RENEW.length)}`))
+  const asked = listed.filter(({ name }) => name.endsWith(RENEW_SUFFIX))
+  const renewed = new Set(
+    asked.map(({ name }) => `${BACKUPS}/${name.slice(0, -RENEW_SUFFIX.length)}`),
+  )
   backups.sort((a, b) => a.sequence - b.sequence)
-  const heads = new Map<string, Stored | undefined>()
+  const heads = new Map<string, StoredPoint | undefined>()
   const recent = branches.slice(-RECENT_BRANCHES)
-  const isWanted = (one: Branch) => !quickly || quickly.includes(one.id) || recent.includes(one)
+  const isWanted = (one: Branch) => !quickFor || quickFor.includes(one.id) || recent.includes(one)
   const findHead = async ({ id, isWhole }: Branch): Promise<void> => {
     const backup = backups.findLast(({ branch }) => branch === id)
-    const piece = isWhole ? undefined : (await piecesOf(objects, id, { few: 1 }).next()).value
+    const piece = isWhole ? undefined : (await piecesOf(objects, id, { pageHint: 1 }).next()).value
     heads.set(id, piece && piece.sequence >= (backup?.sequence ?? 0) ? piece : backup)
   }
   // Drop branches without points, and repeat: the parent of such a branch may end a lineage.
@@ -88,7 +96,7 @@ export async function survey(
     const due = kept.filter(
       (one) => !heads.has(one.id) && (isWanted(one) || !continued.has(one.id)),
     )
-    await all(inParallel(due, REQUESTS_AT_ONCE, findHead))
+    await collect(inParallel(due, REQUESTS_AT_ONCE, findHead))
     const filled = kept.filter(({ id }) => continued.has(id) || heads.get(id) !== undefined)
     if (filled.length < kept.length) {
       kept = filled
@@ -98,26 +106,31 @@ export async function survey(
     const ends = kept.flatMap((branch) => {
       const head = heads.get(branch.id)
       if (head === undefined || head.sequence <= (continued.get(branch.id) ?? 0)) return []
-      return lineTo(branch, head, byId, backups)
+      return lineageTo(branch, head, byId, backups)
     })
     ends.sort((a, b) => b.head.time - a.head.time)
     const late = ends.filter((one) => ends.some((other) => other !== one && covers(other, one)))
-    const lines = ends.filter((one) => !late.includes(one))
-    return { names, heads, branches, backups, renewed, late, lines }
+    const lineages = ends.filter((one) => !late.includes(one))
+    return { names, heads, branches, backups, renewed, late, lineages }
   }
 }
 
 /** True if every store that started this archive stopped before its first backup arrived. */
-export function neverHadState({ names, branches, backups, lines }: Survey): boolean {
-  const isBegun = names.some((name) => name.startsWith(FIRST))
-  const hasPoints = backups.length > 0 || lines.length > 0
-  return isBegun && !hasPoints && branches.every(({ id }) => names.includes(FIRST + id))
+export function neverHadState({ names, branches, backups, lineages }: Survey): boolean {
+  const isBegun = names.some((name) => name.startsWith(FIRST_BRANCH_PREFIX))
+  const hasPoints = backups.length > 0 || lineages.length > 0
+  return (
+    isBegun && !hasPoints && branches.every(({ id }) => names.includes(FIRST_BRANCH_PREFIX + id))
+  )
 }
 
 /** If a restore has undone this state, returns the state that it rolled back to. */
-export function undoneTo({ stretches }: Line, { sequence, revision }: Restored): Restored | null {
+export function undoneTo(
+  { ranges }: Lineage,
+  { sequence, revision }: RestoredState,
+): RestoredState | null {
   let reach = Number.POSITIVE_INFINITY
-  for (const { branch } of stretches.toReversed()) {
+  for (const { branch } of ranges.toReversed()) {
     const { parent } = branch
     // Skip a restore that was itself undone.
     if (parent?.restored === undefined || parent.sequence >= reach) continue
@@ -133,14 +146,18 @@ export function undoneTo({ stretches }: Line, { sequence, revision }: Restored):
  * Returns the newest point of each branch that has data but no object in `branches/`. Such a branch
  * is in no lineage, so a restore would silently fall back to its parent.
  */
-export async function strays(objects: Objects): Promise<Stored[]> {
+export async function orphanedHeads(objects: ObjectStore): Promise<StoredPoint[]> {
   // List the branches last, because a leader writes its branch object before any data.
   const folders = await objects.folders(CHANGES)
-  const backups = (await all(objects.list(BACKUPS))).flatMap((one) => parseBackup(one) ?? [])
-  const known = new Set(branchesOf(objects, await all(objects.list(BRANCHES))).map(({ id }) => id))
+  const backups = (await collect(objects.list(BACKUPS))).flatMap((one) => parseBackup(one) ?? [])
+  const known = new Set(
+    branchesOf(objects, await collect(objects.list(BRANCHES))).map(({ id }) => id),
+  )
   const found = backups.filter(({ branch }) => !known.has(branch))
   for (const id of folders) {
-    const head = known.has(id) ? undefined : (await piecesOf(objects, id, { few: 1 }).next()).value
+    const head = known.has(id)
+      ? undefined
+      : (await piecesOf(objects, id, { pageHint: 1 }).next()).value
     if (head !== undefined) found.push(head)
   }
   return [...new Map(found.map((one) => [one.branch, one])).values()]
@@ -148,10 +165,10 @@ export async function strays(objects: Objects): Promise<Stored[]> {
 
 /** Yields a branch's pieces, newest first, optionally starting at the sequence `through`. */
 export async function* piecesOf(
-  objects: Objects,
+  objects: ObjectStore,
   branch: string,
-  { through, ...range }: Pick<ListRange, 'few'> & { readonly through?: number } = {},
-): AsyncGenerator<Stored, undefined> {
+  { through, ...range }: Pick<ListRange, 'pageHint'> & { readonly through?: number } = {},
+): AsyncGenerator<StoredPoint, undefined> {
   const from = through === undefined ? range : { ...range, after: beforePiece(through) }
   for await (const listed of objects.list(piecesFolder(branch), from)) {
     const piece = parsePiece(branch, listed)
@@ -160,11 +177,11 @@ export async function* piecesOf(
 }
 
 /** True if both branches were written by the same cluster, or by copies of it. */
-export function isKin(a: Pick<Branch, 'members'>, b: Pick<Branch, 'members'>): boolean {
+export function sharesMember(a: Pick<Branch, 'members'>, b: Pick<Branch, 'members'>): boolean {
   return a.members.some((member) => b.members.includes(member))
 }
 
-function branchesOf(objects: Objects, listed: readonly Listed[]): Branch[] {
+function branchesOf(objects: ObjectStore, listed: readonly ListedObject[]): Branch[] {
   return listed.flatMap(({ name }) => {
     if (Number(/^v(\d+)_/.exec(name)?.[1]) > FORMAT)
       throw dataRefused(`${objects.url}: a later release has written this archive; use that one`)
@@ -172,21 +189,21 @@ function branchesOf(objects: Objects, listed: readonly Listed[]): Branch[] {
   })
 }
 
-function lineTo(
+function lineageTo(
   branch: Branch,
-  head: Stored,
+  head: StoredPoint,
   byId: ReadonlyMap<string, Branch>,
-  backups: readonly Stored[],
-): Line {
-  const stretches = new Map<string, Stretch>()
+  backups: readonly StoredPoint[],
+): Lineage {
+  const ranges = new Map<string, BranchRange>()
   let end: Branch['parent'] = { id: branch.id, sequence: head.sequence, index: head.index }
-  for (let one = byId.get(end.id); one && end && !stretches.has(one.id); ) {
-    stretches.set(one.id, { branch: one, sequence: end.sequence, index: end.index })
+  for (let one = byId.get(end.id); one && end && !ranges.has(one.id); ) {
+    ranges.set(one.id, { branch: one, sequence: end.sequence, index: end.index })
     end = one.parent
     one = byId.get(end?.id ?? '')
   }
-  const own = backups.filter((one) => one.sequence <= (stretches.get(one.branch)?.sequence ?? 0))
-  return { branch, head, stretches: [...stretches.values()].reverse(), backups: own }
+  const own = backups.filter((one) => one.sequence <= (ranges.get(one.branch)?.sequence ?? 0))
+  return { branch, head, ranges: [...ranges.values()].reverse(), backups: own }
 }
 
 /**
@@ -196,22 +213,24 @@ function lineTo(
  * Successive leaders of one cluster cover disjoint ranges of the log. A copy of the cluster repeats
  * its original's indices or revisions.
  */
-function covers(line: Line, other: Line): boolean {
-  const shared = new Map(line.stretches.map(({ branch, sequence }) => [branch, sequence]))
-  const roots = [line, other].map(({ stretches }) => stretches[0]?.branch)
+function covers(lineage: Lineage, other: Lineage): boolean {
+  const shared = new Map(lineage.ranges.map(({ branch, sequence }) => [branch, sequence]))
+  const roots = [lineage, other].map(({ ranges }) => ranges[0]?.branch)
   if (roots[0] !== roots[1] && roots.some((root) => root?.isFork)) return false
-  const lastOf = ({ branch, index }: Stretch) => Math.max(branch.since, index)
-  return other.stretches.every((x) => {
+  const lastOf = ({ branch, index }: BranchRange) => Math.max(branch.since, index)
+  return other.ranges.every((x) => {
     if (x.sequence <= (shared.get(x.branch) ?? 0)) return true
-    const kin = line.stretches.filter((y) => y.branch !== x.branch && isKin(x.branch, y.branch))
+    const sameCluster = lineage.ranges.filter(
+      (y) => y.branch !== x.branch && sharesMember(x.branch, y.branch),
+    )
     // Two PBFT primaries may back up the same state.
-    const isTwin = ({ branch }: Stretch) =>
+    const isDuplicate = ({ branch }: BranchRange) =>
       branch.isWhole && branch.since === x.branch.since && branch.since === lastOf(x)
-    const follows = (y: Stretch) =>
+    const follows = (y: BranchRange) =>
       (x.branch !== other.branch || y.branch.sinceRevision >= other.head.revision) &&
-      (y.branch.since > lastOf(x) || (isTwin(y) && y.branch.id > x.branch.id))
-    const overlaps = (y: Stretch) =>
-      y.branch.since <= lastOf(x) && x.branch.since <= lastOf(y) && !isTwin(y)
-    return kin.some(follows) && !kin.some(overlaps)
+      (y.branch.since > lastOf(x) || (isDuplicate(y) && y.branch.id > x.branch.id))
+    const overlaps = (y: BranchRange) =>
+      y.branch.since <= lastOf(x) && x.branch.since <= lastOf(y) && !isDuplicate(y)
+    return sameCluster.some(follows) && !sameCluster.some(overlaps)
   })
 }

@@ -12,12 +12,12 @@ const SLICE_MS = 2
 export class Interrupted extends Error {}
 
 /** A consistent snapshot of the state machine, held open while it is uploaded. */
-export interface Captured {
+export interface CapturedState {
   readonly steps: BackupSteps
   close(): void
 }
 
-export function capture({ replica, members }: Node): Captured {
+export function capture({ replica, members }: Node): CapturedState {
   const { clusterId } = members
   if (replica.kv !== null) {
     const frozen = replica.kv.freeze()
@@ -37,7 +37,7 @@ export function capture({ replica, members }: Node): Captured {
 /** Yields a backup's chunks, then its checksum. Yields null where the caller may pause. */
 export function* backupChunks(
   node: Node,
-  { steps, close }: Captured,
+  { steps, close }: CapturedState,
 ): Generator<Uint8Array | null> {
   const { kv } = node.replica
   const hash = createHash('sha256')
@@ -53,7 +53,7 @@ export function* backupChunks(
 }
 
 /** Yields the chunks, and returns to the event loop after each time slice. */
-export async function* sliced(
+export async function* timeSliced(
   { life }: Node,
   steps: Iterable<Uint8Array | null>,
   count: (bytes: number) => void,

@@ -9,7 +9,7 @@ import { SYSTEM_RESOLVER } from '../../rpc/resolver.js'
 import { dialSocket } from '../../rpc/socket-stream.js'
 import { bcrypt } from '../../server/etcd/users/bcrypt.js'
 import type { Bcrypt } from '../../server/etcd/users/passwords.js'
-import type { Objects } from '../archive/objects.js'
+import type { ObjectStore } from '../archive/objects.js'
 import { loadCrc32c } from './checksums.js'
 import { descriptorsMax } from './descriptors.js'
 import { type Disk, realDisk } from './disk.js'
@@ -23,7 +23,7 @@ export interface Host {
   readonly network: Network
   readonly disk: Disk
   /** Default: the folder or bucket that the settings name. */
-  readonly archive?: Objects | undefined
+  readonly archive?: ObjectStore | undefined
   readonly bcrypt: Bcrypt
   /** How many files and sockets the process may have open. */
   readonly descriptorsMax: number

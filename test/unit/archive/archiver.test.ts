@@ -7,7 +7,7 @@ import { ObjectError } from '../../../src/node/archive/objects.js'
 import { openTables, table } from '../../../src/tables/index.js'
 import { folderWith } from '../../support/disk-steps.js'
 
-const OUTAGE = new ObjectError('archive', { why: 'SlowDown', next: 'wait', isLasting: false })
+const OUTAGE = new ObjectError('archive', { why: 'SlowDown', next: 'wait', isPermanent: false })
 const DENIED = new ObjectError('archive', { why: 'AccessDenied', next: 'allow it' })
 
 function application(options: object) {

@@ -2,8 +2,8 @@ import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { BackupError } from '../../../src/machine/backup/bolt-reader.js'
 import { Store } from '../../../src/machine/kv/store.js'
-import type { Moment } from '../../../src/node/archive/journal.js'
-import { all } from '../../../src/node/archive/objects.js'
+import type { ChangeBatch } from '../../../src/node/archive/journal.js'
+import { collect } from '../../../src/node/archive/objects.js'
 import { HistoryLost, readPiece, writePiece } from '../../../src/node/archive/piece.js'
 
 const span = (bytes: Uint8Array) => ({ bytes, from: 0, to: bytes.length })
@@ -16,14 +16,14 @@ function written(revisions: number[][]) {
       store.put(span(Uint8Array.of(200 + at)), span(new Uint8Array(length).fill(length)), '0')
     store.commit()
   }
-  const moment = {
+  const batch = {
     type: 'Exact',
     time: 7,
-    others: [],
+    metadataChanges: [],
     revision: store.revision,
     compactRevision: -1,
   }
-  return { store, blocks: writePiece('name', { store }, 1, [moment as unknown as Moment]) }
+  return { store, blocks: writePiece('name', { store }, 1, [batch as unknown as ChangeBatch]) }
 }
 
 it('reads what it has written, in chunks of any size', async () => {
@@ -33,7 +33,7 @@ it('reads what it has written, in chunks of any size', async () => {
     const chunks = Array.from({ length: bytes.length / size + 1 }, (_, at) =>
       bytes.subarray(at * size, (at + 1) * size),
     )
-    const [, ...records] = (await all(readPiece('name', chunks))).flat()
+    const [, ...records] = (await collect(readPiece('name', chunks))).flat()
     const read = records.map((one) => (one.type === 'Put' ? one.value.length : one.type))
     expect(read).toEqual(revisions.flatMap((one) => [...one, 'Commit']))
   }
@@ -45,7 +45,7 @@ it('reads what it has written, in chunks of any size', async () => {
 
 it('refuses each changed byte, each cut, a missing block, and another name', async () => {
   const refuses = (chunks: Uint8Array[], name = 'name') =>
-    expect(all(readPiece(name, chunks))).rejects.toThrow(BackupError)
+    expect(collect(readPiece(name, chunks))).rejects.toThrow(BackupError)
   const bytes = Buffer.concat([...written([[3, 0], [5]]).blocks])
   for (let at = 0; at < bytes.length; at++) {
     await refuses([bytes.map((byte, i) => (i === at ? byte ^ 1 : byte))])

@@ -1,8 +1,8 @@
 import { expect, it, vi } from 'vitest'
-import { all, type Objects } from '../../../src/node/archive/objects.js'
-import { dropLine, forgetBranch, prune } from '../../../src/node/archive/retention.js'
-import { despitePruning, sourceIn } from '../../../src/node/archive/sources.js'
-import { piecesOf, strays, survey } from '../../../src/node/archive/survey.js'
+import { collect, type ObjectStore } from '../../../src/node/archive/objects.js'
+import { deleteLineage, forgetBranch, prune } from '../../../src/node/archive/retention.js'
+import { retryIfPruned, sourceIn } from '../../../src/node/archive/sources.js'
+import { orphanedHeads, piecesOf, survey } from '../../../src/node/archive/survey.js'
 import { frozen } from '../../../src/node-sim/archive/bucket.js'
 import { begun, restoredRevision, type Written } from './written.js'
 
@@ -21,10 +21,10 @@ function ofThreeLeaders(): Written {
   return archive
 }
 
-async function contentOf(objects: Objects) {
+async function contentOf(objects: ObjectStore) {
   const pieces: number[] = []
   for (const id of await objects.folders('changes'))
-    for (const { revision } of await all(piecesOf(objects, id))) pieces.push(revision)
+    for (const { revision } of await collect(piecesOf(objects, id))) pieces.push(revision)
   const { backups } = await survey(objects)
   return { backups: backups.map(({ revision }) => revision), pieces: pieces.sort() }
 }
@@ -46,7 +46,7 @@ it.each([
 
     for (let at = since; at < 7_000; at += 1_000)
       expect(await restoredRevision(objects, { at })).toBe(Math.floor(at / 1_000))
-    expect(await strays(objects)).toEqual([])
+    expect(await orphanedHeads(objects)).toEqual([])
     objects.delete = remove
     await pruneOnce()
     expect(await contentOf(objects)).toEqual(kept)
@@ -54,7 +54,7 @@ it.each([
 })
 
 /** Another cluster continues revision 3 with the branch `d`. */
-function forked(): Objects {
+function forked(): ObjectStore {
   const copy = begun()
   copy.piece()
   copy.branch('b')
@@ -74,8 +74,8 @@ it('prunes nothing of a forked archive', async () => {
 it('drops one history of a fork, and keeps the last piece that both have', async () => {
   const objects = forked()
   const found = await survey(objects)
-  const [newest, ...others] = found.lines
-  await dropLine(objects, found, newest!, others)
+  const [newest, ...others] = found.lineages
+  await deleteLineage(objects, found, newest!, others)
   expect(await contentOf(objects)).toEqual({ backups: [1], pieces: [2, 3, 4] })
   expect(await restoredRevision(objects)).toBe(4)
 })
@@ -85,14 +85,14 @@ it('forgets only a branch that is listed, or one whose objects are in no history
   await expect(forgetBranch(objects, 'b'.repeat(12))).rejects.toThrow('no history that ends in')
   await objects.delete((await survey(objects)).names.find((name) => name.includes('_dddd'))!)
   await forgetBranch(objects, 'd'.repeat(12))
-  expect(await strays(objects)).toEqual([])
+  expect(await orphanedHeads(objects)).toEqual([])
   expect(await restoredRevision(objects)).toBe(6)
 })
 
 it('repeats a read whose backup is pruned meanwhile, and no other', async () => {
   const archive = ofThreeLeaders()
   const objects = frozen(archive.objects)
-  const oldest = await despitePruning(objects, async () => {
+  const oldest = await retryIfPruned(objects, async () => {
     const found = await survey(objects)
     await prune(objects, found, archive.id, 5_000)
     await objects.get(found.backups[0]!.name, 0, 1)
@@ -100,6 +100,6 @@ it('repeats a read whose backup is pruned meanwhile, and no other', async () => 
   })
   expect(oldest).toMatchObject({ revision: 5 })
   const tooOld = vi.fn(() => sourceIn(objects, { at: 1_000 }))
-  await expect(despitePruning(objects, tooOld)).rejects.toThrow('nothing as old')
+  await expect(retryIfPruned(objects, tooOld)).rejects.toThrow('nothing as old')
   expect(tooOld).toHaveBeenCalledOnce()
 })

@@ -5,8 +5,8 @@ import { describe, expect, it } from 'vitest'
 import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
 import { Folder } from '../../../src/node/archive/folder.js'
 import { Journal } from '../../../src/node/archive/journal.js'
-import { FIRST } from '../../../src/node/archive/names.js'
-import { placeOf, type Writer } from '../../../src/node/archive/place.js'
+import { FIRST_BRANCH_PREFIX } from '../../../src/node/archive/names.js'
+import { findResumePosition, type WriterState } from '../../../src/node/archive/resume-position.js'
 import { sourceIn } from '../../../src/node/archive/sources.js'
 import { survey } from '../../../src/node/archive/survey.js'
 import { claimUndo } from '../../../src/node/archive/undo.js'
@@ -16,7 +16,7 @@ import { begun, Written } from './written.js'
 
 const A = 'a'.repeat(12)
 const SECOND = { sequence: 2, revision: 2 }
-const STRANGER: Writer = { members: ['11111111'], index: 9, mark: {}, hasHad: () => null }
+const STRANGER: WriterState = { members: ['11111111'], index: 9, mark: {}, hasHad: () => null }
 
 function upToThree(): Written {
   const archive = begun()
@@ -26,10 +26,10 @@ function upToThree(): Written {
 }
 
 describe('the place of a store', () => {
-  const place = async ({ objects }: Written, writer: Partial<Writer>) =>
-    placeOf(await survey(frozen(objects)), { ...STRANGER, ...writer })
+  const position = async ({ objects }: Written, writer: Partial<WriterState>) =>
+    findResumePosition(await survey(frozen(objects)), { ...STRANGER, ...writer })
 
-  it.each<[string, Partial<Writer>]>([
+  it.each<[string, Partial<WriterState>]>([
     ['a restore whose head has moved', { mark: { archiveOrigin: `${A}-2-2` } }],
     ['an undo whose head has moved', { mark: { archiveOrigin: `${A}-1-1`, archiveUndoes: 2 } }],
     ['a restore of 0.5.0 into the last piece', { mark: { archiveOrigin: `${A}-3-2` } }],
@@ -39,7 +39,7 @@ describe('the place of a store', () => {
     ],
     ['another store that once had the newest state', { hasHad: () => true }],
   ])('is none for %s', async (_, writer) => {
-    expect(await place(upToThree(), writer)).toBeNull()
+    expect(await position(upToThree(), writer)).toBeNull()
   })
 
   it.each([
@@ -50,27 +50,27 @@ describe('the place of a store', () => {
     const archive = upToThree()
     archive.branch('b', { members: STRANGER.members, isRecorded: true })
     archive.piece()
-    const found = await place(archive, { through: () => index })
+    const found = await position(archive, { through: () => index })
     expect(found?.isOwn ?? false).toBe(isOwn)
   })
 
   it('is none for a copy of a cluster with a higher index and a lower revision', async () => {
     const journal = new Journal(new KvMachine(), { now: () => 0, wall: () => 0 }, 0)
     const copy = { members: ['00000000'], hasHad: journal.hasHad.bind(journal) }
-    expect(await place(upToThree(), copy)).toBeNull()
+    expect(await position(upToThree(), copy)).toBeNull()
   })
 
   it('undoes only what its restore has asked for', async () => {
-    const plain = await place(upToThree(), { mark: { archiveOrigin: `${A}-3-3` } })
+    const plain = await position(upToThree(), { mark: { archiveOrigin: `${A}-3-3` } })
     expect(plain).not.toHaveProperty('restored')
     const mark = { archiveOrigin: `${A}-2-2`, archiveUndoes: 3 }
-    expect(await place(upToThree(), { mark })).toMatchObject({ restored: SECOND })
+    expect(await position(upToThree(), { mark })).toMatchObject({ restored: SECOND })
   })
 
   it('is known to a member that has joined a restored one', async () => {
     const archive = upToThree()
     archive.branch('b', { members: STRANGER.members })
-    expect(await place(archive, { hasHad: () => true })).toMatchObject({ hasHead: true })
+    expect(await position(archive, { hasHad: () => true })).toMatchObject({ hasHead: true })
   })
 })
 
@@ -81,7 +81,7 @@ describe('the settings of an undo', () => {
     const archive = upToThree()
     const objects = frozen(archive.objects)
     const claim = async (more = {}) =>
-      claimUndo(objects, (await survey(objects)).lines[0]!, { ...undo, ...more })
+      claimUndo(objects, (await survey(objects)).lineages[0]!, { ...undo, ...more })
     expect([await claim(), await claim()]).toEqual([true, true])
     await objects.put(archive.piece(), [])
     await expect(claim({ restored: { sequence: 3, revision: 3 } })).rejects.toThrow(
@@ -96,8 +96,10 @@ describe('the settings of an undo', () => {
     archive.branch('b', { parent: { id: A, sequence: 3, index: 3, restored: SECOND } })
     archive.backup({ sequence: 4 })
     const objects = frozen(archive.objects)
-    const [line] = (await survey(objects)).lines
-    await expect(claimUndo(objects, line!, { ...undo, hasPeers: true })).rejects.toThrow('already')
+    const [lineage] = (await survey(objects)).lineages
+    await expect(claimUndo(objects, lineage!, { ...undo, hasPeers: true })).rejects.toThrow(
+      'already',
+    )
   })
 })
 
@@ -107,7 +109,7 @@ describe('an archive without a backup', () => {
     archive.branch('a')
     const source = () => sourceIn(frozen(archive.objects), {})
     await expect(source()).rejects.toThrow('has no backup')
-    archive.objects.set(FIRST + A, new Uint8Array(0))
+    archive.objects.set(FIRST_BRANCH_PREFIX + A, new Uint8Array(0))
     expect(await source()).toMatchObject({ type: 'Empty' })
     archive.piece()
     await expect(source()).rejects.toThrow('the backup before them is missing')
@@ -115,7 +117,7 @@ describe('an archive without a backup', () => {
 
   it('is empty if the first object of a crashed start arrives during the look', async () => {
     const objects = frozen(new Written().objects)
-    objects.isEmpty = () => objects.put(FIRST + A, []).then(() => false)
+    objects.isEmpty = () => objects.put(FIRST_BRANCH_PREFIX + A, []).then(() => false)
     expect(await sourceIn(objects, {})).toMatchObject({ type: 'Empty' })
   })
 

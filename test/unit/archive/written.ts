@@ -1,7 +1,6 @@
 /** An archive that a test writes step by step. Revision n comes about at second n, and has sequence n. */
 import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
-import { Journal, type Moment } from '../../../src/node/archive/journal.js'
-import { chainTo, lineIn, Replay } from '../../../src/node/archive/moments.js'
+import { type ChangeBatch, Journal } from '../../../src/node/archive/journal.js'
 import {
   type Branch,
   backupName,
@@ -9,8 +8,9 @@ import {
   type Point,
   pieceName,
 } from '../../../src/node/archive/names.js'
-import type { Objects } from '../../../src/node/archive/objects.js'
+import type { ObjectStore } from '../../../src/node/archive/objects.js'
 import { writePiece } from '../../../src/node/archive/piece.js'
+import { chainTo, lineageIn, Replay } from '../../../src/node/archive/replay.js'
 import { survey } from '../../../src/node/archive/survey.js'
 import type { Wanted } from '../../../src/node/config.js'
 import { backupOf, readerOf } from '../backup/helpers.js'
@@ -41,14 +41,20 @@ export class Written {
 
   /** Makes a revision, and writes its piece. */
   piece(
-    { type = 'Exact', ...wrong }: Partial<Point & Pick<Moment, 'type'>> = {},
+    { type = 'Exact', ...wrong }: Partial<Point & Pick<ChangeBatch, 'type'>> = {},
     change: () => unknown = () => this.store.put({ key: `k${this.#now()}` }),
   ): string {
     change()
     const { revision, time } = this.#point()
     const name = pieceName(this.id, this.#point(wrong))
-    const moment = { type, time, revision, others: [], compactRevision: -1 } as unknown as Moment
-    return this.#add(name, writePiece(name, this.#journal, revision - 1, [moment]))
+    const batch = {
+      type,
+      time,
+      revision,
+      metadataChanges: [],
+      compactRevision: -1,
+    } as unknown as ChangeBatch
+    return this.#add(name, writePiece(name, this.#journal, revision - 1, [batch]))
   }
 
   #point(wrong: Partial<Point> = {}): Point {
@@ -70,9 +76,9 @@ export function begun(): Written {
   return archive
 }
 
-export async function restoredRevision(objects: Objects, wanted: Wanted = {}): Promise<number> {
-  const line = lineIn(objects, await survey(objects), wanted.branch)
-  const chain = await chainTo(objects, line, wanted)
+export async function restoredRevision(objects: ObjectStore, wanted: Wanted = {}): Promise<number> {
+  const lineage = lineageIn(objects, await survey(objects), wanted.branch)
+  const chain = await chainTo(objects, lineage, wanted)
   const backup = await objects.get(chain.backup.name, 0, chain.backup.bytes)
   const replay = new Replay(objects, chain, readerOf(backup))
   await replay.run(wanted)

@@ -5,10 +5,10 @@ import { KV_LIMITS } from '../../machine/kv/limits.js'
 import type { Store } from '../../machine/kv/store.js'
 import type { Runtime } from '../runtime.js'
 
-export class Past {
+export class StateHistory {
   /** When each state first appeared on any member. */
   readonly firstAt: Map<string, number> = new Map()
-  isNoting = true
+  isRecording = true
   /** By revision: the last time that a member applied it, or a metadata change just before it. */
   readonly #lastAt: number[] = []
   readonly #runtime: Runtime
@@ -59,7 +59,7 @@ export class Past {
 
   #note(store: Store): void {
     const state = describe(store)
-    if (this.isNoting && !this.firstAt.has(state))
+    if (this.isRecording && !this.firstAt.has(state))
       this.firstAt.set(state, this.#runtime.outside.wall)
   }
 }

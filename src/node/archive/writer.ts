@@ -3,18 +3,25 @@ import type { ArchiveConfig } from '../config.js'
 import type { Node } from '../node.js'
 import { askQuorum } from '../requests/health.js'
 import { Ancestry, digestOf } from './ancestry.js'
-import { hashOf, type Journal, type Moment } from './journal.js'
-import { Lookout } from './lookout.js'
-import { chainFrom, endOf } from './moments.js'
-import { type Branch, backupName, branchName, FIRST, type Point, pieceName } from './names.js'
-import type { Listed, Objects } from './objects.js'
+import { type ChangeBatch, hashOf, type Journal } from './journal.js'
+import {
+  type Branch,
+  backupName,
+  branchName,
+  FIRST_BRANCH_PREFIX,
+  type Point,
+  pieceName,
+} from './names.js'
+import type { ListedObject, ObjectStore } from './objects.js'
 import { HistoryLost, writePiece } from './piece.js'
+import { ArchivePoller } from './poller.js'
+import { chainFrom, endOf } from './replay.js'
 import { prune } from './retention.js'
 import type { Survey } from './survey.js'
-import { backupChunks, type Captured, capture, Interrupted, sliced } from './upload.js'
+import { backupChunks, type CapturedState, capture, Interrupted, timeSliced } from './upload.js'
 
 /** When catching up, limit each incremental upload to about 10 s of steady writes. */
-const PIECE_MOMENTS_MAX = 100
+const PIECE_BATCHES_MAX = 100
 /**
  * A backup is taken early if replaying the pieces since the last one would take longer than
  * restoring that backup. In this estimate, each piece's request costs this many bytes.
@@ -23,13 +30,13 @@ const PIECE_BYTES = 4 * 1024
 const EARLY_BYTES_MIN = 16 * 1024 * 1024
 const EARLY_MS_MIN = 600_000
 /** Surveys before a lagging PBFT primary forks. With backoff they take a few seconds. */
-const PBFT_LOOKS_MAX = 5
+const PBFT_SURVEYS_MAX = 5
 
-export interface Surroundings {
+export interface WriterContext {
   readonly node: Node
   readonly settings: ArchiveConfig
   readonly backupIntervalMs: number
-  readonly objects: Objects
+  readonly objects: ObjectStore
   /** Null if the archive holds only full backups. */
   readonly journal: Journal | null
   /** Called after each successful upload. */
@@ -43,21 +50,21 @@ export interface Surroundings {
 
 interface Piece {
   readonly point: Point
-  readonly moments: readonly Moment[]
+  readonly batches: readonly ChangeBatch[]
 }
 
-export class Leadership {
+export class ArchiveWriter {
   readonly term: number
   /** The newest archived point of this writer's lineage, or null if there is none yet. */
   head: Point | null = null
-  lastBackup: (Point & Listed) | null = null
+  lastBackup: (Point & ListedObject) | null = null
   readonly ancestry: Ancestry
   hasBegun = false
   /** True if incremental uploads can resume from `head`. */
-  #isSeamless = false
-  #looks = 0
+  #canAppend = false
+  #surveys = 0
   /** True if this writer has saved a full backup since the last survey. */
-  #hasParted = false
+  #hasUnsurveyedBackup = false
   /** The applied index when this writer last read the store. */
   #index = 0
   #isAnnounced = false
@@ -66,30 +73,30 @@ export class Leadership {
   /** The piece being uploaded. It is retried unchanged until the upload succeeds. */
   #piece: Piece | null = null
   #bytesSinceBackup = 0
-  readonly #with: Surroundings
-  readonly #lookout: Lookout
+  readonly #context: WriterContext
+  readonly #poller: ArchivePoller
 
-  constructor(surroundings: Surroundings) {
-    this.#with = surroundings
-    this.ancestry = new Ancestry(surroundings)
-    this.#lookout = new Lookout(surroundings.objects)
-    this.term = surroundings.node.replica.term
+  constructor(context: WriterContext) {
+    this.#context = context
+    this.ancestry = new Ancestry(context)
+    this.#poller = new ArchivePoller(context.objects)
+    this.term = context.node.replica.term
   }
 
   get leads(): boolean {
-    const { replica } = this.#with.node
+    const { replica } = this.#context.node
     return replica.leads && replica.term === this.term
   }
 
   /** True if the store is readable: it is between two entries and is not being recovered. */
   get mayRead(): boolean {
-    const { replica } = this.#with.node
+    const { replica } = this.#context.node
     return this.leads && replica.machine.isBetweenEntries && replica.appliedIndex() >= this.#index
   }
 
   /** True if a full backup must be saved before any incremental upload. */
-  get needsBase(): boolean {
-    return !this.#isSeamless || this.lastBackup === null
+  get needsBackup(): boolean {
+    return !this.#canAppend || this.lastBackup === null
   }
 
   /** This writer's own branch, or null until that branch has a point. */
@@ -99,20 +106,20 @@ export class Leadership {
   }
 
   get hasChanges(): boolean {
-    const { journal } = this.#with
+    const { journal } = this.#context
     if (journal === null || this.head === null) return false
     return this.#piece !== null || !journal.seek(this.head) || journal.first !== undefined
   }
 
   /** When the oldest change in the piece being uploaded was applied (monotonic ms). */
   get pieceSince(): number | undefined {
-    return this.#piece?.moments[0]?.beganAt
+    return this.#piece?.batches[0]?.beganAt
   }
 
   get isBackupDue(): boolean {
     const { head, lastBackup: last } = this
     if (head === null || last === null) return true
-    const { backupIntervalMs, node } = this.#with
+    const { backupIntervalMs, node } = this.#context
     // Use the absolute value, so that a backup dated in the future cannot delay the next.
     const ageMs = Math.abs(node.life.clock.wall() - last.time)
     const bytes = this.#bytesSinceBackup + PIECE_BYTES * (head.sequence - last.sequence)
@@ -122,38 +129,40 @@ export class Leadership {
 
   /** True if the retention period no longer needs the oldest backup. */
   get hasExpired(): boolean {
-    return (this.ancestry.ownLine?.backups[1]?.time ?? Number.POSITIVE_INFINITY) <= this.#keptSince
+    return (
+      (this.ancestry.ownLineage?.backups[1]?.time ?? Number.POSITIVE_INFINITY) <= this.#keptSince
+    )
   }
 
   /** Surveys the archive and finds the point from which this store continues. */
   async begin(): Promise<void> {
-    const { node, journal } = this.#with
+    const { node, journal } = this.#context
     await this.#confirm()
     this.ancestry.noteElected()
-    let found = await this.#lookout.survey(false)
+    let found = await this.#poller.survey(false)
     // A quick survey may miss this store's lineage if another store continued its old branch.
-    if (found.lines.length > 0 && this.ancestry.placeIn(found) === null)
-      found = await this.#lookout.survey(true)
+    if (found.lineages.length > 0 && this.ancestry.resumePositionIn(found) === null)
+      found = await this.#poller.survey(true)
     // Confirm leadership again, or a later leader's points would look like another store's.
     await this.#confirm()
     this.#index = node.replica.appliedIndex()
-    const { lines, renewed } = found
-    const place = this.ancestry.placeIn(found)
+    const { lineages, renewed } = found
+    const position = this.ancestry.resumePositionIn(found)
     // The previous PBFT primary may have been a few entries ahead, so retry before forking.
-    const mayLag = !node.protocol.electsLeader && this.ancestry.hasKinIn(lines)
-    if (place === null && mayLag && ++this.#looks < PBFT_LOOKS_MAX) throw new Interrupted()
-    this.ancestry.begin(found, place)
+    const mayLag = !node.protocol.electsLeader && this.ancestry.sharesMemberWith(lineages)
+    if (position === null && mayLag && ++this.#surveys < PBFT_SURVEYS_MAX) throw new Interrupted()
+    this.ancestry.begin(found, position)
     this.hasBegun = true
-    if (place === null) return
-    const { line, isOwn, hasHead, restored } = place
-    const { head } = line
+    if (position === null) return
+    const { lineage, isOwn, hasHead, restored } = position
+    const { head } = lineage
     this.head = head
-    this.lastBackup = line.backups.at(-1) ?? null
-    this.#lookout.rival = line.branch.isWhole ? null : this.ancestry.parent
+    this.lastBackup = lineage.backups.at(-1) ?? null
+    this.#poller.parentTip = lineage.branch.isWhole ? null : this.ancestry.parent
     this.#sequence = head.sequence
-    this.#isSeamless = hasHead || (journal === null && restored === undefined)
+    this.#canAppend = hasHead || (journal === null && restored === undefined)
     if (hasHead) journal?.markLate(node.replica.machine.time)
-    else if (journal !== null && isOwn) this.#with.skipped(head)
+    else if (journal !== null && isOwn) this.#context.skipped(head)
     if (this.lastBackup === null) this.#renew('Deleted')
     else if (renewed.has(this.lastBackup.name)) this.#renew('Asked')
   }
@@ -167,18 +176,18 @@ export class Leadership {
   }
 
   /** Saves a full backup as the new head, unless the head has that state. Needs `mayRead`. */
-  async saveWhole(): Promise<void> {
-    const { node, journal } = this.#with
+  async saveFullBackup(): Promise<void> {
+    const { node, journal } = this.#context
     const { replica, life, protocol } = node
     const state = journal?.state ?? {
       revision: replica.kv?.revision ?? 0,
       hash: digestOf(replica.machine.hash(), 16),
     }
-    if (!this.needsBase && state.hash === this.head?.hash) return
+    if (!this.needsBackup && state.hash === this.head?.hash) return
     if (this.ancestry.isOvertaken) {
       // Announce the branch again, because the other store may have pruned it.
       this.#isAnnounced = false
-      if (!this.#hasParted) this.ancestry.forkFromCopy(this.head)
+      if (!this.#hasUnsurveyedBackup) this.ancestry.forkFromCopy(this.head)
     }
     this.#index = replica.appliedIndex()
     const point = {
@@ -191,13 +200,13 @@ export class Leadership {
     // PBFT primaries change without waiting for each other, so each backup gets its own branch.
     if (!protocol.electsLeader) this.ancestry.closeBranch()
     journal?.clear()
-    this.#isSeamless = false
+    this.#canAppend = false
     this.#piece = null
     await this.#saveBackup(point, capture(node))
     if (!protocol.electsLeader) this.ancestry.follow(point)
     this.head = point
-    this.#isSeamless = true
-    this.#hasParted = true
+    this.#canAppend = true
+    this.#hasUnsurveyedBackup = true
   }
 
   /**
@@ -205,29 +214,29 @@ export class Leadership {
    * `hasChanges`. If the piece ends at the current state, `backUp` gets a task that backs it up.
    */
   async sendPiece(backUp?: (work: () => Promise<void>) => void): Promise<boolean> {
-    const { node, objects } = this.#with
-    const journal = present(this.#with.journal)
+    const { node, objects } = this.#context
+    const journal = present(this.#context.journal)
     const head = present(this.head)
-    assert(!this.needsBase, 'a piece follows a point that can be restored')
+    assert(!this.needsBackup, 'a piece follows a point that can be restored')
     // The store that overtook this one may have pruned the head, so start with a backup.
-    if (this.ancestry.isOvertaken && !this.#hasParted) {
-      this.#isSeamless = false
+    if (this.ancestry.isOvertaken && !this.#hasUnsurveyedBackup) {
+      this.#canAppend = false
       return true
     }
-    let captured: Captured | null = null
+    let captured: CapturedState | null = null
     let isAll = false
     try {
       if (this.#piece === null) {
         this.#index = node.replica.appliedIndex()
         if (head.revision + 1 < journal.store.oldestKept) throw new HistoryLost()
         const taken = journal.seek(head)
-          ? journal.take(PIECE_MOMENTS_MAX)
-          : { moments: [journal.bridge(this.#index)], isAll: true }
-        this.#piece = this.#pieceOf(taken.moments, head)
+          ? journal.take(PIECE_BATCHES_MAX)
+          : { batches: [journal.bridge(this.#index)], isAll: true }
+        this.#piece = this.#pieceOf(taken.batches, head)
         isAll = taken.isAll
         if (isAll && backUp !== undefined) captured = capture(node)
       }
-      const { point, moments } = this.#piece
+      const { point, batches } = this.#piece
       assert(point.sequence === head.sequence + 1, 'a piece directly follows the head')
       assert(point.revision >= head.revision, 'a piece never lowers the revision')
       const name = pieceName(await this.announce(), point)
@@ -236,9 +245,9 @@ export class Leadership {
       }
       await objects.put(
         name,
-        sliced(node, writePiece(name, journal, head.revision, moments), count),
+        timeSliced(node, writePiece(name, journal, head.revision, batches), count),
       )
-      this.#with.progressed()
+      this.#context.progressed()
       this.head = point
       this.#piece = null
       journal.seek(point)
@@ -248,15 +257,15 @@ export class Leadership {
     } catch (error) {
       captured?.close()
       if (!(error instanceof HistoryLost)) throw error
-      this.#isSeamless = false
-      this.#with.skipped(head)
+      this.#canAppend = false
+      this.#context.skipped(head)
       return true
     }
   }
 
   /** Checks with one or two listings whether another writer may have changed the archive. */
   async seesChange(): Promise<boolean> {
-    return this.lastBackup !== null && this.#lookout.seesChange(this.lastBackup.name)
+    return this.lastBackup !== null && this.#poller.seesChange(this.lastBackup.name)
   }
 
   /**
@@ -264,76 +273,77 @@ export class Leadership {
    * pieces since the newest backup, and deletes what has expired.
    */
   async inspect(prunes: boolean): Promise<void> {
-    const { objects } = this.#with
+    const { objects } = this.#context
     const own = this.writtenBranch
     const tip = (own ?? this.ancestry.parent)?.id
-    const { lastBackup, head, needsBase } = this
-    const found = await this.#lookout.survey(prunes, tip)
+    const { lastBackup, head, needsBackup } = this
+    const found = await this.#poller.survey(prunes, tip)
     // Confirm leadership, so that a later leader is not mistaken for another store.
-    if (this.ancestry.lineIn(found) === undefined) await this.#confirm()
-    const ownLine = this.ancestry.lineIn(found)
+    if (this.ancestry.lineageIn(found) === undefined) await this.#confirm()
+    const ownLineage = this.ancestry.lineageIn(found)
     // A backup finished during the survey. The inspection that follows it will decide.
-    if (ownLine === undefined && lastBackup !== this.lastBackup) return
-    this.ancestry.observe(found, ownLine)
-    this.#hasParted = false
+    if (ownLineage === undefined && lastBackup !== this.lastBackup) return
+    this.ancestry.observe(found, ownLineage)
+    this.#hasUnsurveyedBackup = false
     if (this.ancestry.isOvertaken) {
-      if (found.late.some(({ branch }) => branch.id === own?.id)) this.#isSeamless = false
+      if (found.late.some(({ branch }) => branch.id === own?.id)) this.#canAppend = false
       return
     }
-    if (head !== null && !needsBase) {
+    if (head !== null && !needsBackup) {
       const base = await this.#baseIn(found, tip, head, prunes)
       // A later leader may have pruned the backup, so confirm leadership before reporting a loss.
       if (base === null) await this.#confirm()
-      if (lastBackup !== this.lastBackup || this.needsBase) return
+      if (lastBackup !== this.lastBackup || this.needsBackup) return
       this.lastBackup = base
       if (base === null) return this.#renew('Deleted')
       if (found.renewed.has(base.name)) return this.#renew('Asked')
     }
-    if (ownLine === undefined) return
-    if (prunes) await prune(objects, found, ownLine.branch.id, this.#keptSince)
-    for (const name of found.names) if (name.startsWith(FIRST)) await objects.delete(name)
+    if (ownLineage === undefined) return
+    if (prunes) await prune(objects, found, ownLineage.branch.id, this.#keptSince)
+    for (const name of found.names)
+      if (name.startsWith(FIRST_BRANCH_PREFIX)) await objects.delete(name)
   }
 
   get #keptSince(): number {
-    return this.#with.node.life.clock.wall() - this.#with.settings.keepMs
+    return this.#context.node.life.clock.wall() - this.#context.settings.keepMs
   }
 
   /** Returns the backup from which `head`, on the branch `tip`, can be restored, or null. */
   async #baseIn(found: Survey, tip: string | undefined, head: Point, listsPieces: boolean) {
-    const line = [...found.lines, ...found.late].find(({ stretches }) =>
-      stretches.some(({ branch, sequence }) => branch.id === tip && sequence >= head.sequence),
+    const lineage = [...found.lineages, ...found.late].find(({ ranges }) =>
+      ranges.some(({ branch, sequence }) => branch.id === tip && sequence >= head.sequence),
     )
     // Accept a backup that is newer than `head`: it may have arrived during the survey.
-    const base = line?.backups.findLast(({ sequence }) => sequence <= this.#sequence)
-    if (line === undefined || base === undefined) return null
+    const base = lineage?.backups.findLast(({ sequence }) => sequence <= this.#sequence)
+    if (lineage === undefined || base === undefined) return null
     if (!listsPieces || base.sequence >= head.sequence) return base
-    const end = endOf(await chainFrom(this.#with.objects, line, base))
+    const end = endOf(await chainFrom(this.#context.objects, lineage, base))
     return end.sequence >= head.sequence ? base : null
   }
 
   #renew(reason: 'Asked' | 'Deleted'): void {
-    this.#isSeamless = false
+    this.#canAppend = false
     this.#isAnnounced = false
-    this.#with.renews(reason)
+    this.#context.renews(reason)
   }
 
   /** Builds a piece. Its timestamps never decrease, unless the head is dated in the future. */
-  #pieceOf(taken: readonly Moment[], head: Point): Piece {
-    const now = this.#with.node.life.clock.wall()
+  #pieceOf(taken: readonly ChangeBatch[], head: Point): Piece {
+    const now = this.#context.node.life.clock.wall()
     let { time } = head
-    const moments = taken.map((moment) => {
-      time = Math.min(now, Math.max(time, moment.time))
-      return { ...moment, time }
+    const batches = taken.map((batch) => {
+      time = Math.min(now, Math.max(time, batch.time))
+      return { ...batch, time }
     })
-    const last = present(moments.at(-1))
-    const hash = hashOf(present(this.#with.journal).store, last)
+    const last = present(batches.at(-1))
+    const hash = hashOf(present(this.#context.journal).store, last)
     const { index, revision } = last
-    return { moments, point: { sequence: ++this.#sequence, time, index, revision, hash } }
+    return { batches, point: { sequence: ++this.#sequence, time, index, revision, hash } }
   }
 
   /** Confirms leadership with a quorum, and waits to apply what earlier leaders applied. */
   async #confirm(): Promise<void> {
-    const { replica, life, config } = this.#with.node
+    const { replica, life, config } = this.#context.node
     const timeoutMs = 2 * config.timing.electionTimeoutMs
     const why = replica.running && (await askQuorum(replica.running, life.clock.now, timeoutMs))
     if (why !== null || !this.leads) throw new Interrupted()
@@ -342,18 +352,19 @@ export class Leadership {
   /** Writes the branch object if needed, and returns its id. Idle leaders do not call this. */
   async announce(): Promise<string> {
     assert(this.hasBegun, 'a leader surveys the archive before it writes')
-    const { objects } = this.#with
+    const { objects } = this.#context
     if (this.ancestry.branch === null) this.#isAnnounced = false
     const branch = this.ancestry.openBranch()
     if (this.#isAnnounced) return branch.id
-    if (this.head === null && !this.ancestry.isFork) await objects.put(FIRST + branch.id, [])
+    if (this.head === null && !this.ancestry.isFork)
+      await objects.put(FIRST_BRANCH_PREFIX + branch.id, [])
     await objects.put(branchName(branch), [])
     this.#isAnnounced = true
     return branch.id
   }
 
-  async #saveBackup(point: Point, captured: Captured): Promise<void> {
-    const { node, objects } = this.#with
+  async #saveBackup(point: Point, captured: CapturedState): Promise<void> {
+    const { node, objects } = this.#context
     let bytes = 0
     try {
       const name = backupName(await this.announce(), point)
@@ -361,11 +372,11 @@ export class Leadership {
         bytes += more
       }
       this.#bytesSinceBackup = 0
-      await objects.put(name, sliced(node, backupChunks(node, captured), count))
-      this.#with.progressed()
+      await objects.put(name, timeSliced(node, backupChunks(node, captured), count))
+      this.#context.progressed()
       if (point.sequence >= (this.lastBackup?.sequence ?? 0))
         this.lastBackup = { ...point, name, bytes }
-      this.#with.backedUp()
+      this.#context.backedUp()
       node.log.info({ name, bytes }, 'saved a backup in the archive')
     } finally {
       captured.close()

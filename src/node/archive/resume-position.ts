@@ -1,9 +1,9 @@
 /** Finds where a store can resume its archive. A stale or unrelated store has no position. */
 import type { Mark } from '../directory/data-dir.js'
-import { type Branch, type Point, parseOrigin, type Restored } from './names.js'
-import { isKin, type Line, type Survey } from './survey.js'
+import { type Branch, type Point, parseOrigin, type RestoredState } from './names.js'
+import { type Lineage, type Survey, sharesMember } from './survey.js'
 
-export interface Writer {
+export interface WriterState {
   /** The hashes of the members' directory uids, as in `Branch.members`. */
   readonly members: readonly string[]
   /** The applied index, which covers everything that earlier leaders applied. */
@@ -15,44 +15,48 @@ export interface Writer {
   readonly through?: ((id: string) => number) | undefined
 }
 
-export interface Place {
-  readonly line: Line
+export interface ResumePosition {
+  readonly lineage: Lineage
   /** True if this cluster wrote the head, false if it was restored from this lineage. */
   readonly isOwn: boolean
   /** True if incremental uploads can resume from the archive's head. */
   readonly hasHead: boolean
   /** Set if the store was rolled back to this state, which undoes all points up to the head. */
-  readonly restored?: Restored | undefined
+  readonly restored?: RestoredState | undefined
 }
 
-export function placeOf({ lines, branches }: Survey, writer: Writer): Place | null {
-  const places = lines.flatMap((line): Place | [] => {
-    const { branch, head } = line
+export function findResumePosition(
+  { lineages, branches }: Survey,
+  writer: WriterState,
+): ResumePosition | null {
+  const positions = lineages.flatMap((lineage): ResumePosition | [] => {
+    const { branch, head } = lineage
     const hasHad = branch.isWhole ? null : writer.hasHad(head)
     const hasHead = hasHad === true
     if (hasHad !== false && mayHaveWritten(writer, branch, head.index))
-      return { line, isOwn: true, hasHead }
+      return { lineage, isOwn: true, hasHead }
     // Members that joined after a restore have no record of it, so use the first leader's branch.
     const begun = branches.filter((one) => mayHaveWritten(writer, one, one.since))
     const seen = [seenBy(writer, head), ...begun.map(({ parent }) => parent)].find(
       (one) => one?.id === branch.id && head.sequence <= one.sequence,
     )
-    if (seen?.restored) return { line, isOwn: false, hasHead: false, restored: seen.restored }
-    return seen && hasHad !== false ? { line, isOwn: false, hasHead } : []
+    if (seen?.restored) return { lineage, isOwn: false, hasHead: false, restored: seen.restored }
+    return seen && hasHad !== false ? { lineage, isOwn: false, hasHead } : []
   })
-  const rank = ({ isOwn, hasHead }: Place) => 2 * Number(isOwn) + Number(hasHead)
+  const rank = ({ isOwn, hasHead }: ResumePosition) => 2 * Number(isOwn) + Number(hasHead)
   return (
-    places.sort((a, b) => rank(b) - rank(a) || b.line.head.index - a.line.head.index)[0] ?? null
+    positions.sort((a, b) => rank(b) - rank(a) || b.lineage.head.index - a.lineage.head.index)[0] ??
+    null
   )
 }
 
-function mayHaveWritten(writer: Writer, branch: Branch, index: number): boolean {
-  if (!isKin(branch, writer) || index > writer.index) return false
+function mayHaveWritten(writer: WriterState, branch: Branch, index: number): boolean {
+  if (!sharesMember(branch, writer) || index > writer.index) return false
   return !branch.isRecorded || index <= (writer.through?.(branch.id) ?? index)
 }
 
 /** Returns the archive's newest point that this data directory's restore accounted for. */
-function seenBy({ mark }: Writer, head: Point) {
+function seenBy({ mark }: WriterState, head: Point) {
   const origin = parseOrigin(mark.archiveOrigin)
   if (origin === null) return null
   const { id, sequence, revision } = origin

@@ -1,22 +1,22 @@
 /** Checks that no archived write is lost unless an operator undid it. Takes no simulated time. */
 
-import type { Objects } from '../../node/archive/objects.js'
+import type { ObjectStore } from '../../node/archive/objects.js'
 import { forgetBranch } from '../../node/archive/retention.js'
-import { type Line, survey } from '../../node/archive/survey.js'
+import { type Lineage, survey } from '../../node/archive/survey.js'
 import { check, Violation } from '../../sim/checkers/violation.js'
 import { frozen, type SimBucket } from './bucket.js'
 import { restoreIn, writesIn } from './instance.js'
 
 /** A lineage that `snapshot list` shows, and the writes in its newest state. */
-export interface Shown extends Line {
+export interface ListedLineage extends Lineage {
   readonly writes: readonly number[]
 }
 
-export class Witness {
+export class ArchiveAuditor {
   hasUndone = false
   readonly #bucket: SimBucket
   readonly #archived = new Set<number>()
-  readonly #mayGo = new Set<number>()
+  readonly #mayBeUndone = new Set<number>()
   /** Caches the writes of each restored state, keyed by the objects that produce it. */
   readonly #states = new Map<string, readonly number[]>()
   /** The branch ids of the last fork on which `snapshot forget` was tested. */
@@ -29,21 +29,21 @@ export class Witness {
   /** Records a requested rollback to these writes. All other archived writes may disappear. */
   async undoesTo(writes: readonly number[]): Promise<void> {
     await this.audit()
-    for (const n of this.#archived) if (!writes.includes(n)) this.#mayGo.add(n)
+    for (const n of this.#archived) if (!writes.includes(n)) this.#mayBeUndone.add(n)
   }
 
   /** Records that the operator deletes all lineages except this one. */
-  keepsOnly({ writes }: Shown): void {
+  keepsOnly({ writes }: ListedLineage): void {
     for (const n of this.#archived) if (!writes.includes(n)) this.#archived.delete(n)
   }
 
-  async audit(): Promise<Shown[]> {
+  async audit(): Promise<ListedLineage[]> {
     const shown = await this.#shownIn(frozen(this.#bucket.objects))
     const kept = new Set(shown.flatMap(({ writes }) => writes))
     for (const n of this.#archived) {
       if (kept.has(n)) continue
       check(
-        this.#mayGo.delete(n),
+        this.#mayBeUndone.delete(n),
         'stays-archived',
         () => `write ${n} has left the newest state unasked`,
       )
@@ -55,7 +55,7 @@ export class Witness {
     return shown
   }
 
-  async #forgetEach(shown: readonly Shown[]): Promise<void> {
+  async #forgetEach(shown: readonly ListedLineage[]): Promise<void> {
     this.#tried = idsOf(shown)
     for (const { branch } of shown) {
       const objects = frozen(this.#bucket.objects)
@@ -70,27 +70,27 @@ export class Witness {
     }
   }
 
-  async #shownIn(objects: Objects): Promise<Shown[]> {
-    const shown: Shown[] = []
-    const { lines } = await survey(objects)
-    for (const line of lines) {
-      const key = [line.head.name, line.backups.at(-1)?.name, idsOf(lines)].join()
+  async #shownIn(objects: ObjectStore): Promise<ListedLineage[]> {
+    const shown: ListedLineage[] = []
+    const { lineages } = await survey(objects)
+    for (const lineage of lineages) {
+      const key = [lineage.head.name, lineage.backups.at(-1)?.name, idsOf(lineages)].join()
       let writes = this.#states.get(key)
       if (writes === undefined) {
-        const result = await restoreIn(objects, { wanted: { branch: line.branch.id } }).catch(
+        const result = await restoreIn(objects, { wanted: { branch: lineage.branch.id } }).catch(
           refused,
         )
         writes = result === null ? [] : writesIn(result.state)
         this.#states.set(key, writes)
       }
-      shown.push({ ...line, writes })
+      shown.push({ ...lineage, writes })
     }
     return shown
   }
 }
 
-function idsOf(lines: readonly Line[]): string {
-  return lines
+function idsOf(lineages: readonly Lineage[]): string {
+  return lineages
     .map(({ branch }) => branch.id)
     .sort()
     .join()

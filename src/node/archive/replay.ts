@@ -12,22 +12,22 @@ import { dataRefused, type NodeError } from '../../replica/errors.js'
 import type { Wanted } from '../config.js'
 import { timeText } from '../host/times.js'
 import { hashOf } from './journal.js'
-import type { Point, Stored } from './names.js'
-import { chunksOf, inParallel, type Objects, READ_BYTES } from './objects.js'
-import { Others } from './others.js'
+import { StoreMetadata } from './metadata.js'
+import type { Point, StoredPoint } from './names.js'
+import { chunksOf, inParallel, type ObjectStore, READ_BYTES } from './objects.js'
 import { type PieceRecord, readPiece } from './piece.js'
 import type { Progress } from './progress.js'
-import { type Line, piecesOf, REQUESTS_AT_ONCE, type Survey, undoneTo } from './survey.js'
+import { type Lineage, piecesOf, REQUESTS_AT_ONCE, type Survey, undoneTo } from './survey.js'
 
 const COLLECTED_AT_ONCE = 100_000
 
 /** A backup, and the consecutive pieces that follow it. */
-export interface Chain {
-  readonly backup: Stored
-  readonly pieces: readonly Stored[]
+export interface RestoreChain {
+  readonly backup: StoredPoint
+  readonly pieces: readonly StoredPoint[]
 }
 
-export function endOf({ backup, pieces }: Chain): Stored {
+export function endOf({ backup, pieces }: RestoreChain): StoredPoint {
   return pieces.at(-1) ?? backup
 }
 
@@ -39,74 +39,86 @@ export function pointText({
   return `${timeText(time)} (${revision === 0 ? `index ${index}` : `revision ${revision}`})`
 }
 
-export function strayText(stray: Stored): string {
-  return `the branch ${stray.branch} is missing in branches/, so its changes up to ${pointText(stray)} cannot be restored (\`quorate snapshot forget\` deletes them)`
+export function orphanText(orphan: StoredPoint): string {
+  return `the branch ${orphan.branch} is missing in branches/, so its changes up to ${pointText(orphan)} cannot be restored (\`quorate snapshot forget\` deletes them)`
 }
 
 /**
  * Returns the only lineage, or the one that follows the branch `id` furthest, so that an id stays
  * valid as its lineage grows. Throws NodeError.
  */
-export function lineIn({ url }: Objects, { lines }: Survey, id: string | undefined): Line {
-  if (lines.length === 0)
+export function lineageIn(
+  { url }: ObjectStore,
+  { lineages }: Survey,
+  id: string | undefined,
+): Lineage {
+  if (lineages.length === 0)
     throw dataRefused(
       `${url} has no backup: they were deleted, or its store stopped before the first. A store that still has the data saves a new one when it runs. To start with an empty store instead, delete the objects that are left`,
     )
-  const shareOf = ({ stretches }: Line) =>
-    stretches.find((one) => one.branch.id === id)?.sequence ?? 0
-  const most = Math.max(1, ...lines.map(shareOf))
-  const [line, other] = id === undefined ? lines : lines.filter((one) => shareOf(one) === most)
-  if (line !== undefined && other === undefined) return line
+  const shareOf = ({ ranges }: Lineage) => ranges.find((one) => one.branch.id === id)?.sequence ?? 0
+  const most = Math.max(1, ...lineages.map(shareOf))
+  const [lineage, other] =
+    id === undefined ? lineages : lineages.filter((one) => shareOf(one) === most)
+  if (lineage !== undefined && other === undefined) return lineage
   throw dataRefused(
     id === undefined
-      ? `${url} has the histories of several stores, so name a branch: ${endsText(lines)}. To resolve the fork, stop the wrong store, and delete its branch with \`quorate snapshot forget\``
-      : `${url} has no single history with the branch ${id}: ${endsText(lines)}`,
+      ? `${url} has the histories of several stores, so name a branch: ${endsText(lineages)}. To resolve the fork, stop the wrong store, and delete its branch with \`quorate snapshot forget\``
+      : `${url} has no single history with the branch ${id}: ${endsText(lineages)}`,
   )
 }
 
-export function endsText(lines: readonly Line[]): string {
-  return lines.map(({ branch, head }) => `${branch.id} ends at ${pointText(head)}`).join('; ')
+export function endsText(lineages: readonly Lineage[]): string {
+  return lineages.map(({ branch, head }) => `${branch.id} ends at ${pointText(head)}`).join('; ')
 }
 
 /** Returns the chain from this backup up to the lineage's next backup, or up to its head. */
-export async function chainFrom(objects: Objects, line: Line, backup: Stored): Promise<Chain> {
-  const last = (line.backups[line.backups.indexOf(backup) + 1] ?? line.head).sequence
-  const stretches = line.stretches.filter(({ branch, sequence }) => {
+export async function chainFrom(
+  objects: ObjectStore,
+  lineage: Lineage,
+  backup: StoredPoint,
+): Promise<RestoreChain> {
+  const last = (lineage.backups[lineage.backups.indexOf(backup) + 1] ?? lineage.head).sequence
+  const ranges = lineage.ranges.filter(({ branch, sequence }) => {
     return !branch.isWhole && sequence > backup.sequence && (branch.parent?.sequence ?? 0) < last
   })
-  const bySequence = new Map<number, Stored>()
-  const listings = inParallel(stretches, REQUESTS_AT_ONCE, async ({ branch, sequence }) => {
+  const bySequence = new Map<number, StoredPoint>()
+  const listings = inParallel(ranges, REQUESTS_AT_ONCE, async ({ branch, sequence }) => {
     for await (const piece of piecesOf(objects, branch.id, { through: Math.min(sequence, last) })) {
       if (piece.sequence <= backup.sequence) return
       bySequence.set(piece.sequence, piece)
     }
   })
   for await (const _ of listings);
-  const pieces: Stored[] = []
+  const pieces: StoredPoint[] = []
   for (let at = backup.sequence + 1; bySequence.has(at); at++)
     pieces.push(present(bySequence.get(at)))
   return { backup, pieces }
 }
 
 /** Returns a chain whose last object contains the restore target. Throws NodeError. */
-export async function chainTo(objects: Objects, line: Line, wanted: Wanted): Promise<Chain> {
+export async function chainTo(
+  objects: ObjectStore,
+  lineage: Lineage,
+  wanted: Wanted,
+): Promise<RestoreChain> {
   const { at = Number.POSITIVE_INFINITY, revision } = wanted
   const refusal = (why: string) => dataRefused(`${objects.url} ${why}`)
-  const [oldest] = line.backups
+  const [oldest] = lineage.backups
   if (oldest === undefined) throw refusal('has changes, but the backup before them is missing')
-  if (revision !== undefined) return chainToRevision(objects, line, revision)
-  const backup = line.backups.findLast(({ time }) => time <= at)
+  if (revision !== undefined) return chainToRevision(objects, lineage, revision)
+  const backup = lineage.backups.findLast(({ time }) => time <= at)
   if (backup === undefined)
     throw refusal(
       `has nothing as old as ${timeText(at)}: it begins at ${pointText(oldest)}; name a later moment, or none for the newest state`,
     )
-  const chain = await chainFrom(objects, line, backup)
+  const chain = await chainFrom(objects, lineage, backup)
   const count = chain.pieces.findIndex(({ time }) => time > at) + 1
   if (count > 0) return { backup, pieces: chain.pieces.slice(0, count) }
   const end = endOf(chain)
-  const isWhole = line.stretches.some(({ branch }) => branch.id === end.branch && branch.isWhole)
-  if (isWhole || end.sequence === line.head.sequence || end.time === at) return chain
-  const next = line.backups.find(({ sequence }) => sequence > end.sequence)
+  const isWhole = lineage.ranges.some(({ branch }) => branch.id === end.branch && branch.isWhole)
+  if (isWhole || end.sequence === lineage.head.sequence || end.time === at) return chain
+  const next = lineage.backups.find(({ sequence }) => sequence > end.sequence)
   if (next !== undefined) throw unknownBetween(objects, end.time, next.time)
   throw refusal(
     `lacks piece ${end.sequence + 1}, so what follows cannot be restored; the last moment before it is ${pointText(end)}`,
@@ -114,28 +126,33 @@ export async function chainTo(objects: Objects, line: Line, wanted: Wanted): Pro
 }
 
 /** Revisions repeat after a restore. Prefers one that was not undone, else the latest. */
-async function chainToRevision(objects: Objects, line: Line, revision: number): Promise<Chain> {
-  let undone: Chain | undefined
-  let highest = line.head.revision
-  for (const backup of line.backups.filter((one) => one.revision <= revision).reverse()) {
+async function chainToRevision(
+  objects: ObjectStore,
+  lineage: Lineage,
+  revision: number,
+): Promise<RestoreChain> {
+  let undone: RestoreChain | undefined
+  let highest = lineage.head.revision
+  for (const backup of lineage.backups.filter((one) => one.revision <= revision).reverse()) {
     const { pieces } =
-      backup.revision === revision ? { pieces: [] } : await chainFrom(objects, line, backup)
+      backup.revision === revision ? { pieces: [] } : await chainFrom(objects, lineage, backup)
     const count = pieces.findIndex((one) => one.revision >= revision) + 1
     const chain = { backup, pieces: count > 0 ? pieces.slice(0, count) : pieces }
     const end = endOf(chain)
     highest = Math.max(highest, end.revision)
     if (end.revision < revision) continue
-    if (undoneTo(line, { sequence: end.sequence, revision }) === null) return chain
+    if (undoneTo(lineage, { sequence: end.sequence, revision }) === null) return chain
     undone ??= chain
   }
   if (undone !== undefined) return undone
-  const beyond = highest > line.head.revision ? `, and undone ones reach revision ${highest}` : ''
+  const beyond =
+    highest > lineage.head.revision ? `, and undone ones reach revision ${highest}` : ''
   throw dataRefused(
-    `${objects.url} does not have revision ${revision}: it begins at ${pointText(present(line.backups[0]))}, its newest state is of ${pointText(line.head)}${beyond}; \`quorate snapshot list\` shows the spans`,
+    `${objects.url} does not have revision ${revision}: it begins at ${pointText(present(lineage.backups[0]))}, its newest state is of ${pointText(lineage.head)}${beyond}; \`quorate snapshot list\` shows the spans`,
   )
 }
 
-function unknownBetween({ url }: Objects, from: number, to: number): NodeError {
+function unknownBetween({ url }: ObjectStore, from: number, to: number): NodeError {
   return dataRefused(
     `${url} does not know the states between ${timeText(from)} and ${timeText(to)}: restore to one of these times`,
   )
@@ -145,20 +162,20 @@ function unknownBetween({ url }: Objects, from: number, to: number): NodeError {
 export class Replay {
   /** The timestamp of the state replayed so far. */
   time: number
-  readonly #objects: Objects
-  readonly #chain: Chain
+  readonly #objects: ObjectStore
+  readonly #chain: RestoreChain
   readonly #store: Store
-  readonly #others: Others
+  readonly #metadata: StoreMetadata
   /** Whether the current batch is a bridge, of which only the final state can be restored. */
   #isBridge = false
   #timeBefore = 0
 
   /** Throws BackupError. */
-  constructor(objects: Objects, chain: Chain, backup: BoltReader) {
+  constructor(objects: ObjectStore, chain: RestoreChain, backup: BoltReader) {
     this.#objects = objects
     this.#chain = chain
     this.#store = importStore(backup)
-    this.#others = new Others(this.#store.leases.all(), readUsers(backup))
+    this.#metadata = new StoreMetadata(this.#store.leases.all(), readUsers(backup))
     this.time = chain.backup.time
     if (this.#store.revision !== chain.backup.revision)
       throw new BackupError(
@@ -167,13 +184,13 @@ export class Replay {
   }
 
   get hasUsers(): boolean {
-    return this.#others.auth.users.length > 0
+    return this.#metadata.auth.users.length > 0
   }
 
   /** Replays up to the target, and checks each whole piece's hash. Throws NodeError. */
   async run(wanted: Wanted, progress?: Progress): Promise<void> {
     const objects = this.#objects
-    const begin = async (piece: Stored) => {
+    const begin = async (piece: StoredPoint) => {
       return { piece, start: await objects.get(piece.name, 0, Math.min(piece.bytes, READ_BYTES)) }
     }
     for await (const { piece, start } of inParallel(this.#chain.pieces, REQUESTS_AT_ONCE, begin)) {
@@ -185,7 +202,7 @@ export class Replay {
         for await (const records of readPiece(piece.name, chunks()))
           for (const record of records) if (!this.#apply(record, wanted, piece)) return
         const { revision } = this.#store
-        const hash = hashOf(this.#store, { revision, othersHash: this.#others.hash })
+        const hash = hashOf(this.#store, { revision, metadataHash: this.#metadata.hash })
         if (revision !== piece.revision || hash !== piece.hash)
           throw new BackupError('it does not lead to the state that its name says')
         progress?.(piece.bytes)
@@ -204,17 +221,17 @@ export class Replay {
   finish({ users, leasesRest }: { readonly users: boolean; readonly leasesRest: boolean }): Store {
     const store = this.#store
     store.leases.clear()
-    for (const [id, ttl] of this.#others.leases)
+    for (const [id, ttl] of this.#metadata.leases)
       store.leases.add({ id, ttl, deadline: leasesRest ? AT_REST : ttl * 1_000 })
-    if (users) store.auth.restore(this.#others.auth)
+    if (users) store.auth.restore(this.#metadata.auth)
     return store
   }
 
   /** Applies one record. Returns false once the restore target is reached. */
-  #apply(record: PieceRecord, { at, revision }: Wanted, piece: Stored): boolean {
+  #apply(record: PieceRecord, { at, revision }: Wanted, piece: StoredPoint): boolean {
     const store = this.#store
     switch (record.type) {
-      case 'Moment':
+      case 'ChangeBatch':
         if (at !== undefined && record.time > at) {
           if (record.kind === 'Exact' || this.time === at) return false
           throw unknownBetween(this.#objects, this.time, record.time)
@@ -237,8 +254,8 @@ export class Replay {
         // A bridge fills a whole piece, and its leases and users come last, so read to the end.
         if (revision === piece.revision) return true
         throw unknownBetween(this.#objects, this.#timeBefore, this.time)
-      case 'Other':
-        this.#others.apply(record.change)
+      case 'Metadata':
+        this.#metadata.apply(record.change)
         return true
       case 'Compact':
         if (record.revision > store.compactRevision) store.compact(record.revision)

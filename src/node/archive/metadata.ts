@@ -16,7 +16,7 @@ interface UsersChange extends AuthState {
 }
 
 /** A change of leases, users or roles. The archive stores it as JSON. */
-export type OtherChange =
+export type MetadataChange =
   | ({ readonly type: 'Grant' } & Granted)
   | { readonly type: 'End'; readonly id: string }
   | UsersChange
@@ -25,7 +25,7 @@ export type OtherChange =
 
 const SEED = 0x61
 
-export class Others {
+export class StoreMetadata {
   /** The granted TTL of each lease in seconds, by lease id. */
   readonly leases: Map<string, number> = new Map()
   readonly #users = new Map<string, User>()
@@ -50,7 +50,7 @@ export class Others {
     return { enabled: this.#enabled, revision: this.#revision, users, roles }
   }
 
-  apply(change: OtherChange): void {
+  apply(change: MetadataChange): void {
     switch (change.type) {
       case 'Grant':
         return this.#set(this.leases, change.id, change.ttl)
@@ -91,7 +91,7 @@ export class Others {
   }
 
   /** Returns changes that rebuild the current state from any other state. */
-  whole(): OtherChange[] {
+  whole(): MetadataChange[] {
     return [
       { type: 'Clear' },
       ...[...this.leases].map(([id, ttl]) => ({ type: 'Grant' as const, id, ttl })),

@@ -9,14 +9,14 @@
 import { detachCommand } from '../data/archive-record.js'
 import type { Node } from '../node.js'
 import { BACKUPS, BRANCHES } from './names.js'
-import { ObjectError, type Objects } from './objects.js'
+import { ObjectError, type ObjectStore } from './objects.js'
 
 /** Poll interval for the first backup, which another member may save. Doubles up to `max`. */
-const LOOK_MS = { min: 1_000, max: 60_000 }
+const POLL_INTERVAL_MS = { min: 1_000, max: 60_000 }
 const REPORTED_MS = 3_600_000
 
-export function guarded(objects: Objects, node: Node): Objects {
-  const guard = new Guard(objects, node)
+export function withEmptyGuard(objects: ObjectStore, node: Node): ObjectStore {
+  const guard = new EmptyArchiveGuard(objects, node)
   node.status.listeners.add(() => guard.tick(node.life.clock.now()))
   return {
     url: objects.url,
@@ -38,19 +38,19 @@ export function guarded(objects: Objects, node: Node): Objects {
   }
 }
 
-class Guard {
-  readonly #objects: Objects
+class EmptyArchiveGuard {
+  readonly #objects: ObjectStore
   readonly #node: Node
   /** The volume that last passed the check. For a bucket this is always ''. */
   #volume: string | null = null
-  #lookAt: number
-  #pauseMs = LOOK_MS.min
+  #pollAt: number
+  #pauseMs = POLL_INTERVAL_MS.min
   #reportedUntil = Number.POSITIVE_INFINITY
 
-  constructor(objects: Objects, node: Node) {
+  constructor(objects: ObjectStore, node: Node) {
     this.#objects = objects
     this.#node = node
-    this.#lookAt = node.life.clock.now() + LOOK_MS.min
+    this.#pollAt = node.life.clock.now() + POLL_INTERVAL_MS.min
   }
 
   /** Throws ObjectError if the archive is a directory that has become empty. */
@@ -68,11 +68,11 @@ class Guard {
       this.#reportedUntil = Number.POSITIVE_INFINITY
       status.problems.note('archive-gap', null)
     }
-    if (data.archiveRecord.isFilled || now < this.#lookAt) return
-    this.#lookAt = Number.POSITIVE_INFINITY
-    this.#pauseMs = Math.min(LOOK_MS.max, 2 * this.#pauseMs)
+    if (data.archiveRecord.isFilled || now < this.#pollAt) return
+    this.#pollAt = Number.POSITIVE_INFINITY
+    this.#pauseMs = Math.min(POLL_INTERVAL_MS.max, 2 * this.#pauseMs)
     const pause = (): void => {
-      this.#lookAt = life.clock.now() + this.#pauseMs
+      this.#pollAt = life.clock.now() + this.#pauseMs
     }
     // Ignore errors: the archiver already reports an unreadable archive.
     this.#findBackup().then(pause, pause)
@@ -101,7 +101,7 @@ class Guard {
   }
 
   async #has(folder: string): Promise<boolean> {
-    for await (const _ of this.#objects.list(folder, { few: 1 })) return true
+    for await (const _ of this.#objects.list(folder, { pageHint: 1 })) return true
     return false
   }
 }

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import { Folder } from '../../../src/node/archive/folder.js'
 import { FORMAT } from '../../../src/node/archive/names.js'
-import { all, chunksOf, READ_BYTES } from '../../../src/node/archive/objects.js'
+import { chunksOf, collect, READ_BYTES } from '../../../src/node/archive/objects.js'
 import { sourceIn } from '../../../src/node/archive/sources.js'
 import type { Wanted } from '../../../src/node/config.js'
 import { frozen } from '../../../src/node-sim/archive/bucket.js'
@@ -92,7 +92,7 @@ it.each([READ_BYTES - 1, READ_BYTES, READ_BYTES + 1])(
   'reads all of an object of %i bytes',
   async (bytes) => {
     const content = Buffer.alloc(bytes, 'abc')
-    const chunks = await all(chunksOf(frozen(new Map([['a', content]])), { name: 'a', bytes }))
+    const chunks = await collect(chunksOf(frozen(new Map([['a', content]])), { name: 'a', bytes }))
     expect(Buffer.concat(chunks).equals(content)).toBe(true)
   },
 )

@@ -1,25 +1,29 @@
 /** Runs a leader's surveys of the archive, and polls cheaply for changes while it is idle. */
 import { BACKUPS, BRANCHES } from './names.js'
-import { all, type Objects } from './objects.js'
+import { collect, type ObjectStore } from './objects.js'
 import { piecesOf, type Survey, survey } from './survey.js'
 
-export class Lookout {
+export class ArchivePoller {
   last: Survey | null = null
   /** The parent branch's last point. If its writer still runs, its next piece is a fork. */
-  rival: { readonly id: string; readonly sequence: number } | null = null
+  parentTip: { readonly id: string; readonly sequence: number } | null = null
   /** Forces another survey: a new branch and its parent may each get a point soon after. */
   #hasNewBranch = false
-  #looks = 0
-  readonly #objects: Objects
+  #polls = 0
+  readonly #objects: ObjectStore
 
-  constructor(objects: Objects) {
+  constructor(objects: ObjectStore) {
     this.#objects = objects
   }
 
   /** Surveys the archive. `own` is the branch that has the leader's newest point. */
   async survey(isComplete: boolean, own?: string): Promise<Survey> {
     const { last } = this
-    const known = [own, this.rival?.id, ...(last?.lines ?? []).map(({ branch }) => branch.id)]
+    const known = [
+      own,
+      this.parentTip?.id,
+      ...(last?.lineages ?? []).map(({ branch }) => branch.id),
+    ]
     const found = await survey(this.#objects, isComplete ? undefined : known)
     const before = new Set((last ?? found).branches.map(({ id }) => id))
     this.#hasNewBranch = found.branches.some(({ id }) => !before.has(id))
@@ -29,14 +33,16 @@ export class Lookout {
 
   /** True if the archive may differ from the last survey. `backup` names the newest backup. */
   async seesChange(backup: string): Promise<boolean> {
-    const { last, rival } = this
+    const { last, parentTip } = this
     if (last === null || this.#hasNewBranch) return true
     const after = backup.slice(0, -1)
     const expected = last.names.filter((name) => name > after)
     if ((await this.#namesAfter(after)).join() !== expected.join()) return true
-    if (rival === null || this.#looks++ % 2 === 1) return false
-    const { value } = await piecesOf(this.#objects, rival.id, { few: 1 }).next()
-    return value !== undefined && value.sequence > (last.heads.get(rival.id) ?? rival).sequence
+    if (parentTip === null || this.#polls++ % 2 === 1) return false
+    const { value } = await piecesOf(this.#objects, parentTip.id, { pageHint: 1 }).next()
+    return (
+      value !== undefined && value.sequence > (last.heads.get(parentTip.id) ?? parentTip).sequence
+    )
   }
 
   /** Lists backups and branches. In a bucket one request suffices: only they begin with "b". */
@@ -46,7 +52,7 @@ export class Lookout {
     if (both !== undefined) return both.filter((name) => /^(backups|branches)\/[^/]+$/.test(name))
     const names: string[] = []
     for (const folder of [BACKUPS, BRANCHES])
-      for (const { name } of await all(objects.list(folder))) names.push(`${folder}/${name}`)
+      for (const { name } of await collect(objects.list(folder))) names.push(`${folder}/${name}`)
     return names.filter((name) => name > after)
   }
 }
