@@ -1,10 +1,10 @@
 /** Detects and explains what a file system lacks, as shared folders and network drives often do. */
 import { randomUUID } from 'node:crypto'
-import { closeSync, fstatSync, fsyncSync, openSync, type Stats, unlinkSync } from 'node:fs'
+import { closeSync, fstatSync, openSync, type Stats, unlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { systemCode } from '../base/error-code.js'
 
-/** Windows journals file names itself and refuses to sync a directory. */
+/** Node cannot sync a directory on Windows (docs/internals/reliability.md#macos-and-windows). */
 export const SYNCS_DIRECTORIES = process.platform !== 'win32'
 export const USE_LOCAL_DISK = 'use a directory on a local disk or a Docker volume'
 /** A process that is killed during `probeNewFile` leaves an empty file with this prefix. */
@@ -22,18 +22,6 @@ export function explainSyncError<T>(error: T, directory: string): T | NodeJS.Err
   const code = String(systemCode(error))
   const message = `the file system of ${directory} cannot sync directories (${code}), so a power failure could lose files; ${USE_LOCAL_DISK}`
   return Object.assign(new Error(message), { code })
-}
-
-export function syncDirectorySync(path: string): void {
-  if (!SYNCS_DIRECTORIES) return
-  const directory = openSync(path, 'r')
-  try {
-    fsyncSync(directory)
-  } catch (error) {
-    throw explainSyncError(error, path)
-  } finally {
-    closeSync(directory)
-  }
 }
 
 /**

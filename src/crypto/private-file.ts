@@ -1,25 +1,15 @@
-/** Files with a secret. They are readable only by their owner, and never overwritten. */
+/** Reads files with a secret, which only their owner may be able to read. */
 
-import {
-  closeSync,
-  existsSync,
-  fstatSync,
-  fsyncSync,
-  openSync,
-  readFileSync,
-  realpathSync,
-  unlinkSync,
-  writeFileSync,
-} from 'node:fs'
-import { basename, dirname } from 'node:path'
+import { closeSync, existsSync, fstatSync, openSync, readFileSync, realpathSync } from 'node:fs'
+import { dirname } from 'node:path'
 import { messageOf, systemCode } from '../base/error-code.js'
 import type { ErrorKind, QuorateError } from '../base/error-kind.js'
-import { probeNewFile, syncDirectorySync } from './mount.js'
+import { probeNewFile } from './mount.js'
 
-const KEY_FILE_MODE = 0o600
 /** Maximum size, so that a wrong file is not read completely. */
 const KEY_FILE_BYTES_MAX = 16 * 1024
-const MARKER_SUFFIX = '.development-only.txt'
+/** A file with this suffix marks the key beside it as one for development. */
+export const MARKER_SUFFIX = '.development-only.txt'
 
 /** The message says what is wrong with the file, and what to do. */
 export class KeyFileError extends Error implements QuorateError {
@@ -28,54 +18,12 @@ export class KeyFileError extends Error implements QuorateError {
   readonly mayHaveEffect: boolean = false
 }
 
-/**
- * Writes a new file, which is on disk when this returns. Throws KeyFileError if the file exists, as
- * keys are never overwritten, or cannot be written. Then no incomplete file is left.
- */
-export function writeKeyFile(path: string, pem: string): void {
-  writeNewFile(path, pem, KEY_FILE_MODE)
-}
-
-/** Like writeKeyFile, for files without a secret. */
-export function writeNewFile(path: string, text: string, mode = 0o644): void {
-  let fd: number
-  try {
-    fd = openSync(path, 'wx', mode)
-  } catch (error) {
-    if (systemCode(error) === 'EEXIST')
-      throw new KeyFileError(
-        `${path} already exists, and a key is never overwritten: remove it or choose another file`,
-      )
-    throw new KeyFileError(`${path} cannot be written: ${messageOf(error)}`)
-  }
-  try {
-    writeFileSync(fd, text)
-    fsyncSync(fd)
-    syncDirectorySync(dirname(path))
-  } catch (error) {
-    unlinkSync(path)
-    throw new KeyFileError(`${path} cannot be written: ${messageOf(error)}`)
-  } finally {
-    closeSync(fd)
-  }
-}
-
-/**
- * Lets `readPrivateFile` accept this development key, if its mount cannot keep any file private. A
- * key that is copied to another file system is checked again.
- */
-export function markAsDevelopmentKey(path: string): void {
-  const marker = path + MARKER_SUFFIX
-  if (!existsSync(marker) && ignoresModes(dirname(path)))
-    writeNewFile(marker, `Other users can read ${basename(path)}. Do not deploy it.\n`)
-}
-
 /** A symbolic link is judged by the mount of its target. */
 function isExempt(path: string): boolean {
   return existsSync(path + MARKER_SUFFIX) && ignoresModes(dirname(realpathSync(path)))
 }
 
-function ignoresModes(directory: string): boolean {
+export function ignoresModes(directory: string): boolean {
   const file = probeNewFile(directory)
   return file !== null && isOpenToOthers(file, process.geteuid?.())
 }

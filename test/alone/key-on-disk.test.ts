@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, vi } from 'vitest'
-import { writeKeyFile } from '../../src/crypto/private-file.js'
+import { writeKeyFile } from '../../src/cli/new-file.js'
 import { lacks } from '../support/facilities.js'
 
 const { synced } = vi.hoisted(() => ({ synced: new Set<string>() }))

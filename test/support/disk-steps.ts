@@ -74,13 +74,12 @@ export async function observe(
       note('rename', from, to)
       for (const [fd, path] of opened) if (path === from) opened.set(fd, to)
     },
+    unlink: (path) => note('remove', path),
     fsync: (fd) => note('sync', opened.get(fd)),
     fdatasync: (fd) => note('sync', opened.get(fd)),
   }
   const promised: Record<string, Call> = {
     rm: (path) => note('remove', path),
-    unlink: (path) => note('remove', path),
-    writeFile: (path, _, options) => Object(options).flush && note('sync', path),
   }
   for (const [name, first] of Object.entries({ ...notes, ...promised }))
     replace(fs.promises, name, (real) => async (...args) => {
@@ -88,10 +87,12 @@ export async function observe(
       return real(...args)
     })
   for (const [name, first] of Object.entries(notes)) {
-    replace(fs, `${name}Sync`, (real) => (...args) => {
-      first(...args)
-      return real(...args)
-    })
+    // Only lock files and outdated backups are unlinked synchronously.
+    if (name !== 'unlink')
+      replace(fs, `${name}Sync`, (real) => (...args) => {
+        first(...args)
+        return real(...args)
+      })
     replace(fs, name, (real) => (...args) => {
       try {
         first(...args)
@@ -99,7 +100,7 @@ export async function observe(
         return setImmediate(args.at(-1) as Call, error)
       }
       // A real sync would only take time.
-      return name === 'rename' ? real(...args) : setImmediate(args.at(-1) as Call, null)
+      return name.endsWith('sync') ? setImmediate(args.at(-1) as Call, null) : real(...args)
     })
   }
   replace(fs, 'open', (real) => (...args) => {

@@ -10,12 +10,12 @@ import { genesisText, newGenesis } from '../../consensus/genesis.js'
 import { isReplicaId } from '../../consensus/ids.js'
 import { encodeKeyChange } from '../../consensus/key-change.js'
 import { addClients, encodeClusterFile, parseClusterFile } from '../../crypto/cluster-file.js'
-import { writeNewFile } from '../../crypto/private-file.js'
 import { readTextFile } from '../../crypto/text-file.js'
 import { replaceFileSync } from '../../node/host/small-file.js'
 import { asUsage, clusterOf } from '../cluster-keys.js'
 import { usageError } from '../errors.js'
 import { printTable } from '../format/table.js'
+import { writeNewFile } from '../new-file.js'
 import { print, printJson } from '../output.js'
 
 const CLUSTER_FILE_MODE = 0o644

@@ -1,7 +1,6 @@
-/** `incident save` and `incident list`: the recordings of a running cluster. */
-import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Client } from '../../client/client.js'
+import { makeDirectorySync, replaceFile } from '../../node/host/small-file.js'
 import { EXTENSION } from '../../replica/incident/format.js'
 import { Code } from '../../rpc/status.js'
 import { type Answered, answered, MemberNames, membersOf, silence } from '../cluster-view.js'
@@ -24,8 +23,8 @@ export async function saveIncident(flags: SaveFlags): Promise<void> {
     const plain = name.replace(/[^\w.-]/g, '_')
     const file = join(flags.dir, plain.endsWith(EXTENSION) ? plain : `${plain}${EXTENSION}`)
     try {
-      await mkdir(flags.dir, { recursive: true })
-      await writeFile(file, bytes, { mode: 0o600 })
+      makeDirectorySync(flags.dir, 0o777)
+      await replaceFile(file, bytes)
     } catch (error) {
       throw usageError(`--dir: ${lineOf(error)}`)
     }

@@ -1,8 +1,8 @@
 /** `quorate keygen`: creates a key for a replica or a client. */
 import { toHex } from '../../base/bytes.js'
 import { generateKey, readKeyFile } from '../../crypto/key-file.js'
-import { writeKeyFile } from '../../crypto/private-file.js'
 import { asUsage } from '../cluster-keys.js'
+import { writeKeyFile } from '../new-file.js'
 import { print, printJson } from '../output.js'
 
 interface KeygenFlags {

@@ -1,5 +1,3 @@
-/** `member propose` and `member submit`: the first and the last step of an administrative change. */
-import { existsSync } from 'node:fs'
 import { toHex } from '../../base/bytes.js'
 import { Client } from '../../client/client.js'
 import { type AdminChange, encodeAdminChange } from '../../consensus/admin-change.js'
@@ -8,6 +6,7 @@ import { quorum, weakQuorum } from '../../consensus/pbft/quorum.js'
 import type { ClusterKeys } from '../../crypto/cluster-file.js'
 import { dropInvalidSignatures, keysOf } from '../../crypto/key-change-file.js'
 import { ADMIN_CHANGES_DISABLED, adminRejection } from '../../machine/admin-changes.js'
+import { pathExists } from '../../node/host/small-file.js'
 import { tooFewAnswers } from '../agreement.js'
 import { adminChangeOf, readChangeFile, signersOf, writeChangeFile } from '../change-file.js'
 import { clusterOf } from '../cluster-keys.js'
@@ -31,7 +30,7 @@ export async function propose(
 ): Promise<void> {
   const cluster = requireCluster(flags)
   const { replaceUsers: replacesUsers = false } = flags
-  if (existsSync(file))
+  if (pathExists(file))
     throw usageError(`${file} already exists and will not be overwritten; choose another file`)
   if (commands.length === 0)
     throw usageError("expected at least one command after the file, such as 'user add app'")

@@ -1,12 +1,11 @@
 /** `quorate pki add`: creates certificates, and with PBFT keys, for further members and clients. */
 import { X509Certificate } from 'node:crypto'
-import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { clusterOfAuthority } from '../../crypto/certificate-names.js'
 import { addClients } from '../../crypto/cluster-file.js'
 import { generateKey } from '../../crypto/key-file.js'
 import { readTextFile } from '../../crypto/text-file.js'
-import { replaceFileSync } from '../../node/host/small-file.js'
+import { pathExists, replaceFileSync } from '../../node/host/small-file.js'
 import { asUsage, clusterOf } from '../cluster-keys.js'
 import { usageError } from '../errors.js'
 import { print, printJson } from '../output.js'
@@ -46,7 +45,7 @@ export async function addToPki(flags: AddFlags): Promise<void> {
     throw usageError(
       `${join(dir, CA_CERTIFICATE)} does not identify a cluster; expected the output directory of quorate pki`,
     )
-  const isPbft = existsSync(join(dir, CLUSTER_FILE))
+  const isPbft = pathExists(join(dir, CLUSTER_FILE))
   checkNames(machines, isPbft ? 'pbft' : 'raft')
   const files = await certificatesOf(machines, authority, cluster, days)
   const clients = machines.filter(({ role }) => role === 'client')

@@ -5,8 +5,8 @@
  */
 
 import { randomUUID } from 'node:crypto'
-import { existsSync, mkdirSync, unlinkSync } from 'node:fs'
-import { join } from 'node:path'
+import { accessSync, existsSync } from 'node:fs'
+import { dirname, join, resolve } from 'node:path'
 import { toHex } from '../../base/bytes.js'
 import { messageOf } from '../../base/error-code.js'
 import { newGenesis } from '../../consensus/genesis.js'
@@ -21,10 +21,11 @@ import {
 import { encodeClusterFile, NODES_MAX } from '../../crypto/cluster-file.js'
 import { generateSecret } from '../../crypto/cluster-secret.js'
 import { generateKey } from '../../crypto/key-file.js'
-import { writeKeyFile, writeNewFile } from '../../crypto/private-file.js'
 import { DEFAULT_CLUSTER_TOKEN } from '../../node/config.js'
+import { makeDirectorySync, removeIfExistsSync } from '../../node/host/small-file.js'
 import { asUsage } from '../cluster-keys.js'
 import { usageError } from '../errors.js'
+import { writeKeyFile, writeNewFile } from '../new-file.js'
 import { print, printJson } from '../output.js'
 import { isHostName, parseNamedHosts } from '../parse/hosts.js'
 
@@ -205,7 +206,7 @@ export function writeAll(dir: string, files: readonly NewFile[]): void {
       written.push(path)
     }
   } catch (error) {
-    for (const path of written) unlinkSync(path)
+    for (const path of written) removeIfExistsSync(path)
     throw error
   }
 }
@@ -287,7 +288,9 @@ export function hostsOf(name: string, hosts: readonly string[]): string[] {
 
 function makeDir(dir: string): void {
   try {
-    if (!existsSync(dir)) mkdirSync(dir, { mode: 0o700 })
+    // Keys must not end up below a mistyped path.
+    accessSync(dirname(resolve(dir)))
+    makeDirectorySync(dir)
   } catch (error) {
     throw usageError(`--dir: ${dir} cannot be created: ${messageOf(error)}`)
   }

@@ -2,7 +2,7 @@
  * `snapshot take-over`: makes the first member of a cluster from the directory of a stopped member of
  * etcd. The other members are listed as added, so they join without data.
  */
-import { existsSync, statSync } from 'node:fs'
+import { statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { clusterIdOf } from '../../crypto/cluster-id.js'
 import { alarmName } from '../../machine/kv/alarms.js'
@@ -11,6 +11,7 @@ import { quoted } from '../../node/directory/etcd-directory.js'
 import { IDENTITY_FILE } from '../../node/directory/files.js'
 import { urlsOf } from '../../node/directory/known.js'
 import { setOwnFilesAside } from '../../node/directory/own-files.js'
+import { pathExists } from '../../node/host/small-file.js'
 import { checkTakeOver, writeRestored } from '../../node/restore/data-dir.js'
 import {
   type EtcdData,
@@ -50,7 +51,7 @@ export async function takeOver(
   const from = findEtcdDirectory(resolve(path))
   const dataDir = resolve(values['data-dir'] ?? from)
   if (undo) return await undoTakeOver(dataDir)
-  if (existsSync(join(dataDir, IDENTITY_FILE)))
+  if (pathExists(join(dataDir, IDENTITY_FILE)))
     throw dataRefused(
       `${dataDir} has Quorate's data already: start the member on it. If etcd has run since, set that data aside with --undo`,
     )

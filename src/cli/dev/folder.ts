@@ -4,14 +4,13 @@
  */
 
 import { randomUUID } from 'node:crypto'
-import { existsSync, mkdirSync, statSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { statSync } from 'node:fs'
+import { join } from 'node:path'
 import { z } from 'zod'
 import { messageOf } from '../../base/error-code.js'
 import { newGenesis } from '../../consensus/genesis.js'
 import { KeyChangeJson } from '../../crypto/key-change-file.js'
-import { readTextFile } from '../../crypto/text-file.js'
-import { replaceFileSync } from '../../node/host/small-file.js'
+import { makeDirectorySync, readIfExists, replaceFileSync } from '../../node/host/small-file.js'
 import { CliError, EXIT, usageError } from '../errors.js'
 import { NODES_HERE_MAX } from '../program/options.js'
 
@@ -52,6 +51,8 @@ export const HOST = '127.0.0.1'
 export const CLUSTER_FILE = 'cluster.json'
 /** The file has no secrets, and clients of other users may need it. */
 const CLUSTER_FILE_MODE = 0o644
+/** The umask decides who may enter the folder. */
+const FOLDER_MODE = 0o777
 const DEFAULT_BASE_PORT = 2379
 export const DEFAULT_NODES = { raft: 3, pbft: 4 } as const
 const PBFT_NODES_MIN = 4
@@ -68,10 +69,11 @@ export interface DevFlags {
 
 export function readCluster(dir: string): Cluster | null {
   const path = join(dir, CLUSTER_FILE)
-  if (!existsSync(path)) return null
+  const text = readIfExists(path)
+  if (text === null) return null
   let problem: string
   try {
-    const parsed = ClusterSchema.safeParse(JSON.parse(readTextFile(path)))
+    const parsed = ClusterSchema.safeParse(JSON.parse(text))
     if (parsed.success) return parsed.data
     const [issue] = parsed.error.issues
     problem = `${issue?.path.join('.') ?? ''}: ${issue?.message ?? 'is not valid'}`
@@ -92,24 +94,11 @@ export function writeCluster(dir: string, cluster: Cluster): void {
 
 export function makeFolder(dir: string): void {
   try {
-    makeWithParents(dir)
+    makeDirectorySync(dir, FOLDER_MODE)
+    if (!statSync(dir).isDirectory()) throw new Error('there is a file of that name')
   } catch (error) {
     throw usageError(`--data-dir: ${dir} cannot be created: ${messageOf(error)}`)
   }
-}
-
-/**
- * Used instead of mkdir's `recursive`, which never returns if a parent exists in which nothing can
- * be created (/proc).
- */
-function makeWithParents(dir: string): void {
-  if (existsSync(dir)) {
-    if (!statSync(dir).isDirectory()) throw new Error('there is a file of that name')
-    return
-  }
-  const parent = dirname(dir)
-  if (parent !== dir) makeWithParents(parent)
-  mkdirSync(dir)
 }
 
 /**

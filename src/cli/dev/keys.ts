@@ -2,13 +2,15 @@
  * Creates the keys of a development cluster in DIR/keys: a shared secret with Raft, and with PBFT
  * two keys for each node, as a replica and as a client.
  */
-import { chmodSync, existsSync, mkdirSync } from 'node:fs'
+import { chmodSync } from 'node:fs'
 import { join } from 'node:path'
 import { toHex } from '../../base/bytes.js'
 import { generateSecret } from '../../crypto/cluster-secret.js'
 import { generateKey, readKeyFile } from '../../crypto/key-file.js'
-import { KeyFileError, markAsDevelopmentKey, writeKeyFile } from '../../crypto/private-file.js'
+import { KeyFileError } from '../../crypto/private-file.js'
+import { makeDirectorySync, pathExists } from '../../node/host/small-file.js'
 import { CliError, EXIT } from '../errors.js'
+import { markAsDevelopmentKey, writeKeyFile } from '../new-file.js'
 import type { Cluster } from './folder.js'
 
 const FOLDER = 'keys'
@@ -42,14 +44,14 @@ export function withKeys(
   if (cluster.protocol === 'raft') {
     const file = secretFileOf(dir)
     orRefused(() => markAsDevelopmentKey(file))
-    if (!existsSync(file)) orRefused(() => writeKeyFile(file, generateSecret()))
+    if (!pathExists(file)) orRefused(() => writeKeyFile(file, generateSecret()))
     return cluster
   }
   const publicKeyOf = (name: string): string =>
     orRefused(() => {
       const file = keyFileOf(dir, name)
       markAsDevelopmentKey(file)
-      if (existsSync(file)) return toHex(readKeyFile(file).publicKey)
+      if (pathExists(file)) return toHex(readKeyFile(file).publicKey)
       const { pem, publicKey } = generateKey()
       writeKeyFile(file, pem)
       return toHex(publicKey)
@@ -67,7 +69,7 @@ export function withKeys(
 }
 
 function prepareFolder(folder: string): void {
-  if (!existsSync(folder)) mkdirSync(folder)
+  makeDirectorySync(folder)
   try {
     chmodSync(folder, FOLDER_MODE)
   } catch {

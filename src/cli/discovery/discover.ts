@@ -1,14 +1,9 @@
-/**
- * Finds the initial members, from DNS records or a discovery service, in place of
- * `--initial-cluster`. The data directory keeps the result, so that later starts need neither.
- */
-import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Log } from '../../base/log.js'
 import { isOfMember, readContents } from '../../node/directory/directory-contents.js'
 import { MEMBERS_FILE } from '../../node/directory/files.js'
 import { urlOf } from '../../node/directory/known.js'
-import { onDisk, replaceFile } from '../../node/host/small-file.js'
+import { onDisk, pathExists, readIfExists, replaceFile } from '../../node/host/small-file.js'
 import { usageError } from '../errors.js'
 import { dataDirOf, settingOf, type Values } from '../serve-values.js'
 import type { Written } from '../serve-written.js'
@@ -46,7 +41,6 @@ export async function discover(
   const name = settingOf(values, 'name')
   const dataDir = dataDirOf(values)
   const file = join(dataDir, FILE)
-  const has = (one: string) => existsSync(join(dataDir, one))
   const contents = readContents(dataDir)
   const hasStarted = contents.type !== 'Empty'
   const keptAlready = () => Promise.resolve()
@@ -59,11 +53,13 @@ export async function discover(
   // After a failed first start, the records may have been corrected.
   const isSettled =
     values['discovery-srv'] === undefined || isOfMember(contents) || contents.hasVoted
-  if (hasStarted && has(FILE) && isSettled) {
-    const [name = '', cluster = ''] = readFileSync(file, 'utf8').split('\n')
+  const kept = hasStarted && isSettled ? readIfExists(file) : null
+  if (kept !== null) {
+    const [name = '', cluster = ''] = kept.split('\n')
     return { written: withFound({ name, cluster }, file), keep: keptAlready }
   }
-  if (hasStarted && has(MEMBERS_FILE)) return { written: given, keep: keptAlready }
+  if (hasStarted && pathExists(join(dataDir, MEMBERS_FILE)))
+    return { written: given, keep: keptAlready }
   const own = values['initial-advertise-peer-urls']
   if (own === undefined) throw usageError('--initial-advertise-peer-urls: required for discovery')
   if (values['discovery-srv'] === undefined && !registers) {

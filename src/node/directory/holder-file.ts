@@ -22,6 +22,7 @@ import {
 } from '../../client/holder.js'
 import { dataRefused, type NodeError } from '../../replica/errors.js'
 import { ifExists, renameSync, unlinkIfExists } from '../host/file-names.js'
+import { readIfExists } from '../host/small-file.js'
 import { PROBED_FILE, TAKEOVER_FILE } from './files.js'
 
 /** A holder checks its file this often. So do the embedded nodes of 0.5.0 and 0.6.0. */
@@ -57,8 +58,8 @@ export class HolderFile {
   async acquire(): Promise<void> {
     // A newcomer can be killed during its probe. The next one must still learn of the holder.
     const probedPath = join(this.#dataDir, PROBED_FILE)
-    const current = parseHolder(textOf(this.#path))
-    const previous = current ?? parseHolder(textOf(probedPath))
+    const current = parseHolder(readIfExists(this.#path) ?? '')
+    const previous = current ?? parseHolder(readIfExists(probedPath) ?? '')
     const needsProbe = previous !== null && this.#mayBeAlive(previous)
     if (needsProbe && current !== null) ifExists(() => renameSync(this.#path, probedPath))
     else unlinkIfExists(this.#path)
@@ -76,7 +77,7 @@ export class HolderFile {
     // 1. A is frozen. B takes over, writes to the log, and removes `lock` when it exits.
     // 2. A resumes, takes the missing file for a probe, and overwrites B's entries.
     if (needsProbe) writeFileSync(this.#takeoverPath, this.#claim.token, { mode: 0o600 })
-    this.#lastTakeover = textOf(this.#takeoverPath)
+    this.#lastTakeover = readIfExists(this.#takeoverPath) ?? ''
     if (existsSync(probedPath)) unlinkIfExists(probedPath)
   }
 
@@ -139,7 +140,7 @@ export class HolderFile {
   }
 }
 
-/** Returns '' if the file cannot be read. */
+/** Returns '' if the file cannot be read. A running holder reads its files again at the next check. */
 function textOf(path: string): string {
   try {
     return readFileSync(path, 'utf8')

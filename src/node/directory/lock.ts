@@ -3,15 +3,7 @@
  * unlocks however the process ends. The lock also works between containers that share a volume.
  */
 
-import {
-  closeSync,
-  existsSync,
-  fstatSync,
-  ftruncateSync,
-  openSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs'
+import { closeSync, fstatSync, ftruncateSync, openSync, statSync, writeFileSync } from 'node:fs'
 import type { Server } from 'node:net'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -20,7 +12,7 @@ import { dataRefused } from '../../replica/errors.js'
 import type { Disk, Lock } from '../host/disk.js'
 import { closed, IN_USE, takeSocket, tryLock } from '../host/file-lock.js'
 import { unlinkIfExists } from '../host/file-names.js'
-import { onDisk } from '../host/small-file.js'
+import { onDisk, pathExists } from '../host/small-file.js'
 import { LOCKED_FILE } from './files.js'
 import { HolderFile, REFRESH_INTERVAL_MS } from './holder-file.js'
 
@@ -81,7 +73,7 @@ export class DirectoryLock implements Lock {
 
   /** As `take`, but it returns null if another process has the kernel's lock. */
   static async takeIfFree(path: string, offer?: OwnOffer): Promise<DirectoryLock | null> {
-    const socket = await takeSocket(path)
+    const socket = await onDisk(path, () => takeSocket(path))
     if (socket === IN_USE) return null
     let fd: number | null = null
     let lock: DirectoryLock | null = null
@@ -181,12 +173,12 @@ function idOf(path: string): string | null {
 
 /** Throws NodeError if a process uses this directory. Changes nothing in it. */
 export async function requireUnlocked(path: string): Promise<void> {
-  if (!existsSync(path)) return
+  if (!pathExists(path)) return
   const socket = await takeSocket(path)
   if (socket === IN_USE) throw inUse(path)
   try {
     const file = join(path, LOCKED_FILE)
-    if (!existsSync(file)) return
+    if (!pathExists(file)) return
     const fd = await onDisk(path, () => openSync(file, 'r+'))
     try {
       if (!tryLock(path, fd, false)) throw inUse(path)

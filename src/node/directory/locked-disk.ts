@@ -7,6 +7,7 @@ import { basename, dirname, join } from 'node:path'
 import { messageOf, systemCode } from '../../base/error-code.js'
 import type { Done, File, FileError, FileSystem } from '../../wal/file-system.js'
 import type { Disk, Lock } from '../host/disk.js'
+import { readIfExists } from '../host/small-file.js'
 import { lockIdOf } from './lock.js'
 
 const DIRECTORY_LOST = 'DIRECTORY_LOST'
@@ -45,12 +46,12 @@ export class LockedDisk {
     return true
   }
 
-  /** Keeps the texts of those small files that exist. Their readers report any that is unreadable. */
+  /** Keeps the texts of those small files that exist. Throws NodeError. */
   keep(names: readonly string[]): void {
-    for (const name of names)
-      try {
-        if (!this.#texts.has(name)) this.#texts.set(name, this.readNow(join(this.#path, name)))
-      } catch {}
+    for (const name of names) {
+      const text = this.#texts.get(name) ?? readIfExists(join(this.#path, name), this)
+      if (text !== null) this.#texts.set(name, text)
+    }
   }
 
   /** The names of the small files that have to exist now. */

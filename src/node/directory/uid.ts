@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
 import type { Disk } from '../host/disk.js'
-import { onDisk } from '../host/small-file.js'
+import { nullIfMissing, onDisk } from '../host/small-file.js'
 import { UID_FILE } from './files.js'
 
 export const UID: RegExp = /^[0-9a-f]{32}$/
@@ -14,8 +14,8 @@ export function uidOf(dataDir: string, disk: Disk): Promise<string> {
   return onDisk(dataDir, async () => {
     await disk.makeDirectory(dataDir)
     const file = join(dataDir, UID_FILE)
-    const known = await disk.read(file).catch(() => '')
-    if (UID.test(known)) return known
+    const known = await disk.read(file).catch((error: unknown) => nullIfMissing(file, error))
+    if (known !== null && UID.test(known)) return known
     const uid = randomBytes(16).toString('hex')
     await disk.replace(file, uid)
     return uid

@@ -1,14 +1,19 @@
 /** All that a node does with files. Errors are the system's, with their `code`. */
 import { readdirSync, type StatsFs } from 'node:fs'
-import { mkdir, readdir, readFile, stat, statfs, unlink } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
-import { systemCode } from '../../base/error-code.js'
+import { readdir, readFile, stat, statfs } from 'node:fs/promises'
+import { join } from 'node:path'
 import type { OwnOffer } from '../../client/holder.js'
 import { readTextFile, textOf } from '../../crypto/text-file.js'
 import type { FileSystem } from '../../wal/file-system.js'
-import { rename } from './file-names.js'
 import { logFileSystem, nodeFileSystem } from './file-system.js'
-import { replaceFile, replaceFileSync, syncDirectory } from './small-file.js'
+import {
+  makeDirectory,
+  move,
+  nullIfMissing,
+  removeFile,
+  replaceFile,
+  replaceFileSync,
+} from './small-file.js'
 
 export interface Disk {
   /** For snapshots and the commit mark. */
@@ -20,10 +25,11 @@ export interface Disk {
   /** Replaces a small file as a whole, and resolves once it is on disk. */
   replace(file: string, text: string): Promise<void>
   replaceNow(file: string, text: string): void
-  /** Of several concurrent calls for one file, only one succeeds. */
+  /** Resolves once that is on disk. Of several concurrent calls for one file, only one succeeds. */
   remove(file: string): Promise<void>
   /** Moves a file or a folder to a name that is free, and resolves once that is on disk. */
   rename(from: string, to: string): Promise<void>
+  /** Throws NodeError if that cannot be determined. */
   exists(path: string): Promise<boolean>
   list(directory: string): Promise<string[]>
   listNow(directory: string): string[]
@@ -59,11 +65,11 @@ export const realDisk: Disk = {
   replace: replaceFile,
   replaceNow: replaceFileSync,
   remove: serialRemove(),
-  rename: renameDurably,
+  rename: move,
   exists: (path) =>
     stat(path).then(
       () => true,
-      () => false,
+      (error) => nullIfMissing(path, error) ?? false,
     ),
   list: (directory) => readdir(directory),
   listNow: (directory) => readdirSync(directory),
@@ -87,16 +93,10 @@ export function availableBytes({ bavail, bsize, frsize }: StatsFs & { frsize?: n
 function serialRemove(): Disk['remove'] {
   let previous = Promise.resolve()
   return (file) => {
-    const removed = previous.then(() => unlink(file))
+    const removed = previous.then(() => removeFile(file))
     previous = removed.catch(() => {})
     return removed
   }
-}
-
-async function renameDurably(from: string, to: string): Promise<void> {
-  await rename(from, to)
-  // The new name first, so that a power loss in between cannot leave the data without any name.
-  for (const parent of new Set([dirname(to), dirname(from)])) await syncDirectory(parent)
 }
 
 async function usedBytes(directory: string): Promise<number> {
@@ -107,24 +107,4 @@ async function usedBytes(directory: string): Promise<number> {
   return bytes
 }
 
-/**
- * Each name is synced in its parent, because a power loss could otherwise remove the directory with
- * everything in it. (Node's recursive mkdir never returns if a parent exists in which nothing can be
- * created, such as /proc.)
- */
-export async function makeDirectory(path: string): Promise<void> {
-  const parent = dirname(path)
-  try {
-    await mkdir(path, { mode: 0o700 })
-  } catch (error) {
-    const code = systemCode(error)
-    if (code === 'EEXIST') return
-    if (code !== 'ENOENT' || parent === path) throw error
-    await makeDirectory(parent)
-    await mkdir(path, { mode: 0o700 }).catch((again: unknown) => {
-      // Another process may have created it meanwhile.
-      if (systemCode(again) !== 'EEXIST') throw again
-    })
-  }
-  await syncDirectory(parent)
-}
+export { makeDirectory }

@@ -28,6 +28,8 @@ export function unlinkOnceFree(path: string, done: Callback): void {
   retry((attempted) => fs.unlink(path, attempted), done)
 }
 
+export const unlink: (path: string) => Promise<void> = promisify(unlinkOnceFree)
+
 /** Replaces `rmSync`, which silently skips a non-ASCII path on Windows in Node 23.0 to 24.13.0. */
 export function unlinkIfExists(path: string): void {
   ifExists(() => retrySync(() => fs.unlinkSync(path)))

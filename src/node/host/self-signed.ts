@@ -9,8 +9,7 @@ import { dirname } from 'node:path'
 import { systemCode } from '../../base/error-code.js'
 import type { Log } from '../../base/log.js'
 import type { NodeConfig, TlsConfig } from '../config.js'
-import { makeDirectory } from './disk.js'
-import { onDisk, replaceFile } from './small-file.js'
+import { makeDirectory, onDisk, replaceFile } from './small-file.js'
 
 /** Creates missing certificates, and replaces expired ones. Throws NodeError. */
 export async function makeOwnCertificates(

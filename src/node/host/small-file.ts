@@ -1,30 +1,187 @@
 /**
- * Replaces small files as a whole: a reader finds either the old or the new content, even after a
- * power loss.
+ * Reads, writes and removes small files for the node and the command line. It has two rules:
+ *
+ * - Only "not found" means missing. A caller that took EIO or EMFILE for a missing file would start
+ *   afresh, and overwrite what the file records.
+ * - A change returns once it is on disk, and a reader finds the old or the new content, even after a
+ *   power loss. All syncs are explicit, because Deno 2.9.4 and earlier ignore the option `flush`.
+ *
+ * Reads throw NodeError. Changes throw the system's error, so that a caller can survive a full disk.
  */
-import { fsync, writeFileSync } from 'node:fs'
-import { type FileHandle, open, writeFile } from 'node:fs/promises'
-import { dirname } from 'node:path'
+import {
+  closeSync,
+  fsync,
+  fsyncSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
+import { type FileHandle, mkdir, open, rm, stat } from 'node:fs/promises'
+import { dirname, resolve } from 'node:path'
 import { promisify } from 'node:util'
 import { messageOf, systemCode } from '../../base/error-code.js'
-import { explainSyncError, SYNCS_DIRECTORIES, syncDirectorySync } from '../../crypto/mount.js'
-import { dataRefused, diskFailed, NodeError } from '../../replica/errors.js'
-import { rename, renameSync } from './file-names.js'
+import { explainSyncError, SYNCS_DIRECTORIES } from '../../crypto/mount.js'
+import { readTextFile } from '../../crypto/text-file.js'
+import { DISK_FULL, dataRefused, diskFailed, NodeError } from '../../replica/errors.js'
+import { rename, renameSync, unlink, unlinkIfExists } from './file-names.js'
 
-const OWNERS_MODE = 0o600
+const FILE_MODE = 0o600
+const DIRECTORY_MODE = 0o700
+/** Error codes that mean the path is wrong rather than the disk. */
+const NOT_WRITABLE: ReadonlySet<string> = new Set(['EACCES', 'EPERM', 'EROFS', 'ENOTDIR', 'ENOENT'])
+const DISK_FAULTS: ReadonlySet<string> = new Set([
+  'EIO',
+  'EMFILE',
+  'ENFILE',
+  'ENOMEM',
+  ...DISK_FULL,
+])
 
-/** Resolves once the file is on disk. */
-export async function replaceFile(file: string, text: string): Promise<void> {
-  await writeFile(`${file}.tmp`, text, { mode: OWNERS_MODE, flush: true })
-  await rename(`${file}.tmp`, file)
+/** Whether the disk or the process has failed, as opposed to a wrong path or a lack of permission. */
+export function isDiskFault(error: unknown): boolean {
+  return DISK_FAULTS.has(systemCode(error) ?? '')
+}
+
+/** Returns null if a read of `path` has failed because nothing is there. Otherwise throws NodeError. */
+export function nullIfMissing(path: string, error: unknown): null {
+  const code = systemCode(error)
+  if (code === 'ENOENT' || code === 'ENOTDIR') return null
+  throw Object.assign(diskFailed(`${path} cannot be read: ${messageOf(error)}`), { cause: error })
+}
+
+function unlessMissing<T>(path: string, read: () => T): T | null {
+  try {
+    return read()
+  } catch (error) {
+    return nullIfMissing(path, error)
+  }
+}
+
+/** Returns null if the file is missing. `disk` defaults to the real one. */
+export function readIfExists(
+  file: string,
+  disk: { readNow(file: string): string } = { readNow: readTextFile },
+): string | null {
+  return unlessMissing(file, () => disk.readNow(file))
+}
+
+/** Returns no names if the directory is missing. `disk` defaults to the real one. */
+export function namesIn(
+  directory: string,
+  disk: { listNow(directory: string): string[] } = { listNow: (path) => readdirSync(path) },
+): string[] {
+  return unlessMissing(directory, () => disk.listNow(directory)) ?? []
+}
+
+/** Replaces `existsSync`, which returns false for every error. */
+export function pathExists(path: string): boolean {
+  return Boolean(unlessMissing(path, () => statSync(path, { throwIfNoEntry: false })))
+}
+
+export async function replaceFile(file: string, content: string | Uint8Array): Promise<void> {
+  const temporary = await open(`${file}.tmp`, 'w', FILE_MODE)
+  try {
+    await temporary.writeFile(content)
+    await syncFile(temporary)
+  } finally {
+    await temporary.close()
+  }
+  await move(`${file}.tmp`, file)
+}
+
+export function replaceFileSync(file: string, text: string, mode: number = FILE_MODE): void {
+  writeAndClose(openSync(`${file}.tmp`, 'w', mode), text)
+  renameSync(`${file}.tmp`, file)
+  syncDirectorySync(dirname(file))
+}
+
+/** Throws EEXIST instead of replacing a file. After any other error, no incomplete file is left. */
+export function createFileSync(file: string, text: string, mode: number): void {
+  const fd = openSync(file, 'wx', mode)
+  try {
+    writeAndClose(fd, text)
+    syncDirectorySync(dirname(file))
+  } catch (error) {
+    unlinkIfExists(file)
+    throw error
+  }
+}
+
+function writeAndClose(fd: number, text: string): void {
+  try {
+    writeFileSync(fd, text)
+    fsyncSync(fd)
+  } finally {
+    closeSync(fd)
+  }
+}
+
+export async function move(from: string, to: string): Promise<void> {
+  await rename(from, to)
+  // The new name first, so that a power loss in between cannot leave the data without any name.
+  for (const parent of new Set([dirname(to), dirname(from)])) await syncDirectory(parent)
+}
+
+/** Throws ENOENT if the file is missing. */
+export async function removeFile(file: string): Promise<void> {
+  await unlink(file)
   await syncDirectory(dirname(file))
 }
 
-/** Returns once the file is on disk. */
-export function replaceFileSync(file: string, text: string, mode = OWNERS_MODE): void {
-  writeFileSync(`${file}.tmp`, text, { mode, flush: true })
-  renameSync(`${file}.tmp`, file)
+export function removeIfExistsSync(file: string): void {
+  unlinkIfExists(file)
   syncDirectorySync(dirname(file))
+}
+
+/** Removes a file, or a directory with its contents, if it exists. */
+export async function removeTree(path: string): Promise<void> {
+  await rm(path, { recursive: true, force: true })
+  await syncDirectory(dirname(path))
+}
+
+/**
+ * Creates the directory and its missing parents, and syncs each name in its parent. A power loss could
+ * otherwise remove the directory with everything in it. That also holds for a directory that exists,
+ * because an operator or an interrupted start may just have created it.
+ *
+ * Node's recursive mkdir never returns if a parent exists in which nothing can be created, such as /proc.
+ */
+export async function makeDirectory(path: string): Promise<void> {
+  const parent = dirname(resolve(path))
+  // If `stat` fails, `mkdir` either finds the directory or reports the cause.
+  if (await stat(path).catch(() => null)) return syncDirectory(parent).catch(tolerateForeignParent)
+  if (parent !== resolve(path)) await makeDirectory(parent)
+  await mkdir(path, { mode: DIRECTORY_MODE }).catch(tolerateExisting)
+  await syncDirectory(parent)
+}
+
+/** As `makeDirectory`. */
+export function makeDirectorySync(path: string, mode: number = DIRECTORY_MODE): void {
+  const parent = dirname(resolve(path))
+  if (pathExists(path)) return attempt(() => syncDirectorySync(parent), tolerateForeignParent)
+  if (parent !== resolve(path)) makeDirectorySync(parent, mode)
+  attempt(() => mkdirSync(path, { mode }), tolerateExisting)
+  syncDirectorySync(parent)
+}
+
+function attempt(change: () => void, onError: (error: unknown) => void): void {
+  try {
+    change()
+  } catch (error) {
+    onError(error)
+  }
+}
+
+/** The parent of a mount point may be unreadable, or on a file system that cannot sync. */
+function tolerateForeignParent(error: unknown): void {
+  if (isDiskFault(error)) throw error
+}
+
+/** Another process may have created the directory meanwhile. */
+function tolerateExisting(error: unknown): void {
+  if (systemCode(error) !== 'EEXIST') throw error
 }
 
 /** Yarn's Plug'n'Play replaces FileHandle with a class whose `sync` throws. */
@@ -44,8 +201,17 @@ export async function syncDirectory(path: string): Promise<void> {
   }
 }
 
-/** Error codes that mean the path is wrong rather than the disk. */
-const NOT_WRITABLE: ReadonlySet<string> = new Set(['EACCES', 'EPERM', 'EROFS', 'ENOTDIR', 'ENOENT'])
+function syncDirectorySync(path: string): void {
+  if (!SYNCS_DIRECTORIES) return
+  const directory = openSync(path, 'r')
+  try {
+    fsyncSync(directory)
+  } catch (error) {
+    throw explainSyncError(error, path)
+  } finally {
+    closeSync(directory)
+  }
+}
 
 /** Runs `act` and turns its errors into a NodeError about the data directory. */
 export async function onDisk<T>(dataDir: string, act: () => T | Promise<T>): Promise<T> {

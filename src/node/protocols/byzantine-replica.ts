@@ -4,7 +4,6 @@
  * clients.
  */
 
-import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Core } from '../../consensus/contract.js'
 import {
@@ -15,7 +14,7 @@ import {
   lying,
 } from '../../consensus/fault-injection/byzantine/index.js'
 import type { Message, Pbft, WalRecord } from '../../consensus/pbft/index.js'
-import { unlinkIfExists } from '../host/file-names.js'
+import { pathExists, removeIfExistsSync, replaceFileSync } from '../host/small-file.js'
 import type { ByzantineKind } from './byzantine.js'
 
 type PeerBehaviour = Exclude<BehaviourName, 'amnesia' | 'wrong-parts'>
@@ -116,16 +115,16 @@ class Amnesia implements ByzantineKind {
   }
 
   get isOn(): boolean {
-    return existsSync(this.#path)
+    return pathExists(this.#path)
   }
 
   set(on: boolean): void {
     if (on)
-      writeFileSync(
+      replaceFileSync(
         this.#path,
         'With --enable-fault-injection the next start forgets what this replica promised.\n',
       )
-    else unlinkIfExists(this.#path)
+    else removeIfExistsSync(this.#path)
   }
 
   acted(): number {

@@ -1,15 +1,18 @@
 /** Opens a saved snapshot and verifies its checksum. */
 import { createHash } from 'node:crypto'
-import { closeSync, fstatSync, openSync, readSync } from 'node:fs'
+import { closeSync, fstatSync, openSync, readSync, type Stats, statSync } from 'node:fs'
 import { messageOf } from '../../base/error-code.js'
 import { BackupError, type BackupFile, BoltReader } from '../../machine/backup/bolt-reader.js'
 import { isMachineBackup } from '../../machine/backup/own-machine.js'
-import { dataRefused } from '../../replica/errors.js'
+import { dataRefused, diskFailed, type NodeError } from '../../replica/errors.js'
+import { isDiskFault } from '../host/small-file.js'
 
 const SUM_BYTES = 32
 /** The pages are a multiple of this: 32 bytes more are a checksum. */
 const SECTOR_BYTES = 512
 const READ_BYTES = 1024 * 1024
+
+type Read = (at: number, length: number) => Buffer
 
 export interface OpenBackup {
   readonly file: BackupFile
@@ -39,10 +42,11 @@ const OTHERS: readonly (readonly [start: readonly number[], what: string])[] = [
 
 /** Throws NodeError, which names the file and what is wrong with it. */
 export function openBackup(path: string, { skipHashCheck, sumNeeded }: OpenOptions): OpenBackup {
-  const fd = opened(path)
+  const fd = reading(path, () => openSync(path, 'r'))
+  const readRange: Read = (at, length) => reading(path, () => readAt(fd, at, length))
   try {
-    const { size } = fstatSync(fd)
-    const start = readAt(fd, 0, SECTOR_BYTES)
+    const { size } = reading(path, () => fstatSync(fd))
+    const start = readRange(0, SECTOR_BYTES)
     const other = OTHERS.find(([bytes]) => bytes.every((byte, i) => start[i] === byte))
     if (other !== undefined) throw new BackupError(other[1])
     const isOfStore = !isMachineBackup(start)
@@ -50,12 +54,12 @@ export function openBackup(path: string, { skipHashCheck, sumNeeded }: OpenOptio
     const hasSum = !isOfStore || size % SECTOR_BYTES === SUM_BYTES
     const bytes = hasSum ? size - SUM_BYTES : size
     const read = (at: number, length: number): Uint8Array =>
-      readAt(fd, at, Math.min(length, bytes - at))
+      readRange(at, Math.min(length, bytes - at))
     const file = { bytes, read }
     if (!skipHashCheck) {
       // First, since it names the cause if this is another file, or a part of one.
       if (isOfStore) new BoltReader(file)
-      if (hasSum) compareSum(fd, bytes)
+      if (hasSum) compareSum(readRange, bytes)
       else if (sumNeeded)
         throw new BackupError(
           'snapshot missing hash but --skip-hash-check=false: is it a copy of a db file?',
@@ -73,20 +77,36 @@ export function refused(path: string, error: unknown): unknown {
   return error instanceof BackupError ? dataRefused(`${path}: ${error.message}`) : error
 }
 
-function opened(path: string): number {
+/** Returns the error for a source that cannot be read. A disk fault says nothing about its content. */
+export function unreadable(path: string, error: unknown): NodeError {
+  const message = `${path} cannot be read: ${messageOf(error)}`
+  return isDiskFault(error) ? diskFailed(message) : dataRefused(message)
+}
+
+/** Returns null for a wrong or inaccessible path, whose cause `openBackup` reports. Throws NodeError. */
+export function statOfSource(path: string): Stats | null {
   try {
-    return openSync(path, 'r')
+    return statSync(path)
   } catch (error) {
-    throw dataRefused(`${path} cannot be read: ${messageOf(error)}`)
+    if (isDiskFault(error)) throw unreadable(path, error)
+    return null
   }
 }
 
-function compareSum(fd: number, bytes: number): void {
+function reading<T>(path: string, read: () => T): T {
+  try {
+    return read()
+  } catch (error) {
+    throw unreadable(path, error)
+  }
+}
+
+function compareSum(read: Read, bytes: number): void {
   const hash = createHash('sha256')
   for (let at = 0; at < bytes; at += READ_BYTES)
-    hash.update(readAt(fd, at, Math.min(READ_BYTES, bytes - at)))
+    hash.update(read(at, Math.min(READ_BYTES, bytes - at)))
   const found = hash.digest('hex')
-  const expected = readAt(fd, bytes, SUM_BYTES).toString('hex')
+  const expected = read(bytes, SUM_BYTES).toString('hex')
   if (found !== expected)
     throw new BackupError(`it is damaged: expected sha256 ${expected}, got ${found}`)
 }

@@ -1,5 +1,5 @@
 /** A folder of backups that are named by their time. Other files in it are never read or deleted. */
-import { existsSync, readdirSync, statSync } from 'node:fs'
+import { readdirSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { messageOf } from '../../base/error-code.js'
 import { BoltReader } from '../../machine/backup/bolt-reader.js'
@@ -7,7 +7,8 @@ import { importMachine } from '../../machine/backup/own-machine.js'
 import { summaryOf } from '../../machine/backup/summary.js'
 import { dataRefused, diskFailed } from '../../replica/errors.js'
 import { unlinkIfExists } from '../host/file-names.js'
-import { openBackup, refused } from './backup-file.js'
+import { pathExists } from '../host/small-file.js'
+import { openBackup, refused, statOfSource } from './backup-file.js'
 import { type Pieces, writeBackup } from './write-backup.js'
 
 const NAME = /^quorate-(\d{4}-\d\d-\d\dT\d\d)(\d\d)(\d\d\.\d{3}Z)\.db$/
@@ -21,12 +22,7 @@ interface SaveOptions {
 }
 
 export function isFolder(path: string): boolean {
-  try {
-    return statSync(path).isDirectory()
-  } catch {
-    // Opening it as a file reports the cause.
-    return false
-  }
+  return statOfSource(path)?.isDirectory() === true
 }
 
 /** Returns a file's path as it is, and for a folder its newest backup. Throws NodeError. */
@@ -59,7 +55,7 @@ export async function saveInFolder(
     // A cluster that was set up empty by mistake must not push out the backups of the lost one.
     const reason = reasonToKeep(file, position)
     // Another run may have deleted it meanwhile.
-    if (reason === null || !existsSync(file)) inFolder(folder, () => unlinkIfExists(file))
+    if (reason === null || !pathExists(file)) inFolder(folder, () => unlinkIfExists(file))
     else warn(`${reason}; it stays until you delete it`)
   }
   return path

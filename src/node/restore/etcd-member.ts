@@ -1,8 +1,8 @@
 /** Reads the data directory of a stopped member of etcd: its db file, and its log after that. */
 
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { systemCode } from '../../base/error-code.js'
+import { messageOf } from '../../base/error-code.js'
 import { requireInstalled } from '../../crypto/package-files.js'
 import { BackupError, BoltReader } from '../../machine/backup/bolt-reader.js'
 import {
@@ -15,10 +15,11 @@ import { type EtcdLog, readEtcdLog, type WalFiles } from '../../machine/backup/e
 import { type ImportOptions, importStore } from '../../machine/backup/import.js'
 import type { Alarm } from '../../machine/kv/alarms.js'
 import type { Store } from '../../machine/kv/store.js'
-import { dataRefused } from '../../replica/errors.js'
+import { dataRefused, NodeError } from '../../replica/errors.js'
 import { DEFAULT_USERS } from '../config.js'
 import { isLocked } from '../host/file-lock.js'
-import { openBackup } from './backup-file.js'
+import { isDiskFault } from '../host/small-file.js'
+import { openBackup, statOfSource, unreadable } from './backup-file.js'
 import { concernsMembers, type EtcdMember, membersOf } from './etcd-membership.js'
 
 const DB = 'member/snap/db'
@@ -43,10 +44,10 @@ export interface EtcdData {
  */
 export function findEtcdDirectory(path: string): string {
   for (let dir = path; ; dir = dirname(dir)) {
-    if (existsSync(join(dir, DB))) return dir
+    if (statOfSource(join(dir, DB)) !== null) return dir
     if (!['member', 'snap', 'db'].includes(basename(dir))) break
   }
-  const inside = list(path).filter((name) => existsSync(join(path, name, DB)))
+  const inside = list(path).filter((name) => statOfSource(join(path, name, DB)) !== null)
   const hint =
     inside.length > 0
       ? `did you mean ${inside.map((name) => join(path, name)).join(' or ')}?`
@@ -87,8 +88,8 @@ export async function readEtcdDirectory(
     if (error instanceof UnknownOutcome)
       throw dataRefused(`${dir}: ${error.message}. ${LET_ETCD_EXECUTE}`)
     if (error instanceof BackupError) throw dataRefused(`${dir}: ${error.message}. ${INSTEAD}`)
-    if (error instanceof Error && systemCode(error) !== undefined) throw dataRefused(error.message)
-    throw error
+    if (isDiskFault(error)) throw unreadable(dir, error)
+    throw error instanceof NodeError ? error : dataRefused(messageOf(error))
   } finally {
     backup.close()
   }
@@ -101,7 +102,8 @@ function filesIn(dir: string): WalFiles {
 function list(dir: string): string[] {
   try {
     return readdirSync(dir)
-  } catch {
+  } catch (error) {
+    if (isDiskFault(error)) throw unreadable(dir, error)
     return []
   }
 }

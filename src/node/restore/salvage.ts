@@ -1,5 +1,5 @@
 /** Reads what is left of the key-value store in a Raft member's directory. It changes nothing there. */
-import { closeSync, existsSync, openSync, readdirSync, readFileSync, readSync } from 'node:fs'
+import { closeSync, openSync, readFileSync, readSync } from 'node:fs'
 import { join } from 'node:path'
 import { AssertionError } from '../../base/assert.js'
 import { systemCode } from '../../base/error-code.js'
@@ -19,6 +19,7 @@ import {
   snapshotIndex,
   snapshotName,
 } from '../../wal/snapshot-file.js'
+import { namesIn, pathExists } from '../host/small-file.js'
 
 export interface Salvaged extends Losses {
   readonly store: SalvagedStore
@@ -34,9 +35,7 @@ const LOST: ReadonlySet<unknown> = new Set(['ENOENT', 'EIO'])
  * state with keys, and of those the most complete. Null if there is none.
  */
 export function salvage(folder: string, records: readonly WalRecord[]): Salvaged | null {
-  const indices = (existsSync(folder) ? readdirSync(folder) : []).flatMap(
-    (name) => snapshotIndex(name) ?? [],
-  )
+  const indices = namesIn(folder).flatMap((name) => snapshotIndex(name) ?? [])
   let best: Salvaged | null = null
   for (const index of [...indices.sort((a, b) => b - a), 0]) {
     const entries = entriesAfter(index, records)
@@ -101,7 +100,7 @@ function openPages(folder: string, files: readonly PageFile[]): StoredPages {
   const open = new Map<PageFile, number>()
   for (const file of files) {
     const own = join(folder, pageFileName(file))
-    const path = [own, ...SET_ASIDE.map((why) => `${own}.${why}`)].find((one) => existsSync(one))
+    const path = [own, ...SET_ASIDE.map((why) => `${own}.${why}`)].find((one) => pathExists(one))
     const fd = unlessLost(() => openSync(path ?? own, 'r'))
     if (fd !== null) open.set(file, fd)
   }

@@ -19,12 +19,13 @@ import type { Recovered } from '../../wal/recovery.js'
 import { segmentNumber } from '../../wal/segments.js'
 import { snapshotIndex } from '../../wal/snapshot-file.js'
 import { markUnformed } from '../directory/data-dir.js'
-import { namesIn, readContents } from '../directory/directory-contents.js'
+import { readContents } from '../directory/directory-contents.js'
 import { STATE_FILES } from '../directory/files.js'
 import { lockDirectory } from '../directory/lock.js'
 import { setAside } from '../directory/set-aside.js'
 import { nativeHasher } from '../directory/storage.js'
 import type { Disk } from '../host/disk.js'
+import { namesIn } from '../host/small-file.js'
 
 /** What tables write when they open. Under another prefix, such a key cannot be told from a row. */
 const METADATA_KEY = /^\/tables\/~(format$|compact$|indexes[/~]|writers\/|turns\/)/

@@ -6,8 +6,8 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { type GatewayFlags, toGatewayConfig } from '../../../src/cli/commands/gateway.js'
 import { pki } from '../../../src/cli/commands/pki.js'
+import { writeKeyFile } from '../../../src/cli/new-file.js'
 import { generateKey } from '../../../src/crypto/key-file.js'
-import { writeKeyFile } from '../../../src/crypto/private-file.js'
 import { run } from './run.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-gateway-'))

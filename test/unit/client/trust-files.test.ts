@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { readPbftTrust } from 'quorate/client'
 import { afterAll, describe, expect, it } from 'vitest'
+import { writeKeyFile } from '../../../src/cli/new-file.js'
 import { encodeClusterFile } from '../../../src/crypto/cluster-file.js'
 import { generateKey } from '../../../src/crypto/key-file.js'
-import { writeKeyFile } from '../../../src/crypto/private-file.js'
 
 describe('readPbftTrust', () => {
   const dir = mkdtempSync(join(tmpdir(), 'quorate-trust-'))

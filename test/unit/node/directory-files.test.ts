@@ -4,7 +4,7 @@ import { expect, it, onTestFinished } from 'vitest'
 import { SILENT } from '../../../src/base/log.js'
 import { createNode, type SoleNodeOptions } from '../../../src/index.js'
 import { BRANCHES_FILE, isOwnName } from '../../../src/node/directory/files.js'
-import { makeDirectory } from '../../../src/node/host/disk.js'
+import { makeDirectory } from '../../../src/node/host/small-file.js'
 import { folderWith } from '../../support/disk-steps.js'
 
 const POLL = { timeout: 30_000 }

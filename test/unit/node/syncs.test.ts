@@ -6,8 +6,11 @@ import { Folder } from '../../../src/node/archive/folder.js'
 import { realDisk } from '../../../src/node/host/disk.js'
 import { writeRestored } from '../../../src/node/restore/data-dir.js'
 import { writeWhole } from '../../../src/node/restore/write-backup.js'
-import { folderWith, stepsOf } from '../../support/disk-steps.js'
+import { folderWith, observe, stepsOf } from '../../support/disk-steps.js'
 import { lacks } from '../../support/facilities.js'
+
+/** Some versions of Node remove the contents of a folder with calls that are observed too. */
+const withoutContents = (steps: string[]) => steps.filter((step) => !/^remove .*\//.test(step))
 
 describe.skipIf(lacks('directory syncs'))('against a power loss', () => {
   it.each(['replace', 'replaceNow'] as const)(
@@ -33,6 +36,31 @@ describe.skipIf(lacks('directory syncs'))('against a power loss', () => {
     expect(steps).toEqual(['sync .', 'sync a'])
   })
 
+  it('a directory that exists is synced in its parent, unless that is inaccessible', async () => {
+    const root = folderWith('a/b')
+    const make = () => realDisk.makeDirectory(join(root, 'a'))
+    const failWith = (code: string) => () => {
+      throw Object.assign(new Error(code), { code })
+    }
+    expect(await stepsOf(root, make)).toEqual(['sync .'])
+    for (const code of ['EACCES', 'EINVAL']) await observe(root, make, failWith(code))
+    await expect(observe(root, make, failWith('EIO'))).rejects.toThrow('EIO')
+  })
+
+  it('a restore syncs the removal of leftovers before it removes their mark', async () => {
+    const dataDir = folderWith('restoring/node.json', 'wal/1')
+    const owner = { clusterId: 'c', nodeId: 'n1', protocol: 'raft' } as const
+    const steps = await stepsOf(dataDir, () =>
+      writeRestored(new Store(), { dataDir, owner, members: ['n1'] }),
+    )
+    expect(withoutContents(steps).slice(0, 4)).toEqual([
+      'remove wal',
+      'sync .',
+      'remove restoring',
+      'sync .',
+    ])
+  })
+
   it('a backup is synced, and then its name', async () => {
     const root = folderWith()
     const steps = await stepsOf(root, () => writeWhole(join(root, 'a'), [Uint8Array.of(1)]))
@@ -53,11 +81,12 @@ describe.skipIf(lacks('directory syncs'))('against a power loss', () => {
     const steps = await stepsOf(dataDir, () =>
       writeRestored(new Store(), { dataDir, owner, members: ['n1'] }),
     )
-    expect(steps.slice(-4)).toEqual([
+    expect(withoutContents(steps).slice(-5)).toEqual([
       'sync .',
       'rename restoring/node.json node.json',
       'sync .',
       'remove restoring',
+      'sync .',
     ])
   })
 })
