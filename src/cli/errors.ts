@@ -75,6 +75,7 @@ export function exitCodeOf(error: unknown): number {
   if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.ok : EXIT.usage
   if (isClientError(error)) {
     if (LOGIN_FAILED.test(error.message)) return EXIT.notPermitted
+    if (NOT_SERVED.test(error.message)) return EXIT.usage
     return error.code === DEADLINE_EXCEEDED ? EXIT.unknown : CLIENT_EXIT[error.kind]
   }
   if (typeof error === 'object' && error !== null && 'exitCode' in error) {
@@ -93,6 +94,8 @@ const NAME_USER = 'authentication is enabled: log in with --user'
 const NOT_SERVED = /^unknown method$/
 const NAME_CLIENT_PORT =
   'check --endpoints: this is a peer port, or the node runs an earlier release'
+/** The responses of a node that has not joined its cluster. They may quote the errors of its peers. */
+const NOT_JOINED = /waiting to join|waits at an address|data directory of \S+ is a copy/
 
 function nextOf(kind: ClientErrorKind, message: string): string {
   if (WITHOUT_USER.test(message)) return NAME_USER
@@ -102,6 +105,7 @@ function nextOf(kind: ClientErrorKind, message: string): string {
 /** Returns what to check if no node can be reached, depending on the reasons in the message. */
 export function whenUnreachable(reasons: string): string {
   if (WITHOUT_USER.test(reasons)) return NAME_USER
+  if (NOT_JOINED.test(reasons)) return 'quorate status shows what the node needs in order to start'
   if (/has not formed yet/.test(reasons)) return 'the first start needs all initial members'
   if (/node is (starting|stopping)/.test(reasons)) return 'try again in a moment'
   if (/too few endpoints/.test(reasons)) return 'list all replicas in --endpoints'

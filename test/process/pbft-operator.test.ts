@@ -71,8 +71,9 @@ it('refuses a user without the right, and the word of one replica', async () => 
 
 it('refuses to finish an upgrade for a key that is no user', async () => {
   expect(await run('other', 'upgrade finish')).toMatchObject({
+    code: 6,
     stdout: '',
-    stderr: expect.stringContaining('permission denied'),
+    stderr: expect.stringMatching(/permission denied; --signing-key must be the key of a user\n$/),
   })
   await ok('app', 'upgrade finish')
 })

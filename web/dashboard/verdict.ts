@@ -98,10 +98,9 @@ export function judge(cluster: ClusterAnswer): Verdict {
     : Math.floor(voters.length / 2) + 1
   const suspects = suspectsOf(cluster)
   const gaps = gapsOf(cluster)
-  const newGaps = gapsOf({ ...cluster, nodes: unexplained })
   const problems = [
     ...ofNodes,
-    ...(newGaps.length === 0 ? [] : [disconnection(newGaps)]),
+    ...disconnections(gapsOf({ ...cluster, nodes: unexplained })),
     ...(reported.some(({ kind }) => kind === 'corrupt') ? [] : divergence(cluster)),
   ].toSorted((a, b) => Number(b.tone === 'bad') - Number(a.tone === 'bad'))
   const part = `${present.length} of ${count(voters.length, isPbft(cluster) ? 'replica' : 'node')} take part`
@@ -175,23 +174,40 @@ function sentence({ what, member }: SharedProblem): string {
   return `${isName ? what : what.charAt(0).toUpperCase() + what.slice(1)}.`
 }
 
-/** Pairs of running nodes, by name, of which one does not reach the other. */
-function gapsOf({ nodes }: ClusterAnswer): string[] {
+interface Gap {
+  /** The names of the two nodes. */
+  readonly pair: string
+  readonly isInjected: boolean
+}
+
+/** Pairs of running nodes of which one does not reach the other. */
+function gapsOf({ nodes }: ClusterAnswer): Gap[] {
   const running = nodes.filter(isHeard)
   return running.flatMap((one, i) =>
-    running
-      .slice(i + 1)
-      .filter((other) => !isOpen(linkState(one, other.id)) || !isOpen(linkState(other, one.id)))
-      .map((other) => `${one.name} and ${other.name}`),
+    running.slice(i + 1).flatMap((other) => {
+      const states = [linkState(one, other.id), linkState(other, one.id)]
+      const pair = `${one.name} and ${other.name}`
+      return states.every(isOpen) ? [] : { pair, isInjected: states.includes('cut') }
+    }),
   )
 }
 
-function disconnection(gaps: readonly string[]): Problem {
-  return {
-    tone: 'warn',
-    text: `No connection between ${gaps.join(', ')}.`,
-    advice: 'Check the network between them and their firewalls. Links shows each direction.',
+function disconnections(gaps: readonly Gap[]): Problem[] {
+  const ofKind = (isInjected: boolean, remedy: Omit<Problem, 'tone' | 'text'>): Problem[] => {
+    const pairs = gaps.filter((gap) => gap.isInjected === isInjected).map(({ pair }) => pair)
+    const text = `No connection between ${pairs.join(', ')}.`
+    return pairs.length === 0 ? [] : [{ tone: 'warn', text, ...remedy }]
   }
+  return [
+    ...ofKind(true, {
+      cause: 'Cause: an injected partition.',
+      advice: 'To end it:',
+      command: 'quorate heal',
+    }),
+    ...ofKind(false, {
+      advice: 'Check the network between them and their firewalls. Links shows each direction.',
+    }),
+  ]
 }
 
 /** PBFT: replicas that signed two contradicting statements, as anybody can check. */

@@ -3,7 +3,7 @@
  * node sends, are kept in memory only, and replace earlier ones.
  */
 import type { Client } from '../../client/client.js'
-import { EVERY_PEER, problemOf } from '../../consensus/fault-injection/link.js'
+import { DELAY_MS_MAX, EVERY_PEER, problemOf } from '../../consensus/fault-injection/link.js'
 import type { TargetFaults } from '../../gen/quorate/v1/faults.js'
 import type { MemberNames } from '../cluster-view.js'
 import { CliError, EXIT, usageError } from '../errors.js'
@@ -39,6 +39,12 @@ export function targetsOf(flags: Omit<FaultFlags, keyof ClientFlags>): TargetFau
     throw usageError(
       'fault network: expected some of --loss, --delay, --jitter, --duplicate and --reorder above 0 (to remove faults: quorate fault clear)',
     )
+  if (faults.delayMaxMs > DELAY_MS_MAX) {
+    const given = flags.jitter === undefined ? '--delay' : '--delay plus --jitter'
+    throw usageError(
+      `${given}: expected at most ${DELAY_MS_MAX / 1_000}s, got ${faults.delayMaxMs / 1_000}s`,
+    )
+  }
   const names = namesIn(flags.to === undefined ? [] : [flags.to])
   if (flags.to !== undefined && names.length === 0)
     throw usageError('--to: expected names of nodes, such as n2,n3')

@@ -1,5 +1,5 @@
-/** The layout of `--help`: commands grouped by task, and their examples. */
-import { type Command, Help } from 'commander'
+/** The layout of `--help`: commands grouped by task, the order of their flags, and their examples. */
+import { type Command, Help, Option } from 'commander'
 
 /** In display order, with the most common tasks first. */
 const TASKS: Readonly<Record<string, readonly string[]>> = {
@@ -13,6 +13,13 @@ const TASKS: Readonly<Record<string, readonly string[]>> = {
   'Test and benchmark': ['partition', 'heal', 'fault', 'sim', 'check', 'explore', 'bench'],
 }
 const ORDER: readonly string[] = Object.values(TASKS).flat()
+
+/** The flags with which a client command reaches its cluster. */
+const CONNECTION_FLAGS: ReadonlySet<unknown> = new Set([
+  ...['--endpoints', '--data-dir', '--archive', '--command-timeout', '--dial-timeout'],
+  ...['--cacert', '--cert', '--key', '--insecure-skip-tls-verify', '--insecure-transport'],
+  ...['--user', '--password', '--cluster-file', '--signing-key'],
+])
 
 const FOOTER = `
 Examples:
@@ -112,7 +119,7 @@ export function addHelp(program: Command): void {
       return new Help().formatItemList(heading, lines, helper)
     },
   })
-  for (const command of program.commands) addExamples(command, command.name())
+  for (const command of program.commands) addCommandHelp(command, command.name())
 }
 
 function sortedCommands(program: Command): Command[] {
@@ -136,9 +143,24 @@ function groupByTask(commands: readonly Command[], items: readonly string[]): st
   )
 }
 
-function addExamples(command: Command, path: string): void {
+function addCommandHelp(command: Command, path: string): void {
+  if (command.options.some(({ long }) => long === '--endpoints'))
+    command.configureHelp({ groupItems: withConnectionLast })
   const lines = EXAMPLES[path]
   if (lines !== undefined)
     command.addHelpText('after', ['', 'Examples:', ...lines.map((line) => `  ${line}`)].join('\n'))
-  for (const child of command.commands) addExamples(child, `${path} ${child.name()}`)
+  for (const child of command.commands) addCommandHelp(child, `${path} ${child.name()}`)
+}
+
+/** Commander calls this for the flags and for the subcommands, and omits an empty group. */
+function withConnectionLast<T extends Command | Option>(
+  all: T[],
+  visible: T[],
+  headingOf: (item: T) => string,
+): Map<string, T[]> {
+  const connects = (item: T) => item instanceof Option && CONNECTION_FLAGS.has(item.long)
+  const own = visible.filter((item) => !connects(item))
+  return new Help()
+    .groupItems(all, own, headingOf)
+    .set('Connection options:', visible.filter(connects))
 }

@@ -23,6 +23,8 @@ it.each([
   ['the cluster has not formed yet: waiting for n3', /needs all initial members$/],
   ['too few endpoints: 2 replicas have to agree', /; list all replicas in --endpoints$/],
   ['(too few were asked); name their keys with --cluster-file', /--cluster-file$/],
+  ['waiting to join: n2: connection refused', /; quorate status shows what the node needs/],
+  ['the data directory of n1 is a copy: n1 runs elsewhere', /; quorate status shows/],
   ['the node is starting', /try again/],
   ['no node answers: 127.0.0.1:2380: unknown method', /peer port/],
   [
@@ -36,6 +38,7 @@ it.each([
 it('says what to check if the port serves other methods', () => {
   const answer = new ClientError('NotPermitted', 'unknown method', 12)
   expect(lineOf(answer)).toMatch(/^unknown method; check --endpoints: /)
+  expect(exitCodeOf(answer)).toBe(2)
 })
 
 it.each([

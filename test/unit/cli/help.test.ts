@@ -2,6 +2,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:f
 import { tmpdir } from 'node:os'
 import { isAbsolute, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import type { Command } from 'commander'
 import { afterAll, expect, it } from 'vitest'
 import { buildProgram } from '../../../src/cli/program/program.js'
 import { run } from './run.js'
@@ -45,4 +46,19 @@ it('--help lists each command under a task, in one block when piped', async () =
 it.each(['status', 'relocate moved'])('%s --help shows examples', async (command) => {
   const { stdout } = await run([...command.split(' '), '--help'])
   expect(stdout).toContain(`Examples:\n  quorate ${command}`)
+})
+
+it("a command's own flags come before those of the connection", () => {
+  const withChildren = (command: Command): Command[] => [
+    command,
+    ...command.commands.flatMap(withChildren),
+  ]
+  const helps = withChildren(buildProgram(() => {})).map((command) => command.helpInformation())
+  const ofClients = helps.filter((help) => help.includes('\n  --dial-timeout'))
+  expect(ofClients.length).toBeGreaterThan(50)
+  for (const help of ofClients)
+    expect(help).toMatch(/\nOptions:\n.*--help.*\nConnection options:\n.*--dial-timeout/s)
+  expect(helps.find((help) => help.startsWith('Usage: quorate get'))).toMatch(
+    /--prefix.*Connection options:/s,
+  )
 })

@@ -78,6 +78,15 @@ describe('the verdict on a cluster', () => {
     expect(problems).toMatchObject([{ text: 'No connection between n2 and n3.' }])
   })
 
+  it('advises checking firewalls only for a gap that was not injected', () => {
+    const cluster = clusterOf(THREE, { cut: ['n3 n2'] })
+    Object.assign(cluster.nodes[0]!.status!.peers[1]!, { connected: false })
+    expect(judge(cluster).problems).toMatchObject([
+      { text: 'No connection between n2 and n3.', command: 'quorate heal' },
+      { text: 'No connection between n1 and n3.', advice: expect.stringContaining('firewalls') },
+    ])
+  })
+
   it('needs 2f+1 replicas over PBFT', () => {
     const protocol = 'pbft'
     expect(judge(clusterOf(FOUR, { protocol })).title).toBe('Healthy')
