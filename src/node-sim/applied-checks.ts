@@ -1,8 +1,8 @@
-/** The checks of whole nodes that have something to look at only in certain situations. */
+/** The checks of whole nodes that apply only if a certain situation occurs in a run. */
 import type { NodeMark } from './marks.js'
 import type { Plan } from './plan.js'
 
-/** Returns for each check that is meant for a run with this plan whether its situation occurred. */
+/** Returns each conditional check of this plan, and whether its situation occurred. */
 export function appliedChecks(
   { protocol, load, tokens, hasSecret, changesMembers }: Plan,
   marks: ReadonlyMap<string, number>,

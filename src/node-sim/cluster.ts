@@ -1,4 +1,4 @@
-/** The members of a run with their settings and keys, and what its clients and faults share. */
+/** The simulated cluster: its members, their settings and keys, and helpers for workloads. */
 import { createSecretKey, randomBytes } from 'node:crypto'
 import { pick } from '../base/random.js'
 import { Client } from '../client/client.js'
@@ -36,12 +36,12 @@ import type { Runtime } from './runtime.js'
 
 export const ROOT: User = { name: 'root', password: 'first' }
 export const QUOTA_BYTES: number = 512 * 1024
-/** No directory can be created there, should a node use the real disk by mistake. */
+/** This path cannot exist, so a node that uses the real disk by mistake fails. */
 export const DATA_DIR = '/dev/null/data'
 /** Machines for members that are added. Clients know their addresses from the start. */
 export const SPARE_MACHINES = 3
 const TOKEN = 'simulated'
-/** What the cluster may take for a request once nothing is wrong any more. */
+/** The time limit for each step of the recovery after the faults have ended. */
 const HEALED_MS_MAX = 60_000
 
 export class Cluster {
@@ -50,15 +50,15 @@ export class Cluster {
   readonly plan: Plan
   readonly network: SimNetwork
   readonly history: History = new History()
-  /** Those that should run in the end. */
+  /** The members that should be running when the run ends. */
   readonly members: Member[] = []
   readonly marks: Map<string, number> = new Map()
   readonly clientMachines: Set<string> = new Set()
-  /** When the faults ended. Clients finish what they have begun. */
+  /** When fault injection stopped. Clients still complete their current operations. */
   healedAt: number | null = null
-  /** The last fault may outlast that. */
+  /** When the effect of the last fault ends, which may be after `healedAt`. */
   faultsEndAt = 0
-  /** For each start of a member. */
+  /** Creates the state machine at each start of a member. */
   newMachine: (member: Member) => StateMachine = () =>
     new KvMachine({ ...KV_LIMITS, ...(this.plan.load === 'mixed' ? SMALL_PAGES : {}) })
   readonly #secret: Uint8Array | null
@@ -96,7 +96,7 @@ export class Cluster {
     return this.machineOf(n).slice(0, 57)
   }
 
-  /** Returns a member on machine `n` that is not started yet. `initial`: the machines in its flags. */
+  /** Returns a stopped member on machine `n`. `initial` lists its initial cluster's machines. */
   newMember(n: number, initial: readonly number[], more: Partial<NodeConfig> = {}): Member {
     const { runtime, network, plan } = this
     const [machine, name] = [this.machineOf(n), this.nameOf(n)]
@@ -155,7 +155,6 @@ export class Cluster {
     return [...this.#signers].map(([name, { publicKey }]) => ({ name, publicKey }))
   }
 
-  /** The network of a client's machine. */
   networkOf(machine: string): Network {
     this.clientMachines.add(machine)
     return this.network.of(machine, this.runtime.outside)
@@ -166,7 +165,7 @@ export class Cluster {
     return (endpoint) => connect(endpoint, { receiveBytesMax: 64 * 1024 * 1024 }, { network })
   }
 
-  /** A client of etcd's API with all endpoints, as root where there are users. */
+  /** Returns an etcd client with all endpoints. It logs in if authentication is enabled. */
   etcd(machine: string, user: User | null = ROOT): EtcdClient {
     return new EtcdClient(this.clientOptions(machine, user))
   }
@@ -174,7 +173,7 @@ export class Cluster {
   /** A client of `quorate.v1`. */
   quorate(machine: string, keyring?: Keyring, signer?: Signer): Client {
     const cluster = { clusterId: this.id, replicas: this.#replicas }
-    // It learns those of added replicas.
+    // The client discovers the endpoints of added replicas.
     const endpoints = cluster.replicas.map((_, at) => `${this.machineOf(at + 1)}:${CLIENT_PORT}`)
     return new Client({
       ...this.clientOptions(machine, ROOT),
@@ -185,7 +184,7 @@ export class Cluster {
     })
   }
 
-  /** Over PBFT the first request loads a module. That takes real time, so it gets an event of its own. */
+  /** Returns a client that has loaded its PBFT module, which takes real time. */
   async loadedQuorate(machine: string, keyring?: Keyring, signer?: Signer): Promise<Client> {
     await this.sleep(0)
     const client = this.quorate(machine, keyring, signer)
@@ -226,7 +225,7 @@ export class Cluster {
     return !this.isOver
   }
 
-  /** Repeats a step until it returns something, and fails the run if a healed cluster needs too long. */
+  /** Retries a step until it returns a value. Fails the run if a healed cluster takes too long. */
   async until<T>(
     what: string | (() => string),
     step: () => Promise<T | null | false> | T | null | false,

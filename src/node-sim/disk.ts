@@ -1,4 +1,4 @@
-/** A machine's disk in memory. A power loss tears what was not synced; small files are replaced whole. */
+/** An in-memory disk. A power loss tears unsynced writes. Small files are replaced atomically. */
 import { utf8Decode, utf8Encode } from '../base/utf8.js'
 import type { Disk } from '../node/host/disk.js'
 import { dataRefused } from '../replica/errors.js'
@@ -9,25 +9,23 @@ import { PortableFiles, withSlashes } from './portable-files.js'
 import type { SimProcess } from './runtime.js'
 import { systemError } from './stream.js'
 
-/** Time of a call that only reaches the system's cache. */
+/** The duration of a call that only reaches the page cache. */
 const CALL_MS = 0.02
-/** Mean time of a read. Nothing is in the cache at a start, which keeps a node from serving. */
+/** Mean duration of a read. The cache is cold at startup, so reads delay a node's readiness. */
 const READ_MS = 10
 const FREE_BYTES = 2 ** 40
 
 export class MachineDisk implements Disk {
   readonly files: MemoryFileSystem
-  /** The process that uses it. */
   process: SimProcess | null = null
   /** Mean time of a sync. */
   syncMs: number
-  /** Limits how fast snapshots are written. */
+  /** The write bandwidth for snapshots, and for the log. */
   snapshotBytesPerMs: number = Number.POSITIVE_INFINITY
-  /** The same for the log. */
   logBytesPerMs: number = Number.POSITIVE_INFINITY
-  /** What the free space is reckoned from. Null: the disk is large. */
+  /** The size from which free space is computed, or null if the disk never fills. */
   capacityBytes: number | null = null
-  /** When it last renamed something (ms). */
+  /** The time of the last rename (ms). */
   renamedAt: number | null = null
   #lockedBy: SimProcess | null = null
   readonly #world: World
@@ -46,7 +44,7 @@ export class MachineDisk implements Disk {
     })
   }
 
-  /** The last entry in any snapshot, or 0. */
+  /** The index of the newest snapshot on this disk, or 0. */
   get snapshotIndex(): number {
     const names = this.files.paths().map((path) => path.slice(path.lastIndexOf('/') + 1))
     return Math.max(0, ...names.map((name) => snapshotIndex(name) ?? 0))
@@ -94,7 +92,7 @@ export class MachineDisk implements Disk {
     return this.files.paths().some((one) => `${one}/`.startsWith(`${withSlashes(path)}/`))
   }
 
-  /** A folder is listed once it holds a file. */
+  /** An empty subdirectory is not listed. */
   async list(directory: string): Promise<string[]> {
     await this.#takes('list')
     return this.listNow(directory)
@@ -119,13 +117,13 @@ export class MachineDisk implements Disk {
     return this.bytesIn(withSlashes(directory))
   }
 
-  /** Returns the size of the files below the folders whose paths end like this. */
+  /** Returns the total size of the files in all directories whose path ends with `folder`. */
   bytesIn(folder: string): number {
     const paths = this.files.paths().filter((path) => path.includes(`${folder}/`))
     return paths.reduce((sum, path) => sum + (this.files.content(path)?.length ?? 0), 0)
   }
 
-  /** A machine runs one process at a time, but that may start one node after another. */
+  /** A machine runs one process at a time, but that process may start several nodes in turn. */
   async lock(directory: string): ReturnType<NonNullable<Disk['lock']>> {
     await this.#takes('open')
     if (this.#lockedBy === this.process) throw dataRefused(`${directory} is in use`)

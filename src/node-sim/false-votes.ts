@@ -1,6 +1,6 @@
 /**
- * PBFT replicas without client keys maintain a store that fills and drains. A faulty one votes for
- * what no other wants, withholds its votes, and signs with keys that do not count.
+ * PBFT replicas without client keys maintain a store that fills and drains. A faulty replica casts
+ * false maintenance votes, withholds votes, and signs with invalid keys.
  */
 import { randomBytes } from 'node:crypto'
 import { present } from '../base/assert.js'
@@ -21,7 +21,7 @@ import { giveUp } from './operator.js'
 import { FALSE_VOTES } from './plan.js'
 import { ReplicaOperator } from './replica-operator.js'
 
-/** Each correct replica has a quota of its own, between half of this and all. */
+/** Each correct replica draws its own quota, from half of this value up to the whole. */
 const QUOTA_BYTES = 64 * 1024
 const RETENTION_MS = 2_000
 const VOTE_MS = 500
@@ -36,11 +36,11 @@ export class FalseVotes {
   readonly #struck: Map<string, number>
   readonly #client: Signer = nodeSuite.signer(randomBytes(32))
   readonly #correct: readonly Member[]
-  /** Otherwise the correct replicas compact only a full store. */
+  /** Without a retention, the correct replicas compact only when the store is full. */
   readonly #hasRetention: boolean
-  /** What the faulty replica signs with. */
+  /** The keys with which the faulty replica signs. */
   readonly #keys: Key[] = []
-  /** By revision: a time before which no replica had it. */
+  /** For each revision, a lower bound of the time at which it was written. */
   readonly #writtenAt = new Map<number, number>()
   #faulty: Member
   #phase: 'small' | 'filled' | 'over' = 'small'
@@ -105,7 +105,7 @@ export class FalseVotes {
     await cluster.until('a write is refused for space', isRefused)
     cluster.mark('no-space')
 
-    // A write of unknown outcome may come after the first deletion.
+    // A write with an unknown outcome may commit after the first deletion.
     const isDrained = async () => (await client.del('/large')).deleted === 0 && (await succeeds())
     await cluster.until('the store drains by itself', isDrained, 2_000)
     cluster.mark(this.#hasRetention ? 'drained-by-retention' : 'drained-when-full')
@@ -119,7 +119,7 @@ export class FalseVotes {
     })
   }
 
-  /** The faulty replica has no limits, so these are all its votes. */
+  /** The faulty replica has no quota or retention, so it casts no votes besides these. */
   async #lie(): Promise<void> {
     const cluster = this.#cluster
     const style = cluster.one('greedy', 'withholding', 'changing')
@@ -134,7 +134,7 @@ export class FalseVotes {
     }
   }
 
-  /** A replica's own requests pass no check before its core sends or proposes them. */
+  /** Submits the vote locally, so nothing verifies it before the core forwards or proposes it. */
   #vote({ signer, epoch }: Key, subject: Subject, value: number): void {
     const { id: clusterId, world } = this.#cluster
     const { node, process, label } = this.#faulty
@@ -148,7 +148,7 @@ export class FalseVotes {
     process?.after(0, () => node?.requests.submit(request, VOTE_MS, () => {}))
   }
 
-  /** Votes as a client, and in the names of the correct replicas. */
+  /** Votes with a client key, and under the public keys of the correct replicas. */
   #forge(): void {
     const others = this.#correct.map(({ config }) => present(config.pbft).signer)
     for (const { publicKey } of [this.#client, ...others]) {
@@ -158,7 +158,7 @@ export class FalseVotes {
     this.#cluster.mark('vote-forged')
   }
 
-  /** The faulty party gets a new key and keeps the old one, so it has f+1. */
+  /** The faulty party gets a new key and keeps the old one, so it holds f+1 keys. */
   async #replaceKey(client: Client): Promise<void> {
     const cluster = this.#cluster
     const numbers = cluster.members.map((_, at) => at + 1)
@@ -199,7 +199,7 @@ export class FalseVotes {
     })()
   }
 
-  /** Judges by the settings and the load, and not by any vote. */
+  /** Returns any maintenance that the settings and the load do not justify. Votes are ignored. */
   #unwanted({ alarms, compactRevision, space }: KvMachine): string | null {
     const isSmall = this.#phase === 'small'
     if (isSmall && alarms.length > 0) return 'the alarm'

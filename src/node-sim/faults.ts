@@ -1,16 +1,16 @@
-/** Strikes processes, links and disks at random until the run heals. Each fault ends by itself. */
+/** Injects random process, network and disk faults. Each fault has a limited duration. */
 import { shuffled } from '../base/random.js'
 import type { Cluster } from './cluster.js'
 import { hangNames } from './lost-names.js'
 import type { Member } from './member.js'
 import type { NodeFault } from './plan.js'
 
-/** Longer than a request waits, and than a member without a leader holds its clients back. */
+/** Exceeds the request timeout, and the time for which a leaderless member delays connections. */
 const LASTS_MS_MAX = 7_000
 
 interface Strike {
   readonly cluster: Cluster
-  /** The leader more often than others. */
+  /** The target of the fault. The leader is chosen more often than other members. */
   readonly member: Member
   readonly ms: number
 }
@@ -19,14 +19,14 @@ const FAULTS: { readonly [K in NodeFault]: (strike: Strike) => void } = {
   kill: (strike) => down(strike, () => strike.member.kill('process')),
   'power-loss': (strike) => down(strike, () => strike.member.kill('power')),
   stop: (strike) => down(strike, () => strike.member.stop()),
-  // The first that is back waits for a majority.
+  // The members restart at different times, so the first has to wait for a majority.
   'restart-all': ({ cluster }) => {
     for (const member of cluster.members.filter(({ isSupervised }) => isSupervised)) {
       const ms = cluster.one(100, cluster.world.int(0, LASTS_MS_MAX))
       down({ cluster, member, ms }, () => member.kill('power'))
     }
   },
-  // The time for a stop is promised for a process that runs.
+  // The shutdown deadline does not hold for a suspended process.
   suspend: ({ member, ms }) => {
     if (!member.isStopping) member.process?.suspend(ms)
   },
@@ -72,7 +72,7 @@ export async function strikeUntilHealed(
   }
 }
 
-/** Ends the process, and starts another some time after its end. */
+/** Calls `end` to stop the member's process, and restarts the member `ms` after it has exited. */
 export function down({ cluster, member, ms }: Strike, end: () => void): void {
   const { process } = member
   if (process === null) return
@@ -85,7 +85,7 @@ export function down({ cluster, member, ms }: Strike, end: () => void): void {
   void startAgain()
 }
 
-/** Separates the member and perhaps some others from the remaining members, and from some clients. */
+/** Partitions the member and perhaps others from the remaining members, and from some clients. */
 function cut({ cluster, member, ms }: Strike, ways: readonly ('in' | 'out')[]): void {
   const { network, world } = cluster
   const others = shuffled(world.random, cluster.members)

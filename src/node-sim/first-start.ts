@@ -1,9 +1,9 @@
 /**
- * Starts a Raft cluster that may form with a majority. Some members are late, and processes with an
- * empty disk claim the name of a member: in its place, beside it, or with another cluster's token.
+ * Bootstraps a Raft cluster from a majority. Some members start late. Processes with empty disks
+ * use a member's name: they replace it, run beside it, or have another cluster's token.
  *
- * The schedule that cannot be told from a new cluster is left out (docs/first-start.md): processes
- * without the list are a majority only while nothing keeps them from a member that has it.
+ * One schedule is excluded, as it is indistinguishable from a new cluster (docs/first-start.md):
+ * processes without the member list are never a majority while faults may isolate them.
  */
 import { shuffled } from '../base/random.js'
 import type { NodeConfig } from '../node/config.js'
@@ -38,7 +38,7 @@ export class FirstStart {
     cluster.members.splice(0, members.length, ...members)
   }
 
-  /** Resolves when every member has joined, and the logs bind each to its own directory. */
+  /** Resolves when all members have joined, and every log records their data directories. */
   async run(): Promise<void> {
     const cluster = this.#cluster
     const { members, world, plan } = cluster
@@ -89,7 +89,7 @@ export class FirstStart {
     await cluster.until('a majority forms without the late members', () => members.some(hasFormed))
   }
 
-  /** A process with an empty disk has the member's name. It must end before it has formed. */
+  /** Starts a process with the member's name and an empty disk. It must never join the cluster. */
   async #impersonate(member: Member): Promise<void> {
     const cluster = this.#cluster
     const { members, plan, world } = cluster
@@ -107,7 +107,8 @@ export class FirstStart {
     }
     impostor.mayEnd = true
     impostor.start()
-    // Only a leader can refuse it if the lists of the others are old, and there may be none without the member.
+    // If the peers' lists are outdated, only a leader can reject the impostor. There may be no
+    // leader while the real member is down.
     const until = world.now + LATE_MS_MAX
     while (impostor.process !== null && world.now < until) await cluster.sleep(20)
     const { error } = impostor
@@ -119,7 +120,6 @@ export class FirstStart {
   }
 }
 
-/** As its data directory says. */
 function hasFormed({ disk }: Member): boolean {
   return identityOf(disk).formed === true
 }

@@ -1,6 +1,6 @@
 /**
- * Checks what clients were told against each other. One of them watches all keys, and its events
- * are the history. Revisions order all answers, so no search for a linearization is needed.
+ * Checks the clients' responses against the history, which one client records by watching all keys.
+ * Revisions order all responses, so no search for a linearization is needed.
  */
 import { latin1Decode } from '../base/latin1.js'
 import type { WatchEvent } from '../client/etcd/watch.js'
@@ -13,7 +13,7 @@ export interface Change {
   readonly value: string | null
 }
 
-/** Values begin with a word that no other has. What follows only makes them large. */
+/** Returns the unique first word of a value. The rest is padding. */
 export function wordOf(value: Uint8Array): string {
   const space = value.indexOf(0x20)
   return latin1Decode(space < 0 ? value : value.subarray(0, space))
@@ -27,14 +27,14 @@ export function changeOf({ type, kv }: WatchEvent): Change {
 export class History {
   /** All changes up to this revision are known. */
   revision = 1
-  /** The highest revision that any client was told. No later request may see an earlier one. */
+  /** The highest revision in any response. No later request may see an older one. */
   highest = 1
   readonly changes: Change[] = []
   readonly operations = { ok: 0, failed: 0, unknown: 0 }
   /** Called for each change when it becomes known. */
   readonly listeners: Set<(change: Change) => void> = new Set()
   readonly #byKey = new Map<string, Change[]>()
-  /** The revision that wrote each value of `newValue`, or what its writer was told. */
+  /** For each value from `newValue`, the revision that wrote it, or else the state of its write. */
   readonly #values = new Map<string, number | 'sent' | 'rejected'>()
   /** Checks that wait for their revision. */
   #waiting: { readonly revision: number; readonly judge: () => void }[] = []
@@ -45,7 +45,7 @@ export class History {
     return value
   }
 
-  /** Adds whole revisions. */
+  /** Appends changes, which must consist of complete revisions. */
   add(changes: readonly Change[]): void {
     const before = this.revision
     for (const change of changes) {
@@ -85,12 +85,12 @@ export class History {
     else this.#waiting.push({ revision, judge })
   }
 
-  /** Returns the last change of a key up to a revision that is known. */
+  /** Returns a key's last change up to `revision`, which the history must have reached. */
   lastOf(key: string, revision: number): Change | null {
     return this.#byKey.get(key)?.findLast((one) => one.revision <= revision) ?? null
   }
 
-  /** A write was acknowledged. `floor`: `highest` when it was sent. */
+  /** Checks an acknowledged write. `floor` is the value of `highest` when the write was sent. */
   wrote({ key, value, revision }: Change, floor: number): void {
     this.operations.ok++
     check(
@@ -108,7 +108,7 @@ export class History {
     })
   }
 
-  /** A key had this value in an answer with this revision. */
+  /** Checks a read that returned this value at this revision. */
   read({ key, value, revision }: Change, floor: number): void {
     this.operations.ok++
     check(revision >= floor, 'linearizable', () => `${key} is read at ${revision}, after ${floor}`)
@@ -118,7 +118,7 @@ export class History {
     })
   }
 
-  /** A client was told that its write was not executed. */
+  /** Records a write that was reported as not executed. It must never appear in the history. */
   rejected(value: string): void {
     const known = this.#values.get(value)
     check(known === 'sent', 'not-executed', () => `${value} is rejected, and written at ${known}`)

@@ -1,16 +1,16 @@
-/** A program's state machine for runs of whole nodes: a list of commands, each with the version that applied it. */
+/** A custom state machine that lists each command with the version that applied it. */
 import { concat } from '../base/bytes.js'
 import { utf8Decode, utf8Encode } from '../base/utf8.js'
 import type { ApplyContext, MachineIdentity, StateMachine } from '../machine/state-machine.js'
 
-/** Hears of everything that any start of any member applies. */
+/** Observes everything that any member applies, including replays after a restart. */
 export interface JournalWitness {
   advanced(context: ApplyContext, code: MachineIdentity): void
-  /** `line` is the result, too. */
+  /** `line` is also the result of the command. */
   applied(command: string, line: string, version: number): void
 }
 
-/** A command is an id, and the version that it needs. */
+/** A command consists of an id and the minimum version that it needs. */
 export function isValid(command: string, version: number): boolean {
   return Number(/^\d+ needs (\d+)$/.exec(command)?.[1]) <= version
 }

@@ -1,6 +1,6 @@
 /**
- * Faults of DNS. `hangNames` is one among others. The scenes come at the end of such a run, since
- * their names never answer again.
+ * DNS faults. `hangNames` is an ordinary, temporary fault. The failures of `loseNames` are
+ * permanent, so they come at the end of a run.
  */
 import { shuffled } from '../base/random.js'
 import { REST_MS } from '../rpc/resolver.js'
@@ -8,16 +8,16 @@ import { check } from '../sim/checkers/violation.js'
 import type { Cluster } from './cluster.js'
 import type { Member } from './member.js'
 
-/** With glibc's defaults: two attempts of 5 s. */
+/** The lookup timeout with glibc's defaults: two attempts of 5 s. */
 const TIMEOUT_MS = 10_000
 const LOOKUP_MS_MAX = 100
-/** Where losing hosts is possible. It takes as long as the rest of a run. */
+/** The share of eligible runs that lose hosts. That scenario doubles the length of a run. */
 const LOSS_RATE = 0.4
 
 /** Resolves once the cluster has accepted a write, and fails the run if that takes too long. */
 type Write = (what: string) => Promise<unknown>
 
-/** The name of the member hangs, or all names. */
+/** Makes lookups hang, either for the member's name or for all names. */
 export function hangNames(cluster: Cluster, { machine }: Member, ms: number): void {
   const { world, network } = cluster
   const isAll = world.chance(0.5)
@@ -26,7 +26,7 @@ export function hangNames(cluster: Cluster, { machine }: Member, ms: number): vo
   const end = network.dns.silence((host) => isAll || isOfMember(host), timeoutMs)
   world.after(ms, end)
   cluster.faultsEndAt = Math.max(cluster.faultsEndAt, world.now + ms + REST_MS)
-  // Only a new connection needs a name.
+  // Only new connections look up a name, so some existing ones are reset.
   for (const stream of [...network.streams])
     if (isOfMember(stream.remote.replace(/:\d+$/, '')) && !stream.isConnecting && world.chance(0.5))
       stream.reset()
@@ -43,7 +43,7 @@ export async function loseNames(cluster: Cluster, write: Write): Promise<void> {
   await (world.chance(LOSS_RATE) ? loseHosts : loseServer)(cluster, write)
 }
 
-/** No name is answered, and all connections between the members break. Their addresses are unchanged. */
+/** DNS fails for all names, and all connections are reset. No address changes. */
 async function loseServer(cluster: Cluster, write: Write): Promise<void> {
   const { network, world } = cluster
   world.tell(() => 'DNS fails for good')
@@ -53,7 +53,7 @@ async function loseServer(cluster: Cluster, write: Write): Promise<void> {
   cluster.mark('dns-lost')
 }
 
-/** As many hosts are lost as the cluster tolerates, and their names hang. Then another member restarts. */
+/** Loses as many hosts as the cluster tolerates, hangs their names, and restarts another member. */
 async function loseHosts(cluster: Cluster, write: Write): Promise<void> {
   const { network, world, plan } = cluster
   const [restarted, staying, ...others] = shuffled(world.random, cluster.members)
@@ -65,7 +65,7 @@ async function loseHosts(cluster: Cluster, write: Write): Promise<void> {
     member.kill('process')
     network.off.add(member.machine)
   }
-  // Until a lookup has failed, nothing shows that it will hang. The later ones must leave room.
+  // A name's first lookup cannot know that it will hang. Later ones must not fill the pool.
   await cluster.sleep(TIMEOUT_MS + REST_MS + world.int(3_000, 5_000))
   const askedAt = world.now
   await network.dns.poolOf({ ...staying, process: staying.process }).lookUp('database')

@@ -1,4 +1,4 @@
-/** Situations that many seeds together have to reach. Otherwise a check has nothing to look at. */
+/** Marks are situations that a long run of seeds must reach, or some checks would never apply. */
 import { GATE, type Message } from '../consensus/pbft/messages.js'
 
 const NODE_MARKS = {

@@ -15,9 +15,9 @@ import { MachineDisk } from './disk.js'
 import type { SimNetwork } from './network.js'
 import { type Runtime, SimProcess } from './runtime.js'
 
-/** So little that the log's limit is at its minimum of 4 MiB, on whatever machine the run is. */
+/** A fixed, small memory limit. It keeps the log at its minimum of 4 MiB on every host. */
 const MEMORY_BYTES = 64 * 1024 * 1024
-/** The time that the manual promises between SIGTERM and the end. */
+/** The documented maximum time from SIGTERM to the exit. */
 const STOP_MS_MAX = 10_000
 const HASH_MS = 60
 const CLOCK_OFFSET_MS_MAX = 100
@@ -28,7 +28,7 @@ export const PEER_PORT = 2380
 export interface MemberSetup {
   readonly runtime: Runtime
   readonly network: SimNetwork
-  /** Short, for traces. */
+  /** A short name for traces. */
   readonly label: string
   readonly machine: string
   readonly config: NodeConfig
@@ -41,32 +41,32 @@ export interface MemberSetup {
 export class Member {
   readonly label: string
   readonly machine: string
-  /** For its next process. */
+  /** A change takes effect at the next start. */
   config: NodeConfig
   readonly disk: MachineDisk
-  /** Null while it is down. */
+  /** Null while the member is down. */
   process: SimProcess | null = null
   /** Null until the process has opened its ports. */
   node: RunningNode | null = null
-  /** Whether faults may strike it, and it is started again after them. */
+  /** Whether faults may target this member, and restart it afterwards. */
   isSupervised = true
-  /** Whether its process may end by itself. Otherwise that fails the run. */
+  /** Whether the process may exit without being stopped. Otherwise such an exit fails the run. */
   mayEnd = false
   isStopping = false
-  /** Whether the adversary changes its messages. */
+  /** Whether the adversary controls this member. */
   isByzantine = false
-  /** The bucket, if its settings have an archive. */
+  /** Returns the bucket for a member that is configured with an archive. */
   archiveOf: ((process: SimProcess) => ObjectStore) | null = null
   /** Runs in each process before its node starts. A NodeError ends the process. */
   prepare: ((process: SimProcess) => Promise<void>) | null = null
   /** Called with the node of each process once it has opened its ports. */
   onNode: ((node: RunningNode) => void) | null = null
-  /** For its next process. */
+  /** A change takes effect at the next start. */
   memoryBytes: number = MEMORY_BYTES
   powerLosses = 0
-  /** How often it has transferred its leadership because its syncs were slow. */
+  /** The number of leadership transfers that its slow syncs have caused. */
   slowDiskTransfers = 0
-  /** Why its last process ended by itself. */
+  /** The error with which the last process exited. */
   error: NodeError | null = null
   #stopping = new AbortController()
   readonly #runtime: Runtime
@@ -94,7 +94,7 @@ export class Member {
     return `http://${this.machine}:${PEER_PORT}`
   }
 
-  /** Does nothing if it runs. `heir`: a running process that takes the directory over. */
+  /** Starts the member unless it is running. `heir` is an existing process that hosts it. */
   start(heir?: SimProcess): void {
     if (this.process !== null) return
     const { world } = this.#runtime
@@ -176,14 +176,14 @@ export class Member {
     return null
   }
 
-  /** As in `serve`, the process of a node that joins by itself outlives its member. */
+  /** As in `serve`, an auto-join process starts a new node when its member has been rejected. */
   #joinsAnew(): boolean {
     const isOut = this.node?.dataDir.identity.refused !== undefined
     const hasFailed = this.error !== null && this.error.exitCode !== DATA_REFUSED
     return this.config.autoJoin !== undefined && isOut && !hasFailed && !this.isStopping
   }
 
-  /** This machine, as a node in that process has it. */
+  /** Returns the simulated host for a node in this process. */
   hostOf(process: SimProcess): Host {
     return {
       isProcess: false,
@@ -214,14 +214,14 @@ export class Member {
         tell(fields, message)
         if ('differsAt' in fields)
           fail(new Violation('same-store', `${this.label}: ${message} ${JSON.stringify(fields)}`))
-        // A handler has thrown something else than a status.
+        // An RPC handler has thrown something other than a gRPC status.
         if ('err' in fields && 'path' in fields) fail(fields.err)
       },
     }
   }
 }
 
-/** Takes bcrypt's time without its CPU. */
+/** A cheap fake of bcrypt that takes a realistic amount of simulated time. */
 function quickBcrypt(process: SimProcess): Bcrypt {
   const hashOf = (password: string): string =>
     `$2b$10$${Buffer.from(digest(utf8Encode(password)))

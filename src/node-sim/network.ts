@@ -1,7 +1,7 @@
 /**
- * Machines with ports, and the links between them. A link that is cut delays its bytes, as TCP does,
- * and only a timeout of the code under test ends its connections. A machine with power accepts a
- * connection even while its process is suspended.
+ * The simulated network: machines, ports and links. A cut link delays bytes, as with TCP, and only
+ * a timeout in the code under test closes its connections. A powered machine accepts connections
+ * even while its process is suspended.
  */
 import type { ByteStream, Network, Port, PortOptions } from '../rpc/byte-stream.js'
 import type { Listening } from '../rpc/types.js'
@@ -12,7 +12,7 @@ import type { SimProcess } from './runtime.js'
 import { type Links, SimStream, type StreamOwner, systemError } from './stream.js'
 import type { Uplink } from './uplink.js'
 
-/** Time between two attempts of the system to connect. */
+/** The interval at which the kernel retransmits a SYN. */
 const SYN_MS = 1_000
 const FIRST_OWN_PORT = 32_768
 
@@ -21,9 +21,9 @@ export interface NetworkPlan {
   /** The part of the latency that varies. Default: half. */
   readonly jitterMs?: number
   readonly bytesPerMs: number
-  /** Unread bytes from which a writer has to wait. */
+  /** A writer is blocked while more than this many bytes are unread. */
   readonly bufferBytes: number
-  /** How often a reader gets only the beginning of what has arrived. */
+  /** The probability that a read returns only a prefix of the available bytes. */
   readonly splitRate: number
 }
 
@@ -34,18 +34,18 @@ export class SimNetwork implements Links {
   readonly streams: Set<SimStream> = new Set()
   /** Machines without power. */
   readonly off: Set<string> = new Set()
-  /** By machine: how many bytes its processes read in a millisecond, if they are slow. */
+  /** The read rate of each slow machine, in bytes per ms. */
   readonly slow: Map<string, number> = new Map()
-  /** By machine, if its bandwidth to the other members is limited. */
+  /** The uplink of each machine whose bandwidth to other members is limited. */
   readonly uplinks: Map<string, Uplink> = new Map()
-  /** Host names that lead new connections to another machine than the one of that name. */
+  /** DNS overrides. Any other host name resolves to the machine of the same name. */
   readonly hosts: Map<string, string> = new Map()
   readonly dns: SimDns
   /** By `machine:port`. */
   readonly #ports = new Map<string, SimPort>()
-  /** Pairs of sender and receiver. */
+  /** The links that are cut, each in one direction. */
   readonly #cuts = new Set<{ readonly from: string; readonly to: string }>()
-  /** By machine: the connections to it whose first packet was lost. */
+  /** For each machine, the incoming connections whose first SYN was lost. */
   readonly #delayed = new Map<string, { readonly since: number; readonly at: number }[]>()
   #ownPort = FIRST_OWN_PORT
 
@@ -55,7 +55,7 @@ export class SimNetwork implements Links {
     this.dns = new SimDns(world, this.hosts)
   }
 
-  /** The network as this process on this machine has it. */
+  /** Returns the network interface for a process on this machine. */
   of(machine: string, process: SimProcess): Network {
     const owner = { machine, process }
     const { resolver } = this.dns.poolOf(owner)
@@ -100,7 +100,7 @@ export class SimNetwork implements Links {
     return true
   }
 
-  /** Whether a connection to this machine was dialled before that moment, and opened after it. */
+  /** Whether a connection to this machine was dialled before `moment`, and opened after it. */
   wasOpenedAcross(to: string, moment: number): boolean {
     return (this.#delayed.get(to) ?? []).some(({ since, at }) => since <= moment && moment <= at)
   }
@@ -115,7 +115,7 @@ export class SimNetwork implements Links {
     return latencyMs - jitterMs + this.world.exponential(jitterMs)
   }
 
-  /** The system closes the connections of a process that has ended. Without power it says nothing. */
+  /** Closes an exited process's connections. After a power loss, the peers are not notified. */
   ended(process: SimProcess, how: 'process' | 'power'): void {
     for (const [address, port] of this.#ports)
       if (port.owner.process === process) this.#ports.delete(address)
@@ -144,14 +144,14 @@ export class SimNetwork implements Links {
   }
 }
 
-/** Speaks HTTP/2 without TLS, and nothing else. */
+/** A listening port that supports only HTTP/2 without TLS. */
 class SimPort implements Port {
   address: Listening | null = null
   readonly owner: StreamOwner
   readonly #options: PortOptions
   readonly #all: Map<string, SimPort>
   readonly #streams = new Set<ByteStream>()
-  /** Those that have sent nothing yet. */
+  /** The accepted connections that have not sent anything yet. */
   readonly #silent = new Set<ByteStream>()
   #onDrained: () => void = () => {}
 

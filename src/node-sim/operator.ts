@@ -1,4 +1,4 @@
-/** Adds, promotes, removes and replaces members as the manual says, and brings back disks that it should not. */
+/** A simulated operator who changes a Raft cluster's members, and restarts some from bad disks. */
 import { randomBytes } from 'node:crypto'
 import { latin1Decode } from '../base/latin1.js'
 import type { Client } from '../client/client.js'
@@ -20,7 +20,7 @@ export class Operator {
   readonly #cluster: Cluster
   readonly #etcd: EtcdClient
   readonly #quorate: Client
-  /** Machines that were ever used. */
+  /** The number of machines that have been used so far. */
   #machines: number
 
   constructor(cluster: Cluster) {
@@ -30,7 +30,7 @@ export class Operator {
     this.#machines = cluster.plan.members
   }
 
-  /** One change at a time, each to its end. */
+  /** Makes membership changes one at a time, until the faults end. */
   async work(): Promise<void> {
     const cluster = this.#cluster
     const { members } = cluster
@@ -53,7 +53,7 @@ export class Operator {
     return members.find(({ peerURLs }) => peerURLs.includes(peerUrl)) ?? null
   }
 
-  /** Sends a change. No list of members in these runs is too long. */
+  /** Sends a membership change. In these runs it must never be rejected as too long. */
   async #change(what: string, send: () => Promise<unknown>): Promise<void> {
     this.#cluster.world.tell(() => `operator: ${what}`)
     const answer = await attempt(send)
@@ -95,7 +95,7 @@ export class Operator {
       const replica = member.node?.replica
       const { voters = [], votersOutgoing = [] } =
         replica?.running?.driver.coreStatus.configuration ?? {}
-      // Until the joint configuration is left, the former majority is needed as well.
+      // A joint configuration still needs a majority of the old voters.
       const isVoter = voters.includes(member.node?.name ?? '') && votersOutgoing.length === 0
       return isVoter && (await this.#listed(member))?.isLearner === false
     })
@@ -106,7 +106,7 @@ export class Operator {
     )
   }
 
-  /** A member misses the addition, and returns when the new member leads. */
+  /** Adds a member while `absent` is down, and restarts `absent` once the new member leads. */
   async #addWithout(absent: Member): Promise<void> {
     const cluster = this.#cluster
     absent.isSupervised = false
@@ -133,7 +133,7 @@ export class Operator {
       await this.#change(`remove ${member.label}`, () => this.#etcd.memberRemove(listed.ID))
       return true
     })
-    // It may run on, and must disturb nobody.
+    // The removed member may keep running, and must not disrupt the cluster.
     giveUp(cluster, member)
     cluster.mark('member-removed')
   }
@@ -155,7 +155,7 @@ async function withoutToken(cluster: Cluster, member: Member): Promise<void> {
   cluster.mark('token-needed')
 }
 
-/** Starts a member whose disk has forgotten promises, twice. It must end before it serves. */
+/** Starts a member whose disk has lost synced data, twice. It must exit before it serves. */
 async function requireRefusal(cluster: Cluster, member: Member, why: string): Promise<true> {
   cluster.world.tell(() => `operator: starts ${member.label} ${why}`)
   giveUp(cluster, member)
@@ -167,7 +167,7 @@ async function requireRefusal(cluster: Cluster, member: Member, why: string): Pr
       return member.process === null
     })
     const { error } = member
-    // An added member with an empty disk asks to join again, and is rejected as nobody's.
+    // An added member with an empty disk tries to join again, which fails with another error.
     const isRefused =
       error?.exitCode === DATA_REFUSED || (member.config.joins === true && error !== null)
     check(isRefused, 'refused', () => `${member.label}: ${error?.message}`)
@@ -175,10 +175,10 @@ async function requireRefusal(cluster: Cluster, member: Member, why: string): Pr
   return true
 }
 
-// Each of these returns whether the member is lost.
+// Each of the following faults returns whether the member has to be replaced.
 
 async function wipe(cluster: Cluster, member: Member): Promise<boolean> {
-  // Otherwise it reaches nobody in its flags, and waits for them.
+  // Without another initial member, it would wait forever for the peers in its flags.
   if (!cluster.members.some((one) => one !== member && one.config.joins !== true)) return false
   member.kill('process')
   member.disk.files.wipe()
@@ -192,7 +192,7 @@ async function restoreCopy(cluster: Cluster, member: Member): Promise<boolean> {
   member.kill('process')
   const copy = member.disk.files.snapshotImage()
   member.start()
-  // Only members that have met the later start can tell the copy.
+  // Peers can detect the stale copy only if they have seen a later start of the member.
   await cluster.until(`${member.label} meets the others`, () =>
     cluster.members.every((other) => {
       const met = other.disk.files.content(`${DATA_DIR}/peers.json`)
@@ -218,7 +218,7 @@ async function loseLogEnd(cluster: Cluster, member: Member): Promise<boolean> {
   return false
 }
 
-/** Returns false if the commit mark would not show it. */
+/** Returns false, and changes nothing, if the commit mark would not reveal the loss. */
 async function loseSecond(cluster: Cluster, member: Member): Promise<boolean> {
   const { process, node, disk } = member
   const { files } = disk

@@ -1,4 +1,4 @@
-/** A node builds its paths with `node:path`, so on Windows they reach the simulated disk with backslashes. */
+/** Normalizes paths for the simulated disk. On Windows, `node:path` produces backslashes. */
 import type { Done, File } from '../wal/file-system.js'
 import { MemoryFileSystem } from '../wal/memory-file-system.js'
 

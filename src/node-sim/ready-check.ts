@@ -1,4 +1,4 @@
-/** Checks that a new process is ready only with what its cluster had committed before it started. */
+/** Checks that a restarted member is not ready until it has applied all earlier commits. */
 import { quorum } from '../consensus/pbft/quorum.js'
 import { check } from '../sim/checkers/violation.js'
 import type { Cluster } from './cluster.js'
@@ -8,7 +8,7 @@ const LOOK_MS = 10
 
 export async function checkReadiness(cluster: Cluster, member: Member): Promise<void> {
   const { process, label } = member
-  // A copy may become a cluster of its own.
+  // A copy of a member may form a separate cluster, so it is not checked.
   if (!cluster.members.includes(member)) return
   const least = committedWithout(cluster, member)
   for (; least > 0 && member.process === process; await cluster.sleep(LOOK_MS)) {
@@ -20,7 +20,7 @@ export async function checkReadiness(cluster: Cluster, member: Member): Promise<
   }
 }
 
-/** Over PBFT: the index that one of any Q-1 others has on disk. A Byzantine one may report 0. */
+/** Over PBFT, any Q-1 peers include one with this index. A Byzantine peer may report 0. */
 function committedWithout({ members, plan }: Cluster, member: Member): number {
   const indices = members
     .filter((one) => one !== member)

@@ -1,6 +1,6 @@
 /**
- * Adds a PBFT replica or replaces a key as the manual says. It also signs a change that it never
- * submits, and starts the new replica again after its disk is lost.
+ * A simulated operator who adds a PBFT replica or replaces a key. It also signs a change that it
+ * never submits, and restarts the new replica with an empty disk.
  */
 import { randomBytes } from 'node:crypto'
 import { present } from '../base/assert.js'
@@ -20,13 +20,13 @@ import { CLIENT_PORT, type Member, PEER_PORT } from './member.js'
 import { giveUp } from './operator.js'
 import { showUnordered } from './unordered-change.js'
 
-/** Peers connect again within this time. */
+/** Long enough for all peers to reconnect and see the false change. */
 const SHOWN_MS = 1_000
 
 export class ReplicaOperator {
   readonly #cluster: Cluster
   readonly #initial: PbftKeys
-  /** As in the newest cluster file. */
+  /** The keys of the newest cluster file. */
   readonly #keys: ReplicaKeys
 
   constructor(cluster: Cluster) {
@@ -44,11 +44,11 @@ export class ReplicaOperator {
     const member = await this.#giveKey(client, n, members[n - 1])
     if (world.chance(0.3)) return
     await wipe(cluster, member)
-    // A lost replica would hold the version of the machine back.
+    // A lost replica would block upgrades of the state machine's version.
     if (!cluster.isOver || plan.load === 'journal') await this.#giveKey(client, n)
   }
 
-  /** Has a new key for machine `n` ordered, and returns the files of that replica. */
+  /** Commits a new key for the replica on machine `n`, and returns that replica's key settings. */
   async orderKey(client: Client, n: number): Promise<PbftKeys> {
     const { signer, change } = this.#sign(n)
     await this.#order(client, change)
@@ -82,7 +82,7 @@ export class ReplicaOperator {
     return { signer, change: { ...body, signatures } }
   }
 
-  /** A replica that believes the change ends, which fails the run. */
+  /** Advertises an uncommitted change. A replica that accepts it exits, which fails the run. */
   async #signOnly(): Promise<void> {
     const cluster = this.#cluster
     const { world, members } = cluster
@@ -98,7 +98,7 @@ export class ReplicaOperator {
     await end()
   }
 
-  /** Resolves with the new replica when it is ready. `former` misses the change, and returns. */
+  /** Resolves with the new replica once it is ready. `former` misses the change, then restarts. */
   async #giveKey(client: Client, n: number, former?: Member): Promise<Member> {
     const cluster = this.#cluster
     const { members } = cluster
@@ -128,7 +128,7 @@ export class ReplicaOperator {
     members.push(member)
     void probe(cluster, member)
     member.start()
-    // Peers may have recorded a start that ends before it has formed.
+    // Peers may record a start that is killed before the replica has joined.
     await cluster.sleep(cluster.world.exponential(150))
     if (cluster.world.chance(0.5)) member.kill('process')
     member.start()
@@ -153,7 +153,7 @@ function isReady({ node }: Member): boolean {
   return node?.status.notReady() === null
 }
 
-/** The empty directory has some starts that no peer sees. Its core must never run. */
+/** Wipes the disk, and starts the replica in isolation before it reconnects. It must never run. */
 async function wipe(cluster: Cluster, member: Member): Promise<void> {
   const { world, network, members } = cluster
   world.tell(() => `operator: starts ${member.label} with an empty disk`)

@@ -1,4 +1,4 @@
-/** DNS as a process has it: a small pool of lookups, in which one that hangs makes others wait. */
+/** Simulated DNS. Each process has a small thread pool, so a hanging lookup delays others. */
 import { REST_MS, Resolver } from '../rpc/resolver.js'
 import { check } from '../sim/checkers/violation.js'
 import type { World } from '../sim/world.js'
@@ -9,12 +9,11 @@ import { type StreamOwner, systemError } from './stream.js'
 const POOL_SIZE = 2
 const ANSWER_MS = 0.5
 
-/** Lookups of these names get no answer from the server. */
+/** An outage in which the DNS server does not respond for some names. */
 interface Silence {
   readonly covers: (host: string) => boolean
-  /** After so long a lookup fails. */
   readonly timeoutMs: number
-  /** Each lets a lookup that hangs ask again. */
+  /** Callbacks that retry the hanging lookups when the outage ends. */
   readonly onEnd: (() => void)[]
 }
 
@@ -22,12 +21,12 @@ export class SimDns {
   readonly #world: World
   readonly #hosts: ReadonlyMap<string, string>
   readonly #silences = new Set<Silence>()
-  /** For each name, when its last lookup that hung times out. */
+  /** For each name, the time at which its last hanging lookup times out. */
   readonly #hungUntil = new Map<string, number>()
   /** The clients share one simulated process, but each machine has its own pool. */
   readonly #pools = new WeakMap<SimProcess, Map<string, LookupPool>>()
 
-  /** `hosts`: the names that lead to another machine than the one of that name. */
+  /** `hosts` overrides the default, by which a name resolves to the machine of the same name. */
   constructor(world: World, hosts: ReadonlyMap<string, string>) {
     this.#world = world
     this.#hosts = hosts
@@ -40,7 +39,7 @@ export class SimDns {
     return pool
   }
 
-  /** Returns a function that ends it. Lookups that still wait then get their late answer. */
+  /** Starts an outage, and returns a function that ends it. Pending lookups then succeed. */
   silence(covers: Silence['covers'], timeoutMs: number): () => void {
     const silence: Silence = { covers, timeoutMs, onEnd: [] }
     this.#silences.add(silence)
@@ -50,7 +49,7 @@ export class SimDns {
     }
   }
 
-  /** Whether a process may have used its last answer for the name instead of a new one. */
+  /** Whether a process may have used a cached address for this name, because a lookup hung. */
   hasHung(host: string, since: number): boolean {
     return (this.#hungUntil.get(host) ?? Number.NEGATIVE_INFINITY) + REST_MS >= since
   }
@@ -76,7 +75,7 @@ export class SimDns {
 }
 
 export class LookupPool {
-  /** The production code, on top of this pool. */
+  /** The production resolver, which uses this pool for its lookups. */
   readonly resolver: Resolver = new Resolver((host) => this.lookUp(host))
   readonly #process: SimProcess
   readonly #dns: SimDns
@@ -98,7 +97,7 @@ export class LookupPool {
         this.#dns.ask(host, (machine) => {
           this.#free++
           this.#next()
-          // In an event of its own, as an event belongs to one process.
+          // The result needs a separate event, because each event belongs to one process.
           this.#process.after(0, () => {
             this.#hosts.delete(host)
             if (machine === null) reject(systemError('EAI_AGAIN'))

@@ -1,20 +1,20 @@
-/** One end of a simulated TCP connection. Bytes arrive in order, in any pieces, or not at all. */
+/** One end of a simulated TCP connection. Bytes arrive in order, in arbitrary chunks, or never. */
 import type { ByteStream, Reached, StreamClock } from '../rpc/byte-stream.js'
 import type { World } from '../sim/world.js'
 import type { NetworkPlan } from './network.js'
 import type { SimProcess } from './runtime.js'
 import type { Uplink } from './uplink.js'
 
-/** Bytes that were lost are sent again after this time, which doubles up to the second value. */
+/** The bounds of the retransmission timeout, which doubles after each loss. */
 const AGAIN_MS_MIN = 200
 const AGAIN_MS_MAX = 3_200
-/** As much as Node reads at once. */
+/** Node's read buffer size. */
 const READ_BYTES_MAX = 64 * 1024
-/** A slow reader reads this often. */
+/** The interval between two reads of a slow reader. */
 const SLOW_READ_MS = 20
-/** A large write arrives in pieces, or a slow link would look like a silent one. */
+/** A large write is split into chunks of this duration, or a slow link would look silent. */
 const PIECE_MS_MAX = 20
-/** Kind of fact in the hash of a run. */
+/** Identifies deliveries in the trace hash. */
 const DELIVERED = 101
 
 export interface StreamOwner {
@@ -33,7 +33,7 @@ export interface Links {
 }
 
 interface Piece {
-  /** Null: the sender has ended. */
+  /** Null marks the end of the stream. */
   readonly bytes: Buffer | null
   readonly arrivesAt: number
 }
@@ -55,14 +55,14 @@ export class SimStream implements ByteStream {
   drains = 0
   readonly #links: Links
   #peer: SimStream | null = null
-  /** What the peer has not read yet. While there is any, one event is on its way to deliver it. */
+  /** Chunks that the peer has not read. While there are any, one delivery event is scheduled. */
   readonly #unread: Piece[] = []
   #unreadBytes = 0
   #againMs = AGAIN_MS_MIN
   #hasEnded = false
-  /** Its machine does not know it any more, and resets the peer if that sends something. */
+  /** The machine has lost this connection's state, and responds to any packet with a reset. */
   #isForgotten = false
-  /** Something on the way drops its bytes, and tells nobody. */
+  /** The network silently drops this connection's bytes. */
   #isDropped = false
   #onData: (bytes: Buffer) => void = () => {}
   #onDrain: () => void = () => {}
@@ -117,7 +117,7 @@ export class SimStream implements ByteStream {
     if (this.isClosed) return
     this.isClosed = true
     this.#links.streams.delete(this)
-    // The system still sends what it has accepted.
+    // The kernel still sends the bytes that it has buffered.
     this.end()
     this.owner.process.after(0, () => {
       for (const callback of this.#onClose) callback(error ?? null)
@@ -126,7 +126,7 @@ export class SimStream implements ByteStream {
 
   holdProcess(): void {}
 
-  /** Its machine has lost power. The peer's end stays open. */
+  /** Simulates a power loss of this machine. The peer's end stays open. */
   vanish(): void {
     this.#isDropped = true
     this.#isForgotten = true
@@ -138,13 +138,13 @@ export class SimStream implements ByteStream {
     for (const end of [this, this.#peer]) if (end !== null) end.#isDropped = true
   }
 
-  /** Both ends get an error, and what is on its way is lost. */
+  /** Both ends get an error, and the bytes in flight are lost. */
   reset(): void {
     this.drop()
     for (const end of [this, this.#peer]) end?.destroy(systemError('ECONNRESET'))
   }
 
-  /** Only connections between machines that both have one use it. */
+  /** A connection uses the sender's uplink only if the receiver also has one. */
   get #uplink(): Uplink | undefined {
     const { uplinks } = this.#links
     return uplinks.has(this.#peer?.owner.machine ?? '')
@@ -189,7 +189,7 @@ export class SimStream implements ByteStream {
 
   #beRead(peer: SimStream): void {
     if (peer.isClosed) return
-    // Node ends a socket whose other side has ended.
+    // Node closes a socket when the peer has closed its side.
     if (this.#unread[0]?.bytes === null) return peer.destroy()
     const { world, slow, plan } = this.#links
     const bytesPerMs = slow.get(peer.owner.machine)
@@ -202,11 +202,11 @@ export class SimStream implements ByteStream {
     }
     world.mark(DELIVERED, bytes.length, 0, bytes.subarray(-64))
     peer.#onData(bytes)
-    // As the next read of a process does.
+    // A real socket reuses its read buffer, so the receiver must not keep these bytes.
     bytes.fill(0xff)
   }
 
-  /** Removes what has arrived, or its beginning. */
+  /** Removes and returns the bytes that have arrived, or a prefix of them. */
   #take(bytesMax: number): Buffer {
     const { world, plan } = this.#links
     let left = world.chance(plan.splitRate) ? world.int(1, Math.min(bytesMax, 200)) : bytesMax

@@ -1,4 +1,4 @@
-/** A Byzantine replica that passes a signed change off as made, to its peers and to clients. */
+/** A Byzantine replica that presents a signed but uncommitted key change as committed. */
 import { randomBytes } from 'node:crypto'
 import { present } from '../base/assert.js'
 import { EMPTY, toHex } from '../base/bytes.js'
@@ -15,7 +15,7 @@ import { streaming, unary } from '../rpc/types.js'
 import type { Cluster } from './cluster.js'
 import { CLIENT_PORT, type Member, PEER_PORT } from './member.js'
 
-/** Takes the place of the member's process. Resolves with a function that makes it honest again. */
+/** Replaces the member's process with a fake. Resolves with a function that restores the member. */
 export async function showUnordered(
   cluster: Cluster,
   member: Member,
@@ -63,7 +63,7 @@ export async function showUnordered(
   }
 }
 
-/** Returns none, or one with the checkpoints that a single key can make. */
+/** Returns no proof, or one whose checkpoints are all signed with this member's key. */
 function falseProofs(cluster: Cluster, { config }: Member, change: KeyChange): EpochProof[] {
   const end = { change, state: toHex(randomBytes(32)) }
   const digest = toHex(nodeSuite.digest(lastStateBytes(end)))

@@ -10,12 +10,11 @@ interface Packet {
 }
 
 export class Uplink {
-  /** Since the start of the run. */
   sentBytes = 0
   readonly packetBytes: number
   readonly #world: World
   readonly #bytesPerMs: number
-  /** By connection, in round-robin order. */
+  /** The packet queue of each connection, in round-robin order. */
   readonly #queues = new Map<object, Packet[]>()
 
   constructor(world: World, bytesPerMs: number) {

@@ -1,6 +1,6 @@
 /**
- * A faulty PBFT replica without a plan. It mutates the messages that its node sends or has received,
- * signs what it can, and sends the bytes over the node's own connections.
+ * A faulty PBFT replica that fuzzes the protocol. It mutates the messages that its node sends or
+ * receives, signs what it can, and sends the bytes over the node's own connections.
  */
 import { present } from '../../base/assert.js'
 import { EMPTY } from '../../base/bytes.js'
@@ -19,7 +19,7 @@ import { Forger } from './forger.js'
 import { Mutator } from './mutator.js'
 import type { Parties } from './parties.js'
 
-/** Messages of each type that are kept to be mutated later. A random one is dropped. */
+/** The number of messages of each type that are kept for mutation. A random one is evicted. */
 const CORPUS_MAX = 24
 const BURST_MAX = 8
 
@@ -32,7 +32,7 @@ export class Adversary {
   readonly #onSent: () => void
   readonly #mutator: Mutator
   readonly #corpus = new Map<Message['type'], Message[]>()
-  /** Share of its node's messages that it mutates. With few, it stays primary for longer. */
+  /** The share of outgoing messages that are mutated. With few, it stays the primary longer. */
   readonly #mutatedShare: number
   #controlled: { readonly member: Member; readonly forger: Forger; readonly send: Send } | null =
     null
@@ -84,7 +84,7 @@ export class Adversary {
     const peers = members.filter((one) => one !== member).map(({ config }) => config.name)
     const targets = world.chance(0.6) ? peers : peers.filter(() => world.chance(0.5))
     this.#recordClusterCommand()
-    // Any replica may forward requests at any time, so these get furthest into the others.
+    // Any replica may forward requests at any time, so a Forward passes the most checks.
     const type = world.chance(0.4) ? 'Forward' : cluster.one(...this.#corpus.keys())
     const messages = present(this.#corpus.get(type))
     member.process?.after(0, () => {
@@ -125,7 +125,7 @@ export class Adversary {
     if (requests.length > 0) this.#keep({ type: 'Forward', requests })
   }
 
-  /** Normal traffic has too few of these requests to learn them from. */
+  /** Adds votes and administrative commands to the corpus, since normal traffic has too few. */
   #recordClusterCommand(): void {
     const cluster = this.#cluster
     const { member, forger } = present(this.#controlled)

@@ -1,6 +1,6 @@
 /**
- * Clients use a PBFT cluster in which the adversary holds one replica's key and one client's. The
- * correct replicas have to serve them beside it, without it, and after they have all restarted.
+ * The `adversary` workload. The adversary holds one replica key and one client key. The correct
+ * replicas must serve clients during the attack, after it, and after they have all restarted.
  */
 import { randomBytes } from 'node:crypto'
 import { present } from '../../base/assert.js'
@@ -25,9 +25,9 @@ import { Parties } from './parties.js'
 
 /** The keys that the adversary's client may write, in the runs in which it is a user. */
 const OWN_PREFIX = '/adversary/'
-/** So many writes in a row count as progress. One may slip between two view changes. */
+/** Progress requires several consecutive writes, as one may succeed between two view changes. */
 const WRITES_IN_A_ROW = 3
-/** Sent when the adversary has seen the most, and no restart can hide their effect. */
+/** Final bursts, sent when the corpus is largest and no restart can hide their effect. */
 const LAST_BURSTS = 80
 const RECORDER_BYTES = 256 * 1024
 
@@ -136,7 +136,7 @@ export class AdversaryLoad {
       }
   }
 
-  /** Continues after the other faults have ended, for as long as its node runs. */
+  /** The attack continues after the other faults have ended, as long as the faulty node runs. */
   async #attack(): Promise<void> {
     const cluster = this.#cluster
     const pauseMs = cluster.one(60, 200)
@@ -223,7 +223,7 @@ export class AdversaryLoad {
     cluster.mark('member-replaced')
   }
 
-  /** A client of etcd's API trusts its node, so it gets the correct ones only. */
+  /** An etcd client trusts its endpoint, so it connects only to correct replicas. */
   #etcd(machine: string): EtcdClient {
     const endpoints = this.#correct.map(({ endpoint }) => endpoint)
     return new EtcdClient({ endpoints, dial: this.#cluster.dialFrom(machine) })

@@ -5,11 +5,11 @@
 import { concat, EMPTY } from '../../base/bytes.js'
 import { chance, nextInt, pick, type RandomState, shuffled } from '../../base/random.js'
 
-/** Observed values that are kept for each field name and shape. The oldest is dropped. */
+/** The number of values that are kept for each field name and shape. The oldest is evicted. */
 const SAMPLES_MAX = 16
-/** The largest is more than any request may have. */
+/** The largest padding exceeds the size limit of a request. */
 const PADDING_BYTES = [1, 16, 8 * 1024, 3 * 1024 * 1024]
-/** Each run draws one for each field name, so that it tries a few fields in depth. */
+/** Each run draws a weight for each field name, so that it tests a few fields in depth. */
 const FIELD_WEIGHTS = [1, 1, 1, 8]
 
 export class Mutator {
@@ -104,7 +104,7 @@ export class Mutator {
     )
   }
 
-  /** Changes a field, or adds or removes one in which the record differs from another of its kind. */
+  /** Changes a field, or adds or removes one by comparison with another record of the same kind. */
   #record(record: Readonly<Record<string, unknown>>, field: string): object {
     const sample = this.#sample(field)
     const other = isRecord(sample) && field !== '' ? sample : record

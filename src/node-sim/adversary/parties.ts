@@ -24,7 +24,7 @@ const ROLE_PREFIX = 'change-'
 const FORBIDDEN = [encodeCommand(CommandTag.AUTH_DISABLE, EMPTY)]
 
 export class Parties {
-  /** The caller raises it once the next epoch has begun. */
+  /** The current epoch. The caller increments it when a new one begins. */
   epoch = 0
   readonly #cluster: Cluster
   readonly #signers: readonly Member[]
@@ -39,7 +39,7 @@ export class Parties {
     this.#signers = correct.slice(0, quorum(cluster.members.length))
   }
 
-  /** Each change replaces the role of the one before, so a lost or repeated change leaves a trace. */
+  /** Each change replaces the previous one's role, so a lost or repeated change is detectable. */
   async applyChange(client: Client): Promise<void> {
     const cluster = this.#cluster
     const number = this.#appliedCount + 1

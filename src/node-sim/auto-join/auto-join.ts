@@ -1,6 +1,6 @@
 /**
- * Installs a Raft cluster of nodes that join by themselves, and then wipes, doubles, scales and
- * removes them. No step waits for the cluster to get over the one before, and nobody adds a member.
+ * Bootstraps an auto-join Raft cluster, and then wipes, duplicates, scales and removes its nodes.
+ * No step waits for the cluster to recover from the previous one, and nobody runs `member add`.
  */
 import { shuffled } from '../../base/random.js'
 import type { Client } from '../../client/client.js'
@@ -38,7 +38,7 @@ type Kind = (typeof AUTO_JOIN_FAULTS)[number]
 
 /** Long enough for connections to time out, and for a replacement after that. */
 const DOUBLED_MS_MAX = 14_000
-/** How long a fault waits for its moment. A first installation takes the longest. */
+/** The maximum wait for a fault's trigger condition. The bootstrap takes the longest. */
 const WAIT_MS_MAX = 12_000
 
 export class AutoJoin {
@@ -58,7 +58,7 @@ export class AutoJoin {
     this.#quorate = cluster.quorate('operator')
   }
 
-  /** Resolves when the wanted nodes vote, and are the only ones left among the cluster's members. */
+  /** Resolves when exactly the wanted nodes are members, and all of them are voters. */
   async run(): Promise<void> {
     const [cluster, fleet] = [this.#cluster, this.#fleet]
     const { world } = cluster
@@ -100,7 +100,7 @@ export class AutoJoin {
     this.#struck.set(kind, (this.#struck.get(kind) ?? 0) + 1)
   }
 
-  /** Returns whether the moment has come. */
+  /** Returns whether the condition held before the timeout. */
   async #waitFor(hasCome: () => boolean): Promise<boolean> {
     const { world } = this.#cluster
     const until = world.now + WAIT_MS_MAX
@@ -138,7 +138,7 @@ export class AutoJoin {
     await cluster.until('the cluster forms', () => this.#etcd.get('/').then(() => true))
   }
 
-  /** Some commands are ended half way. The operator repeats them until the cluster has had a leader. */
+  /** Retries `quorate init` until the cluster has had a leader. Some attempts are interrupted. */
   async #initUntilFormed(): Promise<void> {
     const [cluster, fleet] = [this.#cluster, this.#fleet]
     await cluster.sleep(cluster.one(0, cluster.world.int(0, 8_000)))
@@ -152,7 +152,7 @@ export class AutoJoin {
     }
   }
 
-  /** By mistake, and perhaps while most disks are lost. Some peer has a member's directory. */
+  /** Runs `init` again by mistake, perhaps with most disks lost. One member keeps its directory. */
   async #repeatInit(at: Member): Promise<void> {
     const fleet = this.#fleet
     fleet.inits++
@@ -185,7 +185,7 @@ export class AutoJoin {
     return true
   }
 
-  /** The empty nodes may not even hear from those that are left. */
+  /** Wipes a majority. The surviving members may also be cut off from the empty nodes. */
   async #wipeMajority(): Promise<void> {
     const { world } = this.#cluster
     const { peers, size } = this.#fleet
@@ -196,7 +196,7 @@ export class AutoJoin {
     await this.#cluster.pause(3_000)
   }
 
-  /** Strikes when the node has been added, or when its files begin to change. */
+  /** Wipes or crashes a node just after it is added, or when its files begin to change. */
   async #interruptJoin(member: Member): Promise<void> {
     const cluster = this.#cluster
     const { uid } = identityOf(member.disk)
@@ -234,7 +234,7 @@ export class AutoJoin {
     }
   }
 
-  /** The node starts once without its volume, which is back before or after it was replaced. */
+  /** Starts the node without its volume, and returns the volume before or after a replacement. */
   async #swapVolume(member: Member): Promise<void> {
     const [cluster, fleet] = [this.#cluster, this.#fleet]
     if (!fleet.mayLose([member])) return
@@ -248,7 +248,7 @@ export class AutoJoin {
     fleet.putBack(volume)
   }
 
-  /** A second process has the member's name for a while. An address that they share leads to either. */
+  /** Runs a second process with the member's name. A shared address may resolve to either. */
   async #double(member: Member, hasOwnAddress: boolean, ms?: number): Promise<void> {
     const [cluster, fleet] = [this.#cluster, this.#fleet]
     const { world, network, members } = cluster
@@ -269,7 +269,7 @@ export class AutoJoin {
     network.hosts.delete(member.machine)
   }
 
-  /** Nodes that are no longer wanted keep their directories, and some of them run on. */
+  /** Scales the cluster. Removed nodes keep their directories, and some keep running. */
   async #scale(size: number): Promise<void> {
     const [cluster, fleet] = [this.#cluster, this.#fleet]
     const { leaving, unwanted } = this.#checks
@@ -298,7 +298,7 @@ export class AutoJoin {
       await this.#interruptJoin(cluster.one(...added))
   }
 
-  /** `member remove`, while the node runs on. */
+  /** Runs `member remove` while the node keeps running. */
   async #remove(member: Member): Promise<void> {
     const { name } = member.config
     if (this.#wanted.length < 3) return

@@ -1,7 +1,7 @@
 /**
- * The machines of nodes that join by themselves, with their settings and volumes. A volume that is
- * taken away is kept, and returns only if the cluster has no majority without it. So every run can
- * end with a cluster that serves, and has to show all its writes.
+ * The machines, settings and volumes of an auto-join cluster. A removed volume is kept, and is
+ * restored if the cluster has no majority without it. Every run can therefore end with a working
+ * cluster, which must have all acknowledged writes.
  */
 import type { Configuration } from '../../consensus/contract.js'
 import { addedAt, type NodeId } from '../../consensus/ids.js'
@@ -17,7 +17,7 @@ import { type Member, PEER_PORT } from '../member.js'
 import { JOINING_MACHINES } from '../plan.js'
 import type { JoinChecks } from './checks.js'
 
-/** So long the empty nodes are left with a cluster that has lost its majority. */
+/** The range of times for which a cluster stays without its majority. */
 const LOST_MS = [3_000, 15_000] as const
 
 export interface Volume {
@@ -27,12 +27,12 @@ export interface Volume {
 }
 
 export class Fleet {
-  /** One for each name. */
+  /** One machine for each member name. */
   readonly machines: readonly Member[]
-  /** The first so many are the configured peers. */
+  /** The number of machines, from the first on, that are configured as peers. */
   size: number
   bootstraps = true
-  /** The runs of `quorate init` that have not ended. */
+  /** The number of `quorate init` commands that may still take effect. */
   inits = 0
   readonly #cluster: Cluster
   readonly #checks: JoinChecks
@@ -55,7 +55,7 @@ export class Fleet {
     return this.machines.slice(0, this.size)
   }
 
-  /** Each peer gets the settings at its next start. The others keep those that they had. */
+  /** Updates the peers' settings for their next start. Other machines keep their old settings. */
   configure(): void {
     for (const member of this.peers) member.config = { ...member.config, ...this.#settings() }
   }
@@ -79,9 +79,8 @@ export class Fleet {
   }
 
   /**
-   * Whether empty nodes may take the place of these. With `bootstrap` left on, or while `init` runs,
-   * peers that are all empty cannot be told from a first installation. So one of them has to keep a
-   * member's directory.
+   * Whether these members may be wiped. With `bootstrap` enabled, or while `init` runs, peers that
+   * are all empty look like a new installation. One of them must therefore keep its directory.
    */
   mayLose(lost: readonly Member[]): boolean {
     this.#checks.look()
@@ -94,7 +93,7 @@ export class Fleet {
     })
   }
 
-  /** Runs `quorate init` against one peer. Resolves with null if it has failed, or was ended. */
+  /** Runs `quorate init` against one peer. Resolves with null if it fails or times out. */
   async init(at: Member, timeoutMs: number): Promise<InitResult['outcome'] | null> {
     const cluster = this.#cluster
     this.inits++
@@ -108,12 +107,12 @@ export class Fleet {
       return { outcome: null, message: error.message }
     })
     cluster.world.tell(() => `init at ${at.label}: ${result.message}`)
-    // What it has granted outlasts it.
+    // The command's permits stay valid for a while after it exits.
     void cluster.sleep(GRANT_MS).then(() => this.inits--)
     return result.outcome
   }
 
-  /** Ends the process, and leaves its machine with an empty disk. */
+  /** Kills the process, and leaves its machine with an empty disk. */
   takeVolume(from: Member): Volume {
     this.#checks.look()
     from.kill(this.#cluster.one('process', 'process', 'power'))
@@ -124,7 +123,7 @@ export class Fleet {
     return volume
   }
 
-  /** Starts the machine of the volume's name with it, unless it has returned already. */
+  /** Restores the volume to the machine of its member and starts it. Does so at most once. */
   putBack(volume: Volume): void {
     const { from, image, identity } = volume
     const member = this.machines.find(({ config }) => config.name === from.config.name)
@@ -132,12 +131,12 @@ export class Fleet {
     this.#cluster.world.tell(() => `${member.label} gets the directory ${identity.uid} back`)
     this.takeVolume(member)
     member.disk.files.restoreImage(image)
-    // The cluster may know a double's directory under the double's address.
+    // The cluster may know a duplicate's directory under the duplicate's address.
     if (from !== member) this.#cluster.network.hosts.set(from.machine, member.machine)
     member.start()
   }
 
-  /** Runs until the run ends. */
+  /** Restores removed volumes, after a delay, whenever the cluster lacks a majority. */
   async restoreMajorities(): Promise<void> {
     const cluster = this.#cluster
     for (; ; await cluster.sleep(200)) {
@@ -150,7 +149,7 @@ export class Fleet {
     }
   }
 
-  /** Returns the volume of a voter, if those on the machines are no majority. */
+  /** Returns a voter's removed volume if the mounted volumes do not form a majority. */
   #missed(): Volume | undefined {
     const { members } = this.#cluster
     for (const configuration of this.#deciding()) {
@@ -181,7 +180,7 @@ export class Fleet {
 function voterOf(configuration: Configuration, { uid, formed }: Volume['identity']): NodeId | null {
   const member = configuration.members.find((one) => one.uid === uid)
   if (member === undefined || !isVoter(configuration, member.id)) return null
-  // A first start can be finished only until the members change (docs/auto-join.md).
+  // An initial member can complete its bootstrap only until the first change (docs/auto-join.md).
   const isTooLate = formed !== true && addedAt(member.id) === 1 && member.details !== undefined
   return isTooLate ? null : member.id
 }

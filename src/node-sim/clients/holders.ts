@@ -1,4 +1,4 @@
-/** Clients that hold leases, locks and leadership. What one holds, it holds until it is told otherwise. */
+/** Clients that hold leases, locks and leaderships. Each must last until its loss is reported. */
 import { utf8Encode } from '../../base/utf8.js'
 import type { EtcdClient } from '../../client/etcd/client.js'
 import type { Lease } from '../../client/etcd/lease.js'
@@ -11,7 +11,7 @@ import { write } from './keys.js'
 const TTL_S = 3
 const WAIT_MS_MAX = 5_000
 
-/** A key of a lease stays while its client believes so, and goes once nobody renews the lease. */
+/** Checks that a leased key exists while its client holds the lease, and expires afterwards. */
 export async function holdLeases(cluster: Cluster, client: EtcdClient): Promise<void> {
   const { history, world } = cluster
   const expiring: Promise<unknown>[] = []
@@ -41,13 +41,13 @@ export async function holdLeases(cluster: Cluster, client: EtcdClient): Promise<
 }
 
 interface Holder {
-  /** Null if the service has chosen the key. */
+  /** The fencing token, or null if the lock or election service was used. */
   readonly token: number | null
   readonly lost: AbortSignal
   release(): Promise<unknown>
 }
 
-/** The clients that want one lock, or to lead one election. */
+/** Clients that compete for one lock or one election. */
 export class Contest {
   readonly #cluster: Cluster
   readonly #kind: 'lock' | 'election'
@@ -87,7 +87,7 @@ export class Contest {
     this.#cluster.mark(kind === 'lock' ? 'lock-held' : 'elected')
   }
 
-  /** Returns null if it has given up waiting. */
+  /** Returns null if the wait times out. */
   async #byClient(client: EtcdClient): Promise<Holder | null> {
     const waiting = new AbortController()
     void this.#cluster.sleep(WAIT_MS_MAX).then(() => waiting.abort())
@@ -102,7 +102,7 @@ export class Contest {
     }
   }
 
-  /** As clients without a library do it: a member waits in their name. */
+  /** Uses etcd's lock or election service, in which a member waits on the client's behalf. */
   async #byService(client: EtcdClient, machine: string): Promise<Holder> {
     const cluster = this.#cluster
     const lease: Lease = await client.lease(TTL_S)

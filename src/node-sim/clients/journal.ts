@@ -1,4 +1,4 @@
-/** Writes to the journal, and compares all answers and all replays with what was applied first. */
+/** Clients of the journal. Every response and replay must match the first application. */
 import { EMPTY } from '../../base/bytes.js'
 import { utf8Decode, utf8Encode } from '../../base/utf8.js'
 import type { Client } from '../../client/client.js'
@@ -9,14 +9,14 @@ import { attempt, type Cluster } from '../cluster.js'
 import { isValid, type JournalWitness } from '../journal.js'
 
 export class JournalClients implements JournalWitness {
-  /** The highest with which an entry was applied. */
+  /** The highest version with which any entry was applied. */
   version = 1
   readonly #cluster: Cluster
   readonly #versions = new Map<number, number>()
-  /** By command, in the order of the log. */
+  /** The journal line of each command, in log order. */
   readonly #lines = new Map<string, string>()
   readonly #notExecuted = new Set<string>()
-  /** The most lines that a client has heard of. */
+  /** The highest line count in any response. */
   #known = 0
   #lastId = 0
 
@@ -59,7 +59,7 @@ export class JournalClients implements JournalWitness {
       )()
   }
 
-  /** Returns whether it was acknowledged. */
+  /** Returns whether the write was acknowledged. */
   async write(client: Client, needs: number): Promise<boolean> {
     const { history, world } = this.#cluster
     const command = `${++this.#lastId} needs ${needs}`
@@ -104,7 +104,7 @@ export class JournalClients implements JournalWitness {
     this.#cluster.history.operations.ok++
   }
 
-  /** An exception would only stop the node whose machine has called. */
+  /** Fails the run directly. An exception would only stop the node that is applying the entry. */
   #fail(invariant: string, message: string): void {
     this.#cluster.runtime.fail(new Violation(invariant, message))
   }

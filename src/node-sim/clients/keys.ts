@@ -17,7 +17,7 @@ interface Answer {
 
 const revisionOf = ({ header }: Answer): number => header?.revision ?? 0
 
-/** Writes a new value with `send`, which returns null if it has written nothing. Returns the error. */
+/** Writes a unique value with `send`, which returns null if it wrote nothing. Returns any error. */
 export async function write(
   { history, world }: Cluster,
   key: string,
@@ -38,7 +38,7 @@ export async function write(
   return answer instanceof Error ? answer : null
 }
 
-/** `floor`: the least revision that the answer may have. Returns the key's revision, if it is known. */
+/** Returns the key's revision, or null if the read fails. `floor` is the oldest valid revision. */
 async function read(
   { history }: Cluster,
   key: string,
@@ -119,7 +119,7 @@ export async function observe(cluster: Cluster, client: EtcdClient): Promise<voi
   }
 }
 
-/** Watches one key from an earlier revision on, and reads slowly. It must miss and repeat nothing. */
+/** Slowly reads a watch that starts at an earlier revision. No event may be lost or repeated. */
 export async function watchKey(cluster: Cluster, client: EtcdClient): Promise<void> {
   const { history, world } = cluster
   while (await cluster.pause(1_000)) {
@@ -147,7 +147,7 @@ export async function watchKey(cluster: Cluster, client: EtcdClient): Promise<vo
   }
 }
 
-/** Compacts what the history has, and saves backups. */
+/** Compacts the revisions that the history has recorded, and saves backups. */
 export async function maintain(cluster: Cluster, client: EtcdClient): Promise<void> {
   while (await cluster.pause(4_000)) {
     const compacted = await attempt(() => client.compact(cluster.history.revision))

@@ -1,4 +1,4 @@
-/** Asks single members, as probes and clients with one endpoint do. A member has to keep its word. */
+/** Checks what individual members report to health probes and to single-endpoint clients. */
 import * as etcd from '../../client/etcd/methods.js'
 import { putRequest } from '../../client/kv.js'
 import { HealthCheckResponse_ServingStatus } from '../../gen/grpc/health/v1/health.js'
@@ -13,13 +13,13 @@ import { write } from './keys.js'
 
 const { SERVING } = HealthCheckResponse_ServingStatus
 const QUICK = { timeoutMs: 1_000 }
-/** How gRPC's library for Go opens a connection: SETTINGS without any. */
+/** The first bytes that grpc-go sends: the preface and an empty SETTINGS frame. */
 const GO_OPENING = Buffer.concat([PREFACE, Buffer.of(0, 0, 0, 4, 0, 0, 0, 0, 0)])
-/** For so long, the manual says, a member without a leader accepts no clients. */
+/** The documented time for which a new member without a leader delays client connections. */
 const LEADERLESS_MS = 5_000
 const WAITED = /etcdserver: (request timed out|no leader)$/
 
-/** Runs until the faults end or the member is given up. */
+/** Runs until the faults end or the member leaves the cluster. */
 export async function probe(cluster: Cluster, member: Member): Promise<void> {
   const client = cluster.etcd('probe')
   let told = { revision: 0, powerLosses: 0 }
@@ -28,7 +28,7 @@ export async function probe(cluster: Cluster, member: Member): Promise<void> {
     const { process, powerLosses } = member
     const isNew = process !== seen && process !== null
     seen = process
-    // What a process has said does not bind one that stops, or the next.
+    // The checks apply only while the same process runs and is not shutting down.
     const isSame = () => member.process === process && !member.isStopping && member.isSupervised
     if (isNew) {
       void connectAsGoDoes(cluster, member, isSame)
@@ -40,7 +40,7 @@ export async function probe(cluster: Cluster, member: Member): Promise<void> {
       : attempt(() => client.status(member.endpoint, QUICK)))
     if (!(status instanceof Error) && isSame()) {
       const revision = status.header?.revision ?? 0
-      // A power loss may take the last second of the commit mark.
+      // A power loss may roll the commit mark back by up to a second.
       const least = told.powerLosses === powerLosses ? told.revision : 0
       check(revision >= least, 'never-older', () => `${member.label}: ${revision} after ${least}`)
       told = { revision, powerLosses }
@@ -50,13 +50,13 @@ export async function probe(cluster: Cluster, member: Member): Promise<void> {
   }
 }
 
-/** Asks a new process again and again, to get the first answer that it gives. */
+/** Polls a new process to get its very first status response. */
 async function firstStatus(cluster: Cluster, { endpoint }: Member, isSame: () => boolean) {
   let channel = cluster.dialFrom('probe')(endpoint)
   for (let ms = 1; ; ms *= 1.1) {
     const status = await attempt(() => channel.unary(etcd.STATUS, {}, QUICK))
     const isOver = !(status instanceof Error) || !isSame() || cluster.isOver
-    // A channel that has failed pauses for longer.
+    // A failed channel would back off for too long, so it is replaced.
     if (isOver || channel.state === 'failed') channel.close()
     if (isOver) return status
     if (channel.state === 'closed') channel = cluster.dialFrom('probe')(endpoint)
@@ -64,7 +64,7 @@ async function firstStatus(cluster: Cluster, { endpoint }: Member, isSame: () =>
   }
 }
 
-/** A member that is ready has its first user. */
+/** Checks that a member is not ready before its root user exists. */
 async function logInOnceReady(cluster: Cluster, member: Member, isSame: () => boolean) {
   if (cluster.plan.tokens === null) return
   const channel = cluster.dialFrom('probe')(member.endpoint)
@@ -73,7 +73,7 @@ async function logInOnceReady(cluster: Cluster, member: Member, isSame: () => bo
     await cluster.sleep(ms)
     const ready = await attempt(() => channel.unary(health.check, service, QUICK))
     if (ready instanceof Error || ready.status !== SERVING) continue
-    // With users, a request without a login is denied.
+    // With authentication enabled, a request without a login is denied.
     const answer = await attempt(() => channel.unary(etcd.STATUS, {}, QUICK))
     const hasNoUser = !(answer instanceof Error) || isNotServed(answer)
     check(!hasNoUser || !isSame(), 'ready', () => `${member.label} is ready without ${ROOT.name}`)
@@ -86,7 +86,7 @@ function isNotServed(answer: unknown): boolean {
   return answer instanceof RpcError && answer.trailers[NOT_EXECUTED] === 'yes'
 }
 
-/** Opens a connection as etcd's client does. Resolves with true when the member's SETTINGS arrive. */
+/** Connects like etcd's Go client. Resolves with true when the member's SETTINGS arrive. */
 export async function acceptsGoClient(cluster: Cluster, member: Member): Promise<boolean> {
   const target = { authority: member.endpoint, tls: null }
   const stream = cluster.networkOf('probe').dial(target, () => stream.write(GO_OPENING))
@@ -98,7 +98,7 @@ export async function acceptsGoClient(cluster: Cluster, member: Member): Promise
   return isAccepted
 }
 
-/** etcd's client uses the first member that accepts it. That one has to serve it. */
+/** etcd's client uses the first member that accepts a connection, so that member must serve it. */
 async function connectAsGoDoes(cluster: Cluster, member: Member, isSame: () => boolean) {
   for (let isAccepted = false; !isAccepted; await cluster.sleep(10)) {
     if (!isSame()) return
@@ -122,7 +122,7 @@ async function connectAsGoDoes(cluster: Cluster, member: Member, isSame: () => b
   )
 }
 
-/** The first writes to a process. Each waits for a leader as long as any write, whoever waited before. */
+/** Checks that each early write to a new process waits for a leader for its own full timeout. */
 async function writeAtOnce(cluster: Cluster, member: Member, isSame: () => boolean) {
   if (cluster.plan.tokens !== null || cluster.plan.load !== 'mixed') return
   const { world } = cluster

@@ -1,21 +1,21 @@
-/** Clients with large values: up to the store's quota, and faster than snapshots are written. */
+/** Clients that fill the store to its quota, or write faster than snapshots are saved. */
 import type { EtcdClient } from '../../client/etcd/client.js'
 import { DEFAULT_LIMITS } from '../../node/config.js'
 import { check } from '../../sim/checkers/violation.js'
 import { attempt, type Cluster, QUOTA_BYTES } from '../cluster.js'
 import { write } from './keys.js'
 
-/** Longer than a member waits before it clears its alarm. */
+/** Exceeds the delay after which a member clears its alarm. */
 const WATCHED_MS = 13_000
-/** What a small disk has beyond the reserve. */
+/** The capacity of a small disk beyond the reserve. */
 const DISK_BYTES = 448 * 1024
 const BULK_BYTES = 32 * 1024
 /** Enough to fill the log while the second snapshot is written. */
 const BULK_WRITES = 400
-/** The second snapshot takes some 8 s, longer than a write waits. */
+/** At this rate the second snapshot takes about 8 s, which exceeds a write's timeout. */
 const SNAPSHOT_BYTES_PER_MS = 1_000
 
-/** The alarm stays as long as the rejected write would be rejected again, and ends after that. */
+/** Checks that the alarm lasts while the rejected write does not fit, and clears once it does. */
 export async function fillStore(cluster: Cluster, client: EtcdClient): Promise<void> {
   const { history, world } = cluster
   const put = () =>
@@ -68,7 +68,7 @@ export async function fillAndEmpty(cluster: Cluster, client: EtcdClient): Promis
     return errors.some((error) => error?.message.includes('space exceeded'))
   })
   for (const isLast of [false, true]) {
-    // Writes of unknown outcome may have come after the first deletion.
+    // Writes with an unknown outcome may have committed after the first deletion.
     const { header } = await cluster.until('the keys are deleted', () =>
       client.delete('/long/', { prefix: true }),
     )
@@ -89,7 +89,7 @@ export async function fillAndEmpty(cluster: Cluster, client: EtcdClient): Promis
   for (const { disk } of members) disk.capacityBytes = null
 }
 
-/** Writes are slowed down while a snapshot is written, but none fails. */
+/** Checks that writes may be throttled during a slow snapshot, but never fail. */
 export async function writeInBulk(cluster: Cluster): Promise<void> {
   const { world } = cluster
   for (const { disk } of cluster.members) disk.snapshotBytesPerMs = SNAPSHOT_BYTES_PER_MS

@@ -1,4 +1,4 @@
-/** Callers that ask for more than they may. Nothing of it may succeed, at any member and any time. */
+/** Callers that exceed their permissions. Every member must deny them at all times. */
 import { EMPTY } from '../../base/bytes.js'
 import { utf8Encode } from '../../base/utf8.js'
 import type { EtcdClient } from '../../client/etcd/client.js'
@@ -20,7 +20,7 @@ const OWN_KEY = '/bob/key'
 const READWRITE = 2
 const QUICK = { timeoutMs: 2_000 }
 
-/** Repeats a change of the users until it is made, by this attempt or an earlier one. */
+/** Retries a change of users or roles until this or an earlier attempt has applied it. */
 function ensure(cluster: Cluster, what: string, change: () => Promise<unknown>): Promise<true> {
   return cluster.until(what, async () => {
     const answer = await attempt(change)
@@ -44,7 +44,7 @@ async function as(
   channel.close()
 }
 
-/** A user with the keys below `/bob/`, and a caller without a login. */
+/** Sends forbidden requests as a user who owns only `/bob/`, and without a login. */
 export async function trespass(cluster: Cluster, root: EtcdClient): Promise<void> {
   const own = {
     permType: READWRITE,
@@ -89,14 +89,14 @@ async function useSessionOfRoot(cluster: Cluster): Promise<void> {
   })
 }
 
-/** An administrator's token ends with its password, for each kind of request. */
+/** Checks that a password change invalidates an administrator's token for all kinds of requests. */
 export async function changePasswords(cluster: Cluster, root: EtcdClient): Promise<void> {
   let ann: User = { name: 'ann', password: '0' }
   await ensure(cluster, 'ann is added', () => root.userAdd(ann.name, ann.password))
   await ensure(cluster, 'ann becomes root', () => root.userGrantRole(ann.name, ROOT.name))
   for (let round = 1; await cluster.pause(2_000); round++)
     await as(cluster, ann, async (channel, old, { machine }) => {
-      // The member hears of the change late, but can still pass requests on.
+      // The member learns of the change late, but can still forward requests.
       if (cluster.plan.faults.length > 0)
         for (const other of cluster.members)
           cluster.world.after(600, cluster.network.cut(other.machine, machine))
@@ -114,7 +114,7 @@ export async function changePasswords(cluster: Cluster, root: EtcdClient): Promi
     })
 }
 
-/** Asks the peer port for a change in root's name, without being a member. */
+/** Requests a membership change as root on the peer port, without being a member. */
 export async function poseAsMember(cluster: Cluster): Promise<void> {
   const change = { peerURLs: ['http://stranger:1'], isLearner: true }
   const request = {

@@ -13,21 +13,21 @@ import { OVERLOAD } from '../plan.js'
 import { Uplink } from '../uplink.js'
 import { drawScene, intervalMsOf, type Scene } from './scene.js'
 
-/** Of the capacity, or of the offered load if that is less. */
+/** The required throughput, as a share of the capacity or of a lower offered load. */
 const THROUGHPUT_SHARE_MIN = { raft: 0.85, pbft: 0.7 }
 /** Bytes between the members, relative to one copy for each receiver. */
 const AMPLIFICATION_MAX = { raft: 1.2, pbft: 1.5 }
-/** Throughput is measured from here on, when the first requests have reached their timeout. */
+/** Throughput is measured after this warm-up, when the first requests have timed out. */
 const SETTLED_MS = 6_000
-/** It takes at least two round trips to detect an overload. Each may carry two values of every writer. */
+/** Detecting an overload takes two round trips, each with up to two values from every writer. */
 const SETTLED_VALUES = 4
-/** An overloaded cluster has at least so much work left when the load ends. */
+/** The minimum backlog of an overloaded cluster when the load ends. */
 const QUEUED_MS = 2_000
-/** A burst of so much work fits into the request timeout of 5 s. */
+/** The work in a burst. It fits into the request timeout of 5 s. */
 const BURST_MS = 3_000
 /** After the last response, a small write has its normal latency within this time. */
 const RECOVERY_MS = 1_000
-/** The log then has its default limits, and no snapshot competes with it. */
+/** With this much memory the log has its default limits, and no snapshot competes with it. */
 const MEMORY_BYTES = 4 * 1024 ** 3
 
 interface Writer {
@@ -39,7 +39,7 @@ interface Writer {
 interface Write {
   readonly outcome: 'written' | 'rejected' | 'failed'
   readonly copies: number
-  /** Since the load began. */
+  /** Relative to the start of the load. */
   readonly endedMs: number
 }
 
@@ -158,7 +158,7 @@ export class Overload {
   }
 
   #checkBytes(writes: readonly Write[], committed: number, sentBytes: number): void {
-    // A write may commit after its timeout. That is a matter for the check of the throughput.
+    // A write may commit after its timeout. The throughput check covers that case.
     const written = writes.filter(({ outcome }) => outcome === 'written')
     const copies = committed * (written.reduce((sum, one) => sum + one.copies, 0) / written.length)
     const ratio = sentBytes / (copies * this.#scene.valueBytes)
@@ -180,7 +180,7 @@ export class Overload {
     return Math.max(...this.#cluster.members.map(({ node }) => node?.replica.kv?.revision ?? 0))
   }
 
-  /** A leader on a saturated disk may count as slow. Its transfers are no elections by timeout. */
+  /** Returns the terms, less the transfers from a leader whose saturated disk made it slow. */
   #terms(): string {
     const { members } = this.#cluster
     const transfers = members.reduce((sum, one) => sum + one.slowDiskTransfers, 0)

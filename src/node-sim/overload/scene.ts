@@ -1,14 +1,14 @@
-/** What a seed of the overload simulation draws: links, disks and load, independently of each other. */
+/** The parameters of an overload run. Links, disks and load are drawn independently. */
 import type { Cluster } from '../cluster.js'
 
 export interface Scene {
-  /** Of each member. All its connections to other members share it. */
+  /** The bandwidth of each member, shared by all its connections to other members. */
   readonly uplinkBytesPerMs: number
   readonly diskBytesPerMs: number
   readonly valueBytes: number
-  /** Who gets the writes: members through etcd's API without retries, or the project's `Client`. */
+  /** The target of the writes: members through etcd's API without retries, or `Client`. */
   readonly target: 'leader' | 'follower' | 'all' | 'client'
-  /** The offered load as a multiple of the capacity. `burst`: seconds of work that arrive at once. */
+  /** The offered load as a multiple of the capacity. A `burst` is seconds of work at once. */
   readonly load: number | 'burst'
 }
 
@@ -18,7 +18,7 @@ const VALUE_BYTES = [3_000, 20_000, 50_000, 150_000, 500_000, 1_400_000]
 const VALUES_MS_MAX = 2_500
 const PBFT_VALUE_MS_MAX = 700
 const DISK_MS_MAX = 250
-/** A member admits too few larger values to overlap their steps, so the times of the steps add up. */
+/** Above this time per value, a member admits too few values to pipeline them. */
 const PIPELINED_MS_MAX = 200
 /** Smaller values only make the simulation slow. */
 const VALUE_MS_MIN = 7

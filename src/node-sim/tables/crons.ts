@@ -1,6 +1,6 @@
 /**
- * Two crons on the instances of the service, with clocks that pass a change of summer time in Paris.
- * The times that they may have are worked out here without the parser of patterns.
+ * Runs two cron jobs on all instances, across a daylight saving change in Paris. The valid run
+ * times are computed here, independently of the pattern parser.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { EtcdClient } from '../../client/etcd/client.js'
@@ -16,14 +16,14 @@ const LAYOUT = { runs: table<number, [cron: string, plannedAt: number]>() }
 type Db = Tables<typeof LAYOUT>
 
 const [SPRING, AUTUMN] = [Date.UTC(2030, 2, 31, 1), Date.UTC(2030, 9, 27, 1)]
-/** A time of day, and when it has to run within an hour of the change. */
+/** Daily patterns, each with its expected run within an hour of the change, or null for none. */
 const DAILY = [
   { change: SPRING, time: '0 30 2', at: SPRING },
   { change: SPRING, time: '1 0 3', at: SPRING + 1_000 },
   { change: AUTUMN, time: '59 59 2', at: AUTUMN - 1_000 },
   { change: AUTUMN, time: '1 0 2', at: null },
 ]
-/** The patterns of the frequent cron share some times. It gets the last after the faults. */
+/** The frequent job's patterns overlap. It gets the last pattern after the faults. */
 const [EACH_SECOND, EVEN, ODD] = ['* * 1-3 * * *', '*/2 * 1-3 * * *', '1-59/2 * 1-3 * * *']
 const OPTIONS = { timezone: 'Europe/Paris', claimMs: 1_500 }
 
@@ -32,7 +32,7 @@ export class Crons {
   readonly #daily: (typeof DAILY)[number]
   readonly #aheadMs: number
   readonly #started = new Set<string>()
-  /** An instance has seen that the daily run is planned. */
+  /** Whether an instance has seen the daily run scheduled. */
   #isPromised = false
 
   constructor(cluster: Cluster) {
@@ -41,7 +41,7 @@ export class Crons {
     this.#aheadMs = this.#daily.change - cluster.world.int(3_000, 7_000) - Date.now()
   }
 
-  /** To be called in the process. */
+  /** Must be called in the instance's process. */
   async serve(client: EtcdClient): Promise<void> {
     const cluster = this.#cluster
     const [db, release] = [this.#open(client), this.#open(client)]
@@ -50,12 +50,12 @@ export class Crons {
       const daily = (await db.crons().catch(tolerate))?.find(({ name }) => name === 'daily')
       this.#isPromised ||= daily?.nextAt?.getTime() === this.#daily.at
       await sleep(cluster.world.exponential(2_000))
-      // A release that ends at once leaves its patterns behind.
+      // A deployment that exits at once still leaves its patterns in the store.
       if (!cluster.isOver) for (const worker of this.#deploy(release)) void worker.close()
     }
   }
 
-  /** After the faults have ended. */
+  /** Runs the final checks, after the faults have ended. */
   async judge(client: EtcdClient): Promise<void> {
     const cluster = this.#cluster
     const db = this.#open(client)
@@ -65,7 +65,7 @@ export class Crons {
     }
     const from = db.now()
     await cluster.until('a cron runs at each time of its last pattern', async () => {
-      // An instance may still have been about to store its own.
+      // An instance may still store its own pattern late, so this is repeated.
       await db.cron('often', ODD, () => {}, OPTIONS).close()
       await sleep(500)
       const [first = 0, second, third] = (await finished('often')).slice(-3)
@@ -99,15 +99,15 @@ export class Crons {
       )
     return [
       start('often', cluster.one(EACH_SECOND, EVEN), 2),
-      // Both mean each day.
+      // Both day-of-week fields mean every day.
       start('daily', `${this.#daily.time} * * ${cluster.one('*', '0-6')}`, 1_000),
     ]
   }
 
-  /** It ignores the job's signal, as a handler may. */
+  /** This handler deliberately ignores the job's abort signal. */
   async #run(db: Db, name: string, plannedAt: number, job: Job<typeof LAYOUT>): Promise<void> {
     const cluster = this.#cluster
-    // What a handler throws only fails its attempt.
+    // An exception in a handler would only fail the attempt, not the run.
     const check = (holds: boolean, invariant: string, what: string): void => {
       if (!holds) cluster.runtime.fail(new Violation(invariant, `${job.id} ${what}`))
     }

@@ -1,6 +1,6 @@
 /**
- * Instances with different layouts write one table, while its indexes are added and dropped. What
- * an index should hold is worked out here, from the keys of the store alone.
+ * Instances with different layouts write one table while its indexes are added and dropped. The
+ * expected index entries are computed here from the store's raw keys.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { EtcdClient } from '../../client/etcd/client.js'
@@ -13,7 +13,7 @@ import { attempt, type Cluster } from '../cluster.js'
 import { optionsOf, unreliable } from './sources.js'
 
 const PREFIX = '/indexes/'
-/** More than the first batch of a filling. */
+/** Exceeds the first batch of an index backfill. */
 const ROWS = 24
 
 type Row = { tag?: string; team: string; note?: number }
@@ -27,7 +27,7 @@ type Name = keyof typeof FULL.rows.indexes
 
 export class Indexes {
   readonly #cluster: Cluster
-  /** No layout has an index before. */
+  /** No layout has an index before this time. */
   readonly #firstAt: number
   /** The duplicates of the last audit, and the revision of its list of indexes. */
   #last = { revision: 0, duplicates: new Set<string>() }
@@ -37,7 +37,7 @@ export class Indexes {
     this.#firstAt = cluster.world.now + cluster.one(0, 1_500, 3_000)
   }
 
-  /** To be called in the process. It deploys another layout now and then. */
+  /** Deploys a new layout every few calls. Must be called in the instance's process. */
   async serve(client: EtcdClient): Promise<void> {
     const cluster = this.#cluster
     const { world } = cluster
@@ -46,7 +46,7 @@ export class Indexes {
       const db = this.#open(client, indexes)
       for (let calls = world.int(1, 8); calls > 0 && !cluster.isOver; calls--) {
         void this.#call(db, indexes).catch(this.#tolerate)
-        // All instances call at the same moments, and a new layout is filled during them.
+        // All instances call simultaneously, which also overlaps with backfills.
         await sleep(250 - (world.now % 250) + world.exponential(5))
       }
       void db.close()
@@ -73,7 +73,7 @@ export class Indexes {
     await Promise.all([audit(), ...olds])
   }
 
-  /** After the faults have ended. */
+  /** Runs the final checks, after the faults have ended. */
   async judge(client: EtcdClient): Promise<void> {
     const cluster = this.#cluster
     const db = this.#open(client, FULL.rows.indexes)
@@ -156,7 +156,7 @@ export class Indexes {
     )
     const [catalog] = under('~indexes/all')
     const all: StoredIndex[] = JSON.parse(catalog?.value ?? '{"indexes":[]}').indexes
-    // A query would wait, since an old writer has committed.
+    // Once an old release has committed a write, the indexes are stale and queries wait.
     const isBreached = under('~writers/').some(({ value }) => value === 'old')
     const ready = all.filter(({ state }) => state === 'ready' && !isBreached)
     const isEnforced =

@@ -1,4 +1,4 @@
-/** The instances of a service on tables. Each has a clock of its own, and is killed or suspended. */
+/** The `--tables` workload. Each service instance has its own clock, and is killed or suspended. */
 import type { EtcdClient } from '../../client/etcd/client.js'
 import { Database } from '../../tables/database.js'
 import { attempt, type Cluster } from '../cluster.js'
@@ -60,7 +60,7 @@ function open(cluster: Cluster, client: EtcdClient): Db {
   return new Database(unreliable(cluster, client), LAYOUT, optionsOf(cluster), () => Date.now())
 }
 
-/** Up to the newest revision, so that transactions and watches lose theirs. */
+/** Compacts up to the newest revision, so that transactions and watches lose their revisions. */
 async function compact(cluster: Cluster): Promise<void> {
   const client = cluster.etcd('operator')
   while (await cluster.pause(1_000)) {

@@ -1,4 +1,4 @@
-/** Lists in tables, to which transactions append. Their history shows whether these are strictly serializable. */
+/** A list-append workload on tables, whose history is checked for strict serializability. */
 import {
   checkLinearizable,
   counterexampleWords,
@@ -10,9 +10,9 @@ import { hasKind } from '../../tables/api/errors.js'
 import { type Tx, table, type View } from '../../tables/index.js'
 
 export const LIST_TABLES = {
-  /** Lists with an even number are one row here. */
+  /** Each even-numbered list is one row of this table. */
   lists: table<number[], number>(),
-  /** The others have a row for each element. */
+  /** Odd-numbered lists have one row for each element. */
   elements: table<number, [list: number, position: number, element: number]>(),
 }
 export type Access = readonly [

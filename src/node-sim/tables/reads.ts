@@ -1,6 +1,6 @@
 /**
- * Tables in the process of each member, which read its store directly. Meanwhile learners join and
- * are promoted, and members lead and leave. The history has to be strictly serializable.
+ * Each member's process runs tables that read its store directly. Meanwhile learners join and are
+ * promoted, leadership moves, and members leave. The history must be strictly serializable.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { localClient } from '../../node/embedded/local-client.js'
@@ -18,7 +18,7 @@ import { type Access, accessing, LIST_TABLES, Lists, readList } from './lists.js
 import { optionsOf } from './sources.js'
 
 const LISTS = 4
-/** Further calls of an instance are left out. */
+/** An instance skips new calls while it has this many open. */
 const OPEN_CALLS_MAX = 4
 
 type Db = Tables<typeof LIST_TABLES>
@@ -92,7 +92,7 @@ export class DirectReads {
     instance.openCalls--
   }
 
-  /** An old state shows best right after a write, or when a suspended process goes on. */
+  /** Stale reads are most likely just after a write, or when a suspended process resumes. */
   async #append(db: Db, list: number): Promise<void> {
     const { world } = this.#cluster
     const accesses: Access[] = [['append', list, ++this.#lastElement]]
@@ -103,7 +103,7 @@ export class DirectReads {
         other.process.after(0, () => void this.#call(other, () => this.#read(other.db, list)))
   }
 
-  /** By a read, by a write that writes nothing, or by one that throws. */
+  /** Reads through `read`, through a `write` without changes, or through a `write` that throws. */
   #read(db: Db, list: number): Promise<boolean> {
     const accesses: Access[] = [['r', list, null]]
     const way = this.#cluster.one('read', 'read', 'read', 'write', 'throw')
@@ -137,7 +137,7 @@ export class DirectReads {
     }
   }
 
-  /** One change at a time, each to its end. */
+  /** Makes membership changes one at a time, until the faults end. */
   async #operate(): Promise<void> {
     const cluster = this.#cluster
     const { members, plan, world } = cluster
@@ -181,7 +181,7 @@ export class DirectReads {
 const reading = (accesses: readonly Access[]) => (view: View<typeof LIST_TABLES>) =>
   Promise.all(accesses.map(([, list]) => readList(view, list)))
 
-/** Marks where its functions have read directly. */
+/** A database that marks the node's role at each direct read. */
 class Observed extends Database<typeof LIST_TABLES> {
   readonly #cluster: Cluster
   readonly #node: Node

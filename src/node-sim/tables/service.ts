@@ -1,4 +1,4 @@
-/** What the instances do with their tables, and what has to hold for all that they are told. */
+/** The operations of the simulated service, and the invariants that their results must satisfy. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { check } from '../../sim/checkers/violation.js'
 import { hasKind, messageOf } from '../../tables/api/errors.js'
@@ -10,9 +10,9 @@ import { rethrowWithoutStack } from './sources.js'
 
 export const LAYOUT = {
   ...LIST_TABLES,
-  /** They add up to 0. An account without a balance is deleted. */
+  /** The balances add up to 0. An account with a balance of 0 is deleted. */
   accounts: table<number, number>(),
-  /** Once there is one, there are one or two. Only a `list` can tell. */
+  /** After the first write it has one or two rows. A phantom in `list` would break that rule. */
   guards: table<true, number>(),
   holds: table<true, number>(),
   /** How often the job of each order has finished. */
@@ -38,12 +38,12 @@ export class Service {
   constructor(cluster: Cluster) {
     this.#cluster = cluster
     const all = [this.#useLists, this.#transfer, this.#changeGuards, this.#hold, this.#order]
-    // One of them is half of the load, so that its transactions meet.
+    // One operation makes up half of the load, so that its transactions conflict.
     const favourite = cluster.one(...all)
     this.#steps = [...all, favourite, favourite, favourite].map((step) => step.bind(this))
   }
 
-  /** To be called in the process. */
+  /** Must be called in the instance's process. */
   serve(db: Db, process: SimProcess): void {
     const cluster = this.#cluster
     const instance = { process, callers: CALLERS, shown: '' }
@@ -51,7 +51,7 @@ export class Service {
     const call = async (): Promise<void> => {
       while (!cluster.isOver) {
         await this.#tolerate(cluster.one(...this.#steps)(db))
-        // All instances call at the same moments.
+        // All instances call simultaneously.
         await sleep(500 - (cluster.world.now % 500) + cluster.world.exponential(5))
       }
       instance.callers--
@@ -69,7 +69,7 @@ export class Service {
     )
   }
 
-  /** After the faults have ended. */
+  /** Runs the final checks, after the faults have ended. */
   async judge(db: Db): Promise<void> {
     const until = <T>(what: string, step: () => Promise<T | false>) =>
       this.#cluster.until(what, () => this.#tolerate(step()))
@@ -157,7 +157,7 @@ export class Service {
     check(found >= least && found <= 2, 'no-phantom', () => `there are ${found} guards`)
   }
 
-  /** What one instance has seen expire is absent for all, whatever their clocks say. */
+  /** Checks that a row seen as expired by one instance stays absent for all, despite clock skew. */
   async #hold(db: Db): Promise<void> {
     const [known, expired] = [[...this.#holds], new Set(this.#expired)]
     const held = new Map(await db.read(({ holds }) => holds.list()))
@@ -179,7 +179,7 @@ export class Service {
     this.#orders.add(id)
   }
 
-  /** It ignores the job's signal, as a handler may. */
+  /** This handler deliberately ignores the job's abort signal. */
   async #deliver(order: number, job: Job<typeof LAYOUT>): Promise<void> {
     const cluster = this.#cluster
     await sleep(cluster.isOver ? 1 : cluster.one(1, 100, 1_000))

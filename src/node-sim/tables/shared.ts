@@ -1,6 +1,6 @@
 /**
- * Processes that share the directory of a member, as with `openTables({ dataDir })`. Whenever the member's
- * process ends, one of the others takes over. Their requests reach the holder at its client port.
+ * Processes that share a member's directory, as with `openTables({ dataDir })`. When the holder's
+ * process exits, another takes over. Their requests reach the holder at its client port.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { EtcdClient } from '../../client/etcd/client.js'
@@ -21,10 +21,10 @@ import { kill, optionsOf } from './sources.js'
 const PROCESSES = 2
 const LOOK_MS = 20
 
-/** Keeps the processes running, and ends or freezes their holder, until the faults end. */
+/** Keeps the processes running, and stops or suspends the holder, until the faults end. */
 export async function share(cluster: Cluster, member: Member, service: Service): Promise<void> {
   const { world, plan } = cluster
-  /** With what each does on SIGTERM. */
+  /** Each process with its SIGTERM handler. */
   const processes = new Map<SimProcess, () => void>()
   let { powerLosses } = member
   do {
@@ -102,7 +102,7 @@ async function connectTo(
   return { isHolder: false, newClient, holderStore, ended, close }
 }
 
-/** Takes batches of reads from one process to the other, in place of the socket. */
+/** Passes batches of reads between the two processes, in place of the Unix socket. */
 function storeOf(
   cluster: Cluster,
   node: Node,

@@ -1,4 +1,4 @@
-/** How the instances of a service on tables get their processes and reach the cluster. */
+/** Starts the processes of service instances, and connects them to the cluster. */
 import { ClientError } from '../../client/errors.js'
 import { EtcdClient } from '../../client/etcd/client.js'
 import { repeatOf, Txn } from '../../client/etcd/txn.js'
@@ -12,7 +12,7 @@ import { attempt, type Cluster } from '../cluster.js'
 import type { Member } from '../member.js'
 import { SimProcess } from '../runtime.js'
 
-/** Is called in the process. */
+/** Runs in the instance's process. */
 export type Serve = (client: EtcdClient, process: SimProcess) => void
 
 /** Starts a process with a clock of its own. */
@@ -31,7 +31,7 @@ export function connectFrom(
   return process
 }
 
-/** Serves in each process of the member, as long as `goesOn` resolves with true. */
+/** Calls `serve` in each new process of the member, until `goesOn` resolves with false. */
 export async function embed(
   cluster: Cluster,
   member: Member,
@@ -67,8 +67,8 @@ export function rethrowWithoutStack(error: unknown): never {
 }
 
 /**
- * A reset seldom hits a commit. So here some lose their answers, and some of those arrive late.
- * `travel` delays each Txn and each answer.
+ * Connection resets rarely hit a commit, so this loses the responses of some commits, and also
+ * delays some of those commits. `travel` delays each Txn and each response.
  */
 export function unreliable(
   cluster: Cluster,

@@ -1,4 +1,4 @@
-/** The load of a service whose users do not wait for each other: calls arrive whatever is answered. */
+/** An open-loop load: calls arrive regardless of whether earlier ones have completed. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { check } from '../../../sim/checkers/violation.js'
 import { hasKind, messageOf } from '../../../tables/api/errors.js'
@@ -30,7 +30,7 @@ export class Arrivals {
     this.#deadlines = deadlines
   }
 
-  /** To be called in the process. */
+  /** Must be called in the instance's process. */
   serve(instance: Instance, life: Life): void {
     const { db } = life
     db.work('deliveries', this.handle, { concurrency: CONCURRENCY, claimMs: CLAIM_MS })
@@ -38,9 +38,9 @@ export class Arrivals {
     void this.#arrive(instance, db)
   }
 
-  /** A sound handler. */
+  /** A correct job handler. */
   readonly handle = async ({ ms }: Task, job: Job<typeof LAYOUT>): Promise<void> => {
-    // The worker would take a violation for a failed attempt.
+    // The check runs outside the handler, where a violation would only fail the attempt.
     const { outside } = this.#cluster.runtime
     outside.after(0, () => this.#deadlines.jobStarted(job.id))
     await sleep(ms)
@@ -72,7 +72,7 @@ export class Arrivals {
     await this.#judge(instance, list, false)
   }
 
-  /** Each increment that was acknowledged has counted once, and none that has failed. */
+  /** Checks that each acknowledged increment counted once, and that no rejected one counted. */
   checkCounter(): void {
     const { committed, unknown, open } = this.#counts
     const value = JSON.parse(this.#deadlines.stored('counters').get('shared') ?? '{"row":0}').row

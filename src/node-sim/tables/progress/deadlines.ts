@@ -1,6 +1,6 @@
 /**
- * What has to happen in time while the store is healthy. Rows and jobs are read from the leader's
- * store, so that looking wakes nothing. All limits are far below any periodic rescan.
+ * Liveness checks that apply while the store is healthy. They read the newest store directly, so
+ * that they wake no worker. All deadlines are far shorter than any periodic rescan.
  */
 import { latin1Decode } from '../../../base/latin1.js'
 import { check } from '../../../sim/checkers/violation.js'
@@ -8,11 +8,11 @@ import { messageOf } from '../../../tables/api/errors.js'
 import type { Cluster } from '../../cluster.js'
 import type { Instance, Task } from './instance.js'
 
-/** After the store is healthy again, calls may fail for so long. */
+/** Calls may still fail for this long after the store has recovered. */
 const RECOVERY_MS = 3_000
-/** The jobs that a fault has met may have to wait for their claims and pauses. */
+/** Jobs that a fault interrupted may have to wait for a claim to expire, and for a backoff. */
 const OLD_JOBS_MS = 30_000
-/** An instance far from the store leaves a job to others for up to 2 s, and then has to claim it. */
+/** A distant instance leaves a job to others for up to 2 s, and then must claim it. */
 const START_MS = 3_000
 const OVERDUE_MS = 3_000
 const LIVE_MS = 2_000
@@ -37,7 +37,7 @@ export class Deadlines {
   /** By job: when it was first seen in the store, and when its handler began. */
   readonly #seenAt = new Map<string, number>()
   readonly #startedAt = new Map<string, number>()
-  /** Values of the shared counter, with the times at which their writers were told. */
+  /** Values of the shared counter, with the times at which they were acknowledged. */
   #counted: { readonly value: number; readonly at: number }[] = []
 
   constructor(cluster: Cluster, instances: readonly Instance[]) {
@@ -110,7 +110,6 @@ export class Deadlines {
     check(before < this.#from('job-runs-once'), 'job-runs-once', message)
   }
 
-  /** Runs until the run ends. */
   async watch(): Promise<void> {
     for (; ; await this.#cluster.sleep(LOOK_MS)) {
       this.#lookAtJobs()

@@ -8,7 +8,7 @@ import type { SimProcess } from '../../runtime.js'
 import { connectFrom, kill, optionsOf, unreliable } from '../sources.js'
 
 export interface Task {
-  /** In the time of the world. */
+  /** In simulated time, without any clock offset. */
   readonly dueAt: number
   /** How long the handler takes. */
   readonly ms: number
@@ -29,7 +29,7 @@ const CLOCK_OFFSET_MS_MAX = 200
 /** A store that takes longer for a Put and its event is not healthy. */
 const ROUND_TRIP_MS_MAX = 500
 
-/** What ends with a process. */
+/** The state of one process of an instance. */
 export interface Life {
   readonly process: SimProcess
   readonly client: EtcdClient
@@ -42,19 +42,19 @@ export class Instance {
   readonly name: string
   /** Null while it starts. */
   life: Life | null = null
-  /** Each is called in each new process. */
+  /** Callbacks that run in each new process. */
   readonly duties: ((life: Life) => void)[] = []
   readonly #cluster: Cluster
   readonly #distanceMs: number
 
-  /** Each Txn and each answer takes `distanceMs` longer, so that a modest load fills the line. */
+  /** `distanceMs` delays each Txn and response, so that a modest load fills the commit queue. */
   constructor(cluster: Cluster, name: string, distanceMs: number) {
     this.#cluster = cluster
     this.name = name
     this.#distanceMs = distanceMs
   }
 
-  /** Starts a process of its own, and kills the one before. */
+  /** Starts a separate process for the instance, and kills the previous one. */
   start(): void {
     if (this.life !== null) kill(this.#cluster, this.life.process)
     this.life = null
@@ -63,7 +63,7 @@ export class Instance {
     )
   }
 
-  /** To be called in the process. */
+  /** Must be called in the instance's process. */
   serve(client: EtcdClient, process: SimProcess): void {
     const cluster = this.#cluster
     const travel = this.#distanceMs > 0 ? () => sleep(this.#distanceMs) : undefined
@@ -73,7 +73,7 @@ export class Instance {
     for (const duty of this.duties) duty(this.life)
   }
 
-  /** Runs the work in the process. It never settles if that ends. */
+  /** Runs `work` in the instance's process. The promise never settles if that process exits. */
   async call<T>(work: (life: Life) => T | Promise<T>): Promise<T> {
     const life = await this.#cluster.until(`${this.name} runs`, () => this.life)
     return new Promise((resolve) => life.process.after(0, async () => resolve(work(life))))

@@ -1,4 +1,4 @@
-/** Up to three instances get calls during the faults, through a scene, and after it. */
+/** The `--progress` workload: up to three instances run through faults and a stress scenario. */
 import { check } from '../../../sim/checkers/violation.js'
 import { type Cluster, QUOTA_BYTES } from '../../cluster.js'
 import { embed } from '../sources.js'

@@ -1,4 +1,4 @@
-/** Trouble for the tables of a healthy store. Each seed plays one scene while the arrivals go on. */
+/** Stress scenarios for tables on a healthy store. Each seed runs one beside the steady load. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { check } from '../../../sim/checkers/violation.js'
 import { hasKind } from '../../../tables/api/errors.js'
@@ -12,7 +12,7 @@ export interface Stage {
   readonly cluster: Cluster
   readonly arrivals: Arrivals
   readonly deadlines: Deadlines
-  /** It has a process of its own, far from the store. */
+  /** An instance in a separate process, with a high latency to the store. */
   readonly far: Instance
   readonly instances: readonly Instance[]
 }
@@ -43,7 +43,7 @@ async function timers({ cluster, arrivals, deadlines, far, instances }: Stage): 
   await cluster.until('the jobs end', () => deadlines.stored('extra').size === 0)
 }
 
-/** The store stands still for longer than the calls wait, and they arrive faster than it answers. */
+/** The store stalls for longer than the calls' timeout, while calls arrive at a high rate. */
 async function stall({ cluster, arrivals, deadlines, far }: Stage): Promise<void> {
   let isOver = false
   const gapMs = cluster.one(4, 10)
@@ -61,7 +61,7 @@ async function stall({ cluster, arrivals, deadlines, far }: Stage): Promise<void
   await arriving
 }
 
-/** Another tool changes a row whenever one function has read it. All other work has to go on. */
+/** Another client changes a row whenever one transaction reads it. Other work must continue. */
 async function conflict(stage: Stage): Promise<void> {
   const { cluster, far } = stage
   const tool = cluster.etcd('tool')
@@ -79,7 +79,7 @@ async function conflict(stage: Stage): Promise<void> {
   else if (error !== undefined) throw error
 }
 
-/** Seconds' worth of rows that expire arrive at once. Claims and expiry must not wait behind them. */
+/** Seconds of writes with a TTL arrive at once. Claims and expiry must not queue behind them. */
 async function burst(stage: Stage): Promise<void> {
   const { arrivals, deadlines, far } = stage
   await addLongJobs(stage)
@@ -91,7 +91,7 @@ async function burst(stage: Stage): Promise<void> {
   await deadlines.recover()
 }
 
-/** Jobs fill the store while their workers are away. Then a new process works them off. */
+/** Jobs fill the store while no worker runs. A new process then drains the backlog. */
 async function backlog({ cluster, arrivals, deadlines, far }: Stage): Promise<void> {
   const { world, members } = cluster
   arrivals.mayBeFull = true
@@ -103,7 +103,7 @@ async function backlog({ cluster, arrivals, deadlines, far }: Stage): Promise<vo
   cluster.mark('no-space')
   for (const end = world.now + 2_000; world.now < end; await cluster.sleep(500))
     await far.call(({ db }) => arrivals.read(far, db, 'holds'))
-  // The jobs that the killed process has claimed return late.
+  // Jobs that the killed process has claimed are retried only when their claims expire.
   deadlines.keepOnly('calls-succeed', 'rows-expire')
   far.start()
   await far.call(({ db }) => db.work('extra', arrivals.handle, { concurrency: 8 }))
@@ -115,7 +115,7 @@ async function backlog({ cluster, arrivals, deadlines, far }: Stage): Promise<vo
   await deadlines.recover()
 }
 
-/** One job kills each process that runs it. It dies alone. */
+/** One job kills each process that runs it. Only that job may end up dead. */
 async function poison(stage: Stage): Promise<void> {
   const { cluster, arrivals, deadlines, far } = stage
   deadlines.keepOnly()
@@ -140,7 +140,7 @@ async function poison(stage: Stage): Promise<void> {
   await judgeDead(stage, 1)
 }
 
-/** Each deploy cuts the jobs off. That must not use up their attempts. */
+/** Each deployment interrupts the running job, which must not use up its attempts. */
 async function deploys(stage: Stage): Promise<void> {
   const { arrivals, deadlines, far } = stage
   const attempts = 2
@@ -181,7 +181,7 @@ async function judgeDead({ deadlines }: Stage, poisoned: number): Promise<void> 
   await deadlines.recover()
 }
 
-/** The far instance gets jobs that it has to renew and to end during the scene. */
+/** Gives the distant instance jobs that it must renew and finish during the scenario. */
 async function addLongJobs({ cluster, arrivals, far, instances }: Stage): Promise<void> {
   let started = 0
   const handle: Arrivals['handle'] = (task, job) => {
