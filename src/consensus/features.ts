@@ -61,6 +61,8 @@ export const FEATURES = {
   governance: '0.7.0',
   /** The frames of the store's whole snapshots end at keys that a hash selects, which changes their digest. */
   keyedFrames: '0.7.0',
+  /** The hash of a custom state machine in its snapshots, which a restore verifies. */
+  snapshotHashes: '0.8.0',
 } as const satisfies { readonly [name: string]: string }
 
 /** The name of a feature. */

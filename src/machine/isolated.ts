@@ -6,12 +6,18 @@ import type { CopyBytes } from '../base/program-bytes.js'
 import { identityOf } from './identity.js'
 import { type ApplyContext, demandBytes, pagesOf, type StateMachine } from './state-machine.js'
 
+/** Whether `isolated` has wrapped this machine, which means that an application wrote it. */
+export function isCustom(machine: StateMachine): boolean {
+  return 'isIsolated' in machine
+}
+
 /** Returns the machine for a node to call. The key-value store gets views, and copies what it keeps. */
 export function isolated(machine: StateMachine, copy: CopyBytes): StateMachine {
   if (pagesOf(machine) !== null) return machine
   const signed = <T extends Pick<ApplyContext, 'principal'>>(context: T): T =>
     context.principal === undefined ? context : { ...context, principal: copy(context.principal) }
-  return {
+  const wrapper: StateMachine & { readonly isIsolated: true } = {
+    isIsolated: true,
     identity: identityOf(machine),
     check(command, context) {
       if (typeof machine.check === 'function') machine.check(copy(command), context)
@@ -25,6 +31,7 @@ export function isolated(machine: StateMachine, copy: CopyBytes): StateMachine {
     hash: () => machine.hash(),
     nextDeadline: () => machine.nextDeadline?.() ?? null,
   }
+  return wrapper
 }
 
 /**

@@ -7,6 +7,7 @@
 import { assert } from '../base/assert.js'
 import { EMPTY, equalBytes } from '../base/bytes.js'
 import { finish, type Steps } from '../base/steps.js'
+import { utf8Encode } from '../base/utf8.js'
 import { type AdminChange, adminChangeIn } from '../consensus/admin-change.js'
 import { principalOf, type RequestIdentity } from '../consensus/auth.js'
 import type { Entry, Request, Voters } from '../consensus/contract.js'
@@ -34,6 +35,7 @@ import {
 import { encodeAnswer, encodeOk, encodeOkInSteps } from './answers.js'
 import { Hasher } from './hash.js'
 import { identityOf, needsVersion } from './identity.js'
+import { isCustom } from './isolated.js'
 import { MACHINE_LIMITS, type MachineLimits } from './limits.js'
 import type { StoredPages } from './pages/files.js'
 import { type Sender, Sessions } from './sessions.js'
@@ -64,6 +66,13 @@ const FULL_SEED = 0x71
 export class SessionMachine {
   /** Of the state machine's code. */
   readonly identity: MachineIdentity
+  /** Whether an application wrote the state machine. */
+  readonly isCustom: boolean
+  /**
+   * Returns the hash that a snapshot of a custom machine records, or null to omit it. Only a Raft
+   * member may replace this function, because PBFT replicas must write identical snapshots.
+   */
+  hashForSnapshot = (): string | null => this.hash()
   readonly #inner: StateMachine
   readonly #steps: MachineSteps
   readonly #hasher = new Hasher()
@@ -80,6 +89,7 @@ export class SessionMachine {
   #readBytes = 0
   #commandBytes = 0
   #isBetweenEntries = true
+  #mismatchedSnapshot: Index | null = null
 
   /** `features`: those that hold from the first entry. */
   constructor(
@@ -90,6 +100,7 @@ export class SessionMachine {
     this.#features = features
     this.#inner = inner
     this.identity = identityOf(inner)
+    this.isCustom = isCustom(inner)
     this.#steps = stepsOf(inner)
     this.#limits = limits
     this.#sessions = new Sessions(limits)
@@ -103,6 +114,11 @@ export class SessionMachine {
   /** False while an entry is applied in steps. Then the state must not be read. */
   get isBetweenEntries(): boolean {
     return this.#isBetweenEntries
+  }
+
+  /** The index of the last restored snapshot if it did not reproduce the saved state, or null. */
+  get mismatchedSnapshot(): Index | null {
+    return this.#mismatchedSnapshot
   }
 
   /** Agreed time of the newest entry (ms). It never decreases. */
@@ -179,6 +195,8 @@ export class SessionMachine {
     this.#commandBytes = 0
     const answers: Uint8Array[] = []
     for (const request of entry.requests) {
+      // A custom command is a single step, and an entry may contain hundreds of them.
+      if (this.isCustom && answers.length > 0) yield
       const vote = voteIn(request)
       const answer =
         vote === null
@@ -276,6 +294,8 @@ export class SessionMachine {
   }
 
   #around(inner: Iterable<Uint8Array>): IterableIterator<Uint8Array> {
+    const hash =
+      this.isCustom && this.#features.has('snapshotHashes') ? this.hashForSnapshot() : null
     const view = this.#sessions.capture()
     const sessions = this.#sessions
     const place: SnapshotPosition = {
@@ -286,6 +306,7 @@ export class SessionMachine {
       version: this.#version,
       tally: this.#tally,
       lastChange: this.#lastChange,
+      stateHash: hash === null ? null : shortHash(hash),
     }
     return writeSnapshot(place, { view, inner, onClose: () => sessions.close(view) }, this.#limits)
   }
@@ -320,6 +341,20 @@ export class SessionMachine {
     this.#version = place.version ?? FIRST_VERSION
     this.#tally = place.tally ?? NO_VOTES
     this.#lastChange = place.lastChange ?? null
+    this.#mismatchedSnapshot = this.#differsFrom(place.stateHash ?? null)
+      ? place.appliedIndex
+      : null
+  }
+
+  #differsFrom(savedHash: string | null): boolean {
+    // Newer code may hash the same state differently.
+    if (savedHash === null || this.#version !== this.identity.version) return false
+    try {
+      return shortHash(this.hash()) !== savedHash
+    } catch {
+      // The saved state had a hash. The error itself must not stop a Raft member.
+      return true
+    }
   }
 
   #applyRequest(
@@ -492,6 +527,12 @@ export class SessionMachine {
   #senderOf({ auth, user }: Request): Sender {
     return auth === undefined && this.#features.has('senders') ? user : null
   }
+}
+
+/** A custom machine's hash may be its whole state as text. */
+function shortHash(hash: string): string {
+  const bytes = utf8Encode(String(hash))
+  return new Hasher().begin(0).bytes(bytes).finish().hex()
 }
 
 /**

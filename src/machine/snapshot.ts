@@ -44,6 +44,8 @@ const VERSION = 5
 const TALLY = 6
 /** Follows once an administrative change was executed. */
 const LAST_CHANGE = 7
+/** Follows for a custom state machine, once the feature `snapshotHashes` is enabled. */
+const STATE_HASH = 8
 
 /** The position in the order of entries. */
 export interface SnapshotPosition {
@@ -55,6 +57,8 @@ export interface SnapshotPosition {
   readonly version?: number
   readonly tally?: Tally
   readonly lastChange?: LastAdminChange | null
+  /** The hash of the state that the chunks must restore. */
+  readonly stateHash?: string | null
 }
 
 /** What is written: captured before, and released with `onClose`. */
@@ -122,10 +126,11 @@ function* writePieces(
   const head = new Writer(64).raw(MAGIC).varint(place.appliedIndex).varint(place.time)
   yield* frames.frame(HEAD, head.varint(place.ordinal).varint(view.size).finish())
   if (place.features.size > 0) yield* frames.frame(FEATURES, encodeFeatures(place.features))
-  const { version = FIRST_VERSION, tally = NO_VOTES, lastChange = null } = place
+  const { version = FIRST_VERSION, tally = NO_VOTES, lastChange = null, stateHash = null } = place
   if (version > FIRST_VERSION) yield* frames.frame(VERSION, encodeVersion(version))
   if (tally.ballots.size > 0) yield* frames.frame(TALLY, encodeTally(tally))
   if (lastChange !== null) yield* frames.frame(LAST_CHANGE, encodeLastChange(lastChange))
+  if (stateHash !== null) yield* frames.frame(STATE_HASH, utf8Encode(stateHash))
   for (const batch of writeSessions(view, snapshotBatchBytes)) yield* frames.frame(SESSIONS, batch)
   for (let next = first; next.done !== true; next = chunks.next()) {
     demandBytes(next.value, 'snapshot')
@@ -161,7 +166,9 @@ export function* readSnapshot(
   if (tally.ballots.size > 0) next = frames.next()
   const lastChange = next?.kind === LAST_CHANGE ? readLastChange(next.payload) : null
   if (lastChange !== null) next = frames.next()
-  const place = { ...at, features, version, tally, lastChange }
+  const stateHash = next?.kind === STATE_HASH ? latin1Decode(next.payload) : null
+  if (stateHash !== null) next = frames.next()
+  const place = { ...at, features, version, tally, lastChange, stateHash }
   const sessions = new Sessions(limits)
   const reader = new SessionsReader(sessions, place.ordinal, place.time)
   for (; next !== null && next.kind === SESSIONS; next = frames.next()) {

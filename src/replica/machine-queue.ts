@@ -3,6 +3,7 @@
  * time. Only the writing of a snapshot and long queries continue beside it.
  */
 
+import type { Log } from '../base/log.js'
 import type { Steps } from '../base/steps.js'
 import type { RequestIdentity } from '../consensus/auth.js'
 import type { Entry, SnapshotMeta } from '../consensus/contract.js'
@@ -47,6 +48,7 @@ export class MachineQueue implements MachinePort {
   readonly #snapshots: MachineSnapshots
   readonly #clock: Clock
   readonly #events: ReplicaEvents
+  readonly #log: Log
   #tasks: Task[] = []
   /** Position of the next task. */
   #next = 0
@@ -62,12 +64,13 @@ export class MachineQueue implements MachinePort {
   constructor(
     machine: SessionMachine,
     snapshots: MachineSnapshots,
-    { clock, events }: Surroundings,
+    { clock, events, log }: Surroundings,
   ) {
     this.#machine = machine
     this.#snapshots = snapshots
     this.#clock = clock
     this.#events = events
+    this.#log = log
   }
 
   apply(
@@ -80,6 +83,8 @@ export class MachineQueue implements MachinePort {
   *#apply(entries: readonly Entry[], done: (results: Uint8Array[][]) => void): Steps<void> {
     const results: Uint8Array[][] = []
     for (const entry of entries) {
+      // A custom machine has no steps of its own, so a slice must be able to end here.
+      if (this.#machine.isCustom && results.length > 0) yield
       const began = this.#clock.now()
       const answers = yield* this.#machine.applyInSteps(entry)
       this.#events.applied?.(entry, answers, this.#clock.now() - began)
@@ -162,6 +167,12 @@ export class MachineQueue implements MachinePort {
 
   *#restore(steps: () => Steps<void>, done: () => void): Steps<void> {
     yield* steps()
+    const index = this.#machine.mismatchedSnapshot
+    if (index !== null)
+      this.#log.error(
+        { index },
+        'the restored state differs from the saved one: snapshot() or restore() of the state machine loses or changes data',
+      )
     done()
   }
 

@@ -104,10 +104,11 @@ export const BUGS: Bugs = {
     file: 'machine/snapshot.ts',
     find: `varint(view.size).finish())
   if (place.features.size > 0) yield* frames.frame(FEATURES, encodeFeatures(place.features))
-  const { version = FIRST_VERSION, tally = NO_VOTES, lastChange = null } = place
+  const { version = FIRST_VERSION, tally = NO_VOTES, lastChange = null, stateHash = null } = place
   if (version > FIRST_VERSION) yield* frames.frame(VERSION, encodeVersion(version))
   if (tally.ballots.size > 0) yield* frames.frame(TALLY, encodeTally(tally))
   if (lastChange !== null) yield* frames.frame(LAST_CHANGE, encodeLastChange(lastChange))
+  if (stateHash !== null) yield* frames.frame(STATE_HASH, utf8Encode(stateHash))
   for (const batch of writeSessions(view, snapshotBatchBytes)) yield* frames.frame(SESSIONS, batch)
 `,
     replace: `varint(0).finish())

@@ -74,6 +74,22 @@ export class MachineHashes {
     return Object.values(this.#kept).flat()
   }
 
+  /** Returns the machine's hash, or null once `hash()` has thrown or has been too slow. */
+  current(): string | null {
+    if (!this.#hashesState) return null
+    const beganAt = this.#now()
+    let hash: string | null = null
+    try {
+      hash = String(this.#machine.hash())
+    } catch (error) {
+      this.#giveUp(`has thrown (${messageOf(error)})`)
+    }
+    const ms = this.#now() - beganAt
+    this.#slowMs = ms < SLOW_MS ? 0 : this.#slowMs + ms
+    if (this.#slowMs >= SLOW_MS_MAX) this.#giveUp(`takes ${Math.round(ms)} ms`)
+    return hash
+  }
+
   /** After a snapshot from another member, the hashes are of a state that no longer exists. */
   #follow(index: Index): void {
     if (index === this.#index) return
@@ -87,17 +103,11 @@ export class MachineHashes {
     const { states } = this.#kept
     if (!this.#hashesState || states.at(-1)?.index === this.#index) return 0
     const beganAt = this.#now()
-    try {
-      // A machine's hash may be its whole state as text.
-      const hash = toHex(digest(utf8Encode(String(this.#machine.hash()))).subarray(0, 8))
-      keep(states, { index: this.#index, hash })
-    } catch (error) {
-      this.#giveUp(`has thrown (${messageOf(error)})`)
-    }
-    const ms = this.#now() - beganAt
-    this.#slowMs = ms < SLOW_MS ? 0 : this.#slowMs + ms
-    if (this.#slowMs >= SLOW_MS_MAX) this.#giveUp(`takes ${Math.round(ms)} ms`)
-    return ms
+    const hash = this.current()
+    // A machine's hash may be its whole state as text.
+    if (hash !== null && this.#hashesState)
+      keep(states, { index: this.#index, hash: toHex(digest(utf8Encode(hash)).subarray(0, 8)) })
+    return this.#now() - beganAt
   }
 
   #giveUp(why: string): void {

@@ -61,6 +61,7 @@ export class StateChecks {
       kv === null && this.#everyMs > 0
         ? new MachineHashes(machine, node.log, node.life.clock.now)
         : null
+    machine.hashForSnapshot = () => this.#hashes?.current() ?? null
     this.#proof = new CallProof(node.config.peerAuth.secret, PURPOSE)
   }
 

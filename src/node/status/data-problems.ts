@@ -22,7 +22,13 @@ export function dataProblems(node: Node): Problem[] {
     node.status.catchingUp() === null
       ? [...corrupt(node), ...fullStore(node), ...unfinishedUpgrade(node)]
       : []
-  return [...ofStore, ...fullDisk(node), ...damagedFiles(node), ...backups(node)]
+  return [
+    ...ofStore,
+    ...mismatchedSnapshot(node),
+    ...fullDisk(node),
+    ...damagedFiles(node),
+    ...backups(node),
+  ]
 }
 
 /** Returns the ids for which this alarm is active. An id that no member has is null. */
@@ -53,6 +59,20 @@ function corrupt(node: Node): Problem[] {
     return [problem('corrupt', { what: 'the members hold different data', cause, next: mend })]
   const what = 'the CORRUPT alarm is active, so every write is rejected'
   return [problem('corrupt', { what, cause, next: `${mend}. Then run \`quorate alarm disarm\`` })]
+}
+
+function mismatchedSnapshot({ replica, members, name }: Node): Problem[] {
+  const index = replica.machine.mismatchedSnapshot
+  if (index === null) return []
+  const member = members.nameOf(name)
+  return [
+    problem('corrupt', {
+      member,
+      what: `the state that ${member} restored differs from the state that was saved`,
+      cause: `snapshot() or restore() of the state machine loses or changes data, or hash() has changed without a new version (snapshot at index ${index})`,
+      next: 'keep the other members running, save a backup from one without this problem, and fix the state machine',
+    }),
+  ]
 }
 
 function fullStore(node: Node): Problem[] {

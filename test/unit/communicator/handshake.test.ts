@@ -91,7 +91,7 @@ it('a member of 0.1.0 is welcome until a feature is enabled, and then learns whi
   expect(refusalOf(identity('n1'), upgraded, hello)).toBeNull()
   expect(refusalOf(identity('n1'), upgraded, old)).toEqual({
     code: RefusalCode.VERSION,
-    text: 'this cluster was upgraded to Quorate 0.7.0: start 0.7.0 or later on n2',
+    text: 'this cluster was upgraded to Quorate 0.8.0: start 0.8.0 or later on n2',
   })
   const reply = makeReply(identity('n1'), hello, () => BOOTSTRAP, null)
   const callers = { ...callersMembers, features: () => READABLE }

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest'
 import { Counter } from '../../../examples/counter/counter.js'
 import type { Steps } from '../../../src/base/steps.js'
+import { isolated } from '../../../src/machine/isolated.js'
 import { SessionMachine } from '../../../src/machine/machine.js'
 import { MachineQueue } from '../../../src/replica/machine-queue.js'
 import { simulatedSurroundings } from '../../support/surroundings.js'
@@ -30,6 +31,31 @@ it('applies a long log in order, and lets other work run in between', () => {
   expect(machine.appliedIndex).toBe(3)
   run()
   expect(seen).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9, 10])
+})
+
+it.each([
+  ['one entry', [[1, 2, 3, 4, 5, 6]]],
+  ['an entry each', [[1], [2], [3], [4], [5], [6]]],
+])('runs the commands of a custom machine in slices: %s', (_, batches) => {
+  const counter = new Counter()
+  let applied = 0
+  counter.apply = () => Uint8Array.of(++applied)
+  const { queue, machine, world, run } = rig(2, new SessionMachine(isolated(counter, Buffer.from)))
+  const opening = { session: 0, seq: 1, ackedThrough: 0, command: new Uint8Array(0) }
+  machine.applyEntry({ index: 1, time: 0, requests: [opening] })
+  const entries = batches.map((seqs, at) => ({
+    index: 2 + at,
+    time: 0,
+    requests: seqs.map((seq) => ({ ...opening, session: 1, seq })),
+  }))
+  let results: unknown[] = []
+  queue.apply(entries, (answers) => {
+    results = answers.flat().map((answer) => answer[1])
+  })
+  world.step()
+  expect(applied).toBe(2)
+  run()
+  expect(results).toEqual([1, 2, 3, 4, 5, 6])
 })
 
 it('stops the node and runs nothing more after a task has thrown', () => {
