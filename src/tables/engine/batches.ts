@@ -1,6 +1,6 @@
 /**
- * Work of any size, in one call for each batch. `Batches` decides how much each batch takes on, and
- * `inBatches` goes through a span with it.
+ * Splits large operations into batches, each of which is one read or write. `Batches` adapts the
+ * batch size, and `inBatches` uses it to iterate over a span.
  */
 import { hasKind } from '../api/errors.js'
 import type { Run } from '../commit/run.js'
@@ -9,26 +9,26 @@ import { Budget } from '../store/budget.js'
 import type { Entry } from '../store/store.js'
 import type { Change, Transaction } from './transaction.js'
 
-/** Each read of a batch ends with the row that reaches so many bytes. */
+/** Each read of a batch stops after the row that brings it to this many bytes. */
 export const BATCH_BYTES = 1_000_000
 export const BATCH_LENGTH_MAX = 500
 const FIRST_LENGTH = 16
-/** A commit compares so many rows one by one. With more, it may depend on all rows between them (group.ts). */
+/** Few enough rows to be compared one by one. Larger commits may compare ranges (group.ts). */
 const CONTENDED_LENGTH = 40
-/** After a failure, so many batches have to succeed before its length is tried again. */
+/** After a failure, this many batches must succeed before the failed length is tried again. */
 const CAUTIOUS_BATCHES = 16
 
 export type Rows = readonly (readonly [path: string, text: string])[]
 
 /** One attempt at a batch. */
 export class Batch {
-  /** For its list. */
+  /** The byte budget for listing the batch's rows. */
   readonly budget: Budget = new Budget(BATCH_BYTES)
-  /** The most rows that it may take. */
+  /** The maximum number of rows. */
   readonly limit: number
-  /** How many rows it has taken. */
+  /** The actual number of rows. */
   length: number
-  /** The average, by the read that has found the largest rows. */
+  /** The average row size. If the batch made several reads, the largest of their averages. */
   rowBytes = 0
 
   constructor(limit: number) {
@@ -36,19 +36,19 @@ export class Batch {
     this.length = limit
   }
 
-  /** Whether no rows follow a list that has returned so many. */
+  /** True if a listing that returned this many rows has reached the end of its span. */
   isLast(listed: number): boolean {
     return listed < this.limit && !this.budget.isSpent
   }
 
-  /** Notes the rows that it works on. */
+  /** Records the number and size of the batch's rows. */
   take(rows: Rows): void {
     const bytes = rows.reduce((sum, [path, text]) => sum + path.length + Buffer.byteLength(text), 0)
     this.length = rows.length
     this.rowBytes = Math.max(this.rowBytes, bytes / rows.length || 0)
   }
 
-  /** Reads one path for each of its rows, and ends after those that fit. The commit does not depend on them. */
+  /** Reads paths in order until the byte budget is spent. The commit does not validate them. */
   async fetch(run: Run, paths: readonly string[]): Promise<(Entry | undefined)[]> {
     if (paths[0] === undefined) return []
     const found = await run.peek(paths[0], (snapshot) => snapshot.getFirst(paths, BATCH_BYTES))
@@ -59,12 +59,12 @@ export class Batch {
 
 export class Batches {
   #limit = FIRST_LENGTH
-  /** Since the last failure: the length that it keeps to, and for how many further batches. */
+  /** Set by a failure: a cap on the batch length, and the number of batches it still applies to. */
   #caution: { readonly lengthMax: number; batches: number } | null = null
 
   /**
-   * Does one batch, which is halved for as long as it is refused. `work` calls `begin` in each of its runs.
-   * With `onRefused`, an invalid row is singled out in the same way, and its error becomes a result.
+   * Runs one batch, and halves it while it is rejected. `work` must call `begin` in each run. With
+   * `onRefused`, halving also isolates an invalid row, whose error is then converted to a result.
    */
   async next<R>(
     work: (begin: (run?: Run) => Batch) => Promise<R>,
@@ -91,7 +91,7 @@ export class Batches {
           this.#halve(batch)
           continue
         }
-        // The length was not the cause.
+        // Even a single row fails, so the length was not the cause. Lift the cap.
         if (this.#caution !== null) this.#caution.batches = 0
         if (isOfRow && batch.length === 1) return onRefused(error)
         throw error
@@ -104,7 +104,7 @@ export class Batches {
     this.#caution = { lengthMax, batches: CAUTIOUS_BATCHES }
   }
 
-  /** The size of the last rows is only an estimate, which saves a server from answers that nobody reads. */
+  /** Sizes the next batch from the last rows, to avoid oversized responses that are discarded. */
   #grow({ limit, rowBytes }: Batch): void {
     const caution = this.#caution
     const limits = [BATCH_LENGTH_MAX, Math.max(1, Math.floor(BATCH_BYTES / rowBytes))]
@@ -118,14 +118,14 @@ interface Work<R> {
   /** Runs one batch as a read or a write. */
   call<T>(change: Change<T>): Promise<T>
   /**
-   * Gets at least one row, and may run several times. The commit does not depend on the rows until
-   * this reads them again, which takes no request.
+   * Processes one batch of at least one row, and may run several times. The commit validates only
+   * the rows that this function reads again, which is served from the snapshot's cache.
    */
   step(transaction: Transaction, rows: Rows, batch: Batch): R | Promise<R>
   readonly reverse?: boolean
-  /** Rows whose time is over are deleted first. Otherwise `step` gets them too. */
+  /** If true, expired rows are deleted first. Otherwise `step` also receives them. */
   readonly expires?: boolean
-  /** Returns the result for a row that is invalid, a duplicate or too large. Without it, the work fails. */
+  /** Returns the result for an invalid, duplicate or oversized row. By default, such rows throw. */
   readonly onRefused?: (path: string, error: unknown) => R
 }
 
@@ -133,7 +133,7 @@ interface Work<R> {
 export async function* inBatches<R>(all: Span, work: Work<R>): AsyncGenerator<R, void> {
   const { reverse = false, onRefused } = work
   const batches = new Batches()
-  // Both are of the latest run.
+  // Both are overwritten by each run, so they describe the latest one.
   let [rows, isEnd]: [Rows, boolean] = [[], false]
   for (let span = all; !isEnd; ) {
     const attempt = async (transaction: Transaction, batch: Batch) => {

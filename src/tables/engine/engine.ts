@@ -1,4 +1,4 @@
-/** Runs transactions to their end: through outages, conflicts and overdue rows. */
+/** Runs reads and writes to completion, retrying after outages and after deleting expired rows. */
 import type { CallOptions, ReadOptions } from '../api/api.js'
 import { forCaller, hasKind, messageOf, TablesError } from '../api/errors.js'
 import { type LaneName, OVERLOADED } from '../commit/backlog.js'
@@ -21,15 +21,13 @@ const SLICE_MS = 4
 
 type ReadKind = 'linearizable' | 'stale' | 'live'
 
-/** What the owner of an engine gives it. */
 interface Owner {
-  /** The wall clock, in ms. */
   readonly now: () => number
-  /** Takes the errors that have no caller. */
+  /** Receives the errors of background work. */
   readonly onError: (error: Error) => void
-  /** No other instance has this store, so nothing is left to others. */
+  /** True if no other instance shares the store, so due timers are handled without delay. */
   readonly isAlone: boolean
-  /** Resolves when a call that needs an index should try again. It has waited so often before. */
+  /** Resolves when a call that needs an index should retry. `waits` counts its earlier waits. */
   readonly waitForIndex: (waits: number) => Promise<void>
 }
 
@@ -39,18 +37,18 @@ export class Engine {
   readonly onError: Owner['onError']
   readonly isAlone: boolean
   readonly waitForIndex: Owner['waitForIndex']
-  /** Of the live queries. An owner that sets the clock wakes them. */
+  /** The sleeping live queries. Tests that set the clock wake them. */
   readonly liveSleepers = new Set<Sleeper>()
   openCalls = 0
   readonly #store: Store
   readonly #queue: CommitQueue
-  /** For renewals and ends of jobs, which must wait for nothing else. */
+  /** A separate queue for renewing and ending job claims, which must not wait for other writes. */
   readonly #claimQueue: CommitQueue
-  /** Live queries have their own, as hundreds of them wake at once. */
+  /** Live queries get separate time slices, because hundreds of them can wake at once. */
   readonly #slices = { calls: new Slices(SLICE_MS), live: new Slices(SLICE_MS) }
   readonly #closing = new Sleeper()
   readonly #closed = new AbortController()
-  /** Each is shared by the reads that come before it has begun. */
+  /** The latest snapshot of each kind. New reads share it until its revision is being fixed. */
   readonly #snapshots: { [of in ReadKind]?: Snapshot } = {}
   #refusal: Promise<never> | null = null
 
@@ -78,9 +76,9 @@ export class Engine {
   }
 
   /**
-   * Returns null if a write may wait in the line. All refusals of a turn share one error, since
-   * making it is most of their cost. It comes in the next turn, or a caller that tries
-   * again at once would never let a commit happen.
+   * Admission control: returns null to admit a write, or else a promise that rejects. Rejections in
+   * one event loop turn share an error, since creating it is most of their cost. They are deferred
+   * to the next turn, or a caller that retries immediately would starve the commits.
    */
   refusal({ timeoutMs = TIMEOUT_MS }: CallOptions): Promise<never> | null {
     const message = timeoutMs > 0 ? this.#queue.backlog.refusal(timeoutMs) : null
@@ -96,7 +94,7 @@ export class Engine {
     return this.#call(change, options, (call, body) => this.#queue.write(call, body, lane), true)
   }
 
-  /** A write of the tables themselves. It waits through outages, until the signal is aborted. */
+  /** An internal write. It retries through outages until the signal is aborted. */
   background<R>(lane: LaneName | 'claims', signal: AbortSignal, change: Change<R>): Promise<R> {
     return this.#call(change, { signal, timeoutMs: Number.POSITIVE_INFINITY }, (call, body) =>
       lane === 'claims'
@@ -105,12 +103,12 @@ export class Engine {
     )
   }
 
-  /** The program uses the tables until it calls the result: they open, and keep the process from ending. */
+  /** Keeps the tables connected and the process alive until the returned function is called. */
   hold(): () => void {
     return this.#store.source.hold?.() ?? (() => {})
   }
 
-  /** A read of the tables themselves. It waits through outages, until the signal is aborted. */
+  /** An internal read. It retries through outages until the signal is aborted. */
   backgroundRead<R>(signal: AbortSignal, query: Change<R>): Promise<R> {
     const slices = this.#slices.calls
     return this.#call(
@@ -130,7 +128,7 @@ export class Engine {
     const kind = options.consistency === 'stale' ? 'stale' : 'linearizable'
     const slices = this.#slices.calls
     const attempt = async (call: Call, body: Body<R>) => {
-      // Reads that begin one after the other gather here, and then share a snapshot.
+      // Yield first, so that reads that start together share a snapshot.
       await slices.next()
       const snapshot = this.#snapshotFor(kind, slices, call)
       snapshot.begin()
@@ -140,8 +138,8 @@ export class Engine {
   }
 
   /**
-   * A run of a live query. It sees at least this revision, and with infinity all that is committed.
-   * Its snapshot begins in the next turn, so that the queries of one change share their lists.
+   * Runs a live query at `revision` or later; Infinity requires a linearizable read. The snapshot
+   * is taken in the next event loop turn, so that queries woken by one change share their reads.
    */
   readLive<R>(query: Change<R>, signal: AbortSignal, revision: number): Promise<R> {
     const slices = this.#slices.live
@@ -155,17 +153,17 @@ export class Engine {
     return this.#call(query, { signal, timeoutMs: Number.POSITIVE_INFINITY }, attempt, true)
   }
 
-  /** Resolves when the viewer of a live query may get its result, and do its work. */
+  /** Resolves when the next subscriber of a live query may be given its result. */
   nextViewer(): Promise<void> {
     return this.#slices.live.next()
   }
 
-  /** Whether a commit of jobs would wait for no other process. */
+  /** True if a commit would not have to wait for another process's turn. */
   get isUncontended(): boolean {
     return !this.#queue.isContended
   }
 
-  /** For work in the background, which is tried again. An outage is not worth a report. */
+  /** Reports an error of background work. Outages are not reported, since the work is retried. */
   readonly report = (error: unknown): void => {
     if (error instanceof Error && !hasKind(error, 'Unavailable', 'Indeterminate', 'Closed'))
       this.onError(error)
@@ -217,7 +215,7 @@ export class Engine {
       })
     } catch (error) {
       if (!(error instanceof TablesError) || error === options.signal?.reason) throw error
-      // Thousands of stacks would take the time that an overloaded process needs for its commits.
+      // Skip the stack trace. Thousands of them would take CPU time from an overloaded process.
       if (error.message === OVERLOADED) throw error
       throw forCaller(error, error === thrown)
     } finally {
@@ -226,7 +224,7 @@ export class Engine {
     }
   }
 
-  /** The deletions are calls of their own, since they cannot make the caller's indeterminate. */
+  /** Deletes expired rows in separate calls, so that they cannot make `call` indeterminate. */
   async #expire(call: Call, timers: readonly string[]): Promise<void> {
     call.failed(new Error('expired rows have to be deleted first'))
     for (let at = 0; at < timers.length && !call.isOver; ) {

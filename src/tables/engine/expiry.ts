@@ -1,7 +1,7 @@
 /**
- * Deletes rows whose time is over. The store itself checks that a row still has the time of its
- * timer. So no change of a row fails the commit, and hundreds fit into one Txn. A row is read only
- * if its table has indexes.
+ * Deletes expired rows. Each deletion is a nested Txn that checks the row's expiry time against its
+ * timer. A concurrent update therefore cannot fail the commit, and hundreds of deletions fit into
+ * one Txn. A row is read first only if its table has indexes.
  */
 import { compare } from '../../client/etcd/txn.js'
 import { GUARDED_MAX, type Run } from '../commit/run.js'
@@ -25,9 +25,9 @@ import { Schedule } from './schedule.js'
 import type { Transaction } from './transaction.js'
 
 export const EXPIRIES_MAX = GUARDED_MAX
-/** The pause between two commits that have left no overdue row. */
+/** After all due rows are deleted, wait this long so that the next commit has more to do. */
 const GATHER_MS = 50
-/** Of a page of timers that is searched for those of one table. */
+/** The page length when searching all due timers for those of one table. */
 const SEARCH_LENGTH = 5_000
 
 export function expirySchedule(engine: Engine): Schedule {
@@ -42,7 +42,7 @@ export function expirySchedule(engine: Engine): Schedule {
         const timers = listed.map(([timer]) => timer)
         const isBeaten = runs++ > 0
         if (timers[0] === undefined) return { rest: span.to, isBeaten }
-        // Of two instances that delete the same rows, one conflicts and steps back.
+        // Read the first timer, so that if two instances race, one conflicts and backs off.
         const [, count] = await Promise.all([run.get(timers[0]), expire(transaction, timers)])
         const isAll = count === listed.length && count < EXPIRIES_MAX
         run.isRace = isAll
@@ -53,8 +53,8 @@ export function expirySchedule(engine: Engine): Schedule {
 }
 
 /**
- * Returns the timers of some overdue rows of the span, if it has any. Other tables may have very many timers
- * that are due. It then reads those and the rows in turns, until one of the two ends.
+ * Returns the timers of some expired rows in the span, if there are any. Other tables may have very
+ * many due timers, so it scans the timers and the rows alternately until either is exhausted.
  */
 export async function overdueIn(run: Run, span: Span, now: number): Promise<string[]> {
   const [batches, found] = [new Batches(), new Set<string>()]
@@ -80,11 +80,11 @@ export async function overdueIn(run: Run, span: Span, now: number): Promise<stri
   }
 }
 
-/** Deletes the first timers with their rows, as many as fit into one Txn. Returns their number. */
+/** Deletes as many of these timers and their rows as fit into one Txn, and returns that count. */
 export async function expire({ run, indexing }: Transaction, timers: readonly string[]) {
   const { store } = run.snapshot
   const paths = timers.map((timer) => parseTimer(timer).path)
-  // It fetches the rows that it is given, so it gets one of each table.
+  // `indexing.of` prefetches the rows that it is given, so pass only one row per table.
   const indexes = await indexing.of([
     ...new Map(paths.map((path) => [folderOf(path), path])).values(),
   ])
@@ -98,10 +98,10 @@ export async function expire({ run, indexing }: Transaction, timers: readonly st
     const members = membersOf(row?.text)
     const entries = indexesOf(path).flatMap((index) => storedEntryOf(index, path, members) ?? [])
     const all = [timer, path, ...entries].map((one) => store.set(one, undefined))
-    // A row that has changed may have other entries. Its writer has put the timer again.
+    // A changed row may have other index entries, so skip it. Its writer has rewritten the timer.
     const isUnchanged = compare.modRevision(key, '=', row?.revision ?? 0)
     const operation = nested({
-      // The value goes on with a quotation mark, which sorts just before `#`.
+      // Tests for the prefix `start`: the next character is a quote, which sorts just before `#`.
       compare: [compare.value(key, '>', start), compare.value(key, '<', `${start}#`)],
       success:
         indexesOf(path).length > 0 ? [nested({ compare: [isUnchanged], success: all })] : all,
@@ -113,7 +113,7 @@ export async function expire({ run, indexing }: Transaction, timers: readonly st
   return timers.length
 }
 
-/** Reads two batches of the rows, since the first is a short one that shows how large they are. */
+/** Reads up to two batches of rows. The first is short, and only determines the row size. */
 async function firstRows(run: Run, paths: readonly string[]) {
   const [batches, rows] = [new Batches(), [] as (Entry | undefined)[]]
   for (let nth = 0; nth < 2; nth++)

@@ -1,13 +1,13 @@
 /**
- * Keeps instances of 0.4.0 from writing rows without their entries. They refuse the format that the
- * first index sets, but only when they read or open a writer, and a plain `set` does neither. So the
- * receipts of their writers are overwritten, which fails the next commit of each (writer.ts).
+ * Fences off 0.4.0 instances, which would write rows without index entries. They reject the format
+ * version that the first index sets, but check it only when they read or open a writer, and a plain
+ * `set` does neither. Overwriting their receipts makes their next commit fail (commit/writer.ts).
  *
- * A writer that has no receipt yet can still commit. That leaves a receipt, which each query of an
- * index looks for. The receipt is then overwritten as well, and all indexes are filled again.
+ * An old writer without a receipt can still commit once. Every index query checks for the resulting
+ * receipt. If there is one, it is overwritten too, and all indexes are rebuilt.
  *
- * A receipt ends with its lease. So while such a lease may exist, the instances note in the store
- * when they last looked. After a gap in which a receipt may have come and gone, they assume one.
+ * A receipt expires with its lease. While an old lease may exist, instances therefore record the
+ * time of their last check. If a gap was long enough to hide a receipt, they assume there was one.
  */
 import { compare, op } from '../../client/etcd/txn.js'
 import { reserveLeaseId } from '../../machine/kv/reserve.js'
@@ -19,12 +19,12 @@ import type { Snapshot } from '../store/snapshot.js'
 import { type Entry, nested } from '../store/store.js'
 
 export const LOOK_MS = 60_000
-/** A writer is used for five minutes, and its receipt lasts for ten. */
+/** A writer is used for five minutes and its receipt lasts for ten, so a shorter gap hides none. */
 const GAP_MS_MAX = 4 * 60_000
 const WATCH_MS = 12 * 60_000
 const FENCED = 'fenced'
 
-/** The leases of later releases have marked ids, which sort between these spans. */
+/** Later releases mark their lease ids, so their receipts sort between these two spans. */
 const ALL = startingWith(`${WRITERS}/`)
 const OLD_RECEIPTS = [
   { from: ALL.from, to: ALL.from + reserveLeaseId(0) },
@@ -32,14 +32,14 @@ const OLD_RECEIPTS = [
 ]
 
 export interface Fence {
-  /** Those of old writers that can still commit. */
+  /** The receipts of old writers that can still commit. */
   readonly receipts: readonly string[]
-  /** An old writer has committed, or may have done so unseen. */
+  /** An old writer has committed, or may have done so unnoticed. */
   readonly isBreached: boolean
-  /** The look has to be noted. */
+  /** The time of this check must be recorded in the store. */
   readonly isDue: boolean
   readonly lookedAt: number
-  /** The end of the time in which looks are noted. */
+  /** The time after which checks no longer need to be recorded. */
   readonly until: string | undefined
 }
 
@@ -57,7 +57,7 @@ export async function lookAtFence(run: Run, now: number): Promise<Fence> {
   }
 }
 
-/** Returns the note, and the receipts of each span. The own store is read once for each revision. */
+/** Returns the fence record and the old receipts. Reads of the local store are cached by reader. */
 async function readFence(snapshot: Snapshot): Promise<readonly (readonly Entry[])[]> {
   const { store } = snapshot
   if (store.fence?.reader === snapshot.reader) return store.fence.found
@@ -69,7 +69,7 @@ async function readFence(snapshot: Snapshot): Promise<readonly (readonly Entry[]
   return found
 }
 
-/** `begins`: this commit sets the format, and an old writer may have opened before. */
+/** Fences old writers and records the check. `begins` is true if this commit sets the format. */
 export function mendFence(run: Run, fence: Fence, begins: boolean): void {
   for (const path of fence.receipts) {
     const key = run.snapshot.store.keyOf(path)

@@ -1,4 +1,4 @@
-/** The part of a transaction that knows indexes: which are ready, and what its writes do to them. */
+/** Index maintenance within a transaction: checks readiness and uniqueness, and writes entries. */
 import { TablesError } from '../api/errors.js'
 import type { StoredIndex } from '../api/index-api.js'
 import { KEYS_MAX, type Writes } from '../commit/run.js'
@@ -20,14 +20,14 @@ import type { Transaction } from './transaction.js'
 
 const NONE: ReadonlySet<string> = new Set()
 
-/** Takes the place of a result that needs an index which is not filled. The call tries again. */
+/** Thrown when a run needs an index that is not filled yet. The engine waits and retries. */
 export class Unready extends Error {
   constructor({ table, name }: Named) {
     super(`the index ${name} of ${table} is not filled yet`)
   }
 }
 
-/** A row that the transaction writes, as the members of its old and its new value. */
+/** A row that the transaction writes, with its old and new value parsed. */
 interface Written {
   readonly path: string
   readonly text: string | undefined
@@ -36,14 +36,14 @@ interface Written {
 }
 
 export class Indexing {
-  /** By the layout of the function. */
+  /** The indexes that the caller's layout declares. */
   declared: readonly Definition[] = []
-  /** Those of them that nothing adds to the store again (keeper.ts). */
+  /** The declared indexes that will not be recreated if they are dropped (indexes/keeper.ts). */
   abandoned: ReadonlySet<Definition> | undefined
   readonly #transaction: Transaction
   readonly #now: number
   readonly #written = new Map<string, Written>()
-  /** Those that it writes. */
+  /** The tables that the transaction writes. */
   #tables: ReadonlySet<string> = NONE
   #catalog: Promise<readonly StoredIndex[] | null> | readonly StoredIndex[] | undefined
   #isBreached: Promise<boolean> | undefined
@@ -54,8 +54,8 @@ export class Indexing {
   }
 
   /**
-   * Whether the tables of these paths had no index when the list was last read. A plain `set` needs no
-   * read for this: if the list has changed, the commit conflicts.
+   * True if the cached catalog has no index for the tables of these paths. This saves a plain `set`
+   * a read: the catalog's revision joins the read set, so the commit conflicts if it has changed.
    */
   hasNoneFor(paths: readonly string[]): boolean {
     const { run } = this.#transaction
@@ -69,14 +69,14 @@ export class Indexing {
     return true
   }
 
-  /** Returns the indexes that writes to the tables of these paths have to keep. */
+  /** Returns the indexes that writes to the tables of these paths must maintain. */
   async of(paths: readonly string[]): Promise<StoredIndex[]> {
     const { snapshot } = this.#transaction.run
     const tables = new Set(paths.map(folderOf))
     this.#tables = tables
     if (this.hasNoneFor(paths)) return []
     const isOfThem = ({ table }: Named) => tables.has(table)
-    // The old rows come in the same request.
+    // Prefetch the old rows of indexed tables, in the same request as the catalog.
     const guessed = new Set(
       snapshot.store.catalog?.indexes.filter(isOfThem).map(({ table }) => table),
     )
@@ -85,7 +85,7 @@ export class Indexing {
     return (await this.#stored()).filter((index) => isOfThem(index) && index.state !== 'dropping')
   }
 
-  /** Ends the run unless the index equals its table. A function cannot catch that and go on. */
+  /** Aborts the run unless the index is complete. The function cannot catch that error. */
   async requireReady(index: Definition): Promise<void> {
     const { run } = this.#transaction
     this.#isBreached ??= lookAtFence(run, this.#now).then(({ isBreached }) => isBreached)
@@ -104,7 +104,7 @@ export class Indexing {
     if (stored?.state !== 'ready' || isBreached) return run.stop(new Unready(index))
   }
 
-  /** Returns what the rows that the function has written so far change in the index. */
+  /** Returns the changes to the index's entries that the function's writes so far imply. */
   async pending(index: Definition): Promise<Writes> {
     const changes: Writes = new Map()
     if (this.#transaction.run.writes.size === 0) return changes
@@ -116,12 +116,12 @@ export class Indexing {
     return changes
   }
 
-  /** Writes the entries for all rows of the transaction. Returns the bytes of those that it puts. */
+  /** Writes the index entries for all written rows. Returns the size of the added entries. */
   async complete(indexes: readonly StoredIndex[]): Promise<number> {
     const { run } = this.#transaction
     const declared = this.declared.filter(({ table }) => this.#tables.has(table))
     const promised = declared.filter((index) => index.unique && !this.abandoned?.has(index))
-    // The first write of an instance may come before the store lists its new index.
+    // Validate the rows even if the catalog does not list this instance's new index yet.
     for (const index of declared)
       if (!indexes.some((one) => isNamed(one, index)))
         for (const row of await this.#writtenTo(index.table)) requireEntry(index, row)
@@ -151,7 +151,7 @@ export class Indexing {
     throw new TablesError('TooLarge', message, { table: indexes[0]?.table ?? '' })
   }
 
-  /** A layout with a unique index relies on it, and an index that is not filled cannot tell. */
+  /** Adding to a declared unique index requires it to be ready, or duplicates could be missed. */
   async #keepPromise(index: Definition): Promise<void> {
     if ([...(await this.pending(index)).values()].includes('')) await this.requireReady(index)
   }
@@ -164,7 +164,7 @@ export class Indexing {
       if (entry !== undefined && index.state !== 'ready') unchanged.set(entry, '')
     }
     if (index.unique) await this.#requireUnique(index, changes)
-    // Filling skips a row that changes meanwhile, so its writer puts the entry in any case.
+    // The backfill skips rows that change concurrently, so also write entries that are unchanged.
     return new Map([...changes, ...unchanged])
   }
 
@@ -172,10 +172,10 @@ export class Indexing {
     const added = [...changes.keys()].filter((entry) => changes.get(entry) !== undefined)
     if (added.length === 0) return
     const { run } = this.#transaction
-    // So many suffice to find one that is neither removed nor the row's own.
+    // Enough to find an entry that is neither being removed nor the row's own.
     const limit = changes.size - added.length + 2
     const [, ...found] = await Promise.all([
-      // While it is filled, a writer whose layout lacks the index is checked against a part of it.
+      // While the index is filling, a writer that does not declare it gets only a partial check.
       index.state === 'ready' && this.requireReady(index),
       ...added.map((entry) => run.list(startingWith(valuesOf(index, entry)), { limit })),
     ])
@@ -188,7 +188,7 @@ export class Indexing {
     })
     const [first] = pairs
     if (first === undefined) return
-    // If their time is over, they are deleted and the function runs again.
+    // Read the conflicting rows. If they have expired, they are deleted and the function reruns.
     await this.#transaction.getAll(pairs.map(({ other }) => rowPathOf(index, other)))
     throw duplicateError(index, first.entry, first.other)
   }
@@ -198,7 +198,7 @@ export class Indexing {
     return (await this.#catalog) ?? []
   }
 
-  /** A function may query between its writes, so each value is parsed only once. */
+  /** Returns a table's written rows. Caches them, as each query between writes needs them. */
   async #writtenTo(table: string): Promise<Written[]> {
     const { run } = this.#transaction
     const writes = [...run.writes].filter(([path]) => path.startsWith(`${table}/`))
@@ -216,7 +216,7 @@ export class Indexing {
   }
 }
 
-/** Throws if the row cannot be indexed. One that was like this before the index came can still be changed. */
+/** Throws if the row cannot be indexed, unless its old value could not be indexed either. */
 function requireEntry(index: Definition, { path, before, after }: Written): string | undefined {
   const entry = entryOf(index, path, after)
   if (!(entry instanceof TablesError)) return entry

@@ -1,6 +1,6 @@
 /**
- * Live queries. One runs again when something that it has read has changed, and one of its viewers
- * waits for a result. It has one viewer, unless it is shared by its name.
+ * Live queries. A query reruns when something it read has changed and a subscriber is waiting for a
+ * result. Each `watch` call is one subscriber, and calls with the same `share` name share a query.
  */
 import { inspect } from 'node:util'
 import { onAbort } from '../../client/abort.js'
@@ -13,29 +13,29 @@ import { Sleeper } from '../store/waiting.js'
 import type { Engine } from './engine.js'
 import type { Change, Transaction } from './transaction.js'
 
-/** If more arrive while the query runs, it runs again whatever they are about. */
+/** If more changes arrive during a run, the query reruns without checking their paths. */
 const NOTICES_MAX = 1_000
-/** As the revision that a run has to see: all that is committed. */
+/** As a required revision, this means that the run must see every committed write. */
 const NEWEST = Number.POSITIVE_INFINITY
-/** A query that waits for a time looks at the clock so often, since that may be set. */
+/** The interval for rechecking the wall clock while waiting, since the clock may be adjusted. */
 const CLOCK_MS = 1_000
 
 interface Viewer {
-  /** The number of the first run that it may see, which has begun after it came. */
+  /** The number of the first run that started after the subscriber joined. It sees none earlier. */
   firstRun: number
-  /** The number of the last result that it has got. */
+  /** The number of the last result that the subscriber received. */
   shown: number
   isEnded: boolean
-  /** Ends its wait. */
+  /** Resolves the subscriber's pending `next`. */
   wake: (() => void) | null
-  /** Frees what it holds. */
+  /** Unsubscribes from the query and the abort signal. */
   leave: (() => void) | null
 }
 
 interface Result {
-  /** It rises with each run that has read something else. */
+  /** Incremented by each run that read different data than the previous run. */
   readonly number: number
-  /** The number of the run that has returned it. */
+  /** The number of the run that produced this result. */
   readonly run: number
   readonly value: unknown
 }
@@ -53,7 +53,7 @@ export class LiveQueries {
   watch<R>(queryOf: () => Change<R>, options: WatchOptions): AsyncGenerator<R, void> {
     const viewer: Viewer = { firstRun: 0, shown: 0, isEnded: false, wake: null, leave: null }
     const results = this.#results(viewer, queryOf, options)
-    // A generator would handle these only after the `next` that is waiting.
+    // A generator queues `return` and `throw` behind a pending `next`, so end that wait first.
     const ending =
       <T, U>(method: (value: T) => U) =>
       (value: T): U => {
@@ -91,7 +91,7 @@ export class LiveQueries {
       }
       while (!viewer.isEnded) {
         await query.next(viewer)
-        // Those with one name have one function, and so one type of result.
+        // Subscribers with the same name share one function, and therefore one result type.
         if (!viewer.isEnded) yield query.take(viewer) as R
       }
     } finally {
@@ -122,23 +122,23 @@ class LiveQuery {
   readonly #stop = new AbortController()
   readonly #sleeper = new Sleeper()
   readonly #waiting = new Set<Viewer>()
-  /** Those of them that lack the last result. A new viewer must not cost a look at all others. */
+  /** The waiting subscribers without the latest result, so that a new one needs no full scan. */
   #behind = new Set<Viewer>()
-  /** The folders that any of its runs has read. */
+  /** The folders that any run of this query has read. */
   readonly #folders = new Set<string>()
   #viewers = 0
   #runs = 0
   #result: Result = { number: 0, run: 0, value: undefined }
   #failure: { readonly error: unknown } | null = null
-  /** Null while the query runs. What it reads is not known then, so the notices are kept. */
+  /** The last run. Null during a run, when the read set is unknown and changes are buffered. */
   #last: Run | null = null
   readonly #kept: Notice[] = []
-  /** The revision that the next run has to see, or 0 if none is needed. */
+  /** The revision that the next run must see, or 0 if the result is up to date. */
   #outdatedAt = 0
-  /** When a job of a queue that it has read comes due. */
+  /** When the result changes without a write, because a job in a queue that it read becomes due. */
   #validUntil = Number.POSITIVE_INFINITY
 
-  /** It listens for changes until its last viewer has left, or a run has failed. Then it calls `onEnd`. */
+  /** Listens for changes until the last subscriber leaves or a run fails, then calls `onEnd`. */
   constructor(engine: Engine, query: Change, onEnd: () => void) {
     this.#engine = engine
     this.#query = query
@@ -153,7 +153,7 @@ class LiveQuery {
     })
   }
 
-  /** The last result may lack a write that the new viewer knows of, so the query runs again. */
+  /** Reruns the query, since the last result may lack a write that the new subscriber knows of. */
   add(viewer: Viewer): void {
     viewer.firstRun = this.#runs + 1
     this.#outdatedAt = NEWEST
@@ -166,10 +166,10 @@ class LiveQuery {
     if (--this.#viewers === 0) this.#stop.abort()
   }
 
-  /** Resolves when `take` has something new for the viewer, or when the viewer is ended. */
+  /** Resolves when `take` has a new result for the subscriber, or the subscriber has ended. */
   next(viewer: Viewer): Promise<void> {
     return new Promise((resolve) => {
-      // A run for others may take as long as an outage.
+      // Do not wait for a run that others triggered: it can take as long as an outage.
       const isRunning = this.#runs > this.#result.run
       const isNewest = isRunning || this.#outdatedAt === 0
       if (this.#failure !== null || (isNewest && this.#hasNewsFor(viewer))) return resolve()
@@ -180,7 +180,6 @@ class LiveQuery {
     })
   }
 
-  /** Throws if the query has failed. */
   take(viewer: Viewer): unknown {
     if (this.#failure !== null) throw this.#failure.error
     viewer.shown = this.#result.number
@@ -221,7 +220,7 @@ class LiveQuery {
     this.#runs++
     this.#last = null
     this.#outdatedAt = 0
-    // This run may read other rows than the last, and one of them may change before it ends.
+    // Listen to whole folders: this run may read new rows, which may change before it ends.
     for (const folder of this.#folders) this.#engine.feed.listen(folder, this.#listener)
     const query = async (transaction: Transaction) => {
       transaction.validUntil = Number.POSITIVE_INFINITY
@@ -240,7 +239,7 @@ class LiveQuery {
     return run
   }
 
-  /** From now on it gets only the changes of what the run has read. */
+  /** Narrows the subscription to the paths and spans that the run has read. */
   #listenTo({ reads, listings }: Run): void {
     const interests = new Map<string, (string | Span)[]>()
     for (const part of [...reads.keys(), ...listings]) {
@@ -253,7 +252,7 @@ class LiveQuery {
       this.#engine.feed.listen(folder, this.#listener, interests.get(folder) ?? [])
   }
 
-  /** Each viewer has work to do with its result, so many are spread over turns of the event loop. */
+  /** Wakes subscribers in time slices, because each one runs application code on its result. */
   async #wake(viewers: readonly Viewer[]): Promise<void> {
     for (const viewer of viewers) {
       if (viewers.length > 1) await this.#engine.nextViewer()
@@ -268,7 +267,7 @@ class LiveQuery {
     const last = this.#last
     if (last === null && this.#kept.length < NOTICES_MAX) this.#kept.push(notice)
     else if (last === null || outdates(notice, last)) {
-      // A node that has reported a change has it, so its own store needs no confirmation.
+      // The local node has the change that it reported, so the rerun needs no confirmation.
       this.#outdatedAt = last === null ? NEWEST : notice.revision
       this.#sleeper.wake()
     }

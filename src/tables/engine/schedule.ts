@@ -1,12 +1,12 @@
 /**
- * Follows one folder of timers, and calls its consumer when one is due.
+ * Watches one folder of timers, and calls a consumer when a timer is due.
  *
- * It knows the earliest timers from one read and from a watch, and never reads on a hunch. The
- * invariant is that each timer before the horizon is known, or its notice is on the way. Knowing a
- * timer that is already deleted only costs a read.
+ * It learns the earliest timers from one read and a watch, and never polls. Invariant: every timer
+ * whose path is before the horizon is either known, or its watch event is in flight. Keeping a
+ * timer that was already deleted only costs a read.
  *
- * All instances follow the same timers. The one that took the last goes first, and the others wait
- * a random moment, in which they usually see the timer deleted.
+ * All instances watch the same timers. The instance that handled the last timer goes first. The
+ * others wait for a random delay, during which they usually see the timer deleted.
  */
 import { hasKind } from '../api/errors.js'
 import { type Span, startingWith, successorOf } from '../format/paths.js'
@@ -18,31 +18,31 @@ import type { Transaction } from './transaction.js'
 
 const PAGE_LENGTH = 128
 const KNOWN_MAX = 1_024
-/** The longest wait of an instance that does not go first. It grows while such instances collide. */
+/** The spread: the maximum delay of instances that do not go first. Collisions increase it. */
 const SPREAD_MS = { min: 20, first: 160, max: 640 }
-/** Rivals on a slow store need more. Taking has three round trips, and the shortest wait is twice that. */
+/** The spread on a slow store. Its shortest delay is twice the three round trips of a `take`. */
 const SPREAD_ROUND_TRIPS = 18
 const SLOW_SPREAD_MS_MAX = 2_000
-/** The waits are drawn so that, of up to so many instances, one is well ahead of the others. */
+/** Delays are distributed so that, among this many instances, one is usually well ahead. */
 const INSTANCES = 64
-/** While it waits for a timer, it looks at the clock so often, as that may have been set. */
+/** The interval for rechecking the wall clock while waiting, since the clock may be adjusted. */
 const CLOCK_MS = 60_000
 const RETRY_MS = 1_000
 const STOP_MS = 2_000
 
 export interface Taken {
-  /** The timers of the span before this path are gone. */
+  /** All of the span's timers before this path have been handled. */
   readonly rest: string
-  /** Its commit has conflicted with that of an instance which took the same timers. */
+  /** The commit conflicted with another instance that took the same timers. */
   readonly isBeaten: boolean
 }
 
 export interface Consumer {
-  /** After it has taken all that was due, it is not called for so long. */
+  /** The minimum delay before the next call, once the consumer has taken all due timers. */
   readonly gatherMs: number
-  /** Is told the earliest timer before each step. */
+  /** Called with the earliest timer before each step of the schedule. */
   onEarliest?(timer: string | undefined): void
-  /** When this becomes true, the consumer has to wake the schedule. */
+  /** Whether `take` may be called. The consumer must wake the schedule when this becomes true. */
   isReady(): boolean
   take(due: Span, signal: AbortSignal): Promise<Taken>
 }
@@ -50,11 +50,11 @@ export interface Consumer {
 interface Timer {
   readonly path: string
   readonly time: number
-  /** Counts the timers in the order in which they became known. */
+  /** A sequence number, in the order in which the timers became known. */
   readonly nth: number
-  /** The part of the spread for which this instance leaves it to others. */
+  /** The fraction of the spread for which this instance leaves the timer to other instances. */
   readonly share: number
-  /** When the instances could first take it, by `performance.now`. */
+  /** When the timer first became available to any instance, on the `performance.now` clock. */
   openAt: number
 }
 
@@ -66,7 +66,7 @@ export class Schedule {
   readonly #consumer: Consumer
   readonly #stop = new AbortController()
   readonly #giveUp = new AbortController()
-  /** In the order of their paths. */
+  /** The known timers, sorted by path and therefore by time. */
   #timers: Timer[] = []
   #horizon: string
   #noted = 0
@@ -120,19 +120,19 @@ export class Schedule {
 
   stop(): void {
     this.#stop.abort()
-    // A job whose claim commits unnoticed would lose an attempt.
+    // Let a commit in flight finish: a job whose claim commits unnoticed would lose an attempt.
     setTimeout(() => this.#giveUp.abort(), STOP_MS).unref()
     this.sleeper.wake()
   }
 
-  /** Returns whether the consumer has had its turn. */
+  /** Returns whether the consumer was called. */
   async #step(): Promise<boolean> {
     const [first] = this.#timers
     if ((first?.path ?? this.#all.to) >= this.#horizon && this.#horizon < this.#all.to)
       return this.#readOn().then(() => false)
     this.#consumer.onEarliest?.(first?.path)
     const waitMs = first === undefined ? 0 : this.#waitMs(first)
-    // The node or the watch keeps the process alive. The tables of a test must not.
+    // Unreferenced, so that test tables let the process exit. A real node or watch keeps it alive.
     if (waitMs > 0) await this.sleeper.sleep(Math.min(waitMs, CLOCK_MS), { ref: false })
     else if (first === undefined || !this.#consumer.isReady()) await this.sleeper.sleep()
     else return this.#take(first).then(() => true)
@@ -150,7 +150,7 @@ export class Schedule {
     return timer.openAt + 2 * this.#consumer.gatherMs + leftToOthersMs - now
   }
 
-  /** The horizon moves out first and only comes back, so a notice during the read is not lost. */
+  /** Loads more timers. It raises the horizon first, so that events during the read are kept. */
   async #readOn(): Promise<void> {
     const span = { from: this.#horizon, to: this.#all.to }
     this.#horizon = span.to
@@ -169,10 +169,10 @@ export class Schedule {
   async #take(first: Timer): Promise<void> {
     const noted = this.#noted
     const end = `${this.#folder}/${dateOf(this.#engine.now() + 1)}`
-    // Another tool may have put a key without a time, which counts as due.
+    // Another tool may have written a key without a valid time, which counts as due.
     const span = { from: first.path, to: first.path < end ? end : successorOf(first.path) }
     const { rest, isBeaten } = await this.#consumer.take(span, this.#giveUp.signal)
-    // A timer that became known meanwhile may be newer than what the consumer has read.
+    // Keep timers that arrived meanwhile: they may be newer than the consumer's snapshot.
     this.#timers = this.#timers.filter(({ path, nth }) => path >= rest || nth > noted)
     if (rest === span.to) this.#gatheredAt = performance.now() + this.#consumer.gatherMs
     if (!isBeaten) this.#spreadMs = Math.max(SPREAD_MS.min, this.#spreadMs / 2)
@@ -191,12 +191,12 @@ export class Schedule {
     if (path === null || this.#timers[0] !== first) this.sleeper.wake()
   }
 
-  /** `earlyMsMin` is 0 for a new timer, which nobody could take before now, whatever its time is. */
+  /** `earlyMsMin` is 0 for a new timer: even if it is overdue, no instance could take it sooner. */
   #note(path: string, earlyMsMin: number): void {
     if (path >= this.#horizon) return
     const time = Date.parse(parseTimer(path).date) || 0
     const openAt = performance.now() + Math.max(earlyMsMin, time - this.#engine.now())
-    // Few draws are small, and none is below a third.
+    // Jitter in [1/3, 1], skewed towards 1.
     const share = Math.max(1 / 3, 1 + ((2 / 3) * Math.log(Math.random())) / Math.log(INSTANCES))
     this.#replace(path, { path, time, nth: ++this.#noted, share, openAt })
     const beyond = this.#timers.length > KNOWN_MAX ? this.#timers.pop() : undefined

@@ -1,4 +1,7 @@
-/** Rows and jobs on top of a run. It keeps their timers, entries and deletion marks, and notices expiry. */
+/**
+ * Reads and writes rows and jobs on top of a run. It detects expired rows, and adds the timers,
+ * index entries and deletion marks that the writes require.
+ */
 import { TablesError } from '../api/errors.js'
 import { type Body, type Page, type Run, TRANSACTION_RULE, type Writes } from '../commit/run.js'
 import { replacing, runningMarkOf } from '../format/jobs.js'
@@ -8,12 +11,12 @@ import { Budget } from '../store/budget.js'
 import { EXPIRIES_MAX, overdueIn } from './expiry.js'
 import { Indexing } from './indexing.js'
 
-/** A page that has overdue rows is read again with so many more bytes. */
+/** The byte budget for reading further when a page contains expired rows. */
 const AHEAD_BYTES = 1_000_000
 
 /**
- * Takes the place of a result that rests on rows whose time is over. They are deleted, and the
- * function runs again. If they were only hidden, a process with a slower clock would still see them.
+ * Thrown instead of a result that depends on expired rows. The engine deletes them and reruns the
+ * function. If the rows were only hidden, a process with a slower clock would still see them.
  */
 export class Overdue {
   readonly timers: readonly string[]
@@ -28,26 +31,26 @@ export type Change<R = unknown> = (transaction: Transaction) => R | Promise<R>
 export class Transaction {
   readonly run: Run
   readonly indexing: Indexing
-  /** The jobs that it adds in the place of one that may be running. */
+  /** The added jobs that may replace a running job with the same id. */
   readonly replaced = new Set<string>()
-  /** The places of imported jobs among those of their millisecond. */
+  /** The position of each imported job among the jobs due in the same millisecond. */
   readonly places = new Map<string, number>()
-  /** It takes rows whose time is over as they are, so that a read never has to write (inspector.ts). */
+  /** Returns expired rows instead of deleting them, so that a read never writes (inspector.ts). */
   showsOverdue = false
-  /** Null unless it is a run of a live query: the time at which its result may change without a write. */
+  /** For a live query, the time at which its result may change without a write. Otherwise null. */
   validUntil: number | null = null
   readonly #calledAt: number
-  /** The timers of the overdue rows that it has met. */
+  /** The timers of the expired rows that the transaction has read. */
   readonly #overdue = new Set<string>()
   /** Paths that cannot have existed before. */
   readonly #created = new Set<string>()
-  /** The jobs that it adds, in order. */
+  /** The paths of the added jobs, in order. */
   readonly #added = new Set<string>()
   readonly #staleTimers: string[] = []
   readonly #checks = new Map<string, { text: string; check: (before: string) => void }>()
   #hasReturned = false
 
-  /** Expiry is judged at `calledAt` in all runs, or a busy table would always have an overdue row. */
+  /** Every run judges expiry as of `calledAt`, or a busy table could cause endless reruns. */
   static body<R>(change: Change<R>, calledAt: number): Body<R> {
     return (run) => new Transaction(run, calledAt).#execute(change)
   }
@@ -64,7 +67,7 @@ export class Transaction {
     return text
   }
 
-  /** As `get` for each path. */
+  /** Like `get`, for several paths. */
   async getAll(paths: readonly string[]): Promise<(string | undefined)[]> {
     const { run } = this
     const befores = await run.allBefore(paths)
@@ -83,7 +86,7 @@ export class Transaction {
     return rows
   }
 
-  /** `table` has the rows that the keys of the span stand for. */
+  /** Counts the keys of a span. If they are index entries, `table` is the indexed table. */
   async count(span: Span, table = folderOf(span.from), pending?: Writes): Promise<number> {
     const rows = table === folderOf(span.from) ? span : startingWith(`${table}/`)
     const [count] = await Promise.all([this.run.count(span, pending), this.#findOverdue(rows)])
@@ -92,7 +95,7 @@ export class Transaction {
 
   /** Undefined deletes. */
   set(path: string, text: string | undefined): void {
-    // The entries of indexes may be made already, and this row would lack its own.
+    // Too late: index entries may already have been computed, and this row would have none.
     if (this.#hasReturned && this.run.snapshot.store.catalog?.indexes.length !== 0)
       throw new TablesError(
         'Invalid',
@@ -102,7 +105,7 @@ export class Transaction {
     this.run.set(path, text)
   }
 
-  /** Sets a row. Before the commit, `check` gets what it replaces, and may throw. */
+  /** Sets a row. Before the commit, `check` is called with the replaced value, and may throw. */
   replace(path: string, text: string, check: (before: string) => void): void {
     const own = this.run.writes.get(path)
     if (own !== undefined) check(own)
@@ -110,7 +113,7 @@ export class Transaction {
     if (own === undefined) this.#checks.set(path, { text, check })
   }
 
-  /** Sets a job. `isNew` saves a read. */
+  /** Adds a job. `isNew` means that its id cannot exist yet, which saves a read. */
   add(path: string, text: string, isNew: boolean): void {
     this.run.set(path, text)
     this.#added.delete(path)
@@ -119,7 +122,7 @@ export class Transaction {
     else this.replaced.add(path)
   }
 
-  /** For a timer whose row was replaced without being read. */
+  /** Deletes a stale timer, which remains when its row is replaced without being read. */
   dropTimer(timer: string): void {
     this.#staleTimers.push(timer)
   }
@@ -145,7 +148,7 @@ export class Transaction {
     const paths = writes.filter((write) => this.#isWorthRead(...write)).map(([path]) => path)
     const written = writes.map(([path]) => path)
     const isPlain = indexing.hasNoneFor(written)
-    // Most writes need nothing more from the store, and each `await` has its cost.
+    // Fast path: most writes need no further reads, and each `await` costs time.
     const known = run.knownBefore(paths)
     const [texts, indexes] =
       isPlain && known !== null
@@ -167,7 +170,7 @@ export class Transaction {
     return timer !== undefined
   }
 
-  /** Finds the overdue rows that would move into the page, so that one commit deletes them all. */
+  /** Finds the expired rows that would move up into the page, so that one commit deletes all. */
   async #lookAhead(span: Span, page: Page, rows: readonly [string, string][]): Promise<void> {
     const rowBytes = rows.reduce((sum, [, text]) => sum + text.length, 0) / rows.length
     const limit = Math.min(EXPIRIES_MAX, Math.floor(AHEAD_BYTES / rowBytes))
@@ -178,7 +181,7 @@ export class Transaction {
       if (!this.#isOverdue(path, text) && --missing === 0) return
   }
 
-  /** A count sees no values, so it has to look for overdue rows. */
+  /** A count reads no values, so it must search for expired rows separately. */
   async #findOverdue(rows: Span): Promise<void> {
     if (this.showsOverdue || rows.from >= rows.to) return
     for (const timer of await overdueIn(this.run, rows, this.#calledAt)) this.#overdue.add(timer)
@@ -206,7 +209,7 @@ export class Transaction {
     else if (text === undefined) run.set(deletionMarkOf(folderOf(path)), '')
   }
 
-  /** Timers of one millisecond sort by id. Where that is not the order of the jobs, they get places. */
+  /** Timers of one millisecond sort by id. Stores positions where the jobs' order differs. */
   #keepOrder(): void {
     const { run } = this
     const lasts = new Map<string, { path: string; place: number }>()

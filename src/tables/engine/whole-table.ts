@@ -1,4 +1,4 @@
-/** `db.each` and `db.clear`. */
+/** Implements `db.each` and `db.clear`, which process a table of any size in batches. */
 import type { CallOptions, EachOptions, Key, KeyRange, Schema } from '../api/api.js'
 import { TablesError } from '../api/errors.js'
 import { isPlainObject } from '../format/json.js'
@@ -49,7 +49,7 @@ export async function clear(
   return count
 }
 
-/** A range that is ignored would delete the whole table. */
+/** Rejects unknown or undefined options, since ignoring a range would delete the whole table. */
 function requireMeant(table: string, options: unknown): void {
   const invalid = (what: string) => new TablesError('Invalid', `clear: ${what}`, { table })
   if (!isPlainObject(options)) throw invalid('expected options')

@@ -1,6 +1,6 @@
 /**
- * One run of a job's handler. It renews the claim meanwhile, and ends the job or gives it back.
- * Each of these requires the token of the claim, and waits through outages.
+ * One execution of a job's handler. It renews the claim meanwhile, and then completes or releases
+ * the job. Each of these writes requires the claim's token, and retries through outages.
  */
 import { TIMER_MS_MAX } from '../../base/timers.js'
 import type { Job } from '../api/api.js'
@@ -16,7 +16,7 @@ import { isFull } from '../store/store.js'
 import { pause } from '../store/waiting.js'
 import { bury, end, errorOf, isPermanent, pauseAfter, type Rules, stackOf } from './failures.js'
 
-/** The function of `finish` has no deadline, so this ends one that always conflicts. */
+/** `finish` has no deadline, so this limit stops a function that always conflicts. */
 const FINISH_RUNS_MAX = 100
 
 export type Handler = (
@@ -27,14 +27,14 @@ export type Handler = (
 
 export interface Claim {
   readonly path: string
-  /** The value of the job with this claim, and when it was due before. */
+  /** The job's stored value after the claim. `due` is its due time before the claim. */
   readonly text: string
   readonly due: string | undefined
   readonly token: string
   readonly attempt: number
-  /** When it ends unless it is renewed. */
+  /** When the claim expires unless it is renewed. */
   readonly until: number
-  /** So many claims in a row have run out before it. */
+  /** The number of consecutive claims of this job that expired before this one. */
   readonly lost: number
 }
 
@@ -51,12 +51,12 @@ export class Attempt {
   #finished: Promise<void> | undefined
   #isFinishing = false
   #isHandling = false
-  /** A handler that has never looked at its signal cannot have stopped because of it. */
+  /** The handler has accessed its signal. Otherwise an abort cannot be why it returned. */
   #knowsSignal = false
   #isCutOff = false
   #isGivenBack = false
   #isStoreFull = false
-  /** The job has ended, or its loss was reported. */
+  /** The job was completed, or the loss of its claim was already handled. */
   #isAccountedFor = false
 
   constructor(engine: Engine, claim: Claim, rules: Rules) {
@@ -66,11 +66,11 @@ export class Attempt {
     this.#until = claim.until
   }
 
-  /** `claimsNext` is asked when the handler has returned: whether a claim will join the job's end. */
+  /** `claimsNext` returns whether the job's completion should commit with the next claims. */
   async run(handler: Handler, claimsNext: () => boolean): Promise<void> {
     const { signal } = this.#abort
     try {
-      // The claim may have committed long before its answer came.
+      // The claim may have committed long before its response arrived.
       if (this.#leftMs < this.#rules.claimMs / 2) await this.#renew()
       signal.throwIfAborted()
       await this.#handle(handler)
@@ -78,10 +78,10 @@ export class Attempt {
       // A `finish` that failed fails the attempt, even if the handler has not noticed.
       await (this.#finished ?? this.#end(claimsNext()))
     } catch (error) {
-      // A `finish` that is under way may still commit.
+      // A `finish` that is in flight may still commit.
       await this.#finished?.catch(() => {})
       this.#stopRenewing()
-      // If the job is over or belongs to another worker, the handler's error is still reported.
+      // Report the handler's error even if the job is completed or belongs to another worker.
       const report = await this.#giveBack(error).catch(() => error)
       if (report !== signal.reason && !hasKind(report, 'ClaimLost')) this.#engine.report(report)
     } finally {
@@ -89,7 +89,7 @@ export class Attempt {
     }
   }
 
-  /** The worker is closed. If the handler does not end, the claim runs out at no cost. */
+  /** Aborts the attempt because its worker is closing. An unfinished attempt is not counted. */
   cutOff(): void {
     this.#stopRenewing()
     clearTimeout(this.#timeLimit)
@@ -127,7 +127,7 @@ export class Attempt {
       return this.#finished
     }
     this.#renewals = setInterval(() => {
-      // A renewal would conflict with the `finish` that is under way.
+      // A renewal would conflict with a `finish` that is in flight.
       const canWait = this.#isFinishing && this.#leftMs > this.#rules.claimMs / 2
       if (!canWait && !this.#isRenewing) void this.#renew()
     }, this.#rules.claimMs / 3)
@@ -141,7 +141,7 @@ export class Attempt {
     }
   }
 
-  /** Nothing can stop a handler that ignores its signal, so the attempt fails without it. */
+  /** Enforces the time limit. A handler cannot be killed, so it may outlive the failed attempt. */
   #inTime(handle: () => unknown): unknown {
     const { timeoutMs } = this.#rules
     if (timeoutMs > TIMER_MS_MAX) return handle()
@@ -155,7 +155,7 @@ export class Attempt {
     })
   }
 
-  /** Also keeps back a job that has replaced this one. */
+  /** Extends the claim. If another job has replaced this one, delays that job instead. */
   async #renew(): Promise<void> {
     const { path, token } = this.#claim
     this.#isRenewing = true
@@ -169,7 +169,7 @@ export class Attempt {
       if (holderOf(job) === token) this.#until = until
       else this.#stopRenewing()
       if (job.claim === token) this.#watchDeadline()
-      // A `finish` that has just committed is not a loss, and one that fails notices for itself.
+      // During `finish`, a missing claim may mean success. If not, `finish` reports the loss.
       else if (!this.#isFinishing) this.#lose(job)
     } catch (error) {
       if (hasKind(error, 'Closed')) this.#abort.abort(error)
@@ -191,7 +191,7 @@ export class Attempt {
     this.#renewals = undefined
   }
 
-  /** `job` is what is stored instead, or null if the time is over. Cancelling is not reported. */
+  /** Handles a lost claim. `job` is the stored job, or null on expiry. Only expiry is reported. */
   #lose(job: StoredJob | null): TablesError {
     const hasRunOut =
       !this.#isGivenBack && (job === null || job.claim !== undefined || this.#leftMs <= 0)
@@ -207,7 +207,7 @@ export class Attempt {
     return error
   }
 
-  /** By itself it takes the line of the renewals, where no function of a program waits. */
+  /** Completes the job. Without new claims, it uses the claim queue, which runs no user code. */
   async #end(isWithClaim: boolean): Promise<void> {
     try {
       if (isWithClaim) return await this.#finishInLine(null)
@@ -218,7 +218,7 @@ export class Attempt {
     await this.#finish(null, 'claims')
   }
 
-  /** It may wait behind other writes, so the renewals go on. */
+  /** Completes the job in the main commit queue. Renewals continue, since the wait may be long. */
   #finishInLine(change: Change | null): Promise<void> {
     this.#isFinishing = true
     return this.#finish(change, 'jobs').finally(() => {
@@ -232,9 +232,9 @@ export class Attempt {
     const ending = async (transaction: Transaction): Promise<StoredJob | null> => {
       const job = jobOf(await transaction.get(path))
       const isOwn = job.claim === token
-      // A worker that has declared it dead has not run it again.
+      // If another worker only marked the job as dead, it has not rerun it, so finishing is safe.
       if (!isOwn && jobOf(await transaction.get(deadPathOf(path))).claim !== token) return job
-      // First, so that the change can add a successor with the same id.
+      // Complete the job first, so that `change` can add a successor with the same id.
       if (isOwn) end(transaction, path, job)
       else transaction.set(deadPathOf(path), undefined)
       if (change === null) return null
@@ -249,7 +249,7 @@ export class Attempt {
     this.#stopRenewing()
   }
 
-  /** Postpones the job, keeps it as dead, or lets its replacement start. Returns what to report. */
+  /** Schedules a retry, marks the job as dead, or releases its replacement. Returns the report. */
   async #giveBack(cause: unknown): Promise<unknown> {
     const { path, token, attempt, due } = this.#claim
     const { attempts, deadTtlMs: ttlMs } = this.#rules
@@ -283,7 +283,7 @@ export class Attempt {
     return report
   }
 
-  /** A full store is waited for like an outage, since the job is not to blame. */
+  /** Writes, and retries while the store is full, because that is not the job's fault. */
   async #keep<R>(change: Change<R>, lane: 'claims' | 'jobs' = 'claims'): Promise<R> {
     const engine = this.#engine
     for (let failures = 0; ; await pause(failures++)) {

@@ -1,4 +1,4 @@
-/** Stores, lists and removes crons. Ordinary workers run them. */
+/** Stores, lists and removes cron jobs. Ordinary workers run them. */
 import { hasKind, TablesError } from '../api/errors.js'
 import type { ListedCron } from '../api/job-api.js'
 import type { Engine } from '../engine/engine.js'
@@ -15,7 +15,7 @@ export function cronPathOf(name: string): string {
   throw new TablesError('Invalid', 'a name must have 1 to 64 letters, digits, _ and -', place)
 }
 
-/** Stores the pattern, unless the cron has it. It tries until the tables are closed. */
+/** Stores the cron job's pattern if it has changed. Retries until the tables are closed. */
 export async function storeCron(engine: Engine, path: string, pattern: Pattern): Promise<void> {
   const calledAt = engine.now()
   const change: Change = async (transaction) => {
@@ -23,12 +23,12 @@ export async function storeCron(engine: Engine, path: string, pattern: Pattern):
     const stored = planOf(job)
     if (stored.pattern === pattern.pattern && stored.timezone === pattern.timezone) return
     transaction.set(path, textOf(replanned(job, pattern, calledAt, engine.now())))
-    // The cron may be what cleans up a full store.
+    // Allow this write in a full store, since the cron job may be what frees space.
     transaction.run.freesSpace = true
   }
   for (let failures = 0; ; await pause(failures++)) {
     try {
-      // In the lane of the program's writes, so that a `removeCron` follows it.
+      // Use the application's lane, so that a later `removeCron` commits after this write.
       await engine.background('calls', engine.closed, change)
       return
     } catch (error) {

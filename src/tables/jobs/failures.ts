@@ -1,4 +1,4 @@
-/** What follows when an attempt fails: a pause, or the end of the job. */
+/** Handles a failed attempt: computes the retry delay, or marks the job as dead. */
 import { inspect, types } from 'node:util'
 import { TIMER_MS_MAX } from '../../base/timers.js'
 import { backoffMs as doubling } from '../../consensus/client/retry.js'
@@ -14,19 +14,19 @@ const PAUSE_MS_MIN = 1_000
 const PAUSE_MS_MAX = 3_600_000
 const ERROR_LENGTH_MAX = 1_000
 const STACK_LENGTH_MAX = 4_000
-/** A program may have two copies of the class, by `require` and by `import`. */
+/** Used instead of `instanceof`, since `require` and `import` may load two copies of the class. */
 const PERMANENT = Symbol.for('quorate.PermanentError')
 
 /**
- * A handler throws it if another attempt would be useless: the job is dead at once.
+ * Throw this from a handler if a retry cannot succeed. The job becomes dead immediately.
  *
  *     if (response.status === 404) throw new PermanentError('no such mailbox')
  */
 export class PermanentError extends Error {
-  /** The name of the class, as a stack trace shows it. */
+  /** The class name, as shown in a stack trace. */
   override name = 'PermanentError'
 
-  /** Takes the arguments of `Error`. The dead job keeps the message in its `error`. */
+  /** Takes the same arguments as `Error`. The dead job stores the message in its `error`. */
   constructor(message?: string, options?: { readonly cause?: unknown }) {
     super(message, options)
     Object.defineProperty(this, PERMANENT, { value: true })
@@ -35,7 +35,7 @@ export class PermanentError extends Error {
 
 export const isPermanent = (error: unknown): boolean => PERMANENT in Object(error)
 
-/** The options of a worker, checked and with their defaults. */
+/** A worker's options after validation, with defaults applied. */
 export type Rules = ReturnType<typeof rulesOf>
 
 export function rulesOf(options: WorkOptions, place: Place) {
@@ -51,7 +51,7 @@ export function rulesOf(options: WorkOptions, place: Place) {
   return { ...given, claimMs: Math.min(claimMs, TIMER_MS_MAX) }
 }
 
-/** If the program's function fails, that is reported, and the default applies. */
+/** Returns the retry delay. If a custom `backoffMs` fails, reports that and uses the default. */
 export function pauseAfter(
   { attempt, path }: { readonly attempt: number; readonly path: string },
   error: unknown,
@@ -81,7 +81,7 @@ export interface Death {
   readonly stack?: string | undefined
 }
 
-/** Keeps a job as dead, and returns what to report. A claim that ran out may still finish it. */
+/** Marks a job as dead, and returns the error to report. An expired claim may still finish it. */
 export function bury(transaction: Transaction, path: string, job: StoredJob, death: Death) {
   const { attempts = 0, claim } = job
   const { cause, at, ttlMs, stack } = death
@@ -90,7 +90,7 @@ export function bury(transaction: Transaction, path: string, job: StoredJob, dea
   const dead = { expires, ...payloadOf(job), attempts, error, failed: dateOf(at), stack, claim }
   end(transaction, path, job)
   transaction.set(deadPathOf(path), textOf(dead))
-  // Unlike the error, a stack can be left out.
+  // A stack trace is optional, so it must not use the reserve of a full store.
   if (stack !== undefined) transaction.run.needsSpace = true
   const message = `the job is dead after attempt ${attempts}: ${error}`
   return new TablesError('JobDead', message, { ...placeOf(path), cause })
@@ -101,7 +101,7 @@ export function end(transaction: Transaction, path: string, job: StoredJob): voi
   transaction.set(path, next && textOf(next))
 }
 
-/** Returns what a program is shown of a dead job's end. 0.4.0 stored neither time nor stack. */
+/** Returns the failure details of a dead job. 0.4.0 stored neither the time nor the stack. */
 export function failureOf(job: StoredJob): Omit<DeadJob, 'id' | 'data'> {
   const { attempts, error, failed, stack } = job
   return {
@@ -114,11 +114,11 @@ export function failureOf(job: StoredJob): Omit<DeadJob, 'id' | 'data'> {
 export const errorOf = (cause: unknown): string =>
   (messageOf(cause) || String(cause)).slice(0, ERROR_LENGTH_MAX)
 
-/** Includes the causes, but no other property: the error of a request may hold its credentials. */
+/** Includes the causes, but no other properties: a request's error may contain credentials. */
 export function stackOf(error: unknown): string | undefined {
   let text = ''
   for (let one = Object(error); typeof one.stack === 'string'; one = Object(one.cause)) {
-    // A long message would leave no space for the lines.
+    // Truncate a long message, which would leave no space for the stack frames.
     text += `${text && '\nCaused by: '}${one.stack.replace(one.message, (all: string) => all.slice(0, ERROR_LENGTH_MAX))}`
     if (text === '' || text.length >= STACK_LENGTH_MAX) break
   }

@@ -1,4 +1,4 @@
-/** What a function can do with a queue. */
+/** The API of a job queue inside a transaction. */
 import crypto from 'node:crypto'
 import { types } from 'node:util'
 import type { Schema, WritableJobs } from '../api/api.js'
@@ -58,7 +58,7 @@ export function jobsOf(
   }
 }
 
-/** Returns false if the path has no dead job, or has a newer one. */
+/** Requeues a dead job. Returns false if there is none, or a newer job has the same id. */
 export async function retryJob(transaction: Transaction, path: string, now: number) {
   const dead = deadPathOf(path)
   const [text, newer] = await Promise.all([transaction.get(dead), transaction.get(path)])

@@ -1,37 +1,38 @@
 /**
- * The jobs that run in an instance, of all queues. A job whose claim has run out may have killed
- * its process. So it runs alone next time, and cannot use up the attempts of others.
+ * Tracks an instance's running jobs across all queues. A job whose claim expired may have crashed
+ * its process. Its next attempt therefore runs alone, so that it cannot use up other jobs'
+ * attempts.
  */
 import { TIMER_MS_MAX } from '../../base/timers.js'
 
 export interface Started {
   readonly worker: Wake
   readonly isAlone: boolean
-  /** By `performance.now`. From then on no job waits for this one, which may never end. */
+  /** When other jobs stop waiting for this one, which may never end (`performance.now` clock). */
   readonly quietAt: number
 }
 
-/** Stands for a worker. */
+/** Wakes a worker. The function also serves as the worker's identity. */
 type Wake = () => void
 
 export class Running {
-  /** By the token of their claim. */
+  /** The running jobs, by claim token. */
   readonly jobs = new Map<string, Started>()
   readonly workers = new Set<Wake>()
   #claims = 0
   #alone: Started | null = null
-  /** Its next job has to run alone. No other worker claims before it has. */
+  /** The worker whose next job must run alone. Other workers do not claim until it has started. */
   #waiting: Wake | null = null
   #aloneSince = 0
-  /** The workers that had a due job, and were not allowed to claim it. */
+  /** The workers that could not claim a due job because another job was running alone. */
   readonly #heldUp = new Set<Wake>()
-  /** A crash leaves many such jobs. After each, the other queues catch up until this time. */
+  /** Until this time, other queues may catch up: a crash can leave many jobs that run alone. */
   #sharedUntil = 0
   #timer: NodeJS.Timeout | undefined
 
   /**
-   * Whether the worker may claim now. If not, it is woken when that may have changed. `isBlocked`:
-   * its next job has to run alone.
+   * Returns whether the worker may claim now, and otherwise wakes it when that may have changed.
+   * `isBlocked` is true if the worker's next job must run alone.
    */
   allows(worker: Wake, isBlocked: boolean): boolean {
     const waitMs = this.#allowedAt(worker, isBlocked) - performance.now()
@@ -43,12 +44,12 @@ export class Running {
     return false
   }
 
-  /** Whether no job runs alone, or waits for that. */
+  /** True if no job is running alone or waiting to do so. */
   get isShared(): boolean {
     return this.#alone === null && this.#waiting === null
   }
 
-  /** `claim` is told whether a job can run alone now, and starts the jobs before it resolves. */
+  /** Tracks a claim transaction. `claim` must start the claimed jobs before it resolves. */
   async claiming<R>(worker: Wake, claim: (isQuiet: boolean) => Promise<R>): Promise<R> {
     const isQuiet = this.#waiting === worker
     this.#claims++

@@ -1,6 +1,6 @@
 /**
- * Counts and lists the jobs of a queue by state, without a layout. The timers tell which jobs are
- * due, and those that run have a mark. So a count reads no job.
+ * Counts and lists a queue's jobs by state, without needing a layout. Timers show which jobs are
+ * due, and running jobs have a mark, so counting does not read the jobs themselves.
  */
 import { inspect } from 'node:util'
 import type { DeadJob, Key, ListOptions } from '../api/api.js'
@@ -82,7 +82,7 @@ export function listDead(
 }
 
 function spansOf({ transaction, now }: Scope, queue: string) {
-  // A commit could not compare them: timers have no deletion mark, and time changes the states.
+  // A commit could not validate these reads: timers have no deletion mark, and time changes states.
   if (!transaction.run.isReadOnly) {
     const message = 'jobs are counted and listed in `read` or `watch`, not in a write'
     throw new TablesError('Invalid', message, { table: queue })
@@ -94,14 +94,14 @@ function spansOf({ transaction, now }: Scope, queue: string) {
 async function followTime({ transaction }: Scope, later: Span): Promise<void> {
   if (transaction.validUntil === null) return
   const { run } = transaction
-  // With a plain list, the viewers would get the same result again whenever this timer changes.
+  // Use `peek`: with `list`, each change of this timer would resend an unchanged result.
   const [next] = await run.peek(later.from, (snapshot) => snapshot.list(later, 1))
   run.listings.push({ ...later, to: next?.path ?? later.to, isCompared: false, isEmpty: true })
   const dueAt = Date.parse(parseTimer(next?.path ?? '').date)
   if (dueAt < transaction.validUntil) transaction.validUntil = dueAt
 }
 
-/** Returns the timers of the jobs that run. An instance of 0.4.0 that cancels one leaves its mark. */
+/** Returns the timers of running jobs. Skips the stale marks of jobs that 0.4.0 has cancelled. */
 async function claimsOf(run: Run, queue: string, span: Span): Promise<string[]> {
   const marks = await run.list(span, { limit: Number.POSITIVE_INFINITY })
   const timers = marks.map(([mark]) => dueOf(queue) + mark.slice(runningOf(queue).length))

@@ -1,7 +1,7 @@
 /**
- * Claims the jobs of a queue. A claim writes a random token into the job and makes it due again a
- * little later. The attempt postpones that while the handler runs, so the job of a failed process
- * returns by itself.
+ * Claims and runs the jobs of a queue. A claim stores a random token in the job, and moves its due
+ * time to the claim's expiry. The attempt renews the claim while the handler runs. If the process
+ * fails, the job therefore becomes due again automatically.
  */
 import crypto from 'node:crypto'
 import { TIMER_MS_MAX } from '../../base/timers.js'
@@ -29,35 +29,35 @@ import { Attempt, type Claim, type Handler } from './attempt.js'
 import { bury, type Rules } from './failures.js'
 import type { Running } from './running.js'
 
-/** One transaction claims at most so many jobs. */
+/** The maximum number of jobs that one transaction claims. */
 const BATCH_MAX = 36
-/** A batch ends after so many bytes, which leaves space for one job of the largest size. */
+/** A batch of claims ends after this many bytes, which leaves space for one maximum-size job. */
 const BATCH_BYTES = 100_000
-/** So many jobs of one millisecond are put into the order in which they were added. */
+/** Up to this many jobs of the same millisecond run in the order in which they were added. */
 const ORDERED_MAX = 256
-/** So many ends and as many claims fit into one group. */
+/** One group can hold this many job completions and the same number of new claims. */
 const ENDING_MAX = 16
 const LEFT_MARKS_MAX = 100
 const ALONE_MS_MAX = 3_600_000
-/** After the grace time, handlers get so long to obey their signals. */
+/** After the grace period, handlers get this long to react to their abort signals. */
 const HAND_BACK_MS = 1_000
 const RAN_OUT = 'its claim ran out'
 
-/** What one transaction has done with the jobs that are due. */
+/** The result of one transaction that claims due jobs. */
 interface Batch {
   readonly claims: Claim[]
-  /** One for each claim that has run out. */
+  /** An error to report for each expired claim that was found. */
   readonly reports: TablesError[]
-  /** The timers that it has dealt with. */
+  /** The timers that the transaction has handled. */
   readonly taken: Set<string>
-  /** The timer of a job that has to run alone, and has ended the batch. */
+  /** The timer of a job that must run alone, if such a job ended the batch. */
   blocked: string | null
   rest: string
 }
 
 export class QueueWorker {
   readonly schedule: Schedule
-  /** By the token of their claim. */
+  /** The running attempts, by claim token. */
   readonly attempts = new Map<string, Attempt>()
   readonly #engine: Engine
   readonly #queue: string
@@ -67,14 +67,14 @@ export class QueueWorker {
   readonly #followed: Promise<void>
   readonly #release: () => void
   readonly #closing = new Sleeper()
-  /** Their ends wait in the line, where the next claim joins them. */
+  /** Finished jobs whose completions wait in the commit queue, to commit with the next claims. */
   readonly #ending = new Set<Claim>()
   #graceEndsAt = Number.POSITIVE_INFINITY
   #closed: Promise<void> | null = null
-  /** Follows the size of the jobs, so that few are read in vain. */
+  /** The number of jobs to read per batch. It adapts to their size, to waste few reads. */
   #batchLength = 4
   #blocked: string | null = null
-  /** The folder of running marks, until the first claim has cleared it of old ones. */
+  /** The folder of running marks, until the first claim has deleted the stale ones. Then null. */
   #uncleared: string | null
 
   constructor(engine: Engine, running: Running, queue: string, rules: Rules, handler: Handler) {
@@ -88,7 +88,7 @@ export class QueueWorker {
     this.schedule = new Schedule(engine, dueOf(queue), {
       gatherMs: 0,
       onEarliest: (timer) => {
-        // Another instance has taken the job for which this one lets its other jobs end.
+        // Stop waiting to run a job alone once it is no longer first: another instance took it.
         if (timer !== undefined && timer <= (this.#blocked ?? '')) return
         this.#blocked = null
         running.stopWaiting(this.#wake)
@@ -110,7 +110,7 @@ export class QueueWorker {
     return queue === this.#queue && this.#closed === null
   }
 
-  /** A further call can only shorten the grace time. */
+  /** A repeated call can only shorten the grace period. */
   close(graceMs: number): Promise<void> {
     this.schedule.stop()
     const endsAt = performance.now() + graceMs
@@ -123,7 +123,7 @@ export class QueueWorker {
         await this.#closing.sleep(Math.min(this.#graceEndsAt - performance.now(), TIMER_MS_MAX))
       for (const attempt of this.attempts.values()) attempt.cutOff()
       if (this.attempts.size > 0) await this.#closing.sleep(HAND_BACK_MS)
-      // Other workers of this instance no longer wait for these, or keep their claims.
+      // Abandon the remaining handlers: other workers must not wait for them or renew their claims.
       for (const token of this.attempts.keys()) this.#running.ended(token)
       this.#release()
     })
@@ -153,8 +153,8 @@ export class QueueWorker {
   }
 
   /**
-   * The place of a job is free if the run sees its end, which is then committed or in the same
-   * group. So a crash never leaves more jobs claimed than the worker may run.
+   * Returns the number of free concurrency slots. A job's slot is free once this run sees its
+   * completion, committed or in the same group. A crash thus leaves at most `concurrency` claims.
    */
   async #freePlaces(run: Run, ending: readonly Claim[]): Promise<number> {
     const texts = await run.allBefore(ending.map(({ path }) => path))
@@ -165,7 +165,7 @@ export class QueueWorker {
     return Math.max(0, free + (this.#closed === null ? ended.length : 0))
   }
 
-  /** Returns whether the end of this job has to wait in the line, since a claim will join it. */
+  /** Returns true if this job's completion should commit together with the next claims. */
   #claimsAfter(claim: Claim): boolean {
     const isWorth =
       this.#rules.concurrency <= ENDING_MAX &&
@@ -180,7 +180,7 @@ export class QueueWorker {
 
   async #claimSome(transaction: Transaction, due: Span, limit: number, isQuiet: boolean) {
     const { run } = transaction
-    // The schedule knows only timers that its own store has had, and takes a newer one later.
+    // A stale listing is fine: the schedule learns of newer timers later, from the same store.
     run.acceptsOldHints = true
     const [{ listed, next }] = await Promise.all([
       dueTimers(run, due, limit),
@@ -199,7 +199,7 @@ export class QueueWorker {
       batch.taken.add(timer)
       bytes += timer.length + Buffer.byteLength(text)
     }
-    // Tools without a layout could not tell a drained queue from an emptied table.
+    // Mark the name as a queue, so that tools can tell a drained queue from an emptied table.
     if (this.#uncleared !== null && batch.claims.length > 0 && NAME.test(this.#queue))
       run.set(deletionMarkOf(deadOf(this.#queue)), '')
     if (bytes > 0)
@@ -209,7 +209,7 @@ export class QueueWorker {
     return batch
   }
 
-  /** An instance of 0.4.0 leaves the mark of a job that it cancels, replaces or takes over. */
+  /** Deletes the running marks that 0.4.0 leaves when it cancels, replaces or takes over a job. */
   async #clearMarks(transaction: Transaction): Promise<void> {
     const folder = this.#uncleared
     if (folder === null) return
@@ -219,8 +219,8 @@ export class QueueWorker {
   }
 
   /**
-   * Returns false if the job has to run alone, and cannot now. Attempts are counted here, so that
-   * a job which kills its process ends as dead, too.
+   * Claims one job, or returns false if it must run alone and cannot yet. Attempts are counted at
+   * the claim, so that a job that crashes its process also ends up dead.
    */
   #claim(transaction: Transaction, path: string, text: string, batch: Batch, isQuiet: boolean) {
     const now = this.#engine.now()
@@ -228,7 +228,7 @@ export class QueueWorker {
     const until = now + this.#rules.claimMs
     const made = Number(job.attempts) || 0
     const hasRunOut = job.claim !== undefined && !job.cutOff
-    // Its handler still runs here, as after an outage.
+    // If its handler is still running in this process, as after an outage, just renew the claim.
     if (this.#running.jobs.has(holderOf(job) ?? ''))
       transaction.set(path, textOf(renewed(job, until)))
     else if (made >= this.#rules.attempts) {
@@ -283,14 +283,14 @@ export class QueueWorker {
 }
 
 /**
- * Returns the timers to take next, and all that it has listed: these go on beyond them unless no
- * more are due. Only what is taken is compared, so new timers cause no conflict.
+ * Returns the `next` timers to take, and all `listed` timers, which include more if more are due.
+ * The commit validates only the jobs that are taken, so new timers cause no conflict.
  */
 async function dueTimers(run: Run, due: Span, limit: number) {
   let page = await run.list(due, { limit: limit + 1, isCompared: false })
   const dateAt = (at: number) => parseTimer(page[at]?.[0] ?? '').date
   const date = dateAt(limit - 1)
-  // The job before one that has a place may be anywhere in that millisecond.
+  // If timers have positions, the first job can be anywhere in its millisecond, so read them all.
   if (page.length > limit && dateAt(limit) === date && page.some(([, place]) => place !== '')) {
     const { to } = startingWith(`${folderOf(due.from)}/${date}`)
     page = await run.list({ ...due, to }, { limit: limit + ORDERED_MAX, isCompared: false })
