@@ -22,8 +22,8 @@ import { goThrough, listIndexes, verifyIndex } from './indexes/index-calls.js'
 import { Keeper } from './indexes/keeper.js'
 import { hasOutdated, outdatedWarning } from './indexes/outdated.js'
 import { cronPathOf, listCrons, removeCron, storeCron } from './jobs/crons.js'
-import { type Rules, rulesOf } from './jobs/failures.js'
-import { Running } from './jobs/running.js'
+import { type WorkerConfig, workerConfigOf } from './jobs/failures.js'
+import { RunningJobs } from './jobs/running.js'
 import { QueueWorker } from './jobs/worker.js'
 import { checkLayout, txOf } from './layout.js'
 import { metricsOf } from './monitoring/metrics.js'
@@ -52,7 +52,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
   readonly #prefix: string
   readonly #declared: readonly Definition[]
   readonly #live: LiveQueries
-  readonly #running = new Running()
+  readonly #running = new RunningJobs()
   readonly #checkOptions = optionCheck()
   readonly #warned = new Set<string>()
   /** The tables for which this instance has begun a rewrite. */
@@ -201,7 +201,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     if (part?.kind !== 'queue' || typeof handler !== 'function')
       throw new TablesError('Invalid', 'expected a queue and a function', { table: queue })
     this.#checkOptions('work', options)
-    return this.#startWorker(queue, rulesOf(options, { table: queue }), (text, job) => {
+    return this.#startWorker(queue, workerConfigOf(options, { table: queue }), (text, job) => {
       const data = decode(text, 'data', part.schema, { table: queue, key: job.id })
       return handler(data as api.DataOf<L[N]>, job)
     })
@@ -228,8 +228,8 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
       this.#warn(
         `the cron job ${name} is started twice. It has one pattern, and a run calls one handler`,
       )
-    const rules = rulesOf({ ...options, attempts, concurrency: 1 }, placeOf(path))
-    const worker = this.#startWorker(queueOf(path), rules, (text, job) => {
+    const config = workerConfigOf({ ...options, attempts, concurrency: 1 }, placeOf(path))
+    const worker = this.#startWorker(queueOf(path), config, (text, job) => {
       const { last = '' } = planOf(jobOf(text))
       return handler(new Date(last), Object.assign(job, { id: `${name}@${last}` }))
     })
@@ -292,14 +292,14 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
 
   #startWorker(
     queue: string,
-    rules: Rules,
+    config: WorkerConfig,
     handler: (text: string, job: api.Job<L>) => unknown,
   ): api.Worker {
     if (this.#closed !== null) throw new TablesError('Closed', 'the tables are closed')
     this.keeper.endTrial()
     const { engine } = this
     const counts = engine.counters.of(queue)
-    const worker = new QueueWorker(engine, this.#running, queue, rules, async (text, job, end) => {
+    const worker = new QueueWorker(engine, this.#running, queue, config, async (text, job, end) => {
       const finish: api.Job<L>['finish'] = (change, options?: unknown) => {
         if (isNested()) return refuseNested('finish')
         this.#checkOptions('finish', options)

@@ -4,8 +4,8 @@ import type { Bugs } from './support/mutant.js'
 export const BUGS: Bugs = {
   'tables-forget-later-timers': {
     file: 'tables/engine/schedule.ts',
-    find: 'path >= rest || nth > noted',
-    replace: 'path >= rest && nth > noted',
+    find: 'path >= rest || nth > timersAdded',
+    replace: 'path >= rest && nth > timersAdded',
     why: 'After it has taken what is due, a schedule forgets the later timers.',
     caughtBy: {
       mode: 'raft-progress',
@@ -46,7 +46,7 @@ export const BUGS: Bugs = {
   'tables-live-query-sleeps-through': {
     file: 'tables/engine/live.ts',
     find: 'if (this.#outdatedAt > 0) this.#sleeper.wake()',
-    replace: 'if (viewer.shown === 0) this.#sleeper.wake()',
+    replace: 'if (subscriber.shown === 0) this.#sleeper.wake()',
     why: 'A live query whose row changes while it runs waits for a wake-up that has already come.',
     caughtBy: {
       mode: 'raft-progress',

@@ -109,8 +109,8 @@ export const BUGS: Bugs = {
   },
   'tables-stopped-handler-ends-its-job': {
     file: 'tables/jobs/attempt.ts',
-    find: '&& this.#knowsSignal) signal',
-    replace: '&& this.#knowsSignal && !this.#isCutOff) signal',
+    find: '&& this.#hasUsedSignal) signal',
+    replace: '&& this.#hasUsedSignal && !this.#isCutOff) signal',
     why: 'A handler that returns because its worker is closed has its job deleted half done.',
     caughtBy: {
       test: {
@@ -128,8 +128,8 @@ export const BUGS: Bugs = {
   },
   'tables-late-claim-starts-its-job': {
     file: 'tables/jobs/attempt.ts',
-    find: 'if (this.#leftMs < this.#rules.claimMs / 2) await',
-    replace: 'if (this.#leftMs > this.#rules.claimMs) await',
+    find: 'if (this.#leftMs < this.#config.claimMs / 2) await',
+    replace: 'if (this.#leftMs > this.#config.claimMs) await',
     why: 'A job starts with a claim that another worker has taken over.',
     caughtBy: {
       test: {

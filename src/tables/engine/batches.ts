@@ -16,7 +16,7 @@ const FIRST_LENGTH = 16
 /** Few enough rows to be compared one by one. Larger commits may compare ranges (group.ts). */
 const CONTENDED_LENGTH = 40
 /** After a failure, this many batches must succeed before the failed length is tried again. */
-const CAUTIOUS_BATCHES = 16
+const CAPPED_BATCHES = 16
 
 export type Rows = readonly (readonly [path: string, text: string])[]
 
@@ -60,7 +60,7 @@ export class Batch {
 export class Batches {
   #limit = FIRST_LENGTH
   /** Set by a failure: a cap on the batch length, and the number of batches it still applies to. */
-  #caution: { readonly lengthMax: number; batches: number } | null = null
+  #cap: { readonly lengthMax: number; batches: number } | null = null
 
   /**
    * Runs one batch, and halves it while it is rejected. `work` must call `begin` in each run. With
@@ -92,7 +92,7 @@ export class Batches {
           continue
         }
         // Even a single row fails, so the length was not the cause. Lift the cap.
-        if (this.#caution !== null) this.#caution.batches = 0
+        if (this.#cap !== null) this.#cap.batches = 0
         if (isOfRow && batch.length === 1) return onRefused(error)
         throw error
       }
@@ -101,15 +101,15 @@ export class Batches {
 
   #halve({ length }: Batch, lengthMax = Math.ceil(length / 2)): void {
     this.#limit = Math.min(lengthMax, Math.ceil(length / 2))
-    this.#caution = { lengthMax, batches: CAUTIOUS_BATCHES }
+    this.#cap = { lengthMax, batches: CAPPED_BATCHES }
   }
 
   /** Sizes the next batch from the last rows, to avoid oversized responses that are discarded. */
   #grow({ limit, rowBytes }: Batch): void {
-    const caution = this.#caution
+    const cap = this.#cap
     const limits = [BATCH_LENGTH_MAX, Math.max(1, Math.floor(BATCH_BYTES / rowBytes))]
-    if (caution !== null) limits.push(2 * limit)
-    if (caution !== null && caution.batches-- > 0) limits.push(caution.lengthMax)
+    if (cap !== null) limits.push(2 * limit)
+    if (cap !== null && cap.batches-- > 0) limits.push(cap.lengthMax)
     this.#limit = Math.min(...limits)
   }
 }

@@ -14,8 +14,8 @@ import { Snapshot } from '../store/snapshot.js'
 import { isFull, type Store } from '../store/store.js'
 import { nextTurn, pause, Sleeper } from '../store/waiting.js'
 import { EXPIRIES_MAX, expire } from './expiry.js'
-import { Unready } from './indexing.js'
-import { type Change, Overdue, Transaction } from './transaction.js'
+import { IndexNotReady } from './indexing.js'
+import { type Change, ExpiredRows, Transaction } from './transaction.js'
 
 const SLICE_MS = 4
 
@@ -154,7 +154,7 @@ export class Engine {
   }
 
   /** Resolves when the next subscriber of a live query may be given its result. */
-  nextViewer(): Promise<void> {
+  nextSubscriber(): Promise<void> {
     return this.#slices.live.next()
   }
 
@@ -187,12 +187,12 @@ export class Engine {
     change: Change<R>,
     options: CallOptions,
     attempt: (call: Call, body: Body<R>) => Promise<Outcome<R>>,
-    isOfProgram = false,
+    isFromApplication = false,
   ): Promise<R> {
     if (this.closed.aborted) throw new TablesError('Closed', 'the tables are closed')
     const body = Transaction.body(change, this.now())
     let thrown: unknown
-    const release = isOfProgram ? this.hold() : null
+    const release = isFromApplication ? this.hold() : null
     this.openCalls++
     try {
       return await Call.within(options, async (call) => {
@@ -201,8 +201,8 @@ export class Engine {
           if (outcome.type === 'Returned') return outcome.value
           const { type, error } = outcome
           if (type === 'Threw') thrown = error
-          if (error instanceof Overdue) await this.#expire(call, error.timers)
-          else if (error instanceof Unready) {
+          if (error instanceof ExpiredRows) await this.#expire(call, error.timers)
+          else if (error instanceof IndexNotReady) {
             call.failed(error)
             await this.waitForIndex(failures++)
           } else if (type !== 'Interrupted') throw error

@@ -26,13 +26,13 @@ import type { Transaction } from './transaction.js'
 
 export const EXPIRIES_MAX = GUARDED_MAX
 /** After all due rows are deleted, wait this long so that the next commit has more to do. */
-const GATHER_MS = 50
+const BATCH_DELAY_MS = 50
 /** The page length when searching all due timers for those of one table. */
 const SEARCH_LENGTH = 5_000
 
 export function expirySchedule(engine: Engine): Schedule {
   return new Schedule(engine, EXPIRY, {
-    gatherMs: GATHER_MS,
+    batchDelayMs: BATCH_DELAY_MS,
     isReady: () => true,
     async take(span, signal) {
       let runs = 0
@@ -40,13 +40,13 @@ export function expirySchedule(engine: Engine): Schedule {
         const { run } = transaction
         const listed = await run.list(span, { limit: EXPIRIES_MAX, isCompared: false })
         const timers = listed.map(([timer]) => timer)
-        const isBeaten = runs++ > 0
-        if (timers[0] === undefined) return { rest: span.to, isBeaten }
+        const lostRace = runs++ > 0
+        if (timers[0] === undefined) return { rest: span.to, lostRace }
         // Read the first timer, so that if two instances race, one conflicts and backs off.
         const [, count] = await Promise.all([run.get(timers[0]), expire(transaction, timers)])
         const isAll = count === listed.length && count < EXPIRIES_MAX
         run.isRace = isAll
-        return { rest: isAll ? span.to : successorOf(timers[count - 1] ?? ''), isBeaten }
+        return { rest: isAll ? span.to : successorOf(timers[count - 1] ?? ''), lostRace }
       })
     },
   })

@@ -18,10 +18,10 @@ import { membersOf } from '../format/values.js'
 import type { Snapshot } from '../store/snapshot.js'
 import { type Entry, nested } from '../store/store.js'
 
-export const LOOK_MS = 60_000
+export const FENCE_CHECK_INTERVAL_MS = 60_000
 /** A writer is used for five minutes and its receipt lasts for ten, so a shorter gap hides none. */
 const GAP_MS_MAX = 4 * 60_000
-const WATCH_MS = 12 * 60_000
+const RECORDING_PERIOD_MS = 12 * 60_000
 const FENCED = 'fenced'
 
 /** Later releases mark their lease ids, so their receipts sort between these two spans. */
@@ -38,12 +38,12 @@ export interface Fence {
   readonly isBreached: boolean
   /** The time of this check must be recorded in the store. */
   readonly isDue: boolean
-  readonly lookedAt: number
+  readonly checkedAt: number
   /** The time after which checks no longer need to be recorded. */
   readonly until: string | undefined
 }
 
-export async function lookAtFence(run: Run, now: number): Promise<Fence> {
+export async function checkFence(run: Run, now: number): Promise<Fence> {
   const [[stored] = [], ...found] = await run.peek(FENCE, readFence)
   const receipts = found.flat().flatMap(({ path, text }) => (text === FENCED ? [] : path))
   const { looked, until } = membersOf(stored?.text)
@@ -51,8 +51,8 @@ export async function lookAtFence(run: Run, now: number): Promise<Fence> {
   return {
     receipts,
     isBreached: receipts.length > 0 || gapMs > GAP_MS_MAX,
-    isDue: gapMs >= LOOK_MS,
-    lookedAt: now,
+    isDue: gapMs >= FENCE_CHECK_INTERVAL_MS,
+    checkedAt: now,
     until: stored && String(until),
   }
 }
@@ -70,14 +70,14 @@ async function readFence(snapshot: Snapshot): Promise<readonly (readonly Entry[]
 }
 
 /** Fences old writers and records the check. `begins` is true if this commit sets the format. */
-export function mendFence(run: Run, fence: Fence, begins: boolean): void {
+export function updateFence(run: Run, fence: Fence, begins: boolean): void {
   for (const path of fence.receipts) {
     const key = run.snapshot.store.keyOf(path)
     const success = [op.put(key, FENCED, { ignoreLease: true })]
     run.addOperation(path, nested({ compare: [compare.version(key, '>', 0)], success }))
   }
-  const now = fence.lookedAt
-  const [looked, until] = [dateOf(now), begins ? dateOf(now + WATCH_MS) : fence.until]
+  const now = fence.checkedAt
+  const [looked, until] = [dateOf(now), begins ? dateOf(now + RECORDING_PERIOD_MS) : fence.until]
   if (until !== undefined)
     run.set(FENCE, looked < until ? JSON.stringify({ looked, until }) : undefined)
 }

@@ -14,14 +14,14 @@ import {
 import { duplicateError, entryOf, rowPathOf, storedEntryOf, valuesOf } from '../format/entries.js'
 import { CATALOG, deletionMarkOf, folderOf, startingWith } from '../format/paths.js'
 import { membersOf } from '../format/values.js'
-import { lookAtFence } from './fence.js'
+import { checkFence } from './fence.js'
 import { readCatalog } from './stored-catalog.js'
 import type { Transaction } from './transaction.js'
 
 const NONE: ReadonlySet<string> = new Set()
 
 /** Thrown when a run needs an index that is not filled yet. The engine waits and retries. */
-export class Unready extends Error {
+export class IndexNotReady extends Error {
   constructor({ table, name }: Named) {
     super(`the index ${name} of ${table} is not filled yet`)
   }
@@ -88,7 +88,7 @@ export class Indexing {
   /** Aborts the run unless the index is complete. The function cannot catch that error. */
   async requireReady(index: Definition): Promise<void> {
     const { run } = this.#transaction
-    this.#isBreached ??= lookAtFence(run, this.#now).then(({ isBreached }) => isBreached)
+    this.#isBreached ??= checkFence(run, this.#now).then(({ isBreached }) => isBreached)
     const [all, isBreached] = await Promise.all([this.#stored(), this.#isBreached])
     const stored = all.find((one) => isNamed(one, index))
     if (stored === undefined && this.abandoned?.has(index))
@@ -101,7 +101,7 @@ export class Indexing {
     }
     const clash = stored === undefined ? null : clashOf(index, stored)
     if (clash !== null) return run.stop(clash)
-    if (stored?.state !== 'ready' || isBreached) return run.stop(new Unready(index))
+    if (stored?.state !== 'ready' || isBreached) return run.stop(new IndexNotReady(index))
   }
 
   /** Returns the changes to the index's entries that the function's writes so far imply. */
@@ -120,15 +120,15 @@ export class Indexing {
   async complete(indexes: readonly StoredIndex[]): Promise<number> {
     const { run } = this.#transaction
     const declared = this.declared.filter(({ table }) => this.#tables.has(table))
-    const promised = declared.filter((index) => index.unique && !this.abandoned?.has(index))
+    const uniqueIndexes = declared.filter((index) => index.unique && !this.abandoned?.has(index))
     // Validate the rows even if the catalog does not list this instance's new index yet.
     for (const index of declared)
       if (!indexes.some((one) => isNamed(one, index)))
         for (const row of await this.#writtenTo(index.table)) requireEntry(index, row)
-    if (indexes.length + promised.length === 0) return 0
+    if (indexes.length + uniqueIndexes.length === 0) return 0
     if (run.writes.size * (1 + 2 * indexes.length) > KEYS_MAX) await this.#requireSpace(indexes)
     const [, ...changes] = await Promise.all([
-      Promise.all(promised.map((index) => this.#keepPromise(index))),
+      Promise.all(uniqueIndexes.map((index) => this.#requireReadyToAdd(index))),
       ...indexes.map((index) => this.#changesOf(index)),
     ])
     let bytes = 0
@@ -152,7 +152,7 @@ export class Indexing {
   }
 
   /** Adding to a declared unique index requires it to be ready, or duplicates could be missed. */
-  async #keepPromise(index: Definition): Promise<void> {
+  async #requireReadyToAdd(index: Definition): Promise<void> {
     if ([...(await this.pending(index)).values()].includes('')) await this.requireReady(index)
   }
 

@@ -20,7 +20,7 @@ const NEWEST = Number.POSITIVE_INFINITY
 /** The interval for rechecking the wall clock while waiting, since the clock may be adjusted. */
 const CLOCK_MS = 1_000
 
-interface Viewer {
+interface Subscriber {
   /** The number of the first run that started after the subscriber joined. It sees none earlier. */
   firstRun: number
   /** The number of the last result that the subscriber received. */
@@ -43,7 +43,7 @@ interface Result {
 export class LiveQueries {
   readonly #engine: Engine
   readonly #shared = new Map<string, LiveQuery>()
-  readonly #viewers = new Set<Viewer>()
+  readonly #subscribers = new Set<Subscriber>()
   #isClosed = false
 
   constructor(engine: Engine) {
@@ -51,13 +51,19 @@ export class LiveQueries {
   }
 
   watch<R>(queryOf: () => Change<R>, options: WatchOptions): AsyncGenerator<R, void> {
-    const viewer: Viewer = { firstRun: 0, shown: 0, isEnded: false, wake: null, leave: null }
-    const results = this.#results(viewer, queryOf, options)
+    const subscriber: Subscriber = {
+      firstRun: 0,
+      shown: 0,
+      isEnded: false,
+      wake: null,
+      leave: null,
+    }
+    const results = this.#results(subscriber, queryOf, options)
     // A generator queues `return` and `throw` behind a pending `next`, so end that wait first.
     const ending =
       <T, U>(method: (value: T) => U) =>
       (value: T): U => {
-        end(viewer)
+        end(subscriber)
         return method.call(results, value)
       }
     results.return = ending(results.return)
@@ -67,35 +73,35 @@ export class LiveQueries {
 
   close(): void {
     this.#isClosed = true
-    for (const viewer of this.#viewers) end(viewer)
+    for (const subscriber of this.#subscribers) end(subscriber)
   }
 
   async *#results<R>(
-    viewer: Viewer,
+    subscriber: Subscriber,
     queryOf: () => Change<R>,
     { signal, share }: WatchOptions,
   ): AsyncGenerator<R, void> {
     if (share !== undefined && (typeof share !== 'string' || share === ''))
       throw new TablesError('Invalid', `share must be the name of the query, got ${inspect(share)}`)
     if (signal?.aborted || this.#isClosed) return
-    const forget = onAbort(signal, () => end(viewer))
-    viewer.leave = forget
+    const forget = onAbort(signal, () => end(subscriber))
+    subscriber.leave = forget
     try {
       const query = this.#queryFor(share, queryOf)
-      query.add(viewer)
-      this.#viewers.add(viewer)
-      viewer.leave = () => {
+      query.add(subscriber)
+      this.#subscribers.add(subscriber)
+      subscriber.leave = () => {
         forget()
-        this.#viewers.delete(viewer)
-        query.remove(viewer)
+        this.#subscribers.delete(subscriber)
+        query.remove(subscriber)
       }
-      while (!viewer.isEnded) {
-        await query.next(viewer)
+      while (!subscriber.isEnded) {
+        await query.next(subscriber)
         // Subscribers with the same name share one function, and therefore one result type.
-        if (!viewer.isEnded) yield query.take(viewer) as R
+        if (!subscriber.isEnded) yield query.take(subscriber) as R
       }
     } finally {
-      end(viewer)
+      end(subscriber)
     }
   }
 
@@ -109,11 +115,11 @@ export class LiveQueries {
   }
 }
 
-function end(viewer: Viewer): void {
-  if (viewer.isEnded) return
-  viewer.isEnded = true
-  viewer.leave?.()
-  viewer.wake?.()
+function end(subscriber: Subscriber): void {
+  if (subscriber.isEnded) return
+  subscriber.isEnded = true
+  subscriber.leave?.()
+  subscriber.wake?.()
 }
 
 class LiveQuery {
@@ -121,18 +127,18 @@ class LiveQuery {
   readonly #query: Change
   readonly #stop = new AbortController()
   readonly #sleeper = new Sleeper()
-  readonly #waiting = new Set<Viewer>()
+  readonly #waiting = new Set<Subscriber>()
   /** The waiting subscribers without the latest result, so that a new one needs no full scan. */
-  #behind = new Set<Viewer>()
+  #behind = new Set<Subscriber>()
   /** The folders that any run of this query has read. */
   readonly #folders = new Set<string>()
-  #viewers = 0
+  #subscribers = 0
   #runs = 0
   #result: Result = { number: 0, run: 0, value: undefined }
   #failure: { readonly error: unknown } | null = null
   /** The last run. Null during a run, when the read set is unknown and changes are buffered. */
   #last: Run | null = null
-  readonly #kept: Notice[] = []
+  readonly #buffered: Notice[] = []
   /** The revision that the next run must see, or 0 if the result is up to date. */
   #outdatedAt = 0
   /** When the result changes without a write, because a job in a queue that it read becomes due. */
@@ -154,39 +160,39 @@ class LiveQuery {
   }
 
   /** Reruns the query, since the last result may lack a write that the new subscriber knows of. */
-  add(viewer: Viewer): void {
-    viewer.firstRun = this.#runs + 1
+  add(subscriber: Subscriber): void {
+    subscriber.firstRun = this.#runs + 1
     this.#outdatedAt = NEWEST
-    if (this.#viewers++ === 0) void this.#follow()
+    if (this.#subscribers++ === 0) void this.#follow()
   }
 
-  remove(viewer: Viewer): void {
-    this.#waiting.delete(viewer)
-    this.#behind.delete(viewer)
-    if (--this.#viewers === 0) this.#stop.abort()
+  remove(subscriber: Subscriber): void {
+    this.#waiting.delete(subscriber)
+    this.#behind.delete(subscriber)
+    if (--this.#subscribers === 0) this.#stop.abort()
   }
 
   /** Resolves when `take` has a new result for the subscriber, or the subscriber has ended. */
-  next(viewer: Viewer): Promise<void> {
+  next(subscriber: Subscriber): Promise<void> {
     return new Promise((resolve) => {
       // Do not wait for a run that others triggered: it can take as long as an outage.
       const isRunning = this.#runs > this.#result.run
       const isNewest = isRunning || this.#outdatedAt === 0
-      if (this.#failure !== null || (isNewest && this.#hasNewsFor(viewer))) return resolve()
-      viewer.wake = resolve
-      this.#waiting.add(viewer)
-      if (viewer.shown !== this.#result.number) this.#behind.add(viewer)
+      if (this.#failure !== null || (isNewest && this.#hasNewsFor(subscriber))) return resolve()
+      subscriber.wake = resolve
+      this.#waiting.add(subscriber)
+      if (subscriber.shown !== this.#result.number) this.#behind.add(subscriber)
       if (this.#outdatedAt > 0) this.#sleeper.wake()
     })
   }
 
-  take(viewer: Viewer): unknown {
+  take(subscriber: Subscriber): unknown {
     if (this.#failure !== null) throw this.#failure.error
-    viewer.shown = this.#result.number
+    subscriber.shown = this.#result.number
     return this.#result.value
   }
 
-  #hasNewsFor({ firstRun, shown }: Viewer): boolean {
+  #hasNewsFor({ firstRun, shown }: Subscriber): boolean {
     return firstRun <= this.#result.run && shown !== this.#result.number
   }
 
@@ -197,7 +203,7 @@ class LiveQuery {
       for (let last: Run | null = null; !signal.aborted; ) {
         if (this.#engine.now() >= this.#validUntil) this.#outdatedAt ||= NEWEST
         if (needsRun()) last = await this.#run(last)
-        const due = [...this.#behind].filter((viewer) => this.#hasNewsFor(viewer))
+        const due = [...this.#behind].filter((subscriber) => this.#hasNewsFor(subscriber))
         if (due.length > 0) await this.#wake(due)
         else if (!needsRun() && !signal.aborted)
           await this.#sleeper.sleep(this.#sleepMs(), { ref: false })
@@ -231,7 +237,7 @@ class LiveQuery {
     this.#validUntil = validUntil
     if (signal.aborted) return run
     this.#last = run
-    for (const notice of this.#kept.splice(0)) this.#listener(notice)
+    for (const notice of this.#buffered.splice(0)) this.#listener(notice)
     this.#listenTo(run)
     const isNew = before === null || !run.hasReadTheSameAs(before)
     this.#result = { number: this.#result.number + Number(isNew), run: this.#runs, value }
@@ -253,19 +259,19 @@ class LiveQuery {
   }
 
   /** Wakes subscribers in time slices, because each one runs application code on its result. */
-  async #wake(viewers: readonly Viewer[]): Promise<void> {
-    for (const viewer of viewers) {
-      if (viewers.length > 1) await this.#engine.nextViewer()
-      this.#waiting.delete(viewer)
-      this.#behind.delete(viewer)
-      viewer.wake?.()
+  async #wake(subscribers: readonly Subscriber[]): Promise<void> {
+    for (const subscriber of subscribers) {
+      if (subscribers.length > 1) await this.#engine.nextSubscriber()
+      this.#waiting.delete(subscriber)
+      this.#behind.delete(subscriber)
+      subscriber.wake?.()
     }
   }
 
   readonly #listener: Listener = (notice) => {
     if (this.#outdatedAt > 0) return
     const last = this.#last
-    if (last === null && this.#kept.length < NOTICES_MAX) this.#kept.push(notice)
+    if (last === null && this.#buffered.length < NOTICES_MAX) this.#buffered.push(notice)
     else if (last === null || outdates(notice, last)) {
       // The local node has the change that it reported, so the rerun needs no confirmation.
       this.#outdatedAt = last === null ? NEWEST : notice.revision

@@ -30,21 +30,21 @@ const CLOCK_MS = 60_000
 const RETRY_MS = 1_000
 const STOP_MS = 2_000
 
-export interface Taken {
+export interface TakeResult {
   /** All of the span's timers before this path have been handled. */
   readonly rest: string
   /** The commit conflicted with another instance that took the same timers. */
-  readonly isBeaten: boolean
+  readonly lostRace: boolean
 }
 
 export interface Consumer {
   /** The minimum delay before the next call, once the consumer has taken all due timers. */
-  readonly gatherMs: number
+  readonly batchDelayMs: number
   /** Called with the earliest timer before each step of the schedule. */
   onEarliest?(timer: string | undefined): void
   /** Whether `take` may be called. The consumer must wake the schedule when this becomes true. */
   isReady(): boolean
-  take(due: Span, signal: AbortSignal): Promise<Taken>
+  take(due: Span, signal: AbortSignal): Promise<TakeResult>
 }
 
 interface Timer {
@@ -53,7 +53,7 @@ interface Timer {
   /** A sequence number, in the order in which the timers became known. */
   readonly nth: number
   /** The fraction of the spread for which this instance leaves the timer to other instances. */
-  readonly share: number
+  readonly jitter: number
   /** When the timer first became available to any instance, on the `performance.now` clock. */
   openAt: number
 }
@@ -69,11 +69,11 @@ export class Schedule {
   /** The known timers, sorted by path and therefore by time. */
   #timers: Timer[] = []
   #horizon: string
-  #noted = 0
+  #timersAdded = 0
   #goesFirst = false
-  #wasBeaten = false
+  #hasLostRace = false
   #spreadMs = SPREAD_MS.first
-  #gatheredAt = 0
+  #nextBatchAt = 0
 
   constructor(engine: Engine, folder: string, consumer: Consumer) {
     this.#engine = engine
@@ -129,7 +129,7 @@ export class Schedule {
   async #step(): Promise<boolean> {
     const [first] = this.#timers
     if ((first?.path ?? this.#all.to) >= this.#horizon && this.#horizon < this.#all.to)
-      return this.#readOn().then(() => false)
+      return this.#loadMore().then(() => false)
     this.#consumer.onEarliest?.(first?.path)
     const waitMs = first === undefined ? 0 : this.#waitMs(first)
     // Unreferenced, so that test tables let the process exit. A real node or watch keeps it alive.
@@ -144,14 +144,14 @@ export class Schedule {
     if (earlyMs > 0 || this.#engine.isAlone) return earlyMs
     const now = performance.now()
     timer.openAt = Math.min(timer.openAt, now)
-    if (this.#goesFirst) return this.#gatheredAt - now
+    if (this.#goesFirst) return this.#nextBatchAt - now
     const slowMs = Math.min(SPREAD_ROUND_TRIPS * this.#engine.roundTripMs, SLOW_SPREAD_MS_MAX)
-    const leftToOthersMs = timer.share * Math.max(this.#spreadMs, this.#wasBeaten ? slowMs : 0)
-    return timer.openAt + 2 * this.#consumer.gatherMs + leftToOthersMs - now
+    const leftToOthersMs = timer.jitter * Math.max(this.#spreadMs, this.#hasLostRace ? slowMs : 0)
+    return timer.openAt + 2 * this.#consumer.batchDelayMs + leftToOthersMs - now
   }
 
   /** Loads more timers. It raises the horizon first, so that events during the read are kept. */
-  async #readOn(): Promise<void> {
+  async #loadMore(): Promise<void> {
     const span = { from: this.#horizon, to: this.#all.to }
     this.#horizon = span.to
     try {
@@ -159,7 +159,7 @@ export class Schedule {
       const page = await this.#engine.backgroundRead(this.#stop.signal, query)
       const [last] = page[PAGE_LENGTH - 1] ?? []
       if (last !== undefined) this.#lowerHorizon(successorOf(last))
-      for (const [path] of page) this.#note(path, Number.NEGATIVE_INFINITY)
+      for (const [path] of page) this.#addTimer(path, Number.NEGATIVE_INFINITY)
     } catch (error) {
       this.#lowerHorizon(span.from)
       throw error
@@ -167,18 +167,18 @@ export class Schedule {
   }
 
   async #take(first: Timer): Promise<void> {
-    const noted = this.#noted
+    const timersAdded = this.#timersAdded
     const end = `${this.#folder}/${dateOf(this.#engine.now() + 1)}`
     // Another tool may have written a key without a valid time, which counts as due.
     const span = { from: first.path, to: first.path < end ? end : successorOf(first.path) }
-    const { rest, isBeaten } = await this.#consumer.take(span, this.#giveUp.signal)
+    const { rest, lostRace } = await this.#consumer.take(span, this.#giveUp.signal)
     // Keep timers that arrived meanwhile: they may be newer than the consumer's snapshot.
-    this.#timers = this.#timers.filter(({ path, nth }) => path >= rest || nth > noted)
-    if (rest === span.to) this.#gatheredAt = performance.now() + this.#consumer.gatherMs
-    if (!isBeaten) this.#spreadMs = Math.max(SPREAD_MS.min, this.#spreadMs / 2)
+    this.#timers = this.#timers.filter(({ path, nth }) => path >= rest || nth > timersAdded)
+    if (rest === span.to) this.#nextBatchAt = performance.now() + this.#consumer.batchDelayMs
+    if (!lostRace) this.#spreadMs = Math.max(SPREAD_MS.min, this.#spreadMs / 2)
     else if (!this.#goesFirst) this.#spreadMs = Math.min(SPREAD_MS.max, 4 * this.#spreadMs)
-    this.#goesFirst = !isBeaten
-    this.#wasBeaten ||= isBeaten
+    this.#goesFirst = !lostRace
+    this.#hasLostRace ||= lostRace
   }
 
   readonly #onChange: Listener = ({ path, isDeletion }) => {
@@ -187,18 +187,18 @@ export class Schedule {
       this.#timers = []
       this.#horizon = this.#all.from
     } else if (isDeletion) this.#replace(path)
-    else this.#note(path, 0)
+    else this.#addTimer(path, 0)
     if (path === null || this.#timers[0] !== first) this.sleeper.wake()
   }
 
   /** `earlyMsMin` is 0 for a new timer: even if it is overdue, no instance could take it sooner. */
-  #note(path: string, earlyMsMin: number): void {
+  #addTimer(path: string, earlyMsMin: number): void {
     if (path >= this.#horizon) return
     const time = Date.parse(parseTimer(path).date) || 0
     const openAt = performance.now() + Math.max(earlyMsMin, time - this.#engine.now())
     // Jitter in [1/3, 1], skewed towards 1.
-    const share = Math.max(1 / 3, 1 + ((2 / 3) * Math.log(Math.random())) / Math.log(INSTANCES))
-    this.#replace(path, { path, time, nth: ++this.#noted, share, openAt })
+    const jitter = Math.max(1 / 3, 1 + ((2 / 3) * Math.log(Math.random())) / Math.log(INSTANCES))
+    this.#replace(path, { path, time, nth: ++this.#timersAdded, jitter, openAt })
     const beyond = this.#timers.length > KNOWN_MAX ? this.#timers.pop() : undefined
     if (beyond !== undefined) this.#lowerHorizon(beyond.path)
   }

@@ -18,7 +18,7 @@ const AHEAD_BYTES = 1_000_000
  * Thrown instead of a result that depends on expired rows. The engine deletes them and reruns the
  * function. If the rows were only hidden, a process with a slower clock would still see them.
  */
-export class Overdue {
+export class ExpiredRows {
   readonly timers: readonly string[]
 
   constructor(timers: Iterable<string>) {
@@ -34,7 +34,7 @@ export class Transaction {
   /** The added jobs that may replace a running job with the same id. */
   readonly replaced = new Set<string>()
   /** The position of each imported job among the jobs due in the same millisecond. */
-  readonly places = new Map<string, number>()
+  readonly positions = new Map<string, number>()
   /** Returns expired rows instead of deleting them, so that a read never writes (inspector.ts). */
   showsOverdue = false
   /** For a live query, the time at which its result may change without a write. Otherwise null. */
@@ -136,7 +136,7 @@ export class Transaction {
     } catch (error) {
       if (this.#overdue.size === 0) throw error
     }
-    throw new Overdue(this.#overdue)
+    throw new ExpiredRows(this.#overdue)
   }
 
   async #completeAll(): Promise<void> {
@@ -212,16 +212,16 @@ export class Transaction {
   /** Timers of one millisecond sort by id. Stores positions where the jobs' order differs. */
   #keepOrder(): void {
     const { run } = this
-    const lasts = new Map<string, { path: string; place: number }>()
+    const lasts = new Map<string, { path: string; position: number }>()
     for (const path of this.#added) {
       const timer = timerOf(path, run.writes.get(path))
       if (timer === undefined) continue
       const moment = `${folderOf(path)} ${parseTimer(timer).date}`
       const last = lasts.get(moment)
-      const next = last === undefined ? 0 : last.place + Number(path < last.path)
-      const place = this.places.get(path) ?? next
-      lasts.set(moment, { path, place })
-      if (place > 0) run.set(timer, String(place))
+      const next = last === undefined ? 0 : last.position + Number(path < last.path)
+      const position = this.positions.get(path) ?? next
+      lasts.set(moment, { path, position })
+      if (position > 0) run.set(timer, String(position))
     }
   }
 }

@@ -36,7 +36,7 @@ export async function clear(
   table: string,
   options: KeyRange<Key> & CallOptions,
 ): Promise<number> {
-  requireMeant(table, options)
+  checkClearOptions(table, options)
   const batches = inBatches(spanOf(table, options), {
     call: (change) => engine.write(change, options),
     step({ run }, rows) {
@@ -50,7 +50,7 @@ export async function clear(
 }
 
 /** Rejects unknown or undefined options, since ignoring a range would delete the whole table. */
-function requireMeant(table: string, options: unknown): void {
+function checkClearOptions(table: string, options: unknown): void {
   const invalid = (what: string) => new TablesError('Invalid', `clear: ${what}`, { table })
   if (!isPlainObject(options)) throw invalid('expected options')
   for (const [name, value] of Object.entries(options)) {

@@ -7,7 +7,7 @@ import type { StoredIndex } from '../api/index-api.js'
 import type { Run } from '../commit/run.js'
 import { type Batch, Batches } from '../engine/batches.js'
 import type { Engine } from '../engine/engine.js'
-import { LOOK_MS, lookAtFence, mendFence } from '../engine/fence.js'
+import { checkFence, FENCE_CHECK_INTERVAL_MS, updateFence } from '../engine/fence.js'
 import { readCatalog, writeCatalog } from '../engine/stored-catalog.js'
 import { clashOf, type Definition, hasSpace, isNamed } from '../format/catalog.js'
 import { FORMAT } from '../format/paths.js'
@@ -72,7 +72,7 @@ export class Keeper {
         if (hasWork) await this.#work()
         this.#failure = undefined
         if (!hasWork) for (const wake of this.#waiting) wake()
-        const ms = this.#hasCatalog ? LOOK_MS : undefined
+        const ms = this.#hasCatalog ? FENCE_CHECK_INTERVAL_MS : undefined
         if (!hasWork && !closed.aborted) await this.#sleeper.sleep(ms, { ref: false })
       } catch (error) {
         if (hasKind(error, 'Closed')) return
@@ -149,7 +149,7 @@ export class Keeper {
     const { stored, all, added, fence, isBreached, isDue, open } = await this.#look(run)
     run.isRace = true
     if (isDue) {
-      mendFence(run, fence, stored === null && !this.#wereEmpty)
+      updateFence(run, fence, stored === null && !this.#wereEmpty)
       if (stored === null) run.set(FORMAT.path, FORMAT.indexed)
       const kept = all.map((index) =>
         isBreached && index.state !== 'dropping' ? restart(run, index, 'mending') : index,
@@ -166,7 +166,7 @@ export class Keeper {
   async #look(run: Run) {
     const [stored, fence] = await Promise.all([
       readCatalog(run),
-      lookAtFence(run, this.#engine.now()),
+      checkFence(run, this.#engine.now()),
     ])
     const all = stored ?? []
     this.#abandonDropped(all)

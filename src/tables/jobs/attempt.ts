@@ -14,7 +14,15 @@ import { nextRunOf } from '../format/plan.js'
 import { dateOf } from '../format/timers.js'
 import { isFull } from '../store/store.js'
 import { pause } from '../store/waiting.js'
-import { bury, end, errorOf, isPermanent, pauseAfter, type Rules, stackOf } from './failures.js'
+import {
+  end,
+  errorOf,
+  isPermanent,
+  markDead,
+  retryDelayMs,
+  stackOf,
+  type WorkerConfig,
+} from './failures.js'
 
 /** `finish` has no deadline, so this limit stops a function that always conflicts. */
 const FINISH_RUNS_MAX = 100
@@ -41,7 +49,7 @@ export interface Claim {
 export class Attempt {
   readonly #engine: Engine
   readonly #claim: Claim
-  readonly #rules: Rules
+  readonly #config: WorkerConfig
   readonly #abort = new AbortController()
   #until: number
   #deadline: NodeJS.Timeout | undefined
@@ -52,17 +60,17 @@ export class Attempt {
   #isFinishing = false
   #isHandling = false
   /** The handler has accessed its signal. Otherwise an abort cannot be why it returned. */
-  #knowsSignal = false
+  #hasUsedSignal = false
   #isCutOff = false
-  #isGivenBack = false
+  #isReleased = false
   #isStoreFull = false
   /** The job was completed, or the loss of its claim was already handled. */
   #isAccountedFor = false
 
-  constructor(engine: Engine, claim: Claim, rules: Rules) {
+  constructor(engine: Engine, claim: Claim, config: WorkerConfig) {
     this.#engine = engine
     this.#claim = claim
-    this.#rules = rules
+    this.#config = config
     this.#until = claim.until
   }
 
@@ -71,10 +79,10 @@ export class Attempt {
     const { signal } = this.#abort
     try {
       // The claim may have committed long before its response arrived.
-      if (this.#leftMs < this.#rules.claimMs / 2) await this.#renew()
+      if (this.#leftMs < this.#config.claimMs / 2) await this.#renew()
       signal.throwIfAborted()
       await this.#handle(handler)
-      if (this.#finished === undefined && this.#knowsSignal) signal.throwIfAborted()
+      if (this.#finished === undefined && this.#hasUsedSignal) signal.throwIfAborted()
       // A `finish` that failed fails the attempt, even if the handler has not noticed.
       await (this.#finished ?? this.#end(claimsNext()))
     } catch (error) {
@@ -82,7 +90,7 @@ export class Attempt {
       await this.#finished?.catch(() => {})
       this.#stopRenewing()
       // Report the handler's error even if the job is completed or belongs to another worker.
-      const report = await this.#giveBack(error).catch(() => error)
+      const report = await this.#release(error).catch(() => error)
       if (report !== signal.reason && !hasKind(report, 'ClaimLost')) this.#engine.report(report)
     } finally {
       this.#stopRenewing()
@@ -95,9 +103,9 @@ export class Attempt {
     clearTimeout(this.#timeLimit)
     this.#isCutOff = true
     this.#abort.abort(new TablesError('Closed', 'the worker is closed'))
-    if (!this.#isHandling || this.#rules.attempts === 1) return
+    if (!this.#isHandling || this.#config.attempts === 1) return
     const { path, token, attempt } = this.#claim
-    this.#keep(async (transaction) => {
+    this.#write(async (transaction) => {
       const job = jobOf(await transaction.get(path))
       if (job.claim === token)
         transaction.set(path, textOf({ ...job, attempts: attempt - 1, cutOff: true }))
@@ -111,7 +119,7 @@ export class Attempt {
   async #handle(handler: Handler): Promise<void> {
     const { path, text, attempt } = this.#claim
     const reveal = (): AbortSignal => {
-      this.#knowsSignal = true
+      this.#hasUsedSignal = true
       return this.#abort.signal
     }
     const job = {
@@ -122,15 +130,15 @@ export class Attempt {
       },
     }
     const finish = (change: Change): Promise<void> => {
-      this.#finished = this.#finishInLine(change)
+      this.#finished = this.#finishQueued(change)
       this.#finished.catch(() => {})
       return this.#finished
     }
     this.#renewals = setInterval(() => {
       // A renewal would conflict with a `finish` that is in flight.
-      const canWait = this.#isFinishing && this.#leftMs > this.#rules.claimMs / 2
+      const canWait = this.#isFinishing && this.#leftMs > this.#config.claimMs / 2
       if (!canWait && !this.#isRenewing) void this.#renew()
-    }, this.#rules.claimMs / 3)
+    }, this.#config.claimMs / 3)
     this.#watchDeadline()
     this.#isHandling = true
     try {
@@ -143,7 +151,7 @@ export class Attempt {
 
   /** Enforces the time limit. A handler cannot be killed, so it may outlive the failed attempt. */
   #inTime(handle: () => unknown): unknown {
-    const { timeoutMs } = this.#rules
+    const { timeoutMs } = this.#config
     if (timeoutMs > TIMER_MS_MAX) return handle()
     return new Promise((resolve, reject) => {
       this.#timeLimit = setTimeout(() => {
@@ -160,9 +168,9 @@ export class Attempt {
     const { path, token } = this.#claim
     this.#isRenewing = true
     try {
-      const { job, until } = await this.#keep(async (transaction) => {
+      const { job, until } = await this.#write(async (transaction) => {
         const job = jobOf(await transaction.get(path))
-        const until = this.#engine.now() + this.#rules.claimMs
+        const until = this.#engine.now() + this.#config.claimMs
         if (holderOf(job) === token) transaction.set(path, textOf(renewed(job, until)))
         return { job, until }
       })
@@ -193,9 +201,9 @@ export class Attempt {
 
   /** Handles a lost claim. `job` is the stored job, or null on expiry. Only expiry is reported. */
   #lose(job: StoredJob | null): TablesError {
-    const hasRunOut =
-      !this.#isGivenBack && (job === null || job.claim !== undefined || this.#leftMs <= 0)
-    const message = hasRunOut
+    const hasExpired =
+      !this.#isReleased && (job === null || job.claim !== undefined || this.#leftMs <= 0)
+    const message = hasExpired
       ? `the claim of attempt ${this.#claim.attempt} expired, so the job may run again: the store ` +
         'was unreachable, the event loop was blocked, or the clocks differ'
       : 'this worker no longer has the job'
@@ -203,14 +211,14 @@ export class Attempt {
     if (this.#isAccountedFor) return error
     this.#isAccountedFor = true
     this.#abort.abort(error)
-    if (hasRunOut && !this.#isCutOff) this.#engine.report(error)
+    if (hasExpired && !this.#isCutOff) this.#engine.report(error)
     return error
   }
 
   /** Completes the job. Without new claims, it uses the claim queue, which runs no user code. */
   async #end(isWithClaim: boolean): Promise<void> {
     try {
-      if (isWithClaim) return await this.#finishInLine(null)
+      if (isWithClaim) return await this.#finishQueued(null)
     } catch (error) {
       if (!hasKind(error, 'Indeterminate')) throw error
     }
@@ -219,7 +227,7 @@ export class Attempt {
   }
 
   /** Completes the job in the main commit queue. Renewals continue, since the wait may be long. */
-  #finishInLine(change: Change | null): Promise<void> {
+  #finishQueued(change: Change | null): Promise<void> {
     this.#isFinishing = true
     return this.#finish(change, 'jobs').finally(() => {
       this.#isFinishing = false
@@ -243,21 +251,21 @@ export class Attempt {
       if (isOwn) transaction.replaced.delete(path)
       return null
     }
-    const instead = await this.#keep(ending, lane)
+    const instead = await this.#write(ending, lane)
     if (instead !== null) throw this.#lose(instead)
     this.#isAccountedFor = true
     this.#stopRenewing()
   }
 
   /** Schedules a retry, marks the job as dead, or releases its replacement. Returns the report. */
-  async #giveBack(cause: unknown): Promise<unknown> {
+  async #release(cause: unknown): Promise<unknown> {
     const { path, token, attempt, due } = this.#claim
-    const { attempts, deadTtlMs: ttlMs } = this.#rules
+    const { attempts, deadTtlMs: ttlMs } = this.#config
     const isFree = this.#isCutOff && attempts > 1
     const isLast = attempt >= attempts || isPermanent(cause)
     const pauseMs =
-      isFree || isLast ? 0 : pauseAfter(this.#claim, cause, this.#rules, this.#engine.report)
-    const { report, instead } = await this.#keep(async (transaction) => {
+      isFree || isLast ? 0 : retryDelayMs(this.#claim, cause, this.#config, this.#engine.report)
+    const { report, instead } = await this.#write(async (transaction) => {
       const job = jobOf(await transaction.get(path))
       const [{ behind }, payload] = [job, payloadOf(job)]
       if (behind?.claim === token) transaction.set(path, textOf({ due: behind.at, ...payload }))
@@ -270,8 +278,8 @@ export class Attempt {
       const next = dateOf(at + pauseMs)
       const nextRun = nextRunOf(path, job)?.due
       if (isLast || (nextRun !== undefined && nextRun <= next)) {
-        const death = { cause, at, ttlMs, stack: this.#isStoreFull ? undefined : stackOf(cause) }
-        return { report: bury(transaction, path, { ...payload, attempts: attempt }, death) }
+        const failure = { cause, at, ttlMs, stack: this.#isStoreFull ? undefined : stackOf(cause) }
+        return { report: markDead(transaction, path, { ...payload, attempts: attempt }, failure) }
       }
       const error = errorOf(cause)
       transaction.set(path, textOf({ due: next, ...payload, attempts: attempt, error }))
@@ -279,21 +287,21 @@ export class Attempt {
       return { report: new TablesError('JobFailed', message, { ...placeOf(path), cause }) }
     })
     if (instead !== undefined) this.#lose(instead)
-    this.#isGivenBack = true
+    this.#isReleased = true
     return report
   }
 
   /** Writes, and retries while the store is full, because that is not the job's fault. */
-  async #keep<R>(change: Change<R>, lane: 'claims' | 'jobs' = 'claims'): Promise<R> {
+  async #write<R>(change: Change<R>, lane: 'claims' | 'jobs' = 'claims'): Promise<R> {
     const engine = this.#engine
     for (let failures = 0; ; await pause(failures++)) {
       try {
         return await engine.background(lane, engine.closed, change)
       } catch (error) {
-        const mayPass =
+        const isTransient =
           (hasKind(error, 'Refused') && isFull(error)) ||
           (hasKind(error, 'Indeterminate') && lane === 'claims')
-        if (!mayPass) throw error
+        if (!isTransient) throw error
         this.#isStoreFull ||= isFull(error)
         if (failures === 0) engine.report(error)
       }

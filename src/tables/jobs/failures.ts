@@ -36,9 +36,9 @@ export class PermanentError extends Error {
 export const isPermanent = (error: unknown): boolean => PERMANENT in Object(error)
 
 /** A worker's options after validation, with defaults applied. */
-export type Rules = ReturnType<typeof rulesOf>
+export type WorkerConfig = ReturnType<typeof workerConfigOf>
 
-export function rulesOf(options: WorkOptions, place: Place) {
+export function workerConfigOf(options: WorkOptions, place: Place) {
   const { concurrency = 1, attempts = 20, claimMs = 15_000, backoffMs, jitter = 0 } = options
   const { timeoutMs = Number.POSITIVE_INFINITY, deadTtlMs = Number.POSITIVE_INFINITY } = options
   requireCount('concurrency', concurrency, 1, place)
@@ -52,10 +52,10 @@ export function rulesOf(options: WorkOptions, place: Place) {
 }
 
 /** Returns the retry delay. If a custom `backoffMs` fails, reports that and uses the default. */
-export function pauseAfter(
+export function retryDelayMs(
   { attempt, path }: { readonly attempt: number; readonly path: string },
   error: unknown,
-  { backoffMs, jitter }: Rules,
+  { backoffMs, jitter }: WorkerConfig,
   report: (error: Error) => void,
 ): number {
   let ms = doubling(PAUSE_MS_MIN, PAUSE_MS_MAX, attempt - 1)
@@ -74,7 +74,7 @@ export function pauseAfter(
   return jitter === 0 ? ms : ms * (1 + jitter * Math.random())
 }
 
-export interface Death {
+export interface FinalFailure {
   readonly cause: unknown
   readonly at: number
   readonly ttlMs: number
@@ -82,9 +82,14 @@ export interface Death {
 }
 
 /** Marks a job as dead, and returns the error to report. An expired claim may still finish it. */
-export function bury(transaction: Transaction, path: string, job: StoredJob, death: Death) {
+export function markDead(
+  transaction: Transaction,
+  path: string,
+  job: StoredJob,
+  failure: FinalFailure,
+) {
   const { attempts = 0, claim } = job
-  const { cause, at, ttlMs, stack } = death
+  const { cause, at, ttlMs, stack } = failure
   const error = errorOf(cause)
   const expires = Number.isFinite(ttlMs) ? dateOf(at + ttlMs) : undefined
   const dead = { expires, ...payloadOf(job), attempts, error, failed: dateOf(at), stack, claim }

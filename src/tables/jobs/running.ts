@@ -9,13 +9,13 @@ export interface Started {
   readonly worker: Wake
   readonly isAlone: boolean
   /** When other jobs stop waiting for this one, which may never end (`performance.now` clock). */
-  readonly quietAt: number
+  readonly blocksUntil: number
 }
 
 /** Wakes a worker. The function also serves as the worker's identity. */
 type Wake = () => void
 
-export class Running {
+export class RunningJobs {
   /** The running jobs, by claim token. */
   readonly jobs = new Map<string, Started>()
   readonly workers = new Set<Wake>()
@@ -50,19 +50,19 @@ export class Running {
   }
 
   /** Tracks a claim transaction. `claim` must start the claimed jobs before it resolves. */
-  async claiming<R>(worker: Wake, claim: (isQuiet: boolean) => Promise<R>): Promise<R> {
-    const isQuiet = this.#waiting === worker
+  async claiming<R>(worker: Wake, claim: (mayRunAlone: boolean) => Promise<R>): Promise<R> {
+    const mayRunAlone = this.#waiting === worker
     this.#claims++
     try {
-      return await claim(isQuiet)
+      return await claim(mayRunAlone)
     } finally {
       this.#claims--
-      if (isQuiet) this.stopWaiting(worker)
+      if (mayRunAlone) this.stopWaiting(worker)
       else this.#waiting?.()
     }
   }
 
-  waitForQuiet(worker: Wake): void {
+  waitToRunAlone(worker: Wake): void {
     this.#waiting ??= worker
   }
 
@@ -84,7 +84,7 @@ export class Running {
     if (wasAlone) {
       const now = performance.now()
       const hasHeldUp = [...this.#heldUp].some((worker) => worker !== this.#alone?.worker)
-      const aloneMs = Math.min(now, this.#alone?.quietAt ?? now) - this.#aloneSince
+      const aloneMs = Math.min(now, this.#alone?.blocksUntil ?? now) - this.#aloneSince
       if (hasHeldUp) this.#sharedUntil = now + aloneMs / 2
       this.#heldUp.clear()
       this.#alone = null
@@ -93,12 +93,12 @@ export class Running {
   }
 
   #allowedAt(worker: Wake, isBlocked: boolean): number {
-    let quietAt = this.#alone?.quietAt ?? 0
-    if (this.#waiting === null) return quietAt
-    if (performance.now() < this.#sharedUntil) return isBlocked ? this.#sharedUntil : quietAt
+    let blocksUntil = this.#alone?.blocksUntil ?? 0
+    if (this.#waiting === null) return blocksUntil
+    if (performance.now() < this.#sharedUntil) return isBlocked ? this.#sharedUntil : blocksUntil
     if (this.#waiting !== worker || this.#claims > 0) return Number.POSITIVE_INFINITY
-    for (const job of this.jobs.values()) quietAt = Math.max(quietAt, job.quietAt)
-    return quietAt
+    for (const job of this.jobs.values()) blocksUntil = Math.max(blocksUntil, job.blocksUntil)
+    return blocksUntil
   }
 
   #wakeAll(): void {

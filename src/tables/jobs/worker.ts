@@ -8,7 +8,7 @@ import { TIMER_MS_MAX } from '../../base/timers.js'
 import { TablesError } from '../api/errors.js'
 import type { Run } from '../commit/run.js'
 import type { Engine } from '../engine/engine.js'
-import { Schedule, type Taken } from '../engine/schedule.js'
+import { Schedule, type TakeResult } from '../engine/schedule.js'
 import type { Transaction } from '../engine/transaction.js'
 import { holderOf, jobOf, payloadOf, renewed, textOf } from '../format/jobs.js'
 import {
@@ -26,8 +26,8 @@ import { begun } from '../format/plan.js'
 import { dateOf, parseTimer, timerOf } from '../format/timers.js'
 import { Sleeper } from '../store/waiting.js'
 import { Attempt, type Claim, type Handler } from './attempt.js'
-import { bury, type Rules } from './failures.js'
-import type { Running } from './running.js'
+import { markDead, type WorkerConfig } from './failures.js'
+import type { RunningJobs } from './running.js'
 
 /** The maximum number of jobs that one transaction claims. */
 const BATCH_MAX = 36
@@ -37,11 +37,11 @@ const BATCH_BYTES = 100_000
 const ORDERED_MAX = 256
 /** One group can hold this many job completions and the same number of new claims. */
 const ENDING_MAX = 16
-const LEFT_MARKS_MAX = 100
+const STALE_MARKS_MAX = 100
 const ALONE_MS_MAX = 3_600_000
 /** After the grace period, handlers get this long to react to their abort signals. */
-const HAND_BACK_MS = 1_000
-const RAN_OUT = 'its claim ran out'
+const ABORT_WAIT_MS = 1_000
+const CLAIM_EXPIRED = 'its claim ran out'
 
 /** The result of one transaction that claims due jobs. */
 interface Batch {
@@ -61,9 +61,9 @@ export class QueueWorker {
   readonly attempts = new Map<string, Attempt>()
   readonly #engine: Engine
   readonly #queue: string
-  readonly #running: Running
+  readonly #running: RunningJobs
   readonly #handler: Handler
-  readonly #rules: Rules
+  readonly #config: WorkerConfig
   readonly #followed: Promise<void>
   readonly #release: () => void
   readonly #closing = new Sleeper()
@@ -77,16 +77,22 @@ export class QueueWorker {
   /** The folder of running marks, until the first claim has deleted the stale ones. Then null. */
   #uncleared: string | null
 
-  constructor(engine: Engine, running: Running, queue: string, rules: Rules, handler: Handler) {
+  constructor(
+    engine: Engine,
+    running: RunningJobs,
+    queue: string,
+    config: WorkerConfig,
+    handler: Handler,
+  ) {
     this.#release = engine.hold()
     this.#engine = engine
     this.#running = running
     this.#handler = handler
-    this.#rules = rules
+    this.#config = config
     this.#queue = queue
     this.#uncleared = runningOf(queue)
     this.schedule = new Schedule(engine, dueOf(queue), {
-      gatherMs: 0,
+      batchDelayMs: 0,
       onEarliest: (timer) => {
         // Stop waiting to run a job alone once it is no longer first: another instance took it.
         if (timer !== undefined && timer <= (this.#blocked ?? '')) return
@@ -94,10 +100,10 @@ export class QueueWorker {
         running.stopWaiting(this.#wake)
       },
       isReady: () =>
-        this.attempts.size - this.#ending.size < rules.concurrency &&
+        this.attempts.size - this.#ending.size < config.concurrency &&
         running.allows(this.#wake, this.#blocked !== null),
       take: (due, signal) =>
-        running.claiming(this.#wake, (isQuiet) => this.#take(due, signal, isQuiet)),
+        running.claiming(this.#wake, (mayRunAlone) => this.#take(due, signal, mayRunAlone)),
     })
     running.workers.add(this.#wake)
     this.#followed = this.schedule.follow().then(() => {
@@ -122,7 +128,7 @@ export class QueueWorker {
       while (this.attempts.size > 0 && performance.now() < this.#graceEndsAt)
         await this.#closing.sleep(Math.min(this.#graceEndsAt - performance.now(), TIMER_MS_MAX))
       for (const attempt of this.attempts.values()) attempt.cutOff()
-      if (this.attempts.size > 0) await this.#closing.sleep(HAND_BACK_MS)
+      if (this.attempts.size > 0) await this.#closing.sleep(ABORT_WAIT_MS)
       // Abandon the remaining handlers: other workers must not wait for them or renew their claims.
       for (const token of this.attempts.keys()) this.#running.ended(token)
       this.#release()
@@ -132,43 +138,43 @@ export class QueueWorker {
 
   readonly #wake = (): void => this.schedule.sleeper.wake()
 
-  async #take(due: Span, signal: AbortSignal, isQuiet: boolean): Promise<Taken> {
+  async #take(due: Span, signal: AbortSignal, mayRunAlone: boolean): Promise<TakeResult> {
     let runs = 0
     const ending = [...this.#ending]
     this.#ending.clear()
     const batch = await this.#engine.background('jobs', signal, async (transaction) => {
-      const free = isQuiet ? 1 : await this.#freePlaces(transaction.run, ending)
+      const free = mayRunAlone ? 1 : await this.#freeSlots(transaction.run, ending)
       if (free === 0) return null
       runs++
-      return this.#claimSome(transaction, due, Math.min(free, this.#batchLength), isQuiet)
+      return this.#claimSome(transaction, due, Math.min(free, this.#batchLength), mayRunAlone)
     })
-    if (batch === null) return { rest: due.from, isBeaten: false }
+    if (batch === null) return { rest: due.from, lostRace: false }
     this.#blocked = batch.blocked
     this.#uncleared = null
-    if (batch.blocked !== null) this.#running.waitForQuiet(this.#wake)
+    if (batch.blocked !== null) this.#running.waitToRunAlone(this.#wake)
     for (const claim of batch.claims) void this.#run(claim)
     this.#engine.counters.of(this.#queue).lostClaims += batch.reports.length
     for (const report of batch.reports) this.#engine.report(report)
-    return { rest: batch.rest, isBeaten: runs > 1 && batch.taken.size === 0 }
+    return { rest: batch.rest, lostRace: runs > 1 && batch.taken.size === 0 }
   }
 
   /**
    * Returns the number of free concurrency slots. A job's slot is free once this run sees its
    * completion, committed or in the same group. A crash thus leaves at most `concurrency` claims.
    */
-  async #freePlaces(run: Run, ending: readonly Claim[]): Promise<number> {
+  async #freeSlots(run: Run, ending: readonly Claim[]): Promise<number> {
     const texts = await run.allBefore(ending.map(({ path }) => path))
     const ended = ending.filter(
       ({ token }, at) => this.attempts.has(token) && holderOf(jobOf(texts[at])) !== token,
     )
-    const free = this.#rules.concurrency - this.attempts.size
+    const free = this.#config.concurrency - this.attempts.size
     return Math.max(0, free + (this.#closed === null ? ended.length : 0))
   }
 
   /** Returns true if this job's completion should commit together with the next claims. */
   #claimsAfter(claim: Claim): boolean {
     const isWorth =
-      this.#rules.concurrency <= ENDING_MAX &&
+      this.#config.concurrency <= ENDING_MAX &&
       this.schedule.isDue &&
       this.#running.isShared &&
       this.#engine.isUncontended
@@ -178,7 +184,7 @@ export class QueueWorker {
     return true
   }
 
-  async #claimSome(transaction: Transaction, due: Span, limit: number, isQuiet: boolean) {
+  async #claimSome(transaction: Transaction, due: Span, limit: number, mayRunAlone: boolean) {
     const { run } = transaction
     // A stale listing is fine: the schedule learns of newer timers later, from the same store.
     run.acceptsOldHints = true
@@ -194,7 +200,7 @@ export class QueueWorker {
       const [path = '', text = ''] = [paths[at], texts[at]]
       if (bytes > BATCH_BYTES) break
       if (timerOf(path, text) !== timer) transaction.dropTimer(timer)
-      else if (!this.#claim(transaction, path, text, batch, isQuiet)) batch.blocked = timer
+      else if (!this.#claim(transaction, path, text, batch, mayRunAlone)) batch.blocked = timer
       if (batch.blocked !== null) break
       batch.taken.add(timer)
       bytes += timer.length + Buffer.byteLength(text)
@@ -214,7 +220,7 @@ export class QueueWorker {
     const folder = this.#uncleared
     if (folder === null) return
     const past = { from: `${folder}/`, to: `${folder}/${dateOf(this.#engine.now())}` }
-    const marks = await transaction.run.list(past, { limit: LEFT_MARKS_MAX, isCompared: false })
+    const marks = await transaction.run.list(past, { limit: STALE_MARKS_MAX, isCompared: false })
     for (const [mark] of marks) transaction.dropTimer(mark)
   }
 
@@ -222,22 +228,22 @@ export class QueueWorker {
    * Claims one job, or returns false if it must run alone and cannot yet. Attempts are counted at
    * the claim, so that a job that crashes its process also ends up dead.
    */
-  #claim(transaction: Transaction, path: string, text: string, batch: Batch, isQuiet: boolean) {
+  #claim(transaction: Transaction, path: string, text: string, batch: Batch, mayRunAlone: boolean) {
     const now = this.#engine.now()
     const job = begun(path, jobOf(text), now)
-    const until = now + this.#rules.claimMs
+    const until = now + this.#config.claimMs
     const made = Number(job.attempts) || 0
-    const hasRunOut = job.claim !== undefined && !job.cutOff
+    const hasExpired = job.claim !== undefined && !job.cutOff
     // If its handler is still running in this process, as after an outage, just renew the claim.
     if (this.#running.jobs.has(holderOf(job) ?? ''))
       transaction.set(path, textOf(renewed(job, until)))
-    else if (made >= this.#rules.attempts) {
-      const death = { cause: new Error(RAN_OUT), at: now, ttlMs: this.#rules.deadTtlMs }
-      batch.reports.push(bury(transaction, path, { ...job, attempts: made }, death))
-    } else if (hasRunOut && !isQuiet) return false
+    else if (made >= this.#config.attempts) {
+      const failure = { cause: new Error(CLAIM_EXPIRED), at: now, ttlMs: this.#config.deadTtlMs }
+      batch.reports.push(markDead(transaction, path, { ...job, attempts: made }, failure))
+    } else if (hasExpired && !mayRunAlone) return false
     else {
       const [token, attempt] = [crypto.randomUUID(), made + 1]
-      const lost = hasRunOut ? (Number(job.lost) || 0) + 1 : undefined
+      const lost = hasExpired ? (Number(job.lost) || 0) + 1 : undefined
       const claimed = textOf({
         due: dateOf(until),
         ...payloadOf(job),
@@ -255,20 +261,20 @@ export class QueueWorker {
         due: job.due,
         lost: lost ?? 0,
       })
-      const message = `attempt ${made} failed: ${RAN_OUT}`
-      if (hasRunOut) batch.reports.push(new TablesError('JobFailed', message, placeOf(path)))
+      const message = `attempt ${made} failed: ${CLAIM_EXPIRED}`
+      if (hasExpired) batch.reports.push(new TablesError('JobFailed', message, placeOf(path)))
     }
     return true
   }
 
   async #run(claim: Claim): Promise<void> {
-    const attempt = new Attempt(this.#engine, claim, this.#rules)
-    const quietMs = Math.min(this.#rules.claimMs * 2 ** claim.lost, ALONE_MS_MAX)
+    const attempt = new Attempt(this.#engine, claim, this.#config)
+    const blockingMs = Math.min(this.#config.claimMs * 2 ** claim.lost, ALONE_MS_MAX)
     this.attempts.set(claim.token, attempt)
     this.#running.started(claim.token, {
       worker: this.#wake,
       isAlone: claim.lost > 0,
-      quietAt: performance.now() + quietMs,
+      blocksUntil: performance.now() + blockingMs,
     })
     try {
       await attempt.run(this.#handler, () => this.#claimsAfter(claim))
@@ -291,13 +297,21 @@ async function dueTimers(run: Run, due: Span, limit: number) {
   const dateAt = (at: number) => parseTimer(page[at]?.[0] ?? '').date
   const date = dateAt(limit - 1)
   // If timers have positions, the first job can be anywhere in its millisecond, so read them all.
-  if (page.length > limit && dateAt(limit) === date && page.some(([, place]) => place !== '')) {
+  if (
+    page.length > limit &&
+    dateAt(limit) === date &&
+    page.some(([, position]) => position !== '')
+  ) {
     const { to } = startingWith(`${folderOf(due.from)}/${date}`)
     page = await run.list({ ...due, to }, { limit: limit + ORDERED_MAX, isCompared: false })
   }
   const ordered = page
-    .map(([timer, place]) => ({ timer, date: parseTimer(timer).date, place: Number(place) || 0 }))
-    .sort((a, b) => (a.date === b.date ? a.place - b.place : a.date < b.date ? -1 : 1))
+    .map(([timer, position]) => ({
+      timer,
+      date: parseTimer(timer).date,
+      position: Number(position) || 0,
+    }))
+    .sort((a, b) => (a.date === b.date ? a.position - b.position : a.date < b.date ? -1 : 1))
   return {
     listed: page.map(([timer]) => timer),
     next: ordered.slice(0, limit).map(({ timer }) => timer),

@@ -8,7 +8,7 @@ import { errorOf, shown } from './words.js'
 /** A client gives up after so long without a sign of life. A paused instance goes on with the call later. */
 const TIMEOUT_MS = 5_000
 /** So often it looks for an instance while none is ready. */
-const LOOK_MS = 100
+const POLL_INTERVAL_MS = 100
 
 export class Client {
   readonly name: string
@@ -53,7 +53,7 @@ export class Client {
     const first = instances.indexOf(pick(this.#routes, instances))
     const order = [...instances.slice(first), ...instances.slice(0, first)]
     this.#seed.counts.calls++
-    for (let waitMs = plan.hopMs; ; waitMs = LOOK_MS) {
+    for (let waitMs = plan.hopMs; ; waitMs = POLL_INTERVAL_MS) {
       await runtime.outside.process.sleep(waitMs)
       const instance = order.find(({ life }) => life?.started && !life.isStopping)
       if (!instance?.life) continue

@@ -22,7 +22,7 @@ const WAIT_MS_MAX = 600_000
 /** A busy program gets less: as many events as it has had, and at least these and this time. */
 const WAIT_EVENTS_MIN = 50_000
 const BUSY_MS_MIN = 30_000
-const LOOK_MS = 1_000
+const POLL_INTERVAL_MS = 1_000
 const UNSETTLED =
   'It awaits a promise that never settles, or loops without end. ' +
   'A kill leaves a queue or lock blocked if a module has it, since all instances share that. ' +
@@ -76,8 +76,8 @@ export class Seed {
     return this.#attempts.get(job) ?? 0
   }
 
-  committed(isOfProgram: boolean): void {
-    if (isOfProgram) this.counts.commits++
+  committed(isFromApplication: boolean): void {
+    if (isFromApplication) this.counts.commits++
     void this.#checkAlways()
   }
 
@@ -149,7 +149,7 @@ export class Seed {
         program.atEnd?.(db, this.#outside),
       )
     // A check that it has forgotten to await still counts.
-    await runtime.outside.process.sleep(LOOK_MS)
+    await runtime.outside.process.sleep(POLL_INTERVAL_MS)
     runtime.isOver = true
   }
 
@@ -164,7 +164,7 @@ export class Seed {
     // A loop that never sleeps would take minutes of real time to get there.
     const isLate = () =>
       world.now >= limit || (world.events > eventsMax && world.now > from + BUSY_MS_MIN)
-    while (!isLate() && (this.#clients.size > 0 || starting())) await sleep(LOOK_MS)
+    while (!isLate() && (this.#clients.size > 0 || starting())) await sleep(POLL_INTERVAL_MS)
     const waitedMs = world.now - from
     const [client, instance] = [[...this.#clients][0], starting()]
     if (instance !== undefined)
@@ -183,7 +183,7 @@ export class Seed {
     const endAt = () => Math.max(calmAt, Math.min(faults.endAt, limit)) + settings.settleMs
     while (world.now < endAt()) await sleep(Math.ceil(endAt() - world.now))
     while (world.now < endAt() + WAIT_MS_MAX && store.jobsLeft(runtime.trueNow()).length > 0)
-      await sleep(5 * LOOK_MS)
+      await sleep(5 * POLL_INTERVAL_MS)
     for (const { life } of instances)
       for (const { path, number, beganAt } of life?.db?.attempts ?? []) {
         const { claim, attempts } = store.job(path)

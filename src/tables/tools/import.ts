@@ -178,7 +178,7 @@ async function store(transaction: Transaction, lines: readonly Numbered[], batch
     else if (order === undefined) transaction.set(path, text)
     else {
       transaction.add(path, text, false)
-      transaction.places.set(path, order)
+      transaction.positions.set(path, order)
     }
   }
   return { length, live, unchanged, newer, undated }
