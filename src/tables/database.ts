@@ -1,4 +1,4 @@
-/** Connects a program's layout and functions with the engine, and owns what runs in the background. */
+/** Implements the `Tables` API for a layout on top of the engine, and owns the background work. */
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
 import type * as api from './api/api.js'
 import { hasKind, requirePositive, TablesError } from './api/errors.js'
@@ -37,9 +37,9 @@ const ONCE_MS = 24 * 3_600_000
 const CRON_ATTEMPTS = 3
 const WARNINGS_MAX = 1_000
 const GRACE_MS = 5_000
-/** The run of the program's function from which the current code was called. */
+/** The run whose function is executing in this async context. It detects nested calls. */
 const CALLING = new AsyncLocalStorage<Run>()
-/** The same for the handler of a job. */
+/** The job handler that is executing in this async context. */
 const HANDLING = new AsyncLocalStorage<{ isRunning: boolean }>()
 
 export class Database<L extends api.Layout> implements api.Tables<L> {
@@ -154,7 +154,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     options: RewriteOptions<api.KeyOf<L[N]>, Old> = {},
   ): Promise<RewriteReport<api.KeyOf<L[N]>>> {
     if (isNested()) await refuseNested('rewrite')
-    // A dry run with a wrong argument must add no index either.
+    // Start the trial first, so that even a dry run with an invalid argument adds no index.
     this.keeper.beginTrial()
     const { schema } = this.#table(table)
     checkRewrite(table, options)
@@ -223,7 +223,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     this.#checkOptions('cron', options)
     if (firstAfter({ pattern, timezone }, this.now()) === undefined)
       this.#warn(`the cron job ${name} has no future runs: the last year of its pattern is over`)
-    // It is not refused, since a hot reload repeats the call.
+    // Only warn, since a hot reload legitimately repeats the call.
     if ([...this.workers].some((worker) => worker.isOpenFor(queueOf(path))))
       this.#warn(
         `the cron job ${name} is started twice. It has one pattern, and a run calls one handler`,
@@ -243,7 +243,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     this.#checkOptions('crons', options)
     const list = (transaction: Transaction) => listCrons(transaction, this.now())
     if (this.#unstoredCrons === 0) return this.engine.read(list, options)
-    // A write waits in line behind those that store them. It has no effect, whatever becomes of its group.
+    // Use a write, to queue behind the writes that store cron jobs. It never has an effect.
     return this.engine.write(list, options).catch((error) => {
       if (!hasKind(error, 'Indeterminate')) throw error
       options?.signal?.throwIfAborted()
@@ -278,7 +278,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
   }
 
   protected bind<R>(change: (tx: api.Tx<L>) => R | Promise<R>): Change<R> {
-    // Otherwise it would see the AsyncLocalStorage of the first caller in the line.
+    // Keep the caller's async context. The function would otherwise get that of another caller.
     const caller = new AsyncResource('quorate.tables')
     return (transaction) => {
       transaction.indexing.declared = this.#declared
@@ -304,7 +304,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
         if (isNested()) return refuseNested('finish')
         this.#checkOptions('finish', options)
         const finished = traceWrite(this.#prefix, change, (traced) => end(this.bind(traced)))
-        // Its failure fails the attempt, so a handler need not await it.
+        // A failure of `finish` fails the attempt, so the handler need not await it.
         finished.catch(() => {})
         return finished
       }
@@ -338,7 +338,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
 
   async #warnOfOutdated(index: Definition): Promise<void> {
     const { schema } = this.#table(index.table)
-    // The keeper reports what is wrong with the store.
+    // Ignore errors, because the keeper already reports problems with the store.
     const isFound = schema && (await hasOutdated(this.engine, index, schema).catch(() => false))
     if (isFound && !this.#rewritten.has(index.table)) this.#warn(outdatedWarning(index))
   }
@@ -353,7 +353,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     this.#warned.add(text)
   }
 
-  /** `close` may be the listener of an event, and then gets a signal's name or an event. */
+  /** `close` may be used as an event listener, and then receives a signal name or an event. */
   #graceMsOf(options: api.CloseOptions | undefined): number {
     if (options?.constructor?.name === 'Object') this.#checkOptions('close', options)
     const graceMs = options?.graceMs ?? GRACE_MS
@@ -371,7 +371,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
 
   #once<R>(id: string, ttlMs: number, change: Change<R>): Change<R> {
     return async (transaction) => {
-      // An empty header would make all requests one.
+      // An empty idempotency header would make all requests duplicates of the first.
       if (id === '') throw new TablesError('Invalid', '`once` must not be empty')
       requirePositive('onceTtlMs', ttlMs)
       const results = rowsOf(this.#scopeOf(transaction), ONCE)
@@ -384,7 +384,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
   }
 }
 
-/** A full store would never drain if it refused what its jobs write. */
+/** Lets a job's writes use a full store's reserve. Otherwise its queue could never drain. */
 function ofJob<R>(change: Change<R>): Change<R> {
   return (transaction) => {
     transaction.run.freesSpace = true
@@ -394,7 +394,7 @@ function ofJob<R>(change: Change<R>): Change<R> {
 
 const isNested = (): boolean => CALLING.getStore()?.isFunctionRunning === true
 
-/** The inner call would commit whatever becomes of the outer one, and again in each of its runs. */
+/** A nested call would commit even if the outer one failed, and again in each of its reruns. */
 async function refuseNested(call: string): Promise<never> {
   const message = `\`${call}\` was called by the function of another call, so pass its tables on: ${TRANSACTION_RULE}`
   throw new TablesError('Invalid', message)

@@ -1,4 +1,4 @@
-/** Tables and queues: how they are declared, and what a function can do with them. */
+/** Declares and validates layouts, and builds the object that a transaction function receives. */
 
 import type { Key, Layout, QueueOf, Schema, SchemaOf, TableOf, Tx } from './api/api.js'
 import { TablesError } from './api/errors.js'
@@ -18,8 +18,8 @@ export function table<Row, Input, const I extends Indexes<Row>>(
   options: { readonly indexes: I & OnlyKnown<I> },
 ): TableOf<Row, string, unknown extends Input ? Row : Input> & { readonly indexes: I }
 /**
- * Declares a table. A schema checks each row that is written, and its output is stored. It runs
- * again at each read, so its defaults upgrade old rows.
+ * Declares a table. A schema validates each written row, and its output is stored. The schema runs
+ * again on each read, so its defaults upgrade old rows.
  *
  *     const layout = { users: table(User), visits: table<number, [page: string, day: number]>() }
  */
@@ -28,14 +28,14 @@ export function table<Row, K extends Key = string, Input = Row>(
 ): TableOf<Row, K, Input>
 export function table(schema?: Schema<unknown>, options?: unknown): TableOf<unknown, Key, unknown> {
   if (typeof options !== 'object' || options === null) return { kind: 'table', schema }
-  // A misspelt option would leave a unique index out in silence.
+  // Otherwise a misspelt option would silently omit a unique index.
   if (Object.keys(options).some((name) => name !== 'indexes'))
     throw new TablesError('Invalid', 'the only option of a table is `indexes`')
   return { kind: 'table', schema, ...options }
 }
 
 /**
- * Adds indexes to a table whose types are given, since TypeScript then infers no others.
+ * Adds indexes to a table with explicit type arguments, which stop TypeScript from inferring them.
  *
  *     const orders = indexed(table<Order, number>(), { user: { on: ['user', 'createdAt'] } })
  */
@@ -76,7 +76,8 @@ export function txOf<L extends Layout>(layout: L, scope: Scope): Tx<L> {
   const tx = new Proxy<Record<string, unknown>>(
     { ...layout },
     {
-      // Each is made at its first use, so that a call does not cost more with each table of the program.
+      // Create each accessor on first use, so that a call's cost is independent of the layout's
+      // size.
       get(made, name: string) {
         const declared = Object.hasOwn(layout, name) ? layout[name] : undefined
         if (declared !== undefined && made[name] === declared)

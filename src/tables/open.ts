@@ -1,4 +1,4 @@
-/** Opens tables on a directory, on endpoints, or on a node or client that the program has made. */
+/** Implements `openTables` for a directory, endpoints, or the application's own node or client. */
 
 import { resolve } from 'node:path'
 import { inspect } from 'node:util'
@@ -16,26 +16,26 @@ import { optionCheck } from './api/options.js'
 import { Database } from './database.js'
 import { Opener, type StoreLocation } from './store/opener.js'
 
-/** What other stores and shells take for something else than the name of a folder. */
+/** Values of `dataDir` that are special in other databases or in a shell, but not here. */
 const HABITS = [
   [/^:memory:$/, 'is not a path: use testTables for a store in memory'],
   [/^(file:|[a-z]{2,}:\/\/)/, 'is a URL: pass the path of a folder'],
   [/^~[/\\]/, 'is expanded only by a shell: join the path with os.homedir()'],
 ] as const
 
-/** A node needs no quorum to name its problems. With the 5 s of the store, this fits into a scrape. */
+/** The timeout for the node's metrics. Together with the store's 5 s, it fits into one scrape. */
 const NODE_METRICS_MS_MAX = 2_000
 
-/** The options of `createNode`. The node runs the key-value store. */
+/** The options of `createNode` without `machine`, because tables need the key-value store. */
 export type DirectoryOptions = Omit<NodeOptions, 'machine'> | Omit<SoleNodeOptions, 'machine'>
 
-/** Tables that have their own connection, and perhaps run the node. `close` ends these too. */
+/** Tables that own their connection, and possibly the node. `close` also closes these. */
 export interface OpenedTables<L> extends api.Tables<L> {
   /**
-   * Opens the tables now instead of at their first use. A member of a cluster calls this when it starts,
-   * since the others need it. A member that joins a cluster waits until it is ready: it has the data and,
-   * unless it is to stay a learner, votes. With `autoJoin`, an empty directory first waits for a cluster.
-   * Any other member does not wait for its peers. Rejects as `Refused` if the node cannot start.
+   * Opens the tables now instead of on first use. A cluster member should call this at startup,
+   * since the other members need it. A joining member waits until it has the data and, unless it
+   * stays a learner, can vote. With `autoJoin`, an empty directory first waits for a cluster. Other
+   * members do not wait for their peers. Rejects as `Refused` if the node cannot start.
    */
   open(): Promise<void>
   /**
@@ -58,9 +58,9 @@ export interface OpenedCloseOptions extends api.CloseOptions {
 }
 
 /**
- * Returns tables in a directory or on a server, which open at their first use. Any number of processes
- * may open one directory: one runs the node, and another takes over when it ends. Throws a TablesError if
- * the layout or an option of the tables is invalid.
+ * Returns tables in a directory or on a server, and opens them on first use. Any number of
+ * processes may open one directory: one runs the node, and another takes over when it exits. Throws
+ * a TablesError if the layout or an option of the tables is invalid.
  *
  *     export const db = openTables({ dataDir: '.data' }, { visits: table<number>() })
  *
@@ -98,7 +98,7 @@ export function openTables<L extends api.Layout>(
   const misplaced = ['prefix', 'onError'].find((name) => name in source)
   if (misplaced !== undefined)
     throw new TablesError('Invalid', `${misplaced} belongs in the third argument of openTables`)
-  // A program may choose by variables of its environment, and leave one of the two undefined.
+  // An application may set both from environment variables, leaving one of them undefined.
   const { dataDir, endpoints, ...rest }: { dataDir?: unknown; endpoints?: unknown } = source
   if (dataDir !== undefined && endpoints !== undefined)
     throw new TablesError('Invalid', 'expected either dataDir or endpoints, and got both')
@@ -114,7 +114,7 @@ export function openTables<L extends api.Layout>(
   if (habit !== undefined) throw new TablesError('Invalid', `dataDir: ${dataDir} ${habit}`)
   if ('machine' in rest && rest.machine !== undefined)
     throw new TablesError('Invalid', 'machine: tables need the key-value store')
-  // Resolved now because the program may change its working directory later.
+  // Resolved now because the application may change its working directory later.
   const path = resolve(dataDir)
   return new OpenedDatabase(directoryOf({ ...rest, dataDir: path }), path, layout, options)
 }
@@ -157,8 +157,8 @@ function serverOf(options: EtcdClientOptions): StoreLocation {
 }
 
 /**
- * What a later copy of a program's module replaces after a hot reload, by name. It is global, since a
- * bundler may reload this module too.
+ * The cleanup functions of connections and workers that a hot reload replaces, by name. The map is
+ * global, since a bundler may reload this module too.
  */
 function replaceable(): Map<string, () => void> {
   const all: typeof globalThis & { [REPLACEABLE]?: Map<string, () => void> } = globalThis
@@ -172,10 +172,10 @@ class OpenedDatabase<L extends api.Layout> extends Database<L> implements Opened
   readonly #confirmsArchive: boolean
   /** The result of the first `close` with `archived`. */
   #whyUnarchived: Promise<string | null> | undefined
-  /** Equal for all tables with the same rows. */
+  /** Identifies the data: it is equal for all instances with the same location and prefix. */
   readonly #name: string
   readonly #onError: (error: Error) => void
-  /** Its entries of `replaceable`. */
+  /** The entries that this instance has added to `replaceable`. */
   readonly #entries = new Map<string, () => void>()
 
   constructor(location: StoreLocation, where: string, layout: L, options: api.TablesOptions) {
@@ -209,7 +209,7 @@ class OpenedDatabase<L extends api.Layout> extends Database<L> implements Opened
   }
 
   override async metrics(options?: api.CallOptions): Promise<string> {
-    // This opens the directory, so it comes first.
+    // This call opens the directory, so it must come first.
     const ofTables = await super.metrics(options)
     const timeoutMs = Math.min(options?.timeoutMs ?? NODE_METRICS_MS_MAX, NODE_METRICS_MS_MAX)
     return ofTables + (await this.#opener.metricsOfNode(timeoutMs))
@@ -228,13 +228,13 @@ class OpenedDatabase<L extends api.Layout> extends Database<L> implements Opened
   }
 
   override async close(options?: OpenedCloseOptions): Promise<void> {
-    // As the listener of a signal, it gets a string.
+    // If `close` is used as a signal handler, `options` is a string.
     const hasOption = typeof options === 'object' && options !== null && 'archived' in options
     const { archived, ...rest }: OpenedCloseOptions = hasOption ? options : {}
     const lastUse = super.close(hasOption ? rest : options)
     if (archived && this.#confirmsArchive)
       this.#whyUnarchived ??= this.#opener.closeArchived(lastUse).catch((error: unknown) => {
-        // An invalid option has closed nothing.
+        // An invalid option left the tables open, so allow another `close`.
         this.#whyUnarchived = undefined
         throw error
       })

@@ -1,4 +1,4 @@
-/** Tables for a program's unit tests. */
+/** The test helpers for applications: in-memory tables, and the entry point of the simulator. */
 import type { Layout, TablesOptions, TestTables, Tx } from './api/api.js'
 import { TablesError } from './api/errors.js'
 import { Database } from './database.js'
@@ -8,7 +8,7 @@ import { MemorySource } from './store/memory-source.js'
 import { nextTurn } from './store/waiting.js'
 
 /**
- * Opens tables on an empty store in memory. Each function runs twice, so that side effects show.
+ * Opens tables on an empty in-memory store. Each function runs twice, to expose side effects.
  *
  *     await using db = testTables(layout)
  *     await db.write(({ seats }) => seats.set('A1', { email }, { ttlMs: 600_000 }))
@@ -22,8 +22,8 @@ export function testTables<L extends Layout>(
 }
 
 /**
- * Runs several instances of a program in simulated time, under kills, pauses, lost answers, outages
- * and wrong clocks. Rejects with a SimulationError that has the seed and what led to the failure.
+ * Runs several instances of an application in simulated time, with kills, pauses, lost responses,
+ * outages and clock skew. Rejects with a SimulationError that has the seed and a failure trace.
  *
  *     await simulateTables(layout, {
  *       instance: (db) => ({ buy: (id: string) => db.write((tx) => buy(tx, id), { once: id }) }),
@@ -34,11 +34,11 @@ export function testTables<L extends Layout>(
 export async function simulateTables<
   L extends Layout,
   Outside = undefined,
-  // The compiler checks `deploy` against this before it has looked into an `instance` with untyped parameters.
+  // TypeScript checks `deploy` against this default before it infers an untyped `instance`.
   Service = unknown,
   Next extends Layout = L,
 >(layout: L, simulation: Simulation<L, Outside, Service, Next>): Promise<SimulationReport> {
-  // A program that only uses tables does not load the simulator.
+  // Load the simulator lazily, so that production code does not pay for it.
   const { search } = await import('./simulation/search.js')
   return search(layout, simulation)
 }
@@ -52,7 +52,7 @@ class TestDatabase<L extends Layout> extends Database<L> {
     this.#clock = clock
   }
 
-  /** Stops at each timer on the way, as a job may add another that is due before the end. */
+  /** Advances from timer to timer, since a job may add another that is due before the end. */
   async advance(ms: number): Promise<void> {
     if (!Number.isFinite(ms) || ms < 0)
       throw new TablesError('Invalid', `the time cannot advance by ${ms} ms`)

@@ -1,4 +1,4 @@
-/** The types that a program sees. */
+/** The public types of `quorate/tables`. */
 import type { By, IndexReport, StoredIndex, VerifyOptions } from './index-api.js'
 import type { CronOptions, JobCounts, JobListOptions, ListedCron, ListedJob } from './job-api.js'
 import type { RewriteOptions, RewriteReport } from './rewrite-api.js'
@@ -6,7 +6,7 @@ import type { RewriteOptions, RewriteReport } from './rewrite-api.js'
 /** The key of a row: any string, a safe integer, or a tuple of them. Rows are ordered by it. */
 export type Key = string | number | readonly (string | number)[]
 
-/** `T`, with `never` in place of what JSON would change, except for `Kept`. */
+/** `T`, with `never` in place of each type that would not survive JSON, except for `Kept`. */
 export type Json<T, Kept = Date> = unknown extends T
   ? T
   : T extends string | number | boolean | null | undefined | Kept
@@ -18,7 +18,7 @@ export type Json<T, Kept = Date> = unknown extends T
           | ReadonlyMap<unknown, unknown>
           | ((...values: never[]) => unknown)
       ? never
-      : // A mapped array is resolved at once, which never ends for a type that contains itself.
+      : // Mapped arrays are resolved eagerly, which never ends for a recursive type.
         T extends readonly (infer Element)[]
         ? readonly Element[] extends T
           ? readonly Json<Element, Kept>[]
@@ -27,17 +27,15 @@ export type Json<T, Kept = Date> = unknown extends T
             : { [K in keyof T]: Json<T[K], Kept> }
         : { [K in keyof T]: Json<T[K], Kept> }
 
-/** A Standard Schema, as zod, valibot and arktype have it. It must be synchronous. */
+/** A Standard Schema, as implemented by zod, valibot and arktype. It must be synchronous. */
 export interface Schema<T> {
-  /**
-   * The part of the Standard Schema that tables use. `validate` returns the value or its issues.
-   */
+  /** The subset of Standard Schema that tables use. `validate` returns the value or its issues. */
   readonly '~standard': {
     readonly validate: (value: unknown) => Validated<T> | Promise<Validated<T>>
   }
 }
 
-/** The compiler infers `Input` from it. If type arguments are given, any input type will do. */
+/** A schema from which TypeScript infers `Input`. With explicit type arguments, any input fits. */
 export type SchemaOf<T, Input> = Schema<T> & {
   readonly '~standard': {
     readonly validate: unknown
@@ -45,23 +43,23 @@ export type SchemaOf<T, Input> = Schema<T> & {
   }
 }
 
-/** What a schema returns: the value that it has parsed, or what is wrong with it. */
+/** The result of validation: the parsed value, or a list of issues. */
 type Validated<T> =
   { readonly value: T; readonly issues?: undefined } | { readonly issues: readonly SchemaIssue[] }
 
 /** One reason why a schema rejects a value. */
 interface SchemaIssue {
-  /** What is wrong. */
+  /** A description of the issue. */
   readonly message: string
-  /** The keys that lead to the wrong part. */
+  /** The path to the invalid part of the value. */
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined
 }
 
 /** The declaration of a table in a layout, with the types of its rows and keys. */
 export interface Table<Row, K extends Key = string> {
-  /** Tells a table from a queue. */
+  /** Distinguishes a table from a queue. */
   readonly kind: 'table'
-  /** Checks each row that is written or read. Undefined if the table has none. */
+  /** Validates each row that is written or read. Undefined if the table has no schema. */
   readonly schema: Schema<Row> | undefined
   /** Carries the type of the keys for the compiler. It is never set. */
   readonly key?: K
@@ -69,19 +67,19 @@ export interface Table<Row, K extends Key = string> {
 
 /** The declaration of a queue in a layout, with the type of its jobs' data. */
 export interface Queue<Data> {
-  /** Tells a queue from a table. */
+  /** Distinguishes a queue from a table. */
   readonly kind: 'queue'
-  /** Checks the data when a job is added and when it runs. Undefined if the queue has none. */
+  /** Validates a job's data when it is added and when it runs. Undefined if there is no schema. */
   readonly schema: Schema<Data> | undefined
 }
 
-/** What `table` returns. */
+/** The table declaration that `table()` returns. */
 export interface TableOf<Row, K extends Key, Input> extends Table<Row, K> {
   /** Carries the input type of the schema for the compiler. It is never set. */
   readonly input?: readonly [Input]
 }
 
-/** What `queue` returns. */
+/** The queue declaration that `queue()` returns. */
 export interface QueueOf<Data, Input> extends Queue<Data> {
   /** Carries the input type of the schema for the compiler. It is never set. */
   readonly input?: readonly [Input]
@@ -97,30 +95,30 @@ type InputOf<Part, Output> = 'input' extends keyof Part
 /** Tables and queues by name. A name has up to 64 letters, digits, `_` and `-`. */
 export type Layout = Readonly<Record<string, Table<unknown, Key> | Queue<unknown>>>
 
-/** A part of a table or index. A bound that has only the first parts of a tuple stands for all that begin so. */
+/** A range of a table or index. A partial tuple as a bound covers all tuples that start with it. */
 export interface Range<Bound> {
-  /** Selects this value, or the tuples whose first parts equal it. `undefined` is refused. */
+  /** Selects this value, or the tuples that start with these parts. `undefined` is rejected. */
   readonly equals?: Bound
-  /** A string selects the keys that begin with it, and a tuple those whose first parts equal it. */
+  /** Selects the keys that start with this string, or the tuples that start with these parts. */
   readonly prefix?: Bound | undefined
-  /** Keys above it. No bound depends on `reverse`. */
+  /** Selects keys greater than this bound. `reverse` does not change the meaning of any bound. */
   readonly gt?: Bound | undefined
-  /** Keys from it on. */
+  /** Selects keys greater than or equal to this bound. */
   readonly gte?: Bound | undefined
-  /** Keys below it. */
+  /** Selects keys less than this bound. */
   readonly lt?: Bound | undefined
-  /** Keys up to it. */
+  /** Selects keys less than or equal to this bound. */
   readonly lte?: Bound | undefined
 }
 
-/** A tuple, or its first parts. */
+/** A tuple, or any prefix of it. */
 export type Start<Parts> = Parts extends readonly [infer First, ...infer Rest]
   ? readonly [] | readonly [First, ...Start<Rest>]
   : Parts
 
-/** A part of a table with keys of type `K`. */
+/** A range of a table whose keys have the type `K`. */
 export interface KeyRange<K> extends Omit<Range<K | Start<K>>, 'prefix'> {
-  /** A string selects the keys that begin with it, and a tuple those whose first parts equal it. */
+  /** Selects the keys that start with this string, or the tuples that start with these parts. */
   readonly prefix?: Key | undefined
 }
 
@@ -128,25 +126,25 @@ export interface KeyRange<K> extends Omit<Range<K | Start<K>>, 'prefix'> {
 export interface ListOptions<K> extends KeyRange<K> {
   /** The last key of the previous page. */
   readonly after?: K | null | undefined
-  /** Returns at most so many rows. Default: all. */
+  /** The maximum number of rows. Default: no limit. */
   readonly limit?: number | undefined
-  /** Lists from the highest key down. Default: false. */
+  /** Lists in descending key order. Default: false. */
   readonly reverse?: boolean | undefined
 }
 
-/** A table as the function of a `read` sees it. */
+/** A table inside `db.read` or `db.watch`. */
 export interface Rows<Row, K> {
   /** Returns a copy of the row, or undefined if there is none. */
   get(key: K): Promise<Row | undefined>
-  /** Returns keys and rows in the order of the keys. */
+  /** Returns `[key, row]` pairs in key order. */
   list(options?: ListOptions<K>): Promise<[K, Row][]>
   /** Returns the number of rows, without fetching them. */
   count(range?: KeyRange<K>): Promise<number>
-  /** The rows as they are stored, so that a migration can read those that the schema rejects. */
+  /** Reads rows without applying the schema, so that a migration can read rows that it rejects. */
   readonly raw: Pick<Rows<unknown, K>, 'get' | 'list'>
 }
 
-/** Some fields of a row. */
+/** A partial row, as passed to `update`. */
 export type Patch<Row> = unknown extends Row
   ? Readonly<Record<string, unknown>>
   : Row extends string | number | boolean | null | undefined | Date | readonly unknown[]
@@ -157,16 +155,14 @@ export type Patch<Row> = unknown extends Row
           | (undefined extends Row[F] ? undefined : never)
       }
 
-/**
- * A table as the function of a `write` sees it. Its reads include what the function has changed.
- */
+/** A table inside `db.write`. Reads include the transaction's own writes. */
 export interface WritableRows<Row, K, Input = Row> extends Rows<Row, K> {
-  /** Replaces the row and its expiry. Without `ttlMs` it does not expire. */
+  /** Creates or replaces a row, including its expiry. Without `ttlMs`, the row does not expire. */
   set(key: K, row: Json<Row> | Json<Input>, options?: { readonly ttlMs?: number | undefined }): void
   /**
-   * Replaces the named top-level fields, and removes those that are `undefined`. It keeps the fields
-   * that the schema does not know, and without `ttlMs` the expiry. Returns the new row, or undefined
-   * if there is none.
+   * Replaces the named top-level fields, and removes those that are `undefined`. Fields that the
+   * schema does not know are kept, and so is the expiry unless `ttlMs` is given. Returns the new
+   * row, or undefined if the row does not exist.
    *
    *     await db.write(({ users }) => users.update(id, { name }))
    */
@@ -179,65 +175,63 @@ export interface WritableRows<Row, K, Input = Row> extends Rows<Row, K> {
   delete(key: K): void
 }
 
-/** A job that has failed and gets no further attempt, unless `retry` is called. */
+/** A job that has failed permanently. It runs again only if `retry` is called. */
 export interface DeadJob {
-  /** The id that `add` has returned. `retry` and `cancel` take it. */
+  /** The id that `add` returned. Pass it to `retry` or `cancel`. */
   readonly id: string
-  /** As stored, since it may be what the schema has rejected. */
+  /** The data as stored. The schema is not applied, since it may be why the job failed. */
   readonly data: unknown
   /** The number of attempts that were made. */
   readonly attempts: number
   /** Why the last attempt failed. */
   readonly error: string
-  /** When that was. It is absent if a worker of 0.4.0 has run the job. */
+  /** When the last attempt failed. Absent if a 0.4.0 worker ran the job. */
   readonly failedAt?: Date
-  /** The stack of what the handler threw, with those of its causes. A full store leaves it out. */
+  /** The stack trace of the handler's error and its causes. Omitted if the store was full. */
   readonly stack?: string
 }
 
-/** A queue as the function of a `read` sees it. */
+/** A queue inside `db.read` or `db.watch`. */
 export interface Jobs {
-  /** Returns whether a job with this id waits or runs. */
+  /** Returns whether a job with this id is waiting, delayed or running. */
   has(id: string): Promise<boolean>
-  /** Returns how many jobs each state has, without reading them. Not in a write. */
+  /** Counts the jobs in each state without reading them. Not available inside a write. */
   counts(): Promise<JobCounts>
-  /** Returns the jobs of a state in the order of their times, and dead ones by id. Not in a write. */
+  /** Lists the jobs in one state by due time, or dead jobs by id. Not available inside a write. */
   list(options: JobListOptions): Promise<ListedJob[]>
-  /** Returns the jobs that get no further attempt, in the order of their ids. */
+  /** Lists the dead jobs, ordered by id. */
   dead(options?: ListOptions<string>): Promise<DeadJob[]>
 }
 
 /** The options of a new job. */
 export interface AddOptions {
   /**
-   * A job that waits or runs with this id is replaced. The new one starts after the handler of the
-   * old one has ended. Default: a new UUID.
+   * Replaces any pending or running job with this id. The new job starts only after the old job's
+   * handler has ended. Default: a new UUID.
    */
   readonly id?: string | undefined
   /** When the job is due. Default: now. */
   readonly at?: Date | undefined
 }
 
-/**
- * A queue as the function of a `write` sees it. Its changes are committed with those of the rows.
- */
+/** A queue inside `db.write`. Its changes commit atomically with the changes to rows. */
 export interface WritableJobs<Data, Input = Data> extends Jobs {
   /** Adds a job, and returns its id. */
   add(data: Json<Data> | Json<Input>, options?: AddOptions): string
-  /** Removes a job that waits, runs or is dead. One that runs can no longer `finish`. */
+  /** Removes a job in any state. A running job can no longer call `finish` successfully. */
   cancel(id: string): void
-  /** Gives a dead job new attempts. Returns false if there is none, or a job with this id waits or runs. */
+  /** Requeues a dead job. Returns false if there is none, or its id is in use by a newer job. */
   retry(id: string): Promise<boolean>
 }
 
-/** What the function of a `read` or `watch` receives. */
+/** The tables and queues that a `read` or `watch` callback receives. */
 export type View<L> = {
   readonly [N in keyof L]: L[N] extends Table<infer Row, infer K>
     ? Rows<Row, K> & By<L[N], Row, K>
     : Jobs
 }
 
-/** What the function of a `write` receives. */
+/** The tables and queues that a `write` callback receives. */
 export type Tx<L> = {
   readonly [N in keyof L]: L[N] extends Table<infer Row, infer K>
     ? WritableRows<Row, K, InputOf<L[N], Row>> & By<L[N], Row, K>
@@ -259,19 +253,19 @@ export type DataOf<Q> = Q extends Queue<infer Data> ? Data : never
 export type QueueName<L> = { [N in keyof L]: L[N] extends Queue<unknown> ? N : never }[keyof L] &
   string
 
-/** The options that limit the wait for a call. */
+/** Options that limit how long a call may take. */
 export interface CallOptions {
-  /** Rejects the call with its reason, or as `Indeterminate` if the commit is under way. */
+  /** Aborts the call with the signal's reason, or as `Indeterminate` if its commit is in flight. */
   readonly signal?: AbortSignal | undefined
-  /** The time for the call over all its attempts. Default 15,000. */
+  /** The timeout of the call, including all retries. Default: 15,000. */
   readonly timeoutMs?: number | undefined
 }
 
 /** The options of `db.write`. */
 export interface WriteOptions extends CallOptions {
   /**
-   * The id of a request. For `onceTtlMs` after it has committed, a write with the same id returns
-   * the first result and changes nothing. The result must be JSON or undefined.
+   * An idempotency key. For `onceTtlMs` after the commit, a write with the same key returns the
+   * first result and changes nothing. The result must be JSON or undefined.
    */
   readonly once?: string | undefined
   /** How long the result of `once` is stored. Default: a day. */
@@ -286,90 +280,90 @@ export interface ReadOptions extends CallOptions {
 
 /** The options of a live query. */
 export interface WatchOptions {
-  /** Ends the results, without an error. */
+  /** Ends the iteration without an error. */
   readonly signal?: AbortSignal | undefined
   /**
-   * The name of the query. All calls with this name share the function of the first, which runs once
-   * for each change. They get the same objects, and must not change them. Put all that the function
-   * depends on into the name, as in `room ${id}`.
+   * A name under which to share the query. All calls with this name use the first call's function,
+   * which runs once per change. They receive the same objects and must not modify them. The name
+   * must include everything that the function depends on, as in `room ${id}`.
    */
   readonly share?: string | undefined
 }
 
-/** Which rows `db.each` yields. `timeoutMs` is for each batch. */
+/** Selects the rows that `db.each` yields. `timeoutMs` applies to each batch. */
 export interface EachOptions<K, Raw = boolean> extends KeyRange<K>, CallOptions {
-  /** Yields from the highest key down. Default: false. */
+  /** Yields in descending key order. Default: false. */
   readonly reverse?: boolean | undefined
   /** Yields the rows as they are stored, without the schema. */
   readonly raw?: Raw | undefined
 }
 
-/** How a worker runs its jobs, and repeats those that fail. All times are in ms. */
+/** How a worker runs jobs and retries failed ones. All durations are in ms. */
 export interface WorkOptions {
-  /** Jobs that this worker runs at a time. Default 1. */
+  /** The maximum number of jobs that this worker runs concurrently. Default: 1. */
   readonly concurrency?: number | undefined
-  /** A job is dead after so many attempts. Default 20. */
+  /** The maximum number of attempts, after which a job is dead. Default: 20. */
   readonly attempts?: number | undefined
-  /** Another worker takes a job over after this one has been silent so long. Default 15,000. */
+  /** How long a claim lasts without renewal. Another worker then takes over. Default: 15,000. */
   readonly claimMs?: number | undefined
-  /** An attempt fails if its handler takes longer, and its signal is aborted. Default: no limit. */
+  /** The time limit of a handler. The attempt then fails and its signal aborts. Default: none. */
   readonly timeoutMs?: number | undefined
   /**
-   * The pause after a failed attempt, or a function that returns it. By default, and if the function
-   * returns undefined, the pauses double from a second to an hour.
+   * The delay before a retry, or a function that returns it. By default, or if the function returns
+   * undefined, the delay doubles from one second up to one hour.
    */
   readonly backoffMs?:
     | number
     | ((attempt: number, error: unknown) => number | undefined)
     | undefined
-  /** Lengthens each pause at random by up to this part of it, between 0 and 1. Default 0. */
+  /** Randomly lengthens each delay by up to this fraction, between 0 and 1. Default: 0. */
   readonly jitter?: number | undefined
-  /** A dead job is deleted after so long. Default: it is kept. */
+  /** How long a dead job is kept before it is deleted. Default: forever. */
   readonly deadTtlMs?: number | undefined
 }
 
-/** One attempt of a job, as its handler gets it. */
+/** One attempt of a job, as passed to its handler. */
 export interface Job<L> {
-  /** The same in each attempt. Pass it to the receiver as an idempotency key. */
+  /** The job's id, which is the same in each attempt. Use it as an idempotency key. */
   readonly id: string
   /** The number of this attempt, counted from 1. */
   readonly attempt: number
   /**
-   * Aborted when this worker may no longer have the job. If the handler uses the signal and resolves
-   * after that, the job is not done, unless it calls `finish`.
+   * Aborted when this worker may have lost the job. If the handler has accessed the signal and
+   * resolves after the abort, the job does not count as done unless the handler calls `finish`.
    */
   readonly signal: AbortSignal
   /**
-   * Ends the job and commits these changes in one transaction, so they happen exactly once. Rejects
-   * as `ClaimLost` if this worker no longer has the job.
+   * Completes the job and commits these changes in one transaction, so they happen exactly once.
+   * Rejects as `ClaimLost` if this worker no longer holds the job.
    */
   finish(change: (tx: Tx<L>) => unknown): Promise<void>
 }
 
 /** The options for closing tables or a worker. */
 export interface CloseOptions {
-  /** Jobs that run get so long. Then their signals are aborted, and they are handed back. Default 5,000. */
+  /** How long running jobs may continue before they are aborted and released. Default: 5,000. */
   readonly graceMs?: number | undefined
 }
 
-/** What `db.work` and `db.cron` return. It runs jobs until it or its tables are closed. */
+/** A worker from `db.work` or `db.cron`. It runs jobs until it or its tables are closed. */
 export interface Worker extends AsyncDisposable {
-  /** Claims no more jobs, and waits for those that run. */
+  /** Stops claiming jobs, and waits for the running ones. */
   close(options?: CloseOptions): Promise<void>
 }
 
 /** The last argument of `openTables` and `testTables`. */
 export interface TablesOptions {
-  /** All keys begin with it. It ends with a slash. Default `/tables/`. */
+  /** The prefix of all keys. It must end with a slash. Default: `/tables/`. */
   readonly prefix?: string | undefined
-  /** Receives the errors that have no caller, such as those of jobs. Default: `console.error`. */
+  /** Receives background errors, such as failed jobs. Default: `console.error`. */
   readonly onError?: ((error: Error) => void) | undefined
 }
 
 /**
- * The tables and queues of a layout, as `openTables` returns them. A function that is passed to
- * `write`, `read` or `watch` may run more than once. So it awaits only the tables, and touches
- * nothing else. A call rejects with what its function threw, or with a TablesError.
+ * The tables and queues of a layout, as returned by `openTables`. A function passed to `write`,
+ * `read` or `watch` may run more than once, so it must await only the tables and have no side
+ * effects. A call rejects with the function's exception, or with a TablesError.
  */
 export interface Tables<L> extends AsyncDisposable {
   /**
@@ -379,14 +373,14 @@ export interface Tables<L> extends AsyncDisposable {
    */
   write<R>(change: (tx: Tx<L>) => R | Promise<R>, options?: WriteOptions): Promise<R>
   /**
-   * Runs a function that only reads. All that it sees is of one revision.
+   * Runs a read-only function on a consistent snapshot.
    *
    *     const ada = await db.read(({ users }) => users.get('ada'))
    */
   read<R>(query: (view: View<L>) => R | Promise<R>, options?: ReadOptions): Promise<R>
   /**
-   * Yields the result now, and again when what the function read has changed. A slow reader gets
-   * the newest result. It waits through outages, and ends with the signal or with `close`.
+   * A live query: yields the function's result now, and again whenever the data it read changes. A
+   * slow consumer skips to the latest result. It survives outages, and ends on abort or `close`.
    *
    *     for await (const rows of db.watch(({ seats }) => seats.list())) show(rows)
    */
@@ -395,8 +389,8 @@ export interface Tables<L> extends AsyncDisposable {
     options?: WatchOptions,
   ): AsyncGenerator<R, void>
   /**
-   * Yields the keys and rows of a table of any size. Each batch has a revision of its own, so a row
-   * that is written meanwhile may or may not be among them.
+   * Yields the keys and rows of a table of any size. Each batch is read at its own revision, so
+   * rows that are written meanwhile may or may not be included.
    *
    *     for await (const [id, user] of db.each('users')) await send(user.email)
    */
@@ -405,16 +399,17 @@ export interface Tables<L> extends AsyncDisposable {
     options?: EachOptions<KeyOf<L[N]>, Raw>,
   ): AsyncGenerator<[KeyOf<L[N]>, Raw extends false ? RowOf<L[N]> : unknown], void>
   /**
-   * Deletes the rows of a table or of a range, and returns their number. It is not atomic: if it
-   * fails, the batches before stay deleted. `timeoutMs` is for each batch.
+   * Deletes the rows of a table or range, and returns how many it deleted. It is not atomic: after
+   * a failure, earlier batches stay deleted. `timeoutMs` applies to each batch.
    */
   clear<N extends TableName<L>>(
     table: N,
     options?: KeyRange<KeyOf<L[N]>> & CallOptions,
   ): Promise<number>
   /**
-   * Stores each row as this schema reads it, and keeps its expiry and unknown fields. It works in batches beside other
-   * writes, and can be repeated. A row that cannot be written is listed, and stops no other.
+   * Migrates a table: stores each row as the current schema reads it, keeping its expiry and
+   * unknown fields. It runs in batches alongside other writes, and is safe to repeat. Rows that
+   * cannot be written are reported and skipped.
    *
    *     const { rejected, duplicates } = await db.rewrite('users', { dryRun: true })
    */
@@ -422,17 +417,17 @@ export interface Tables<L> extends AsyncDisposable {
     table: N,
     options?: RewriteOptions<KeyOf<L[N]>, Old>,
   ): Promise<RewriteReport<KeyOf<L[N]>>>
-  /** Returns the indexes that the store has, and as `filling` those of this layout that it still lacks. */
+  /** Lists the stored indexes. Declared indexes that are not stored yet appear as `filling`. */
   indexes(options?: CallOptions): Promise<StoredIndex[]>
   /**
    * Removes an index from the store, and waits until its entries are deleted. Returns false if there
    * is none. An instance whose layout still declares it adds it again.
    */
   dropIndex(table: string, name: string, options?: CallOptions): Promise<boolean>
-  /** Compares an index with its table, which another tool may have written. */
+  /** Checks an index against its table, which another tool may have modified. */
   verifyIndex(table: string, name: string, options?: VerifyOptions): Promise<IndexReport>
   /**
-   * Runs the jobs of a queue, each at least once. A job ends when the handler resolves.
+   * Runs the jobs of a queue, each at least once. A job is done when the handler resolves.
    *
    *     db.work('mail', (mail, job) => send(mail, { idempotencyKey: job.id }))
    */
@@ -442,8 +437,8 @@ export interface Tables<L> extends AsyncDisposable {
     options?: WorkOptions,
   ): Worker
   /**
-   * Runs the handler once for each time of the pattern, on one of the instances that make this call.
-   * The pattern of the last call applies to all. Throws if it or the time zone is invalid.
+   * Runs the handler at each time that matches the pattern, on one of the instances that registered
+   * it. The most recently registered pattern applies to all. Throws for an invalid pattern or zone.
    *
    *     db.cron('digest', '0 8 * * *', sendDigest, { timezone: 'Europe/Paris' })
    */
@@ -453,24 +448,25 @@ export interface Tables<L> extends AsyncDisposable {
     handler: (plannedAt: Date, job: Job<L>) => unknown,
     options?: CronOptions,
   ): Worker
-  /** Returns the crons of all instances, in the order of their names. */
+  /** Lists the cron jobs of all instances, ordered by name. */
   crons(options?: ReadOptions): Promise<ListedCron[]>
-  /** Stops a cron on all instances, until one calls `cron` again. Returns false if there is none. */
+  /** Stops a cron job on all instances until one calls `cron` again. Returns whether it existed. */
   removeCron(name: string, options?: CallOptions): Promise<boolean>
   /**
    * Returns the metrics of queues, expiry and this instance's writes in Prometheus's text format. If
-   * the store does not answer within `timeoutMs`, by default 5 s, it returns only the instance's own.
-   * Tables that were opened with a `dataDir` add the problems of their node, which may take 2 s more.
+   * the store does not respond within `timeoutMs` (default: 5 s), only the instance's counters are
+   * returned. Tables that were opened with a `dataDir` add the problems of their node, which may
+   * take 2 s more.
    */
   metrics(options?: CallOptions): Promise<string>
-  /** The time by which rows expire and jobs are due: `Date.now()`, unless a test has advanced it. */
+  /** The clock for row expiry and job scheduling: `Date.now()`, unless a test has advanced it. */
   now(): number
-  /** Ends workers and live queries, and waits for open calls. The node or client stays open. */
+  /** Stops workers and live queries, and waits for pending calls. The node or client stays open. */
   close(options?: CloseOptions): Promise<void>
 }
 
-/** Tables in memory with a clock that a test moves, as `testTables` returns them. */
+/** In-memory tables with a clock that the test controls, as returned by `testTables`. */
 export interface TestTables<L> extends Tables<L> {
-  /** Moves the time on. Resolves when all rows and jobs that are due until then are dealt with. */
+  /** Advances the clock. Resolves once all expiries and jobs due by then have been processed. */
   advance(ms: number): Promise<void>
 }

@@ -2,21 +2,21 @@ import { inspect } from 'node:util'
 import type { ErrorKind, QuorateError } from '../../base/error-kind.js'
 import type { Key } from './api.js'
 
-/** The `kind` of a TablesError. Only after `Indeterminate` may the call have changed something. */
+/** The `kind` of a TablesError. Only `Indeterminate` means that the call may have had an effect. */
 export type TablesErrorKind =
-  /** A key, row or option is invalid, or a function has broken the rule. */
+  /** A key, row or option is invalid, or a function has misused its transaction. */
   | 'Invalid'
-  /** A key, row or transaction is over a limit. */
+  /** A key, row or transaction exceeds a limit. */
   | 'TooLarge'
-  /** The call did not succeed in time, or too many wait. It can be repeated. */
+  /** The call timed out, or too many calls are waiting. It is safe to retry. */
   | 'Unavailable'
-  /** The write may have committed, or may still commit. With `once` it can be repeated. */
+  /** The write may have committed, or may still commit. It is safe to retry only with `once`. */
   | 'Indeterminate'
   /** The store is full, the user lacks a permission, or the tables have a newer format. */
   | 'Refused'
-  /** The job was finished, cancelled, replaced or taken over. For `onError`: a claim ran out. */
+  /** The job was finished, cancelled, replaced or taken over. For `onError`: a claim expired. */
   | 'ClaimLost'
-  /** For `onError`: an attempt has failed, and another follows. */
+  /** For `onError`: an attempt has failed, and the job will be retried. */
   | 'JobFailed'
   /** For `onError`: the last attempt has failed. */
   | 'JobDead'
@@ -33,11 +33,11 @@ export interface Place {
 
 const SHOWN_KEY_LENGTH_MAX = 100
 
-/** The error of a call. `table` and `key` name the row or job, if it is about one. */
+/** An error from the tables. `table` and `key` identify the affected row or job, if any. */
 export class TablesError extends Error implements QuorateError {
-  /** The name of the class, as a stack trace shows it. */
+  /** The class name, as shown in a stack trace. */
   override readonly name = 'TablesError'
-  /** What has gone wrong, and so whether the call may be repeated. */
+  /** The kind of failure, which determines whether a retry is safe. */
   readonly kind: TablesErrorKind
   /** Whether the call may have changed something, or may still do so. */
   readonly mayHaveEffect: boolean
@@ -45,15 +45,12 @@ export class TablesError extends Error implements QuorateError {
   readonly table: string | undefined
   /** The key of the row or the id of the job, if the error is about one. */
   readonly key: Key | undefined
-  /** The name of the index, if it is about one. */
+  /** The name of the index, if the error is about one. */
   readonly index: string | undefined
-  /** Whether a stored row or job is invalid, and not what the caller has passed. It may need a migration. */
+  /** True if the stored value is invalid, not the caller's input. It may need a migration. */
   readonly isStored: boolean
 
-  /**
-   * Creates one, for instance for a fake in a test. The message begins with the table and key of
-   * `about`.
-   */
+  /** Creates an error, as for a test fake. The message is prefixed with `about`'s table and key. */
   constructor(
     kind: TablesErrorKind,
     message: string,
@@ -73,8 +70,8 @@ export class TablesError extends Error implements QuorateError {
 }
 
 /**
- * `TablesError` with a `kind` of its own. Programs may cover each TablesErrorKind in a `switch`, so
- * that type gets no further member.
+ * Lets a subclass of `TablesError` declare its own `kind`. TablesErrorKind cannot be extended,
+ * because applications may `switch` over it exhaustively.
  */
 const WithAnyKind: new (
   kind: TablesErrorKind,
@@ -84,8 +81,8 @@ const WithAnyKind: new (
   TablesError
 
 /**
- * A write would give the row `key` the values that `otherKey` has under a unique index. If both rows
- * are older than the index, `onError` and `get` report them with it. It is a TablesError as well.
+ * A TablesError for a unique index violation: the row `key` would have the same values as the row
+ * `otherKey`. If both rows predate the index, `onError` and `get` report them with this error.
  *
  *     if (error instanceof DuplicateError && error.index === 'email') show('the address is taken')
  */
@@ -95,7 +92,7 @@ export class DuplicateError extends WithAnyKind implements QuorateError {
   /** The key of the other row that has these values. */
   readonly otherKey: Key
 
-  /** Creates one, for instance for a fake in a test. */
+  /** Creates an error, as for a test fake. */
   constructor(message: string, about: Place & { index: string; otherKey: Key }) {
     super('Invalid', message, about)
     this.otherKey = about.otherKey
@@ -103,8 +100,8 @@ export class DuplicateError extends WithAnyKind implements QuorateError {
 }
 
 /**
- * Returns the error with the lines that await the current function in its stack. One that is not
- * the call's own is copied, since a whole group may get it.
+ * Adds the caller's async stack frames to the error. Unless `isOwn` is true, the error is copied
+ * first, because all calls of a group may share it.
  */
 export function forCaller(error: TablesError, isOwn: boolean): TablesError {
   const copy = new TablesError(error.kind, error.message, { cause: error.cause })

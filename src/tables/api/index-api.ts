@@ -1,7 +1,7 @@
-/** The types of indexes that a program sees. See docs/tables/indexes.md. */
+/** The public types of indexes. See docs/tables/indexes.md. */
 import type { CallOptions, Key, Range, Start } from './api.js'
 
-/** The top-level fields that an index can have. */
+/** The top-level fields of a row that can be indexed. */
 export type IndexField<Row> = unknown extends Row
   ? string
   : Row extends Date | readonly unknown[]
@@ -15,7 +15,7 @@ type Indexable = string | number | boolean | Date | null | undefined
 
 /** The declaration of one index. */
 export interface IndexOptions<Row> {
-  /** The index is ordered by these fields. A row in which one is missing or null is not in it. */
+  /** The indexed fields, in sort order. Rows with a missing or null field are not indexed. */
   readonly on: readonly [IndexField<Row>, ...IndexField<Row>[]]
   /** A write fails as `Duplicate` if it gives two rows the same values. Default: false. */
   readonly unique?: boolean | undefined
@@ -24,10 +24,7 @@ export interface IndexOptions<Row> {
 /** Indexes by name. A name has up to 64 letters, digits, `_` and `-`. */
 export type Indexes<Row> = Readonly<Record<string, IndexOptions<Row>>>
 
-/**
- * Makes a misspelt option of an index an error, which the compiler would accept in a type that it
- * infers.
- */
+/** Makes a misspelt index option a type error. TypeScript would accept it in an inferred type. */
 export type OnlyKnown<I> = {
   readonly [N in keyof I]: Record<Exclude<keyof I[N], keyof IndexOptions<unknown>>, never>
 }
@@ -48,24 +45,21 @@ export type IndexBound<Values> = Values extends readonly [infer First, ...unknow
   ? First | Start<Values>
   : never
 
-/** Which rows an index returns. The bounds apply to the values of its fields. */
+/** Selects the rows that an index returns. The bounds apply to the indexed values. */
 export interface IndexListOptions<Values> extends Range<IndexBound<Values>> {
   /** The `next` of the previous page. */
   readonly after?: string | null | undefined
-  /** Returns at most so many rows. Default: all. */
+  /** The maximum number of rows. Default: no limit. */
   readonly limit?: number | undefined
-  /** Lists from the highest values down. Default: false. */
+  /** Lists in descending order. Default: false. */
   readonly reverse?: boolean | undefined
 }
 
-/**
- * An index, as in `users.by.team`. A query waits within the time of its call until the index is
- * filled.
- */
+/** An index, as in `users.by.team`. Queries wait until it is filled, up to the call's timeout. */
 export interface Index<Row, K, Values> {
-  /** Returns keys and rows in the order of the values, and then of the keys. */
+  /** Returns `[key, row]` pairs, ordered by the indexed values and then by key. */
   list(options?: IndexListOptions<Values>): Promise<[K, Row][]>
-  /** As `list`. If more rows follow, `next` says where they begin. It is safe in a URL. */
+  /** Like `list`, but also returns a URL-safe cursor, `next`, if more rows follow. */
   page(
     options: IndexListOptions<Values> & { readonly limit: number },
   ): Promise<{ rows: [K, Row][]; next: string | undefined }>
@@ -76,11 +70,11 @@ export interface Index<Row, K, Values> {
 /** A tuple with a value for each field of an index. The value of a single field needs no tuple. */
 type AllOf<Values> = Values extends readonly [infer Only] ? Only | Values : Values
 
-/** An index with `unique: true`, in which values name at most one row. */
+/** An index with `unique: true`, in which each value identifies at most one row. */
 export interface UniqueIndex<Row, K, Values> extends Index<Row, K, Values> {
   /** Returns the row with this value, or with this tuple of values. */
   get(value: AllOf<Values>): Promise<Row | undefined>
-  /** Returns the key of that row. */
+  /** Returns the key of the row with this value, or with this tuple of values. */
   keyOf(value: AllOf<Values>): Promise<K | undefined>
 }
 
@@ -98,41 +92,41 @@ export type By<Part, Row, K> = Part extends { readonly indexes: infer I }
     }
   : unknown
 
-/** An index as the store lists it. */
+/** An index as recorded in the store. */
 export interface StoredIndex {
   /** The name of the table that has the index. */
   readonly table: string
   /** The name of the index, as in `by.NAME`. */
   readonly name: string
-  /** The fields by which it is ordered. */
+  /** The indexed fields, in sort order. */
   readonly on: readonly string[]
   /** Whether it rejects two rows with the same values. */
   readonly unique: boolean
-  /** `mending` is `filling` that also removes wrong entries. */
+  /** The index's state. `mending` is like `filling`, but also removes incorrect entries. */
   readonly state: 'filling' | 'mending' | 'ready' | 'dropping'
 }
 
-/** The options of `db.verifyIndex`. `timeoutMs` is for each batch. */
+/** The options of `db.verifyIndex`. `timeoutMs` applies to each batch. */
 export interface VerifyOptions extends CallOptions {
-  /** If entries are missing or stale, the index is filled again. Its queries wait meanwhile. */
+  /** Rebuilds the index if entries are missing or stale. Its queries wait in the meantime. */
   readonly repair?: boolean | undefined
 }
 
-/** What `verifyIndex` has found, before any repair. Each list ends after 100 findings. */
+/** The findings of `verifyIndex`, before any repair. Each list has at most 100 entries. */
 export interface IndexReport {
   /** The number of rows in the table. */
   rows: number
-  /** Rows that the index lacks. */
+  /** Rows that are missing from the index. */
   missing: Key[]
-  /** Rows that the index has with other values, or that no longer exist. */
+  /** Rows that are indexed under outdated values, or that no longer exist. */
   stale: Key[]
   /** Rows with a value that cannot be indexed. */
   unindexable: Key[]
   /** Pairs of rows that have the same values under a unique index. */
   duplicates: [Key, Key][]
   /**
-   * Rows whose indexed fields this layout's schema reads otherwise than they are stored. They need `db.rewrite`.
-   * It is absent if there are none.
+   * Rows whose indexed fields read differently under this layout's schema than they are stored.
+   * They need `db.rewrite`. Absent if there are none.
    */
   outdated?: Key[]
 }

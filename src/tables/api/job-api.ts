@@ -1,15 +1,15 @@
-/** The types with which a program looks at jobs, and those of crons. */
+/** The public types for inspecting jobs and cron jobs. */
 import type { DeadJob, WorkOptions } from './api.js'
 
-/** Where a job is in its life. A job that has succeeded is deleted. */
+/** The state of a job. A job that has succeeded is deleted. */
 export type JobState =
-  /** It is due, and no worker has it. */
+  /** The job is due, and no worker has claimed it. */
   | 'waiting'
-  /** It is due later: at the time that `add` got, or after the pause that follows a failure. */
+  /** The job is due later: at the time passed to `add`, or after a retry delay. */
   | 'delayed'
-  /** A worker has claimed it. */
+  /** A worker has claimed the job. */
   | 'running'
-  /** It has failed, and gets no further attempt. */
+  /** The job has failed permanently. */
   | 'dead'
 
 /** The number of a queue's jobs in each state. */
@@ -17,13 +17,13 @@ export type JobCounts = Readonly<Record<JobState, number>>
 
 /** A job as `list` returns it. A dead job also has the members of `DeadJob`. */
 export interface ListedJob extends Partial<DeadJob> {
-  /** The id that `add` has returned. `retry` and `cancel` take it. */
+  /** The id that `add` returned. Pass it to `retry` or `cancel`. */
   readonly id: string
-  /** As stored, without the schema. */
+  /** The job's data as stored, without applying the schema. */
   readonly data: unknown
   /** The number of attempts that have begun. */
   readonly attempts: number
-  /** When it is due. For a job that runs: when its claim ends. A dead job has none. */
+  /** When the job is due, or when its claim expires if it is running. Absent for a dead job. */
   readonly dueAt?: Date
 }
 
@@ -36,7 +36,7 @@ export interface JobListOptions {
     | { readonly id: string; readonly dueAt?: Date | string | undefined }
     | null
     | undefined
-  /** Returns at most so many jobs. Default: all. */
+  /** The maximum number of jobs. Default: no limit. */
   readonly limit?: number | undefined
 }
 
@@ -44,24 +44,24 @@ export interface JobListOptions {
 export interface CronOptions extends Omit<WorkOptions, 'concurrency'> {
   /** The time zone of the pattern, such as `Europe/Paris`. Default `UTC`. */
   readonly timezone?: string | undefined
-  /** For each planned time. A run that fails is not repeated from the next one on. Default 3. */
+  /** The maximum attempts per scheduled run. Retries stop when the next run is due. Default: 3. */
   readonly attempts?: number | undefined
 }
 
-/** A cron as `db.crons` returns it. */
+/** A cron job as `db.crons` returns it. */
 export interface ListedCron {
-  /** The name that `db.cron` got. */
+  /** The name that was passed to `db.cron`. */
   readonly name: string
   /** The pattern of the last call of `db.cron`, on any instance. */
   readonly pattern: string
-  /** The time zone in which the pattern is read. */
+  /** The time zone of the pattern. */
   readonly timezone: string
-  /** The planned time of the next run. It is absent after the last year of the pattern. */
+  /** The scheduled time of the next run. Absent if the pattern has no future match. */
   readonly nextAt?: Date
-  /** The planned time of the last run that has begun. */
+  /** The scheduled time of the last run that started. */
   readonly lastAt?: Date
-  /** Whether an instance has claimed a run, and its claim has not ended. */
+  /** Whether an instance holds an unexpired claim on a run. */
   readonly isRunning: boolean
-  /** The last run whose attempts have all failed. Later ones may have succeeded. */
+  /** The last run that failed permanently. Later runs may have succeeded. */
   readonly failure?: Omit<DeadJob, 'id' | 'data'>
 }

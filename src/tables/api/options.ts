@@ -1,4 +1,4 @@
-/** The options that each call of tables knows. */
+/** The valid option names of each call, for warnings about unknown options. */
 import { type OptionCheck, unknownOptions } from '../../base/unknown-options.js'
 
 const ATTEMPTS = ['attempts', 'claimMs', 'timeoutMs', 'backoffMs', 'jitter', 'deadTtlMs']
@@ -24,14 +24,14 @@ const KNOWN = {
   crons: ['signal', 'timeoutMs', 'consistency'],
   removeCron: ['signal', 'timeoutMs'],
   metrics: ['signal', 'timeoutMs'],
-  // Other libraries have options here, so programs without types try them.
+  // These calls have no options, but other libraries' do, so untyped callers may pass some.
   ...{ queue: [], indexed: [], open: [], finish: [], get: [], keyOf: [], delete: [] },
   ...{ cancel: [], has: [], counts: [], retry: [] },
 }
 
 export type CheckOptions = OptionCheck<keyof typeof KNOWN>
 
-/** Returns a check that warns once of each name. `hint` ends each warning. */
+/** Returns a check that warns once per unknown option. `hint` is appended to each warning. */
 export function optionCheck(hint = ''): CheckOptions {
   return unknownOptions(KNOWN, (text) =>
     process.emitWarning(`tables: ${text}${hint}`, 'QuorateWarning'),

@@ -1,37 +1,37 @@
 /** The types of `db.rewrite`. See docs/tables/migrations.md. */
 import type { CallOptions, Key } from './api.js'
 
-/** The options of `db.rewrite`. `timeoutMs` is for each batch. An unknown option is refused. */
+/** The options of `db.rewrite`. `timeoutMs` applies to each batch. Unknown options are rejected. */
 export interface RewriteOptions<K = Key, Old = Record<string, unknown>> extends CallOptions {
-  /** Only reports what would happen. As the first call after `openTables`, it also adds no index. */
+  /** Only reports what would happen. As the first call after `openTables`, it adds no indexes. */
   readonly dryRun?: boolean | undefined
   /**
-   * Gets a row as it is stored, and returns the row to take in its place, or undefined to take it as it is.
-   * It is synchronous, runs more than once for a row, and must leave its own result alone.
+   * Receives a stored row and returns its replacement, or undefined to keep it. It must be
+   * synchronous and idempotent, because it runs more than once per row, also on its own result.
    */
   readonly change?: ((old: Old, key: K) => unknown) | undefined
-  /** Gets the counts so far after each batch. */
+  /** Called after each batch with the counts so far. */
   readonly onProgress?: ((counts: RewriteCounts) => void) | undefined
 }
 
-/** How many rows a rewrite has met. A dry run counts what would happen to them. */
+/** The row counts of a rewrite. A dry run counts what would happen. */
 export interface RewriteCounts {
-  /** All rows that it has looked at. */
+  /** The number of rows examined. */
   rows: number
-  /** Rows that it has written. A dry run also counts duplicates that would change. */
+  /** The number of rows written. A dry run also counts duplicates that would change. */
   changed: number
-  /** Rows that stay as they are, because `change` has thrown, or the schema, an index or a limit rejects them. */
+  /** Rows skipped because `change` threw, or the schema, an index or a limit rejected them. */
   rejected: number
   /**
-   * Rows that stay as they are, because another has their new values under a unique index. A dry run also counts
-   * those that have them already, once for each index, and only at its end.
+   * Rows left unchanged because their new values would violate a unique index. A dry run also
+   * counts existing duplicates, once per index, and adds them only at its end.
    */
   duplicates: number
 }
 
-/** What `db.rewrite` resolves with. */
+/** The result of `db.rewrite`. */
 export interface RewriteReport<K = Key> extends RewriteCounts {
-  /** Up to 100 rows of each kind. */
+  /** Examples: the first 100 rows of each kind. */
   first: {
     changed: K[]
     rejected: { key: K; message: string }[]

@@ -4,30 +4,30 @@
 export interface WriteTrace {
   /** The prefix of the tables. */
   readonly prefix: string
-  /** The name of the write's function, which is empty for an anonymous one. */
+  /** The name of the write's function, or '' if it is anonymous. */
   readonly name: string
-  /** How often that function has run so far. A write of this or another process makes it run again. */
+  /** How many times the function has run so far. A conflicting write from any process reruns it. */
   readonly runs: number
-  /** What the call has resolved with. It is set when the call ends. */
+  /** The call's result. It is set when the call ends. */
   readonly result?: unknown
-  /** What the call has rejected with. It is set only if the call fails. */
+  /** The call's error. It is set only if the call fails. */
   readonly error?: unknown
 }
 
-/** The message of the tracing channel `quorate.tables.job`, around the handler of a job or cron. */
+/** The message of the tracing channel `quorate.tables.job`, around a job or cron handler. */
 export interface JobTrace {
   /** The prefix of the tables. */
   readonly prefix: string
-  /** A cron is the queue `NAME~cron`. */
+  /** The name of the queue, or `NAME~cron` for a cron job. */
   readonly queue: string
   /** The id of the job, which is the same in each attempt. */
   readonly id: string
-  /** It counts from 1. */
+  /** The number of the attempt, starting at 1. */
   readonly attempt: number
-  /** As stored, without the schema. A producer may put the context of its trace there. */
+  /** The job's data as stored, without the schema. A producer can put its trace context there. */
   readonly data: unknown
-  /** What the handler has resolved with. It is set when the handler ends. */
+  /** The handler's result. It is set when the handler ends. */
   readonly result?: unknown
-  /** What the handler has thrown. It is set only if the handler fails. */
+  /** The handler's error. It is set only if the handler fails. */
   readonly error?: unknown
 }

@@ -1,6 +1,6 @@
 /**
- * The indexes that the store lists, and those that a layout declares. Each writer keeps those of the
- * store, whatever its layout says, and its commit requires that their list has not changed.
+ * Index definitions, from a layout or from the stored catalog. Every writer maintains the catalog's
+ * indexes, regardless of its layout, and its commit requires that the catalog is unchanged.
  */
 import { inspect } from 'node:util'
 import type { Layout } from '../api/api.js'
@@ -9,7 +9,7 @@ import type { StoredIndex } from '../api/index-api.js'
 import { isPlainObject } from './json.js'
 import { NAME } from './paths.js'
 
-/** The entries of a row that expires are deleted by one list of a nested Txn. */
+/** Indexes per table. Expiry must delete all of a row's entries in one list of a nested Txn. */
 export const INDEXES_MAX = 16
 const FIELDS_MAX = 8
 const NONE: Readonly<Record<string, unknown>> = {}
@@ -31,7 +31,7 @@ export function indexError(
   return new TablesError(kind, `the index ${name} ${what}`, { table, key, index: name })
 }
 
-/** Returns the error if the store has another index under the name of this one. */
+/** Returns an error if the store has a different index with the same name. */
 export function clashOf(declared: Definition, stored: StoredIndex): TablesError | null {
   if (stored.state === 'dropping' || describe(declared) === describe(stored)) return null
   const what =
@@ -43,7 +43,7 @@ export function clashOf(declared: Definition, stored: StoredIndex): TablesError 
 export const hasSpace = (indexes: readonly Named[], table: string): boolean =>
   indexes.filter((index) => index.table === table).length < INDEXES_MAX
 
-/** Throws if a declaration is invalid. */
+/** Returns the indexes that a layout declares. Throws if a declaration is invalid. */
 export function declaredIn(layout: Layout): Definition[] {
   return Object.entries(layout).flatMap(([table, part]) => {
     const indexes = 'indexes' in part ? (part.indexes ?? {}) : {}
@@ -66,7 +66,7 @@ export function definitionOf(named: Named, options: unknown): Definition {
     throw invalid(`needs \`on\` with 1 to ${FIELDS_MAX} different fields, got ${inspect(options)}`)
   if (typeof unique !== 'boolean' || Object.keys(others).length > 0)
     throw invalid(`has only \`on\` and \`unique\`, which is true or false, got ${inspect(options)}`)
-  // Such an index would stay empty, and a unique one would check nothing.
+  // An index on a nested field would stay empty, and a unique one would check nothing.
   const path = fields.find((field) => field.includes('.'))
   if (path !== undefined) throw invalid(`can have only top-level fields, and not ${path}`)
   return { ...named, on: fields, unique }

@@ -1,6 +1,8 @@
 /**
- * For a value that is stored as the input of its schema. The input gets each part of the output that the schema
- * leaves as it is. Otherwise a transform of one field would have the default of another drawn again at each read.
+ * Fixes a schema's defaults in a value that must be stored as the schema's input. It copies into
+ * the input each part of the output that the schema would leave unchanged. Otherwise a transform on
+ * one field would cause another field's random or time-based default to be regenerated on each
+ * read.
  */
 import { types } from 'node:util'
 import { TablesError } from '../api/errors.js'
@@ -8,20 +10,20 @@ import { agrees, isAlike, isEqual } from './equality.js'
 import { edited, missingNames, nameOf, type Path, valueAt, wrapped } from './fields.js'
 import { copyOf, fieldOf, isPlainObject, type Serialized, serialize } from './json.js'
 
-/** Each group of parts runs the schema. */
+/** The maximum number of groups of parts to try, since each one costs a run of the schema. */
 const GROUPS_MAX = 100
 
-/** A value of the output that the input does not have. */
+/** A value in the output that is absent from the input, or different there. */
 interface Part {
   readonly path: Path
   readonly value: unknown
   readonly isAbsent: boolean
-  /** The schema has made an instance of a class, whose other members must stay out of the row. */
+  /** The value belongs to a class instance, whose other members must not be stored in the row. */
   readonly isOfInstance?: true
 }
 
 export interface Settled extends Serialized {
-  /** The fields that the schema supplies anew at each read, as in `value.items.id`. */
+  /** The fields that the schema regenerates on each read, such as `value.items.id`. */
   readonly unstored: readonly string[]
 }
 
@@ -33,13 +35,13 @@ export function settled(
   allowsDates: boolean,
 ): Settled {
   const { kept, refused } = sorted(input, output, read, allowsDates)
-  // A part may change how another is read, as the number of a version does.
+  // One part, such as a version number, may change how others are read. If so, try fewer parts.
   for (const parts of [kept, kept.filter(({ isAbsent }) => isAbsent), []]) {
     const stored = serialize(withParts(input, parts), allowsDates, {})
     if (stored instanceof TablesError) continue
     const again = read(copyOf(stored))
     const changing = partsOf(again, output, [])
-    // What comes from the clock or from chance differs for the bare input too.
+    // Ignore time-based and random values, which also differ between reads of the bare input.
     if (parts.length > 0 && !isEqual(output, again) && !agrees(output, again, read(copyOf(input))))
       continue
     return {
@@ -50,7 +52,7 @@ export function settled(
   return { ...input, unstored: [] }
 }
 
-/** Returns the parts that can go into the input, and the defaults that cannot. */
+/** Returns the parts that can be copied into the input, and the defaults that cannot. */
 function sorted(
   input: Serialized,
   output: unknown,
@@ -75,7 +77,7 @@ function sorted(
   for (const [tries, group] of groups.entries()) {
     if (tries === GROUPS_MAX) break
     if (group.every(isStorable) && readsRight(group, group)) {
-      // An index may need a simple value. A derived list would only double the row.
+      // Keep simple values, which an index may need. A derived list would only double the row.
       if (group.every(isSimple) || !isDerived(group)) kept.push(group)
     } else if (group[0]?.isAbsent && !isDerived(group)) {
       const inner = group.flatMap(({ path, value }) =>
@@ -103,7 +105,7 @@ function partsOf(input: unknown, output: unknown, path: Path): Part[] {
   return mayMix ? parts.filter(({ isAbsent }) => isAbsent) : parts
 }
 
-/** The elements of an array go together, and those of a large record too. Defaults come first. */
+/** Groups the same field across the elements of an array or large record. Defaults come first. */
 function groupsOf(parts: readonly Part[]): Part[][] {
   const areMany = new Set(parts.map(({ path }) => nameOf(path))).size > GROUPS_MAX
   const groups = new Map<string, Part[]>()

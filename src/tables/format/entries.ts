@@ -1,6 +1,7 @@
 /**
- * The entries of an index (docs/internals/tables-format.md). An entry is an empty key with the values of a row
- * and then its key. It is made of the stored JSON alone, so that a writer needs no schema for it.
+ * Index entries (docs/internals/tables-format.md). An entry is a key without a value, made of a
+ * row's indexed values and its key. It depends only on the stored JSON, so a writer needs no
+ * schema.
  */
 import { inspect, types } from 'node:util'
 import type { Key, Range } from '../api/api.js'
@@ -18,7 +19,7 @@ type Members = Readonly<Record<string, unknown>>
 
 export const entriesOf = ({ table, name }: Named): string => `${table}~by~${name}`
 
-/** Returns undefined if the row is not in the index, and an error if it cannot be. */
+/** Returns the row's entry, undefined if it has none, or an error if it cannot be indexed. */
 export function entryOf(
   index: Definition,
   path: string,
@@ -44,7 +45,7 @@ export function entryOf(
   return `${entriesOf(index)}/${encoded}${path.slice(index.table.length + 1)}`
 }
 
-/** As `entryOf`. A row that cannot be indexed has no entry either. */
+/** Like `entryOf`, but also returns undefined for a row that cannot be indexed. */
 export function storedEntryOf(index: Definition, path: string, row: Members): string | undefined {
   const entry = entryOf(index, path, row)
   return entry instanceof TablesError ? undefined : entry
@@ -73,12 +74,12 @@ export function duplicateError(index: Definition, entry: string, other: string):
 export function spanOfIndex(index: Definition, range: Range<unknown>): Span {
   const { prefix = [] } = range
   const of = (bound: unknown) => startingWith(startOf(index, bound))
-  // A text may be the beginning of the first value.
+  // A string prefix may match just the beginning of the first value, so drop the separator.
   const all = typeof prefix === 'string' ? startingWith(of(prefix).from.slice(0, -1)) : of(prefix)
   return bounded(all, range, of)
 }
 
-/** Returns what the entries with these first values begin with. */
+/** Returns the common prefix of the entries that start with these values. */
 export function startOf(index: Definition, given: unknown): string {
   const values: readonly unknown[] = Array.isArray(given) ? given : [given]
   const invalid = (what: string) =>
@@ -88,7 +89,7 @@ export function startOf(index: Definition, given: unknown): string {
     const part = partOf(types.isDate(value) ? new Date(value).toJSON() : value)
     if (part === null) throw invalid(inspect(value, SHOWN))
     if (types.isDate(value) && /^[+-]/.test(part)) throw invalid(FAR_DATE)
-    // No entry is that long, so the rest makes no difference.
+    // Truncating is safe, because no entry is longer.
     return `${part.slice(0, VALUES_BYTES_MAX)}#`
   })
   return `${entriesOf(index)}/${parts.join('')}`
@@ -98,7 +99,7 @@ function partOf(value: unknown): string | null {
   if (typeof value === 'string') return encodePart(value)
   if (typeof value === 'boolean') return `$${value}`
   if (typeof value !== 'number' || Number.isNaN(value)) return null
-  // The bytes of a double sort like it once the sign is flipped, or all bits of a negative one.
+  // A double's bytes sort numerically after flipping the sign bit, or all bits if negative.
   const bytes = Buffer.alloc(8)
   bytes.writeDoubleBE(Math.abs(value))
   const bits = bytes.readBigUInt64BE() | (1n << 63n)

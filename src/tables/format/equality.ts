@@ -1,11 +1,11 @@
-/** Whether two values are the same to a program. */
+/** Deep equality of rows, as an application would observe it. */
 import { isDeepStrictEqual } from 'node:util'
 import { fieldOf, isPlainObject } from './json.js'
 
 /** A property that is undefined equals an absent one. */
 export const isEqual = (a: unknown, b: unknown): boolean => agrees(a, b, a)
 
-/** Whether `first` equals `other` wherever it equals `again`. */
+/** True if `first` equals `other`, ignoring the parts in which `first` differs from `again`. */
 export function agrees(first: unknown, other: unknown, again: unknown): boolean {
   if (first === other) return true
   if (typeof first !== 'object' && first === again) return false
@@ -21,7 +21,7 @@ export function agrees(first: unknown, other: unknown, again: unknown): boolean 
   return !isAlike(first, again) && !isDeepStrictEqual(first, again)
 }
 
-/** Whether both are plain objects, or arrays of one length. */
+/** True if both are plain objects, or both are arrays of the same length. */
 export function isAlike(a: unknown, b: unknown): boolean {
   if (Array.isArray(a)) return Array.isArray(b) && a.length === b.length
   return isPlainObject(a) && isPlainObject(b)

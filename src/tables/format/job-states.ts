@@ -1,4 +1,4 @@
-/** The states of a job, and the paths by which the jobs of each state are found. */
+/** The job states, and the key range that holds the jobs of each state. */
 import type { JobState } from '../api/job-api.js'
 import { deadOf, dueOf, runningOf, type Span, startingWith } from './paths.js'
 import { dueTimers, laterTimers } from './timers.js'
@@ -6,8 +6,8 @@ import { dueTimers, laterTimers } from './timers.js'
 export const JOB_STATES: readonly JobState[] = ['waiting', 'delayed', 'running', 'dead']
 
 /**
- * The timer of a running job is the end of its claim. So `delayed` includes the running jobs, and a
- * job whose claim has run out is `waiting`.
+ * A running job's timer is its claim's expiry. `delayed` therefore includes the running jobs, and a
+ * job whose claim has expired is `waiting`.
  */
 export function spansOfQueue(queue: string, now: number): Record<JobState, Span> {
   return {

@@ -6,42 +6,43 @@ import { queueOf, runningOf } from './paths.js'
 import { dateOf } from './timers.js'
 import { membersOf, type Storable, storableOf } from './values.js'
 
-/** Larger data would not fit into a commit twice. */
+/** The size limit for storing both `data` and `dated`. Two larger copies would not fit a commit. */
 const DATED_BYTES_MAX = 500_000
 
 export interface StoredJob {
   readonly due?: string | undefined
   readonly data?: unknown
-  /** Takes the place of `data`, which then lacks the defaults that are dates. */
+  /** Overrides `data`, which then omits the schema's Date defaults for 0.5.0 workers. */
   readonly dated?: unknown
-  /** The steps that lead to each Date. */
+  /** The path to each Date in the data. */
   readonly dates?: unknown
   readonly attempts?: number
   readonly error?: string
-  /** Of a dead job: when it failed, and where. */
+  /** When a dead job failed. */
   readonly failed?: string
   readonly stack?: string | undefined
-  /** The token of the worker that has it until `due`. */
+  /** The token of the worker that holds the job until `due`. */
   readonly claim?: string | undefined
-  /** So many claims in a row have run out. */
+  /** The number of consecutive claims that have expired. */
   readonly lost?: number | undefined
-  /** Its worker was closed, so it is not to blame if this claim runs out. */
+  /** The worker was closed, so the job is not to blame if this claim expires. */
   readonly cutOff?: true
-  /** It has replaced a job that runs with this claim, and wants to start `at` that time. */
+  /** The job replaced one that is still running under `claim`. `at` is its requested due time. */
   readonly behind?: { readonly claim: string; readonly until: string; readonly at: string }
 }
 
 export const jobOf = (text: string | undefined): StoredJob => membersOf(text) as StoredJob
 
-/** Returns the members that a job keeps in each of its states. */
+/** Returns the properties that hold a job's data, which it keeps in every state. */
 export const payloadOf = ({ data, dated, dates }: StoredJob): StoredJob => ({ data, dated, dates })
 
 export const dataOf = ({ data, dated, dates }: StoredJob): unknown =>
   dates === undefined ? data : withDates(cloneOf(dated ?? data), dates)
 
 /**
- * Returns the members for the data of a new job, as JSON without its braces. A worker of 0.5.0 reads and keeps only
- * `data`. So that has no Date unless the program has passed one, or `z.date()` would reject a default there.
+ * Encodes a new job's data as JSON properties, without the braces. A 0.5.0 worker reads and keeps
+ * only `data`. `data` therefore omits Date defaults, which `z.date()` would reject as strings
+ * there.
  */
 export function encode(
   value: unknown,
@@ -66,27 +67,27 @@ export function encode(
   return { members: `"data":${json}`, unstored }
 }
 
-/** The time has to be the first property. */
+/** Serializes a job. `due` must be the first property (timers.ts). */
 export const textOf = ({ due, ...rest }: StoredJob): string => JSON.stringify({ due, ...rest })
 
-/** Returns the token of the claim that the job has, or waits for. */
+/** Returns the job's claim token, or that of the running job that it replaced. */
 export const holderOf = ({ claim, behind }: StoredJob): string | undefined => claim ?? behind?.claim
 
-/** Returns the key by which a job with a claim is counted as running: a copy of its timer. */
+/** Returns the running mark of a claimed job: a copy of its timer, used to count running jobs. */
 export function runningMarkOf(path: string, text: string | undefined): string | undefined {
   if (!text?.startsWith('{"due":') || !text.includes('"claim":')) return undefined
   const { claim, due } = jobOf(text)
   return claim === undefined ? undefined : `${runningOf(queueOf(path))}/${due}/${path}`
 }
 
-/** Returns the job with a claim that lasts until this time. */
+/** Returns the job with its claim extended until this time. */
 export function renewed(job: StoredJob, time: number): StoredJob {
   const until = dateOf(time)
   if (job.behind === undefined) return { ...job, due: until }
   return { ...job, due: later(until, job.behind.at), behind: { ...job.behind, until } }
 }
 
-/** A job that replaces one that runs is not due before that handler has ended, or lost its claim. */
+/** Delays a job that replaces a running one until that handler ends or loses its claim. */
 export function replacing(before: string | undefined, text: string): string {
   if (!before?.includes('"claim":')) return text
   const [old, job] = [jobOf(before), jobOf(text)]

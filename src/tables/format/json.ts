@@ -1,4 +1,4 @@
-/** Values as JSON. A Date becomes its ISO string, and its place is listed beside the JSON. */
+/** Serializes values as JSON. A Date becomes its ISO string, and its path is listed separately. */
 import { types } from 'node:util'
 import { type Place, TablesError } from '../api/errors.js'
 
@@ -9,19 +9,19 @@ type Step = string | number
 
 export interface Serialized {
   readonly json: string
-  /** The steps that lead to each Date. */
+  /** The path to each Date. */
   readonly dates: readonly (readonly Step[])[]
 }
 
 interface Walk {
-  /** No more is taken from it than the bytes of the JSON. */
+  /** The remaining size budget. The walk underestimates sizes, so it never rejects too early. */
   bytesLeft: number
   readonly steps: Step[]
-  /** Null if there may be none. */
+  /** The paths of the Dates found so far. Null if Dates are not allowed. */
   readonly dates: Step[][] | null
 }
 
-/** Returns the error instead, unless the value can be read again as it is. */
+/** Returns an error instead of throwing, if the value is too large or would not round-trip. */
 export function serialize(
   value: unknown,
   allowsDates: boolean,
@@ -44,7 +44,7 @@ export function serialize(
 
 export const copyOf = ({ json, dates }: Serialized): unknown => withDates(JSON.parse(json), dates)
 
-/** Changes the value. A listed place that has no date, as after an edit with another tool, stays. */
+/** Restores Dates in place. It skips paths that hold no date, as after another tool's edit. */
 export function withDates(value: unknown, dates: unknown): unknown {
   if (!Array.isArray(dates)) return value
   const root = { value }
@@ -60,19 +60,19 @@ export function withDates(value: unknown, dates: unknown): unknown {
   return root.value
 }
 
-/** Never returns what an object inherits, such as `constructor`. */
+/** Returns an own property, never an inherited one such as `constructor`. */
 export function fieldOf(holder: object, name: Step): unknown {
   return Object.hasOwn(holder, name) ? Reflect.get(holder, name) : undefined
 }
 
 export function isPlainObject(value: unknown): value is Readonly<Record<string, unknown>> {
   if (typeof value !== 'object' || value === null) return false
-  // Not compared with Object.prototype, as a test runner may have another one.
+  // Do not compare with Object.prototype, since a test runner may use another realm.
   const prototype = Object.getPrototypeOf(value)
   return prototype === null || Object.getPrototypeOf(prototype) === null
 }
 
-/** Returns what JSON would change, such as `NaN`, or null. The steps of the walk then lead to it. */
+/** Describes the first value that JSON would change, or returns null. `walk.steps` is its path. */
 function flawOf(value: unknown, walk: Walk): string | null {
   const { steps, dates } = walk
   walk.bytesLeft -= typeof value === 'string' ? value.length + 2 : 1
@@ -86,7 +86,7 @@ function flawOf(value: unknown, walk: Walk): string | null {
   const isInstance = !isArray && !isPlainObject(value)
   if (isInstance && dates !== null && types.isDate(value)) {
     if (Number.isNaN(value.getTime())) return 'an invalid Date'
-    // A subclass may write itself in another way.
+    // A subclass may override `toJSON`.
     if (value.toJSON() === new Date(value.getTime()).toJSON()) {
       dates.push([...steps])
       return null
@@ -94,7 +94,7 @@ function flawOf(value: unknown, walk: Walk): string | null {
   }
   if (isInstance) return `an instance of ${value.constructor?.name}`
   for (const [name, member] of isArray ? value.entries() : Object.entries(value)) {
-    // A property that is left out reads as undefined again.
+    // JSON omits the property, which then reads as undefined again.
     if (member === undefined && !isArray) continue
     steps.push(name)
     const flaw = flawOf(member, walk)
@@ -104,7 +104,7 @@ function flawOf(value: unknown, walk: Walk): string | null {
   return null
 }
 
-/** A schema may change its input. A part that is circular or no JSON is shared, and refused later. */
+/** Deep copy, since a schema may mutate its input. Circular and non-JSON parts stay shared. */
 export function cloneOf<T>(value: T, parents: readonly unknown[] = []): T {
   if (typeof value !== 'object' || parents.includes(value)) return value
   const path = [...parents, value]

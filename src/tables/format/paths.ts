@@ -1,13 +1,13 @@
 /**
- * The keys of the stored format (docs/internals/tables-format.md). A path is a key of the store without the
- * prefix: a folder, a slash and an encoded key. It has one character for each byte, so JavaScript
- * orders paths as the store does.
+ * The keys of the stored format (docs/internals/tables-format.md). A path is a store key without
+ * the prefix: a folder, a slash and an encoded key. It is a Latin-1 string with one character per
+ * byte, so JavaScript orders paths as the store does.
  */
 import { inspect } from 'node:util'
 import type { Key, ListOptions, Range } from '../api/api.js'
 import { type Place, TablesError } from '../api/errors.js'
 
-/** The first index raises the version. */
+/** The key of the format version, which becomes `indexed` when the first index is created. */
 export const FORMAT = { path: '~format', version: '1', indexed: '2' } as const
 export const INDEXES = '~indexes'
 export const CATALOG = `${INDEXES}/all`
@@ -17,15 +17,15 @@ export const ONCE = '~once'
 export const TURNS = '~turns'
 export const WRITERS = '~writers'
 export const CRONS = '~crons'
-/** Of a table, a queue or a cron. */
+/** A valid name of a table, queue or cron job. */
 export const NAME = /^[\w-]{1,64}$/
 export const dueOf = (queue: string): string => `${queue}~due`
 export const runningOf = (queue: string): string => `${queue}~running`
 export const deadOf = (queue: string): string => `${queue}~dead`
-/** Each deletion puts it, since a comparison of a range sees only the keys that exist. */
+/** Every deletion writes this key, because a range comparison cannot see deleted keys. */
 export const deletionMarkOf = (folder: string): string => `${folder}~deleted`
 export const folderOf = (path: string): string => path.slice(0, path.indexOf('/'))
-/** Each cron has timers of its own, since an instance may know only some crons. */
+/** Each cron job is its own queue, since an instance may have handlers for only some of them. */
 export const queueOf = (path: string): string =>
   folderOf(path) === CRONS ? `${path.slice(CRONS.length + 1)}~cron` : folderOf(path)
 export const deadPathOf = (path: string): string =>
@@ -36,7 +36,7 @@ const PLAIN = /^[&-~]*$/
 const DIGITS = 16
 const COMPLEMENT = 10n ** BigInt(DIGITS)
 
-/** The paths from `from` on and before `to`, all of one folder. */
+/** The half-open range of paths [from, to), within one folder. */
 export interface Span {
   readonly from: string
   readonly to: string
@@ -44,10 +44,10 @@ export interface Span {
 
 export const contains = ({ from, to }: Span, path: string): boolean => from <= path && path < to
 export const successorOf = (path: string): string => `${path}\0`
-/** UTF-8 has no byte 0xff. */
+/** The span of all paths with this prefix. The byte 0xff never occurs in UTF-8. */
 export const startingWith = (from: string): Span => ({ from, to: `${from}\xff` })
 
-/** Whether a key is stored as it is. Most are. */
+/** True if a key needs no escaping, which is the common case. */
 const isPlain = (key: string): boolean => key.length <= KEY_BYTES_MAX && PLAIN.test(key)
 
 export function pathOf(table: string, key: Key): string {
@@ -71,7 +71,7 @@ export function pathOf(table: string, key: Key): string {
   return `${table}/${encoded}${Array.isArray(key) && parts.length === 1 ? '!' : ''}`
 }
 
-/** Decodes any path, also one that `pathOf` would not return. */
+/** Decodes a path into its table and key, even if `pathOf` could not have produced it. */
 export function placeOf(path: string): Place & { readonly key: Key } {
   const table = folderOf(path)
   const text = Buffer.from(path.slice(table.length + 1), 'latin1').toString()
@@ -80,7 +80,7 @@ export function placeOf(path: string): Place & { readonly key: Key } {
   return { table, key }
 }
 
-/** Throws if no `get` or `delete` would find the row. */
+/** Decodes a path's key. Throws if it is not canonical, since `get` could not find that row. */
 export function keyOf(path: string): Key {
   const text = path.slice(path.indexOf('/') + 1)
   if (isPlain(text)) return text
@@ -100,7 +100,7 @@ export function spanOf(table: string, options: ListOptions<Key>): Span {
   return after === undefined || after === null ? span : beyond(span, pathOf(table, after), reverse)
 }
 
-/** A bound stands for a span, since it may have only the first parts of a tuple. */
+/** Narrows a span by a range. `of` maps a bound to a span, since it may be a partial tuple. */
 export function bounded<B>(span: Span, range: Range<B>, of: (bound: B) => Span) {
   const { equals, gt, gte, lt, lte } = range
   let { from, to } = span
@@ -132,8 +132,9 @@ function isPart(part: unknown): part is string | number {
 }
 
 /**
- * All characters up to `%` are escaped. That keeps their order, and leaves `!`, `#` and `$` to sort
- * before any text. So are lone surrogates, which UTF-8 would turn into one and the same character.
+ * Escapes all characters up to `%`. That preserves their order, and lets `!`, `#` and `$` sort
+ * before any text. Lone surrogates are escaped too, since UTF-8 would map them all to one
+ * character.
  */
 export function encodePart(part: string | number): string {
   if (typeof part === 'number')

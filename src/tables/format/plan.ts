@@ -1,6 +1,6 @@
 /**
- * The plan of a cron. A cron is one job that never ends: its data is the plan, and each end of a
- * run makes it due again. So runs never overlap, and all instances follow the stored pattern.
+ * Cron schedules. A cron job is a single job whose data is its schedule, and which is rescheduled
+ * after each run. Runs therefore never overlap, and all instances follow the stored pattern.
  */
 import { inspect } from 'node:util'
 import { Cron, CronPattern } from 'croner'
@@ -17,9 +17,9 @@ export interface Pattern {
 }
 
 export interface Plan extends Pattern {
-  /** The planned time of the last run that has begun. */
+  /** The scheduled time of the last run that started. */
   readonly last?: string | undefined
-  /** The first planned time after that, if there is one. */
+  /** The next scheduled time after `last`, if there is one. */
   readonly next?: string | undefined
 }
 
@@ -29,7 +29,7 @@ export function checkPattern(name: string, { pattern, timezone }: Pattern): void
   const invalid = (message: string) =>
     new TablesError('Invalid', message, { table: CRONS, key: name })
   try {
-    // `Cron` would take a text with a colon for a date.
+    // Validate with `CronPattern`, because `Cron` would parse a string with a colon as a date.
     new CronPattern(pattern)
   } catch (error) {
     const why = messageOf(error).replace('CronPattern: ', '')
@@ -44,10 +44,10 @@ export function checkPattern(name: string, { pattern, timezone }: Pattern): void
     throw invalid(`the pattern ${inspect(pattern)} matches no date`)
 }
 
-/** Returns the job with another pattern from this time on. A run that is due or has begun stays. */
+/** Returns the job with a new pattern from `time` on. A run that is due or started is kept. */
 export function replanned(job: StoredJob, pattern: Pattern, time: number, now: number): StoredJob {
   const { last, next: before } = planOf(job)
-  // The instance that has begun the last run may have a faster clock.
+  // The instance that started the last run may have a faster clock.
   const from = Math.max(time, Date.parse(last ?? '') || 0)
   const next = before !== undefined && before <= dateOf(now) ? before : firstAfter(pattern, from)
   const data = { ...pattern, last, next }
@@ -56,18 +56,18 @@ export function replanned(job: StoredJob, pattern: Pattern, time: number, now: n
   return { ...job, due: isInTheWay ? next : job.due, data }
 }
 
-/** Returns a job as its next attempt gets it. One run of a cron stands for all times that are due. */
+/** Advances a cron job's schedule when a run starts. One run covers all missed times. */
 export function begun(path: string, job: StoredJob, now: number): StoredJob {
   if (!isCron(path) || job.attempts !== undefined) return job
   const { pattern, timezone, next: first = '' } = planOf(job)
-  // Croner counts back from the second before the one that it is given.
+  // Croner searches backwards from one second before the given time.
   const [latest] = new Cron(pattern, { timezone }).previousRuns(1, new Date(now + 1_000))
   const time = Math.max(Date.parse(first), latest?.getTime() ?? 0)
   const next = firstAfter({ pattern, timezone }, time)
   return { ...job, data: { pattern, timezone, last: dateOf(time), next } }
 }
 
-/** Returns what takes the place of a job that has ended: the next run of a cron, or nothing. */
+/** Returns the successor of a completed job: the next run for a cron job, otherwise undefined. */
 export function nextRunOf(path: string, job: StoredJob): StoredJob | undefined {
   return isCron(path) ? { due: planOf(job).next, data: job.data } : undefined
 }
@@ -78,7 +78,7 @@ export function firstAfter({ pattern, timezone }: Pattern, time: number): string
   const cron = new Cron(pattern, { timezone })
   const found = cron.nextRun(new Date(time))
   if (found === null) return undefined
-  // Croner 11 takes 31 February for 3 March, and so passes over the days before. It is asked again.
+  // Croner 11 treats 31 February as 3 March and skips the days between, so retry from 1 March.
   const march = Number(new Cron('0 0 1 3 *', { timezone }).nextRun(new Date(+found - YEAR_MS)))
   const isPassed = time < march && march <= +found
   return ((isPassed && cron.nextRun(new Date(march - 1))) || found).toISOString()

@@ -1,6 +1,6 @@
 /**
- * Times in the stored format. The value of a row that expires, or of a job, begins with its time.
- * A timer is a key `FOLDER/TIME/PATH` by which it is found when that time has come.
+ * Times in the stored format. The value of a job or an expiring row begins with its time. A timer
+ * is a key `FOLDER/TIME/PATH`, so that a range read finds everything that is due.
  */
 import { dueOf, EXPIRY, queueOf, type Span, startingWith } from './paths.js'
 

@@ -1,22 +1,22 @@
-/** The values of the stored format, and what a schema makes of those that go in and come out. */
+/** Encodes and decodes stored values, applying the schema on both writes and reads. */
 import { isDeepStrictEqual } from 'node:util'
 import type { Schema } from '../api/api.js'
 import { messageOf, type Place, TablesError } from '../api/errors.js'
 import { type Settled, settled } from './defaults.js'
 import { copyOf, fieldOf, isPlainObject, type Serialized, serialize, withDates } from './json.js'
 
-/** What to store of a value. */
+/** A validated value in the form in which it is stored. */
 export interface Storable extends Serialized {
-  /** It is the schema's input, since the output would not be read again as it is. */
+  /** The schema's input is stored, because its output would not read back unchanged. */
   readonly isInput?: true
-  /** The top-level fields of such an input that are read with another value. */
+  /** The top-level fields of a stored input that have a different value when read. */
   readonly changed?: readonly string[]
   readonly unstored?: Settled['unstored']
-  /** The schema has changed nothing. */
+  /** The schema's output equals its input. */
   readonly isAsGiven?: true
 }
 
-/** Prefers the schema's output, in which a random default has its value and no field is unknown. */
+/** Prefers to store the schema's output, which fixes random defaults and omits unknown fields. */
 export function storableOf(
   value: unknown,
   schema: Schema<unknown> | undefined,
@@ -48,7 +48,7 @@ function changedFields(row: object, read: object): string[] {
   )
 }
 
-/** Whether the schema turns what is stored into what is wanted. */
+/** True if reading `stored` through the schema returns `wanted`. */
 function readsAs(stored: Serialized, wanted: Serialized, schema: Schema<unknown>): boolean {
   const read = serialize(outputOf(copyOf(stored), schema), true, {})
   return !(read instanceof TablesError) && isSame(read, wanted)
@@ -86,7 +86,7 @@ function isSame(a: Serialized, b: Serialized): boolean {
   return a.json.length === b.json.length && isDeepStrictEqual(copyOf(a), copyOf(b))
 }
 
-/** Returns the members of a stored value, which has none if another tool wrote something else. */
+/** Parses a stored value into its properties. Invalid JSON from another tool has none. */
 export function membersOf(text: string | undefined): Readonly<Record<string, unknown>> {
   try {
     return Object(JSON.parse(text ?? '{}'))

@@ -1,20 +1,20 @@
-/** Reads every time that is given as text: in flags, options, edited rows and imports. */
+/** Parses the times that users type: in flags, options, edited rows and imports. */
 import { durationMs } from '../../base/duration.js'
 
-/** The patterns would be slow on a long run of spaces. */
+/** The maximum input length, since the patterns would be slow on a long run of spaces. */
 const LENGTH_MAX = 100
 const DAY = String.raw`(?:((?:[+-]\d\d)?\d{4})[-/](\d\d?)[-/](\d\d?)|(today|yesterday))`
 const CLOCK = String.raw`(\d\d?):(\d\d)(?::(\d\d)(?:[.,](\d+))?)?`
 const ZONE = String.raw`(?:utc|gmt)?\s*(?:([+-])(\d\d):?(\d\d)?)?(?:\s*utc)?|z`
 const TIME = new RegExp(String.raw`^${DAY}?(?:(?:^|t|,?\s+)${CLOCK})?\s*(${ZONE})$`)
 
-/** What a time without a zone means. */
+/** How to interpret a time without a zone. */
 type Unzoned = 'local' | 'utc' | 'refused'
 
 /**
- * Returns ms since 1970, or null. It reads `2030-01-01T12:00Z`, `2030-01-01 12:00:05 +02:00`,
- * `yesterday 18:00`, `14:05`, `10m ago`, and seconds or ms since 1970. If `now` is NaN, a time that
- * depends on it is refused.
+ * Returns ms since 1970, or null. It accepts `2030-01-01T12:00Z`, `2030-01-01 12:00:05 +02:00`,
+ * `yesterday 18:00`, `14:05`, `10m ago`, and seconds or ms since 1970. If `now` is NaN, relative
+ * times are rejected.
  */
 export function parseTime(given: string, now: number, unzoned: Unzoned = 'local'): number | null {
   const ms = new Date(timeIn(given, now, unzoned) ?? Number.NaN).getTime()
@@ -30,7 +30,7 @@ function timeIn(given: string, now: number, unzoned: Unzoned): number | null {
   if (agoMs !== null) return now - Math.round(agoMs)
   if (/^@?\d{10}(\.\d+)?$/.test(text)) return Math.round(1_000 * Number(text.replace('@', '')))
   if (/^\d{13}$/.test(text)) return Number(text)
-  // As `date -u`, `toUTCString` and `toString` print it. Other zones' names are ambiguous.
+  // The formats of `date -u`, `toUTCString` and `toString`. Other zone names are ambiguous.
   if (/^[a-z]{3},? .*\d:\d\d:\d\d (utc \d{4}|gmt([+-]\d{4}( \(.*\))?)?)$/.test(text))
     return Date.parse(given)
   return calendarTime(text, now, unzoned)
@@ -56,7 +56,7 @@ function calendarTime(text: string, now: number, unzoned: Unzoned): number | nul
   const isClock = seconds < 86_400 || (seconds + +part === 86_400 && year !== undefined)
   if (!isDay || !isClock || +minute > 59 || +second > 59) return null
   const shown = midnight + 1_000 * seconds + Number(part.padEnd(3, '0').slice(0, 3))
-  // When summer time ends, an hour is repeated, and the first one is taken.
+  // When daylight saving time ends, one hour occurs twice. Use the first occurrence.
   const instants = [-86_400_000, 86_400_000].map((ms) => shown - offsetAt(shown + ms))
   return instants.find((ms) => ms + offsetAt(ms) === shown) ?? null
 }

@@ -1,6 +1,6 @@
 /**
- * Finds duplicates under unique indexes that the store need not have. The values of a large table would not fit into
- * the heap, so it keeps a hash of 8 bytes for each. If some repeat, a second pass finds their rows.
+ * Finds violations of unique indexes that may not be stored yet. A large table's values would not
+ * fit into the heap, so it keeps an 8-byte hash of each. A second pass finds the colliding rows.
  */
 import { createHash } from 'node:crypto'
 import type { RewriteReport } from '../api/rewrite-api.js'
@@ -31,13 +31,13 @@ export class DuplicateSearch {
     }
   }
 
-  /** `again` yields the same rows once more. It is read only as far as needed. */
+  /** `again` must yield the same rows a second time. It is consumed only as far as needed. */
   async finish(
     again: AsyncIterable<readonly { path: string; text?: string }[]>,
     pairsMax: number,
   ): Promise<{ count: number; pairs: Pairs }> {
     const sorted = this.#hashes.subarray(0, this.#length).sort()
-    /** The first row with each of these hashes. */
+    /** The first row found for each repeated hash, or null until one is found. */
     const holders = new Map<bigint, string | null>()
     let count = 0
     sorted.forEach((hash, at) => {

@@ -1,6 +1,7 @@
 /**
- * One batch of the work on an index that is not ready. The store has the path at which the work goes
- * on: first in the rows, which get their entries, and then in the entries, which are checked.
+ * Fills, checks or drops an index, one batch at a time. A stored cursor records the progress. It
+ * first moves through the rows, to write their entries, and then through the entries, to check
+ * them.
  */
 import { compare, op } from '../../client/etcd/txn.js'
 import { TablesError } from '../api/errors.js'
@@ -22,13 +23,13 @@ import { membersOf } from '../format/values.js'
 import type { Budget } from '../store/budget.js'
 import { type Entry, nested } from '../store/store.js'
 
-/** Entries have no value, so a batch takes so many in the place of a row. */
+/** Entries have no value, so a batch takes this many of them instead of each row. */
 const ENTRIES_PER_ROW = 4
 
 export const progressOf = ({ table, name }: Named): string => `${INDEXES}/${table}/${name}`
 
 export interface Advance {
-  /** The new text of the progress. */
+  /** The new stored cursor, or undefined if the work is complete. */
   readonly progress: string | undefined
   /** Rows that cannot be indexed, and duplicates. */
   readonly findings: readonly Error[]
@@ -65,7 +66,7 @@ export async function advance(
   return { progress, findings }
 }
 
-/** The store skips each row that has changed since, so no write to the table fails this commit. */
+/** Writes each entry only if its row is unchanged, so concurrent writes cannot fail the commit. */
 async function fill(run: Run, index: StoredIndex, { from, batch, findings }: Step) {
   const { store } = run.snapshot
   const rows = await listFrom(run, from, batch.limit, batch.budget)
@@ -92,13 +93,13 @@ async function check(run: Run, index: StoredIndex, { from, batch, findings }: St
   const { entries, stale } = isMended
     ? await compareWithRows(run, index, batch, listed.slice(0, 1), listed.slice(1))
     : { entries: listed, stale: new Set<string>() }
-  // The commit depends on these rows, since a writer may give one of them this entry.
+  // Add these rows to the read set, since a concurrent write could make a stale entry valid.
   await run.allBefore(Array.from(stale, (entry) => rowPathOf(index, entry)))
   for (const entry of stale) run.set(entry, undefined)
   const kept = entries.filter((entry) => !stale.has(entry))
   for (const [other, entry] of duplicatesAmong(index, kept))
     findings.push(duplicateError(index, entry, other))
-  // The last one is read again, as the next may be its duplicate.
+  // The next batch rereads the last entry, since the following one may be its duplicate.
   const isLast = entries.length === listed.length && listed.length < limit && !batch.budget.isSpent
   return isLast ? null : { from: entries.at(-1) ?? from }
 }
@@ -126,8 +127,8 @@ function listFrom(
 }
 
 /**
- * Returns the entries whose rows fit into the batch, and those of them that their rows do not have.
- * `repeated` is the end of the batch before. It does not count, or a large row would stop the work.
+ * Returns the entries whose rows fit into the batch, and the stale ones among them. `repeated` ends
+ * the previous batch. It is exempt from the byte budget, or one large row would stall the work.
  */
 export async function compareWithRows(
   run: Run,
@@ -148,7 +149,7 @@ export async function compareWithRows(
   return { entries, stale: new Set(entries.filter((entry) => !right.has(entry))) }
 }
 
-/** Returns the neighbours that have the same values. */
+/** Returns the pairs of adjacent entries that have the same values. */
 export function duplicatesAmong(index: Definition, entries: readonly string[]): [string, string][] {
   if (!index.unique) return []
   return entries.flatMap((entry, at): [string, string][] => {

@@ -1,4 +1,4 @@
-/** Dropping and verifying an index. They go by the store's list, and need no layout. */
+/** Lists, drops and verifies indexes. These calls use the stored catalog, and need no layout. */
 import type { CallOptions, Schema } from '../api/api.js'
 import { TablesError } from '../api/errors.js'
 import type { IndexReport, StoredIndex, VerifyOptions } from '../api/index-api.js'
@@ -18,11 +18,11 @@ import { isOutdated } from './outdated.js'
 const FINDINGS_MAX = 100
 
 export async function listIndexes(engine: Engine, options?: CallOptions) {
-  // The program may change its copy.
+  // Return a copy, because the application may modify it.
   return structuredClone(await engine.read(({ run }) => readCatalog(run), options)) ?? []
 }
 
-/** Returns false if the store has no such index. Otherwise it resolves when that state has ended. */
+/** Puts an index into `state`, and waits until it leaves it. Returns false if it is absent. */
 export async function goThrough(
   engine: Engine,
   named: Named,
@@ -43,7 +43,7 @@ export async function goThrough(
   return true
 }
 
-/** Each batch is compared with the other side at its own revision, so writes can go on. */
+/** Compares rows with entries, and entries with rows. Each batch has its own revision. */
 export async function verifyIndex(
   engine: Engine,
   { schema, ...named }: Named & { readonly schema?: Schema<unknown> | undefined },
@@ -64,14 +64,14 @@ export async function verifyIndex(
     folder: string,
     inspect: (run: Run, index: StoredIndex, rows: Rows, batch: Batch) => Promise<void>,
   ): Promise<void> {
-    // A run that has all its answers is not repeated, so each batch is noted once.
+    // A read that completes is never rerun, so each batch is added to the report once.
     const readyIndex = async ({ run, indexing }: Transaction) => {
       const index = require(await readCatalog(run))
       await indexing.requireReady(index)
       return index
     }
     const batches = inBatches(startingWith(`${folder}/`), {
-      // A table without rows has no step, and its index has to exist as well.
+      // Check the index here too, because `step` is never called for an empty table.
       call: (query) =>
         engine.read((one) => readyIndex(one).then(() => query(one)), { signal, timeoutMs }),
       async step(transaction, rows, batch) {
@@ -108,7 +108,7 @@ export async function verifyIndex(
   })
   let last: string[] = []
   await scan(entriesOf(named), async (run, index, listed, batch) => {
-    // The last entry of the batch before counts only if its row still has it.
+    // The previous batch's last entry counts only if it still matches its row.
     const further = listed.map(([entry]) => entry)
     const { entries, stale } = await compareWithRows(run, index, batch, last, further)
     const kept = entries.filter((entry) => !stale.has(entry))

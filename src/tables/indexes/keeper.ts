@@ -1,6 +1,6 @@
 /**
- * Adds the indexes of a layout to the store, keeps the fence, and works on each index that is not
- * ready. All instances do so. One that sees another make progress leaves the work to it.
+ * Background index maintenance: adds a layout's indexes to the catalog, maintains the 0.4.0 fence,
+ * and fills or drops indexes. Every instance runs it, but backs off while another makes progress.
  */
 import { hasKind, TablesError } from '../api/errors.js'
 import type { StoredIndex } from '../api/index-api.js'
@@ -15,22 +15,22 @@ import type { Store } from '../store/store.js'
 import { pause, Sleeper } from '../store/waiting.js'
 import { type Advance, advance, progressOf } from './filling.js'
 
-/** After a failure, and at least until it looks whether another instance still makes progress. */
+/** The retry delay, and the minimum delay before rechecking another instance's progress. */
 const RETRY_MS = 1_000
-/** So often a waiting call is told at once that the work is done. A stale read may need many tries. */
+/** A call's first waits end when the work is done. Later ones back off, for stale reads. */
 const PROMPT_WAITS = 8
-/** For one index. */
+/** The maximum number of problems reported per index. */
 const FINDINGS_MAX = 20
 
 export class Keeper {
-  /** Gets each declared index that it finds not ready, once. */
+  /** Called once for each declared index that is found not to be ready. */
   onUnready: (index: Definition) => void = () => {}
   readonly #unready = new Set<Definition>()
-  /** Undefined until the program has shown whether it only tries its layout. */
+  /** True while the layout is only used for a dry run. Undefined until the first relevant call. */
   #isTrial: boolean | undefined
-  /** After a hot reload, a later copy of the program's module has opened the same tables. */
+  /** True if a hot reload has opened the same tables from a newer copy of the module. */
   isReplaced = false
-  /** The declared indexes that were dropped since. */
+  /** The declared indexes that were dropped after this instance was replaced. */
   readonly abandoned = new Set<Definition>()
   readonly #engine: Engine
   readonly #sleeper = new Sleeper()
@@ -38,16 +38,16 @@ export class Keeper {
   readonly #waiting = new Set<() => void>()
   readonly #reported = new Set<string>()
   #declared: readonly Definition[] = []
-  /** Those that it has seen in the store. */
+  /** The declared indexes that have been seen in the store. */
   readonly #seen = new WeakSet<Definition>()
-  /** Why its last step has failed. */
+  /** The error of the last step, if it failed. */
   #failure: unknown
-  /** The progress that it has last written or seen. */
+  /** The cursor that this instance last wrote or saw. */
   #progress: string | undefined
   #findings = 0
-  /** Until it learns of an index, it looks only once. */
+  /** Whether the store is known to have a catalog. Until then, the keeper does not poll. */
   #hasCatalog = false
-  /** The tables were never written when it first looked. */
+  /** True if nothing had been written to the tables at the first check. */
   #wereEmpty: boolean | undefined
 
   constructor(engine: Engine, store: Store) {
@@ -55,7 +55,7 @@ export class Keeper {
     store.onCatalog = this.#onCatalog
   }
 
-  /** The indexes that it adds if the store lacks them. */
+  /** The indexes to add if the store lacks them. */
   get wanted(): readonly Definition[] {
     return this.#isTrial ? [] : this.#declared.filter((index) => !this.abandoned.has(index))
   }
@@ -77,14 +77,14 @@ export class Keeper {
       } catch (error) {
         if (hasKind(error, 'Closed')) return
         if (!hasKind(error, 'Unavailable', 'Indeterminate')) this.#failure = error
-        // Without indexes, the calls of the program say all that is wrong with the store.
+        // Without declared indexes, the application's own calls already report store problems.
         if (declared.length > 0) this.#reportOnce(error)
         await new Sleeper().sleep(RETRY_MS, { ref: false })
       }
     }
   }
 
-  /** For a dry run. Unless the program relies on its layout already, no index is added until it does. */
+  /** Postpones adding indexes until `endTrial`, unless the layout is already in real use. */
   beginTrial(): void {
     this.#isTrial ??= true
   }
@@ -99,12 +99,12 @@ export class Keeper {
     this.#hasCatalog = true
   }
 
-  /** For a call that waits for an index. Throws if the work on indexes keeps failing. */
+  /** Waits on behalf of a call that needs an index. Throws if index maintenance is failing. */
   async hurry(waits: number): Promise<void> {
     this.endTrial()
     this.#sleeper.wake()
     let wake = (): void => {}
-    // Under the fake timers of a program's tests, the pause never ends.
+    // Also wait for the keeper's wake-up, because the pause never ends under fake timers.
     await new Promise<void>((resolve) => {
       wake = resolve
       if (waits < PROMPT_WAITS) this.#waiting.add(wake)
@@ -141,7 +141,7 @@ export class Keeper {
     }
   }
 
-  /** Without findings, the progress is that of another instance. */
+  /** `findings` is null if another instance has advanced the cursor. */
   async #step(
     run: Run,
     begin: (run: Run) => Batch,
@@ -180,7 +180,7 @@ export class Keeper {
       if (same !== undefined) this.#reportOnce(clashOf(index, same))
       else if (hasSpace([...all, ...added], index.table)) added.push({ ...index, state: 'filling' })
     }
-    // Until the first index, old writers are welcome.
+    // 0.4.0 writers are harmless until the first index exists.
     const isBreached = stored !== null && fence.isBreached
     const isDue = added.length > 0 || isBreached || (stored !== null && fence.isDue)
     // Dropping goes first, as it frees the space that filling may need.
@@ -190,8 +190,8 @@ export class Keeper {
   }
 
   /**
-   * A replaced module must not put an index back. It still adds each one once, since a program may also
-   * open its tables twice, with two layouts.
+   * After a hot reload, the old module must not recreate a dropped index. It still adds each index
+   * once, since an application may also open its tables twice, with two layouts.
    */
   #abandonDropped(all: readonly StoredIndex[]): void {
     for (const index of this.#declared) {
@@ -210,7 +210,7 @@ export class Keeper {
   }
 }
 
-/** Returns the index in that state, with its work at the beginning. */
+/** Resets the index's cursor, and returns the index with the new state. */
 export function restart(run: Run, index: StoredIndex, state: StoredIndex['state']): StoredIndex {
   run.set(progressOf(index), undefined)
   return { ...index, state }

@@ -1,6 +1,7 @@
 /**
- * Rows whose indexed fields read otherwise than they are stored, as with a new default. An index has the stored
- * values, so its queries miss them. Only an instance with the schema can tell, and another may fill the index.
+ * Finds rows whose indexed fields the schema changes on reading, as with a new default. The index
+ * holds the stored values, so queries miss these rows. The check is separate from filling, because
+ * the instance that fills the index may not have the schema.
  */
 import { types } from 'node:util'
 import type { Schema } from '../api/api.js'
@@ -11,7 +12,7 @@ import { fieldOf, isPlainObject, withDates } from '../format/json.js'
 import { startingWith } from '../format/paths.js'
 import { membersOf, outputOf } from '../format/values.js'
 
-/** Returns a text that is the same for two rows if the index has them in the same place. */
+/** Returns a string that is equal for two rows if they have the same indexed values. */
 export function placeIn({ on }: Definition, row: unknown): string {
   let place = ''
   for (const field of on) {
@@ -23,7 +24,7 @@ export function placeIn({ on }: Definition, row: unknown): string {
   return place
 }
 
-/** A row that the schema rejects is not: each read of it fails. */
+/** A row that the schema rejects does not count as outdated, because every read of it fails. */
 export function isOutdated(index: Definition, text: string, schema: Schema<unknown>): boolean {
   const { row, dates } = membersOf(text)
   const stored = placeIn(index, row)
@@ -35,7 +36,7 @@ export const outdatedWarning = ({ table, name, on }: Definition): string =>
   `the index ${name} of ${table} misses rows whose ${on.join(' or ')} the schema reads differently from how ` +
   `it is stored. Run db.rewrite('${table}') when all instances have this schema`
 
-/** Reads the table in the background, up to the first such row. */
+/** Scans the table in the background until it finds an outdated row. */
 export async function hasOutdated(
   engine: Engine,
   index: Definition,

@@ -1,6 +1,6 @@
 /**
- * The metrics that are read from the keys of tables, by a node or by an instance. They need only
- * counts and first keys of ranges, so their cost does not grow with the rows and jobs.
+ * The gauges that a node or an instance computes from the tables' keys. They need only range counts
+ * and first keys, so their cost does not grow with the rows and jobs.
  */
 
 import type { JobState } from '../api/job-api.js'
@@ -8,7 +8,7 @@ import { spansOfQueue } from '../format/job-states.js'
 import { EXPIRY, type Span } from '../format/paths.js'
 import { dueTimers, parseTimer } from '../format/timers.js'
 
-/** Queues and crons with series of their own, for each prefix. */
+/** The maximum number of queues and cron jobs per prefix that get their own time series. */
 export const QUEUES_MAX = 100
 const CRON = '~cron'
 
@@ -19,7 +19,7 @@ export interface Paths {
 
 export interface Gauges {
   readonly prefix: string
-  /** A cron is the queue `NAME~cron`. */
+  /** A cron job appears as the queue `NAME~cron`. */
   readonly queues: readonly QueueGauges[]
   readonly overdueRows: number
   readonly overdueMs: number
@@ -28,7 +28,7 @@ export interface Gauges {
 interface QueueGauges {
   readonly queue: string
   readonly jobs: Readonly<Record<JobState, number>>
-  /** For how long the oldest waiting job has been due. */
+  /** How long the oldest waiting job has been due. */
   readonly waitedMs: number
 }
 
@@ -51,7 +51,7 @@ export async function readGauges(
       paths.count(spans.dead),
       lateMs(spans.waiting),
     ])
-    // An instance of 0.4.0 that cancels a job leaves its mark.
+    // 0.4.0 leaves a stale running mark when it cancels a job.
     const running = Math.min(marks, notDue)
     return { queue, jobs: { waiting, delayed: notDue - running, running, dead }, waitedMs }
   }
@@ -104,7 +104,7 @@ export function gaugesText(all: readonly Gauges[]): string {
 
 type Series = readonly [labels: Readonly<Record<string, string>>, value: number]
 
-/** Returns one metric in Prometheus's text format. Tables do not load prom-client. */
+/** Formats one metric for Prometheus, so that the tables need not load prom-client. */
 export function family(suffix: string, help: string, series: readonly Series[]): string {
   if (series.length === 0) return ''
   const name = `quorate_tables_${suffix}`

@@ -1,4 +1,4 @@
-/** The metrics of an instance: what it has counted itself, and the gauges of its store. */
+/** Implements `db.metrics`: the instance's own counters, and the gauges read from its store. */
 import type { CallOptions } from '../api/api.js'
 import { hasKind } from '../api/errors.js'
 import type { Engine } from '../engine/engine.js'
@@ -6,7 +6,7 @@ import type { Transaction } from '../engine/transaction.js'
 import { CRONS, NAME, queueOf, startingWith } from '../format/paths.js'
 import { family, type Gauges, gaugesText, QUEUES_MAX, readGauges } from './gauges.js'
 
-/** Half of Prometheus's default for a scrape. */
+/** Half of Prometheus's default scrape timeout. */
 const TIMEOUT_MS = 5_000
 
 export async function metricsOf(
@@ -29,7 +29,7 @@ export async function metricsOf(
         engine.now(),
       )
     })
-  // The counters are needed most while the store is out of reach.
+  // Still return the counters if the store is unreachable, which is when they matter most.
   const gauges: Gauges[] = await engine.read(read, { timeoutMs, signal }).then(
     (found) => [found],
     (error) => (hasKind(error, 'Unavailable', 'Refused') ? [] : Promise.reject(error)),

@@ -1,4 +1,4 @@
-/** Publishes writes and jobs on tracing channels. Without a subscriber no message is made. */
+/** Publishes writes and jobs on tracing channels. Without subscribers, it creates no messages. */
 import { type TracingChannel, tracingChannel } from 'node:diagnostics_channel'
 import type { Job } from '../api/api.js'
 import type { JobTrace, WriteTrace } from '../api/trace-api.js'
@@ -35,6 +35,6 @@ export function traceJob(
   const data = dataOf(jobOf(text))
   const run = queue.endsWith('~cron') ? `${id}@${planOf({ data }).last}` : id
   const message = { prefix, queue, id: run, attempt, data }
-  // A subscriber gets `asyncEnd` also if the handler throws at once.
+  // The async wrapper makes subscribers get `asyncEnd` even if the handler throws synchronously.
   return JOBS.tracePromise(async () => handle(), message)
 }

@@ -2,9 +2,9 @@
 import type { QuorateError } from '../../base/error-kind.js'
 import type { Layout, Tables, View } from '../api/api.js'
 
-/** Random choices that the seed repeats. It also repeats `Math.random` and `crypto.randomUUID`. */
+/** Seeded random choices. `Math.random` and `crypto.randomUUID` are seeded too. */
 export interface Draw {
-  /** From `min` to `max`, both included. */
+  /** Returns an integer from `min` to `max`, inclusive. */
   int(min: number, max: number): number
   /** Returns true with this probability. */
   chance(probability: number): boolean
@@ -12,21 +12,21 @@ export interface Draw {
   pick<T>(items: readonly T[]): T
 }
 
-/** What an instance or a client gets. */
+/** The context that is passed to each instance and client. */
 export interface SimulationContext<Outside> {
-  /** Such as `instance 2` or `client 14`. An instance keeps its name when it starts again. */
+  /** A name such as `instance 2` or `client 14`. An instance keeps its name across restarts. */
   readonly name: string
-  /** What the option `outside` has returned for this seed. */
+  /** The value that the `outside` option returned for this seed. */
   readonly outside: Outside
-  /** Makes random choices that the seed repeats. */
+  /** Makes random choices that are reproducible from the seed. */
   readonly draw: Draw
-  /** Aborted after `durationMs`, and when a deploy stops the instance. A loop has to end then. */
+  /** Aborted after `durationMs`, or when a deploy stops the instance. Loops must end then. */
   readonly signal: AbortSignal
-  /** As `Date.now()` on a clock that is right. */
+  /** Like `Date.now()`, but without the instance's clock skew. */
   trueNow(): number
 }
 
-/** The methods of a service as a client has them: each call goes to one of the instances. */
+/** A service's methods as a client sees them: each call goes to one of the instances. */
 export type Remote<Service> = {
   readonly [Name in keyof Service]: Service[Name] extends (...values: infer Values) => infer Result
     ? (...values: Values) => Promise<Awaited<Result>>
@@ -35,13 +35,13 @@ export type Remote<Service> = {
 
 /** The kinds of faults in a simulation. Each is on by default. */
 export interface SimulatedFaults<T = boolean | undefined> {
-  /** An instance ends at once, and starts again within 3 s. */
+  /** An instance is killed, and restarts within 3 s. */
   readonly kills: T
-  /** An instance stands still for up to 25 s. */
+  /** An instance is frozen for up to 25 s. */
   readonly pauses: T
-  /** A commit or a client's call has its effect, but the answer does not arrive. */
+  /** A commit or a client's call takes effect, but its response is lost. */
   readonly lostAnswers: T
-  /** One instance or all cannot reach the store for up to 25 s. A commit may arrive after that. */
+  /** One or all instances lose the store for up to 25 s. A delayed commit may arrive afterwards. */
   readonly outages: T
   /** The clock of an instance is wrong by up to 20 s. */
   readonly clocks: T
@@ -57,97 +57,92 @@ export interface SeedOptions {
   readonly seed?: number | undefined
 }
 
-/** The version of a program that a deploy brings. */
+/** The version of the application that a simulated deploy rolls out. */
 export interface Deploy<Next, Outside, Service> {
   /** Default: the layout of the first version. */
   readonly layout?: Next | undefined
-  /** As the `instance` of the first version, whose methods it has to return too. */
+  /** Like the first version's `instance`. It must return at least the same methods. */
   instance(db: Tables<Next>, context: SimulationContext<Outside>): Service | Promise<Service>
 }
 
-/**
- * The program, the load and the checks of `simulateTables`. A check fails if it throws or returns
- * false.
- */
+/** The application, load and checks to simulate. A check fails if it throws or returns false. */
 export interface Simulation<L extends Layout, Outside, Service, Next extends Layout = L>
   extends SeedOptions {
-  /** Returns what survives a kill: fakes of other services, and notes for the checks. Once a seed. */
+  /** Called once per seed. Returns state that survives kills, such as fakes of other services. */
   outside?(): Outside
-  /** Writes the first rows, before any instance or fault. */
+  /** Writes the initial rows, before any instance starts or any fault occurs. */
   setup?(db: Tables<L>, outside: Outside): unknown
   /**
-   * Starts the program, and is called at each start of an instance. It returns the methods that
-   * clients call, or makes its own load until `signal` is aborted.
+   * Starts the application, and is called each time an instance starts. It returns the methods that
+   * clients call, or generates its own load until `signal` is aborted.
    */
   instance(db: Tables<L>, context: SimulationContext<Outside>): Service | Promise<Service>
-  /** Replaces the instances one after the other, during each seed. */
+  /** A rolling deploy that replaces the instances one at a time during each seed. */
   readonly deploy?: Deploy<Next, Outside, NoInfer<Service>> | undefined
   /**
-   * What one user does. A call rejects as `Indeterminate` if its answer does not come. That error and
-   * `Unavailable` only end this client, and any other that it does not catch fails the seed.
+   * Acts as one user. A call rejects as `Indeterminate` if no response arrives. That error and
+   * `Unavailable` only end this client. Any other uncaught error fails the seed.
    */
   client?(service: Remote<Service>, context: SimulationContext<Outside>): unknown
-  /** Checks the tables after each commit. As the function of a `read`, it awaits only them. */
+  /** Checks an invariant after each commit. Like a `read` callback, it may await only the view. */
   always?(view: View<L & Omit<Next, keyof L>>, outside: Outside): unknown
-  /** Checks the result, once the faults are over and the jobs are done. The instances still run. */
+  /** Checks the final state, after all faults and jobs have ended. The instances still run. */
   atEnd?(db: Tables<Next>, outside: Outside): unknown
-  /** How many instances of the program run side by side. Default 3. */
+  /** The number of concurrent instances of the application. Default: 3. */
   readonly instances?: number | undefined
-  /** So many times `client` is called in a seed, at random moments and some at once. Default 10. */
+  /** How often `client` is called per seed, at random and partly equal times. Default: 10. */
   readonly clients?: number | undefined
-  /** For so long, clients arrive and faults strike. Default 30,000. */
+  /** How long clients arrive and faults are injected. Default: 30,000. */
   readonly durationMs?: number | undefined
-  /** `atEnd` runs so long after the last fault and client, or later if jobs are left. Default 30,000. */
+  /** The wait before `atEnd`, after the last fault and client. Jobs extend it. Default: 30,000. */
   readonly settleMs?: number | undefined
-  /** When each seed begins. Default: 2030-01-01T00:00:00Z. */
+  /** The simulated time at which each seed starts. Default: 2030-01-01T00:00:00Z. */
   readonly startAt?: Date | undefined
-  /** `false` turns a kind off. */
+  /** Set a kind of fault to `false` to disable it. */
   readonly faults?: Partial<SimulatedFaults> | undefined
-  /** `false` accepts a program whose seeds do not repeat. Its failures are not shortened. */
+  /** `false` allows a nondeterministic application. Its failing runs are then not minimized. */
   readonly deterministic?: boolean | undefined
 }
 
-/** The sums over all seeds. */
+/** The totals over all seeds. */
 export interface SimulationReport {
   /** The number of seeds that have run. */
   readonly seeds: number
   /** The simulated time of all seeds together. */
   readonly simulatedMs: number
-  /** The commits by which instances have changed rows, or added or ended jobs. */
+  /** The number of commits in which instances changed rows, or added or completed jobs. */
   readonly commits: number
-  /** The calls of clients. */
+  /** The number of calls that clients made. */
   readonly calls: number
-  /** The attempts of jobs and crons. */
+  /** The number of attempts of jobs and cron jobs. */
   readonly attempts: number
-  /** How often each kind of fault has struck. */
+  /** How often each kind of fault was injected. */
   readonly faults: SimulatedFaults<number>
 }
 
 /** Why a simulation has failed. */
 export type SimulationFailure =
-  /** A check has failed, or the program has thrown. */
+  /** A check failed, or the application threw. */
   | 'Failed'
-  /**
-   * The program has used the network, a process, or an asynchronous function of `fs` or `crypto`.
-   */
+  /** The application used the network, a process, or an async function of `fs` or `crypto`. */
   | 'RealIO'
-  /** A seed went another way when it ran again. */
+  /** A seed behaved differently when it was run again. */
   | 'NotDeterministic'
-  /** A loop or a function of the program did not end. */
+  /** A loop or function of the application did not terminate. */
   | 'NeverEnds'
-  /** Nothing was committed, or no fault has struck. */
+  /** Nothing was committed, or no fault was injected. */
   | 'NothingTested'
 
-/** What `simulateTables` rejects with. `cause` is what the check or the program has thrown. */
+/** The error of `simulateTables`. `cause` is what the check or the application threw. */
 export interface SimulationError extends QuorateError {
-  /** Tells it from other errors, since it has no class. */
+  /** Identifies this error, which has no class for `instanceof`. */
   readonly name: 'SimulationError'
-  /** The same for each failure. `reason` tells them apart. */
+  /** The same for all simulation failures. `reason` distinguishes them. */
   readonly kind: 'SimulationFailed'
-  /** Whether a check has failed, or why the simulation could not judge the program. */
+  /** Whether a check failed, or why the simulation could not test the application. */
   readonly reason: SimulationFailure
-  /** Pass it as the option `seed` to repeat the run. */
+  /** The failing seed. Pass it as the `seed` option to reproduce the run. */
   readonly seed: number
-  /** All lines of the run. The message shows a part of a long story. */
+  /** The full trace of the run. The message shows only an excerpt of a long trace. */
   readonly story: readonly string[]
 }

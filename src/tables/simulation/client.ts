@@ -1,18 +1,18 @@
-/** One user of the program. Its calls go to a random instance, as through a load balancer. */
+/** One simulated user. Its calls go to a random instance, as through a load balancer. */
 import { pick, type RandomState } from '../../base/random.js'
 import { TablesError } from '../api/errors.js'
 import type { Instance, Life } from './instance.js'
 import type { Seed } from './seed.js'
 import { errorOf, shown } from './words.js'
 
-/** A client gives up after so long without a sign of life. A paused instance goes on with the call later. */
+/** How long a client waits for an unresponsive instance, which may still run the call later. */
 const TIMEOUT_MS = 5_000
-/** So often it looks for an instance while none is ready. */
+/** The interval at which a client polls for a ready instance. */
 const POLL_INTERVAL_MS = 100
 
 export class Client {
   readonly name: string
-  /** The call for which it waits. */
+  /** The client's pending call. */
   waitsFor: string | null = null
   readonly #seed: Seed
   readonly #routes: RandomState
@@ -24,7 +24,7 @@ export class Client {
     this.#routes = seed.runtime.randomOf(`routes of ${this.name}`)
   }
 
-  /** It is no promise, whatever asks for `then`. */
+  /** A proxy for the service. It has no `then`, so that `await` does not treat it as a promise. */
   readonly service: object = new Proxy(
     {},
     {
@@ -49,7 +49,7 @@ export class Client {
     const { runtime, instances, plan } = this.#seed
     const call = `${method}(${values.map(shown).join(', ')})`
     const id = `${this.name} call ${++this.#calls}`
-    // The order is drawn once, so that an instance that is down changes no later call.
+    // Choose the order once, so that a down instance does not change later random choices.
     const first = instances.indexOf(pick(this.#routes, instances))
     const order = [...instances.slice(first), ...instances.slice(0, first)]
     this.#seed.counts.calls++

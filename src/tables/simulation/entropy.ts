@@ -1,4 +1,4 @@
-/** Node's sources of random numbers, from the seed. */
+/** Replaces Node's sources of randomness with seeded generators. */
 import crypto from 'node:crypto'
 import { chance, nextInt, nextUint32, pick } from '../../base/random.js'
 import type { Draw } from './api.js'
@@ -33,7 +33,7 @@ export function replaceEntropy(runtime: Runtime, replacements: Replacements): vo
     for (let at = 0; at < bytes.length; at++) bytes[at] = nextUint32(random)
     return target
   }
-  /** Also takes a callback after its arguments. */
+  /** Wraps a function so that it also accepts a trailing callback, as Node's do. */
   const either =
     <T>(make: (...values: never[]) => T) =>
     (...values: unknown[]): T | undefined => {

@@ -1,6 +1,6 @@
 /**
- * Runs all events of a seed in one synchronous stretch, with the microtasks of each before the next.
- * The globals are replaced only for that stretch, so no other test of the process ever sees them.
+ * Runs all events of a seed synchronously, draining the microtasks of each before the next. The
+ * globals are patched only during that time, so other tests in the process never see the patches.
  */
 import { createHook } from 'node:async_hooks'
 import { randomBytes } from 'node:crypto'
@@ -16,31 +16,31 @@ import { Replacements } from './replace.js'
 import type { Process, Runtime } from './runtime.js'
 import { adopt, importedTimers, type RealTimer, replaceClocks, replaceTimers } from './timers.js'
 
-/** The watchdog is set anew after so much real time. */
+/** The watchdog is reset after this much real time. */
 const SLICE_MS = 200
-/** With less CPU in its last slice, a program is not known to loop. */
+/** Below this much CPU time in the last slice, a timeout does not prove an endless loop. */
 const LOOP_MS_MIN = 1_000
-/** Promises and ticks in one event. The largest transaction has a fifth of them. */
+/** The limit of promises and ticks per event. The largest transaction needs a fifth of it. */
 const MICROTASKS_MAX = 1_000_000
 const CHAIN = 'a chain of promises or ticks'
 const STANDS_STILL = 'Simulated time passes only while the program waits for a timer or the tables'
 const UNCAUGHT = ['uncaughtException', 'unhandledRejection']
 
-/** Jest gives its tests a copy, on which Node emits nothing. */
+/** Jest gives its tests a copy of `process`, on which Node emits no events. */
 const realProcess: NodeJS.Process & { _tickCallback(): void } = runInThisContext('process')
 const sandbox = createContext({ slice: null })
 const SLICE = new Script('slice()')
 
 export interface Execution {
-  /** The warnings of the process, which each start of an instance would repeat. */
+  /** The process warnings, deduplicated because each restart of an instance would repeat them. */
   readonly warnings: Map<string, unknown[]>
-  /** The watchdog has ended it although it had little CPU: the machine may only have been busy. */
+  /** The watchdog fired although little CPU was used, so the machine may just have been busy. */
   wasStarved: boolean
 }
 
-/** Without `watchdogMs`, a synchronous loop never ends. */
+/** Runs a seed. Without `watchdogMs`, nothing interrupts a synchronous endless loop. */
 export function execute(runtime: Runtime, watchdogMs: number | undefined): Promise<Execution> {
-  // Microtasks cannot be run from a microtask, and the test may have faked each kind of timer.
+  // Start from an I/O callback: a microtask cannot drain microtasks, and timers may be fakes.
   return new Promise((resolve) =>
     randomBytes(1, () => new Stretch(runtime).run(watchdogMs, resolve)),
   )
@@ -56,9 +56,9 @@ class Stretch implements Execution {
   readonly #imported = importedTimers()
   #microtasks = 0
   #sliceBeganAt = 0
-  /** By `realMs`. The watchdog strikes soon after it. */
+  /** A time shortly before the watchdog fires, on the `realMs` clock. */
   #lateAt = 0
-  /** The process whose chain was still running at that time. */
+  /** The process whose promise chain was still running at `#lateAt`. */
   #late: Process | null = null
   #isOver = false
   #stopBlocking: (() => void) | null = null
@@ -76,9 +76,9 @@ class Stretch implements Execution {
       while (!runtime.isOver) SLICE.runInContext(sandbox, timeout === undefined ? {} : { timeout })
     } catch (error) {
       this.#interrupted(error, timeout ?? 0)
-      // Node's stack of async contexts still has those of the interrupted code, which would end the
-      // process. Only an uncaught exception clears it.
-      // No microtasks run after it, so a result given at once would arrive inside the next seed.
+      // Node's async context stack still holds the interrupted code's contexts, which would crash
+      // the process. Only an uncaught exception clears it. No microtasks run after that exception,
+      // so defer the result, or it would arrive during the next seed.
       const later = () => randomBytes(1, () => done(this))
       realProcess.once('uncaughtException', putBack).once('uncaughtException', later)
       throw error
@@ -134,8 +134,8 @@ class Stretch implements Execution {
   }
 
   /**
-   * Only the watchdog can end a chain of promises. If it struck inside an async hook, Node would
-   * never change its hooks again. So the next promise waits for it in a hook of another kind.
+   * Only the watchdog can end a promise chain. If it fired inside an async hook, Node could never
+   * change its hooks again. The next promise therefore blocks in a V8 promise hook until it fires.
    */
   #blockPromises(): void {
     this.#stopBlocking ??= promiseHooks.onInit(block) as () => void
@@ -158,7 +158,7 @@ class Stretch implements Execution {
     const soon = (task: () => void) => void Promise.resolve().then(task)
     const tick = isFake(realProcess.nextTick) ? soon : realProcess.nextTick
     const nextTick = (task: () => void, ...values: unknown[]) => tick(guarded(task, values))
-    // Tables rely on the order of real ticks, unless they see this mark of a fake.
+    // Mark it as a fake (`isFake`), or the tables would rely on the order of real ticks.
     if (tick === soon) Object.assign(nextTick, { clock: null })
     const emitWarning = (...values: unknown[]) => this.warnings.set(String(values[0]), values)
     const exit = (code: unknown = 0): never => {
@@ -190,7 +190,7 @@ class Stretch implements Execution {
   }
 }
 
-/** The listeners of the test runner would fail the test for each. Returns what puts them back. */
+/** Replaces the test runner's handlers of uncaught errors. Returns a function to restore them. */
 function takeUncaught(listener: (error: unknown) => void): () => void {
   const emitter: NodeJS.EventEmitter = realProcess
   const before = UNCAUGHT.map((event) => [event, emitter.rawListeners(event)] as const)

@@ -1,18 +1,18 @@
-/** Finds the planned fault for an occasion, and keeps those that have struck. */
+/** Matches planned faults to events such as commits, and records those that were injected. */
 import type { World } from '../../sim/world.js'
 import type { Fault, Plan, Site } from './plan.js'
 
 export const isJob = (name: string): boolean => /^(job|cron) /.test(name)
 
 export class Faults {
-  /** Each with its occasion. */
+  /** The injected faults, each with the event that triggered it. */
   readonly struck: Fault[] = []
-  /** When the last of them is over. */
+  /** When the last injected fault ends. */
   endAt = 0
   readonly #world: World
   readonly #durationMs: number
   #waiting: readonly Fault[]
-  /** How many occasions each client, job or instance has had, by site. */
+  /** The number of events so far for each site and each client, job or instance. */
   readonly #counts = new Map<string, number>()
 
   constructor(world: World, { faults, durationMs }: Plan) {
@@ -21,10 +21,10 @@ export class Faults {
     this.#waiting = faults.filter(({ site }) => site !== 'time')
   }
 
-  /** `names` are the clients, jobs or instances whose occasion it is. */
+  /** Returns the fault to inject at this event, if any. `names` are the actors involved. */
   take(site: Site, names: readonly string[]): Fault | undefined {
     const { now } = this.#world
-    // A commit that conflicts does not count, since a shortened run has fewer conflicts.
+    // Count only successful commits, since a minimized run has fewer conflicts.
     const counted = site === 'before commit' ? 'after commit' : site
     const occasions = names.map((name) => {
       const count = this.#counts.get(`${counted} ${name}`) ?? 0

@@ -1,4 +1,4 @@
-/** One instance of the program: its processes one after the other, and what faults do to them. */
+/** One simulated instance of the application: its successive processes, and faults on them. */
 import { setMaxListeners } from 'node:events'
 import { Link } from './link.js'
 import { ObservedTables } from './observed.js'
@@ -9,29 +9,29 @@ import type { Version } from './settings.js'
 import { seconds } from './words.js'
 
 const TURN_MS = 0.01
-/** After a crash, and in a deploy. */
+/** The downtime after a crash, and during a deploy. */
 const RESTART_MS = 500
-/** A deploy kills a process that has not closed its tables by then. */
+/** A deploy kills a process that has not closed its tables within this time. */
 const STOP_MS = 30_000
 
-/** One start of an instance. */
+/** One incarnation of an instance, from its start until it exits. */
 export interface Life {
   readonly process: Process
   readonly link: Link
   db: ObservedTables | null
-  /** What the option `instance` has returned, once it has. */
+  /** The result of the `instance` option, or null until it has returned. */
   started: { readonly service: unknown } | null
   isStopping: boolean
-  /** Has the `signal` of the program. */
+  /** Controls the `signal` that the application receives. */
   readonly load: AbortController
-  /** Each ends an open call of a client, which gets no answer. */
+  /** One callback per pending client call, which ends that call without a response. */
   readonly calls: Set<() => void>
 }
 
 export class Instance {
   readonly name: string
   life: Life | null = null
-  /** It cannot reach the store until then. */
+  /** The instance cannot reach the store until this time. */
   cutUntil = 0
   readonly #seed: Seed
   readonly #clock = { offsetMs: 0 }
@@ -77,7 +77,7 @@ export class Instance {
     process.after(0, () => seed.runtime.as(process.main, run))
   }
 
-  /** `when` continues the sentence. */
+  /** Injects a fault. `when` is appended to its line in the trace. */
   strike({ kind, ms }: Fault, when: string): void {
     const tell = (what: string) =>
       this.#seed.runtime.tellFault(`${this.name} ${what} ${when}`.trim())
@@ -96,7 +96,7 @@ export class Instance {
     }
   }
 
-  /** `when` is for a fault without a delay. */
+  /** Injects a fault after its delay. `when` is used only if there is no delay. */
   strikeSoon(fault: Fault, when: string): void {
     const { life } = this
     if (fault.delayMs === 0) return this.strike(fault, when)
@@ -104,7 +104,7 @@ export class Instance {
     this.#seed.runtime.outside.process.after(fault.delayMs, strike, () => this.life === life)
   }
 
-  /** `more` continues the sentence. With null the caller tells the story. */
+  /** Starts an outage. `more` is appended to its trace line; null writes no line. */
   cut(ms: number, more: string | null): void {
     const { runtime } = this.#seed
     if (more !== null)
@@ -113,14 +113,14 @@ export class Instance {
     this.life?.link.disconnect()
   }
 
-  /** The signal is aborted in its own process, since the code of a dead or paused one must not run. */
+  /** Aborts the signal inside its process, since a dead or paused process must not run code. */
   endLoad(): void {
     const { life } = this
     life?.process.after(0, () => this.#seed.runtime.as(life.process.main, () => life.load.abort()))
     this.#clock.offsetMs = 0
   }
 
-  /** As a server that gets SIGTERM: it answers its open calls, and then closes the tables. */
+  /** Stops like a server on SIGTERM: finishes the pending calls, then closes the tables. */
   deploy(version: Version): void {
     const { runtime, faults } = this.#seed
     const { life } = this
@@ -143,7 +143,7 @@ export class Instance {
     runtime.outside.process.after(STOP_MS, end)
   }
 
-  /** Its process ends by itself, and is started again. `why` continues the sentence. */
+  /** Handles an exit of the process, and restarts it. `why` is appended to the trace line. */
   exit(why: string): void {
     const { runtime, faults } = this.#seed
     runtime.tell(`${this.name} ${why}`)

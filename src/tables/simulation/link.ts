@@ -1,4 +1,4 @@
-/** How one process reaches the store. The faults that wait for a commit strike here. */
+/** One simulated process's connection to the store. It injects the faults that target commits. */
 import { nextUint32, type RandomState } from '../../base/random.js'
 import { ClientError } from '../../client/errors.js'
 import { repeatOf, Txn } from '../../client/etcd/txn.js'
@@ -12,26 +12,26 @@ import type { Seed } from './seed.js'
 import type { Changes, Watcher } from './store.js'
 import { jobName, seconds } from './words.js'
 
-/** The default of an EtcdClient. */
+/** The default timeout of an EtcdClient. */
 const TIMEOUT_MS = 5_000
-/** A commit that was held up arrives so long after the end of the outage. */
+/** A delayed commit arrives this long after the end of the outage. */
 const LATE_MS = 500
 
 interface Exchange<T> {
   answer(result: T): void
-  /** The sender learns nothing until its timeout. */
+  /** Drops the response, so the sender waits until its timeout. */
   lose(): void
 }
 
 export class Link implements Source {
-  /** For each path that a function has just written: the client, job or instance that has called. */
+  /** The client, job or instance that last wrote each path, for attribution in the trace. */
   readonly authors = new Map<string, string>()
   readonly #seed: Seed
   readonly #process: Process
   /** Null for the checks, whose requests take no time and never fail. */
   readonly #instance: Instance | null
   readonly #random: RandomState
-  /** Each has the function that tells its reader of a broken connection. */
+  /** Maps each watcher to a function that notifies it of a broken connection. */
   readonly #watchers = new Map<Watcher, () => void>()
 
   constructor(seed: Seed, process: Process, instance: Instance | null) {
@@ -86,7 +86,7 @@ export class Link implements Source {
       deliver(() => answer(revision))
       if (signal.aborted || !this.#process.isAlive) return
       store.watchers.add(watcher)
-      // A reader heeds a broken connection only once it has seen the watch created.
+      // The feed ignores a disconnect until it has seen that the watch was created.
       this.#watchers.set(
         watcher,
         () => void created.then(() => deliver(() => this.#tell(onDisconnect))),
@@ -103,7 +103,7 @@ export class Link implements Source {
     }
   }
 
-  /** An outage begins, or the process has ended. */
+  /** Breaks all watches, because an outage has begun or the process has exited. */
   disconnect(): void {
     for (const [watcher, tell] of this.#watchers) {
       this.#seed.store.watchers.delete(watcher)
@@ -121,7 +121,7 @@ export class Link implements Source {
     return this.#seed.plan.hopMs * (0.5 + nextUint32(this.#random) / 2 ** 32)
   }
 
-  /** As a client does, it tries through an outage until its timeout. */
+  /** Like a real client, retries during an outage until the timeout. */
   #send<T>(timeoutMs: number, serve: (exchange: Exchange<T>) => void): Promise<T> {
     const { runtime } = this.#seed
     const endsAt = runtime.world.now + timeoutMs
@@ -168,7 +168,7 @@ export class Link implements Source {
       )
   }
 
-  /** A commit without an exchange has been given up by its sender. */
+  /** `exchange` is null if the sender has already given up on this commit. */
   #commit(request: TxnRequest, exchange: Exchange<TxnResponse> | null): void {
     const seed = this.#seed
     const { response, changes } = seed.store.commit(request, this.#process.wall)

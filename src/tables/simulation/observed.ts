@@ -1,4 +1,4 @@
-/** The tables of a simulated instance. They tell the story what the program asks of them. */
+/** The tables of a simulated instance. They record the application's calls in the trace. */
 import type * as api from '../api/api.js'
 import { hasKind } from '../api/errors.js'
 import type { CronOptions } from '../api/job-api.js'
@@ -23,13 +23,13 @@ export interface Attempt {
 }
 
 export class ObservedTables extends Database<Layout> {
-  /** Those whose handlers have not ended. */
+  /** The attempts whose handlers are still running. */
   readonly attempts = new Set<Attempt>()
   readonly #seed: Seed
   readonly #process: Process
   readonly #link: Link
   readonly #onAttempt: (name: string) => void
-  /** Of the function that is being called. */
+  /** The run of the transaction function that is being called. */
   #run: Run | null = null
 
   constructor(
@@ -110,14 +110,14 @@ export class ObservedTables extends Database<Layout> {
     }
   }
 
-  /** The tables draw random numbers too, which must not be those of the caller. */
+  /** Runs a call as the process's main actor, so that it uses none of the caller's randomness. */
   #call<R>(
     name: string,
     call: () => Promise<R>,
     lineOf: (whose: string, result: R) => string | null,
   ): Promise<R> {
     const { runtime } = this.#seed
-    // Real I/O has ended after the seed, and the program goes on.
+    // Real I/O can resume the application after the seed has ended. Stop it here.
     if (runtime.isOver) return new Promise(() => {})
     const [who, caller] = [this.#process.name, runtime.actor.name]
     const whose = caller === who ? '' : ` for ${caller}`
@@ -149,7 +149,7 @@ export class ObservedTables extends Database<Layout> {
   }
 
   #handling<T>(handler: Handler<T>, pathOfJob: (id: string) => string): Handler<T> {
-    // The tables refuse it.
+    // Pass an invalid handler through, so that the tables reject it.
     if (typeof handler !== 'function') return handler
     const { runtime } = this.#seed
     return async (data, job) => {
@@ -163,7 +163,7 @@ export class ObservedTables extends Database<Layout> {
           () => finish(observed),
           () => null,
         )
-        // As in the tables: it fails the attempt, and not the process.
+        // As in production, a failed `finish` fails the attempt, not the process.
         finished.catch(() => {})
         return finished
       }
@@ -187,7 +187,7 @@ export class ObservedTables extends Database<Layout> {
   }
 }
 
-/** The tables of `always`. They leave expiry to the instances, unless a check meets an overdue row. */
+/** The tables for `always`. They delete expired rows only when a check reads one. */
 export class CheckTables extends Database<Layout> {
   constructor(link: Link, layout: Layout, now: () => number) {
     super(link, layout, { onError() {} }, now)

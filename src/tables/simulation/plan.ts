@@ -1,11 +1,11 @@
-/** What a seed does: when its clients arrive, and its faults. A shortened run has a part of them. */
+/** Plans a seed: when its clients arrive, and its faults. A minimized run uses a subset. */
 import { chance, nextInt, pick, seededRandom, shuffled } from '../../base/random.js'
 import type { FaultKind, Settings } from './settings.js'
 
 /** Longer than the default timeout of a call, and than the default claim of a job. */
 const LONG_MS = [16_000, 25_000] as const
 
-/** Where a fault strikes. A random moment seldom meets a commit, so most faults wait for theirs. */
+/** Where a fault is injected. A random time rarely hits a commit, so most wait for an event. */
 export type Site =
   | 'time'
   | 'before commit'
@@ -18,24 +18,24 @@ export type Site =
 export interface Fault {
   readonly kind: FaultKind
   readonly site: Site
-  /** It strikes at the first occasion from this time on. */
+  /** The fault is injected at the first matching event from this time on. */
   readonly atMs: number
-  /** It waits for the commit of a job, or of anything else. Null takes both. */
+  /** Whether the fault targets a job's commit or any other commit. Null matches both. */
   readonly isOfJob: boolean | null
-  /** Of a fault at a time. Null is all of them. */
+  /** The target of a fault whose site is `time`. Null means all instances. */
   readonly instance: number | null
-  /** How long it lasts, or by how much a clock is wrong. */
+  /** The fault's duration, or the clock's offset. */
   readonly ms: number
-  /** A kill or pause comes so long after its occasion. */
+  /** The delay between the triggering event and a kill or pause. */
   readonly delayMs: number
-  /** The occasion at which it has struck. A shortened run waits for this one. */
+  /** The event that triggered the fault. A minimized run waits for the same event. */
   readonly occasion?: string
 }
 
 export interface Plan {
   readonly seed: number
   readonly durationMs: number
-  /** The mean time of a message. */
+  /** The mean one-way latency of a message. */
   readonly hopMs: number
   readonly clients: readonly { readonly number: number; readonly atMs: number }[]
   readonly faults: readonly Fault[]
@@ -54,7 +54,7 @@ export function planOf(seed: number, settings: Settings): Plan {
   const random = seededRandom(seed)
   const { durationMs, instances } = settings
   const int = (min: number, max: number) => nextInt(random, min, Math.floor(max))
-  // One kind of fault may hide what another would show, so most seeds lack some.
+  // One kind of fault may mask a bug that another would expose, so most seeds omit some kinds.
   const some = settings.faults.filter(() => chance(random, 0.5))
   const kinds = some.length > 0 ? some : settings.faults
 
@@ -75,7 +75,7 @@ export function planOf(seed: number, settings: Settings): Plan {
   const count = kinds.length === 0 ? 0 : int(2, 8)
   const faults = Array.from({ length: count }, () => faultOf(pick(random, kinds)))
 
-  // Clients that arrive together find races.
+  // Clients that arrive together expose races.
   const together = pick(random, [0.2, 0.5, 0.8])
   const times: number[] = []
   while (times.length < settings.clients) {

@@ -1,4 +1,4 @@
-/** Stops what cannot happen in simulated time, before it reaches a server, a file or a process. */
+/** Blocks real I/O during a simulation, before it reaches a server, a file or a process. */
 import childProcess from 'node:child_process'
 import crypto from 'node:crypto'
 import fs from 'node:fs'
@@ -10,7 +10,7 @@ const FAKE = 'Put a fake into `outside`, and pass that to the program'
 const LOGGER = 'If that is a logger, let it write to console.log, or turn it off'
 const SYNCHRONOUS = 'Use its synchronous form, or a fake in `outside`'
 
-/** The resources of async_hooks that show I/O by a function which is not replaced, or was kept. */
+/** The async_hooks resources that reveal I/O through an unpatched or saved function. */
 export const REAL_RESOURCES: ReadonlyMap<string, string> = new Map([
   ...['FSREQCALLBACK', 'FSREQPROMISE', 'FSEVENTWRAP', 'STATWATCHER'].map(
     (type) => [type, 'uses a file'] as const,
@@ -22,7 +22,7 @@ export const REAL_RESOURCES: ReadonlyMap<string, string> = new Map([
   ['WORKER', 'starts a thread'],
 ])
 
-/** Ends the seed. The error that it returns has the stack of the call. */
+/** Fails the seed. The returned error has the stack of the offending call. */
 export function refuse(runtime: Runtime, what: string, advice = FAKE): Error {
   const cause = new Error(`the program ${what}`)
   const text = `${runtime.actor.process.name} ${what}, which cannot happen in simulated time. ${advice}`
@@ -34,7 +34,7 @@ export function refuseRealIo(runtime: Runtime, replacements: Replacements): void
   const throwing = (what: string, advice?: string) => (): never => {
     throw refuse(runtime, what, advice)
   }
-  // A loop that catches a rejection would try again without end.
+  // Hang instead of rejecting, because a loop that catches the rejection would retry forever.
   const hanging = (what: string, advice?: string) => (): Promise<never> => {
     refuse(runtime, what, advice)
     return new Promise(() => {})
@@ -42,7 +42,7 @@ export function refuseRealIo(runtime: Runtime, replacements: Replacements): void
   const each = (target: object, names: string[], make: (name: string) => unknown) =>
     replacements.set(target, Object.fromEntries(names.map((name) => [name, make(name)])))
 
-  // Node opens these at their first use.
+  // Node opens these streams lazily, so access them before sockets are patched.
   const terminals: unknown[] = [process.stdout, process.stderr]
   const { write } = net.Socket.prototype
   replacements.set(net.Socket.prototype, {

@@ -1,4 +1,4 @@
-/** Replaces properties, and puts back exactly what was there: also a fake of the test, or nothing. */
+/** Patches properties, and restores exactly what was there before, even a test's own fake. */
 
 export class Replacements {
   readonly #before: [object, string, PropertyDescriptor | undefined][] = []

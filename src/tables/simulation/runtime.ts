@@ -1,16 +1,16 @@
-/** The processes of a seed in simulated time, and on whose behalf code runs. */
+/** The simulated processes of a seed, and the actor on whose behalf code is running. */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { type RandomState, seededRandom } from '../../base/random.js'
 import { World } from '../../sim/world.js'
 import type { SimulationFailure } from './api.js'
 import { type Details, Story } from './story.js'
 
-/** More within a simulated second mean that a loop never waits. */
+/** More events than this in one simulated second indicate a loop that never waits. */
 const EVENTS_PER_SECOND_MAX = 200_000
 
 /**
- * A client, a call, an attempt of a job, or the rest of a process. Each has its own random numbers,
- * so it does the same in a shortened run, which lacks most of the others.
+ * A client, call, job attempt, or the rest of a process. Each has its own random generator, so it
+ * behaves the same in a minimized run that omits most other actors.
  */
 export interface Actor {
   readonly process: Process
@@ -20,7 +20,7 @@ export interface Actor {
 
 export interface Failure {
   readonly reason: SimulationFailure
-  /** A sentence without the seed. */
+  /** The description, without the seed's number. */
   readonly text: string
   readonly cause?: unknown
 }
@@ -28,18 +28,17 @@ export interface Failure {
 export class Runtime {
   readonly world: World
   readonly story = new Story()
-  /** Has the clients, the store, the faults and the checks. It never fails. */
+  /** The actor that runs the clients, the store, the faults and the checks. It never fails. */
   readonly outside: Actor
-  /** The first one. It ends the run. */
+  /** The first failure, which ends the run. */
   failure: Failure | null = null
   isOver = false
-  /** Gets what nothing has caught. */
+  /** Receives uncaught errors. */
   onUncaught = (_error: unknown, _actor: Actor): void => {}
-  /** Gets a call of `process.exit`. */
+  /** Receives calls of `process.exit`. */
   onExit = (_code: unknown, _actor: Actor): void => {}
   readonly #startAt: number
   readonly #actors = new AsyncLocalStorage<Actor>()
-  /** Of the current event. */
   #process: Process
   #hasEntered = false
   #second = { endsAt: 0, events: 0 }
@@ -55,19 +54,19 @@ export class Runtime {
     return this.#actors.getStore() ?? this.#process.main
   }
 
-  /** The process of the current event, also if its code was interrupted. */
+  /** The process of the current event, even if its code was interrupted. */
   get process(): Process {
     return this.#process
   }
 
   readonly trueNow = (): number => Math.floor(this.#startAt + this.world.now)
 
-  /** Returns a process of the test: its clock is right, and its turns take no time. */
+  /** Returns a process for test code: it has no clock skew, and its turns take no time. */
   processOf(name: string): Process {
     return new Process(this, name, { offsetMs: 0 }, 0)
   }
 
-  /** The same `id` gives the same numbers. */
+  /** Returns a random generator that depends only on the seed and `id`. */
   randomOf(id: string): RandomState {
     let hash = this.world.seed | 0
     for (let at = 0; at < id.length; at++) hash = Math.imul(hash ^ id.charCodeAt(at), 0x01000193)
@@ -91,7 +90,7 @@ export class Runtime {
     this.isOver = true
   }
 
-  /** Runs the next event. Returns whether code of a process has run, which may have left microtasks. */
+  /** Runs the next event. Returns true if it ran a process's code, which may leave microtasks. */
   step(): boolean {
     const { world } = this
     this.#hasEntered = false
@@ -158,7 +157,7 @@ export class Process {
     return { process: this, name, random: this.#runtime.randomOf(id) }
   }
 
-  /** The task waits for the end of a pause, and is dropped if the process has ended. */
+  /** Schedules a task. It is delayed by a pause, and dropped if the process has exited. */
   after(ms: number, task: () => void, isDue?: () => boolean): void {
     const { world } = this.#runtime
     const arrive = (): void => {
@@ -173,7 +172,7 @@ export class Process {
     return new Promise((resolve) => this.after(ms, resolve))
   }
 
-  /** For whole ms, since the world rounds its times and would never reach the end of the pause. */
+  /** Rounds up to whole ms, since the world rounds its times and would otherwise never resume. */
   pause(ms: number): void {
     this.pausedUntil = Math.max(this.pausedUntil, this.#runtime.world.now + Math.ceil(ms))
   }

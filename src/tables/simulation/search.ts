@@ -1,4 +1,4 @@
-/** Runs the seeds of `simulateTables`, and makes an error of the first that fails. */
+/** Runs the seeds of `simulateTables`, and reports the first failing one as an error. */
 import { createRequire } from 'node:module'
 import type { Layout } from '../api/api.js'
 import type { SimulationError, SimulationReport } from './api.js'
@@ -9,11 +9,11 @@ import { Seed } from './seed.js'
 import { type Settings, settingsOf } from './settings.js'
 import { shorten } from './shorten.js'
 
-/** The first is below the five seconds that Vitest and Jest give a test. The others are for a busy machine. */
+/** The first is below Vitest's and Jest's 5 s test timeout. The others are for a busy machine. */
 const WATCHDOGS_MS = [3_000, 15_000, 60_000]
-/** One of so many seeds runs twice, to see that it repeats. */
+/** One in this many seeds runs twice, to check that it is deterministic. */
 const REPEATED = 25
-/** A seed with the default options has a few thousand. */
+/** Warn above this many events per seed. The default options cause a few thousand. */
 const EVENTS_USUAL_MAX = 100_000
 const HEAVY =
   'simulateTables: the program does so much that each seed takes seconds. Let its loops sleep, or lower `durationMs`'
@@ -67,7 +67,7 @@ function runnerOf(settings: Settings): (plan: Plan) => Promise<Seed> {
   return run
 }
 
-/** A breakpoint is no endless loop. */
+/** Under a debugger the watchdog is disabled, since a breakpoint is not an endless loop. */
 function isDebugged(): boolean {
   if (!process.features.inspector) return false
   return createRequire(process.execPath)('node:inspector').url() !== undefined
@@ -107,7 +107,7 @@ async function explain(failed: Seed, failure: Failure, run: (plan: Plan) => Prom
 const headed = (heading: string, lines: readonly string[]): string[] =>
   lines.length === 0 ? [] : [[heading, ...lines].join('\n')]
 
-/** Runs the seed again, and returns where it goes another way. */
+/** Runs the seed again, and returns the first difference between the two runs, if any. */
 async function differenceOf(
   seed: Seed,
   run: (plan: Plan) => Promise<Seed>,
@@ -134,7 +134,7 @@ function errorOf({ plan, runtime }: Seed, failure: Failure, paragraphs: string[]
   const where = reason === 'NothingTested' ? 'simulateTables' : `seed ${plan.seed}`
   const message = [`${where}: ${text}`, ...paragraphs].join('\n\n')
   const error = new Error(message, cause === undefined ? {} : { cause })
-  // Test runners print each enumerable property, and the message has these already.
+  // Not enumerable, because test runners would print them, and the message has them already.
   const values = {
     name: 'SimulationError',
     kind: 'SimulationFailed',

@@ -1,4 +1,4 @@
-/** One run of a plan: the setup, clients and faults, the time to settle, and the checks. */
+/** Runs one seed's plan: the setup, the clients and faults, a settling period, and the checks. */
 import { setMaxListeners } from 'node:events'
 import type { Layout } from '../api/api.js'
 import { messageOf } from '../api/errors.js'
@@ -17,9 +17,9 @@ import type { Settings } from './settings.js'
 import { SimulatedStore } from './store.js'
 import { errorOf, jobName, seconds } from './words.js'
 
-/** How long the program may take to end something, once no fault is in its way. */
+/** How long the application may take to finish something, once the faults have ended. */
 const WAIT_MS_MAX = 600_000
-/** A busy program gets less: as many events as it has had, and at least these and this time. */
+/** A busy application may only double its event count, subject to these two minimums. */
 const WAIT_EVENTS_MIN = 50_000
 const BUSY_MS_MIN = 30_000
 const POLL_INTERVAL_MS = 1_000
@@ -36,10 +36,10 @@ export class Seed {
   readonly faults: Faults
   readonly instances: readonly Instance[]
   readonly counts = { commits: 0, calls: 0, attempts: 0 }
-  /** By path: what the last attempt of a job has thrown. */
+  /** The exception of each job's last attempt, by path. */
   readonly thrown = new Map<string, unknown>()
   readonly #attempts = new Map<string, number>()
-  /** Those that have not ended. */
+  /** The clients that are still running. */
   readonly #clients = new Set<Client>()
   readonly #load = new AbortController()
   #outside: unknown
@@ -69,7 +69,7 @@ export class Seed {
     return { name, outside: this.#outside, signal, draw: drawOf(runtime), trueNow: runtime.trueNow }
   }
 
-  /** Returns how often this job has begun, which its `attempt` does not say after a deploy. */
+  /** Returns how often this job has started. Its `attempt` omits starts that a deploy cut off. */
   countAttempt(job: string): number {
     this.counts.attempts++
     this.#attempts.set(job, (this.#attempts.get(job) ?? 0) + 1)
@@ -81,7 +81,7 @@ export class Seed {
     void this.#checkAlways()
   }
 
-  /** An outage may end a client or a process. Any other error is a fault of the program. */
+  /** An error from an outage may end a client or process. Any other error is an application bug. */
   uncaught(error: unknown, { process, name }: Actor): void {
     const { kind, code } = Object(error)
     const isOutage = kind === 'Unavailable' || kind === 'Indeterminate'
@@ -94,7 +94,7 @@ export class Seed {
     else if (process.isAlive) this.#fail(`${instance?.name ?? name} has thrown`, error)
   }
 
-  /** A job would only be tried again, and a client might catch it. */
+  /** Fails the seed on an assertion error, which a job retry or a client could otherwise hide. */
   failIfAssertion(error: unknown, where: string): void {
     const isAssertion = Object(error).name === 'AssertionError' || 'matcherResult' in Object(error)
     if (isAssertion) this.#fail(`${where} has thrown`, error)
@@ -148,7 +148,7 @@ export class Seed {
       await this.#withTables('atEnd', (next ?? first).layout, (db) =>
         program.atEnd?.(db, this.#outside),
       )
-    // A check that it has forgotten to await still counts.
+    // Wait briefly, so that a check that `atEnd` forgot to await still counts.
     await runtime.outside.process.sleep(POLL_INTERVAL_MS)
     runtime.isOver = true
   }
@@ -157,11 +157,11 @@ export class Seed {
     const { runtime, faults, store, settings, instances } = this
     const { world } = runtime
     const sleep = (ms: number) => runtime.outside.process.sleep(ms)
-    // A program that crashes at each start moves the end of the faults on without end.
+    // Limit the wait: an application that crashes at each start keeps postponing `faults.endAt`.
     const limit = Math.max(world.now, faults.endAt) + Math.max(WAIT_MS_MAX, settings.settleMs)
     const starting = () => instances.find(({ life }) => !life?.started || life.isStopping)
     const [from, eventsMax] = [world.now, world.events + Math.max(world.events, WAIT_EVENTS_MIN)]
-    // A loop that never sleeps would take minutes of real time to get there.
+    // Also limit the events: a loop that never sleeps would need minutes of real time.
     const isLate = () =>
       world.now >= limit || (world.events > eventsMax && world.now > from + BUSY_MS_MIN)
     while (!isLate() && (this.#clients.size > 0 || starting())) await sleep(POLL_INTERVAL_MS)
@@ -194,7 +194,7 @@ export class Seed {
       if (folderOf(path) !== CRONS) this.#left(path, job)
   }
 
-  /** A fake may refuse a job on purpose, and `atEnd` may want to find one waiting. */
+  /** A leftover job is normally just a warning: a fake may reject it, or `atEnd` may expect it. */
   #left(path: string, { error, attempts }: StoredJob): void {
     const thrown = this.thrown.get(path)
     if (['TypeError', 'ReferenceError'].includes(Object(thrown).name))
@@ -229,7 +229,7 @@ export class Seed {
     this.#clients.delete(client)
   }
 
-  /** Its reads take no time, so it sees the revision of the commit that has called it. */
+  /** The check's reads take no simulated time, so it sees the commit that triggered it. */
   async #checkAlways(): Promise<void> {
     const checks = this.#checks
     if (checks === null) return
@@ -238,7 +238,7 @@ export class Seed {
     await this.#step('always', () => runtime.as(runtime.outside, read))
   }
 
-  /** Calls an option that no fault strikes. It never returns if that fails. */
+  /** Runs a callback such as `setup`, without faults. Never resolves if the callback fails. */
   #step(name: string, call: () => unknown): Promise<void> {
     let isOpen = true
     const waitMs = WAIT_MS_MAX + this.settings.settleMs
@@ -284,7 +284,7 @@ export class Seed {
   }
 }
 
-/** An index of the new version must not exist before its deploy. */
+/** Merges both layouts, but omits the new version's indexes, which must wait for the deploy. */
 function bothLayouts({ first, next }: Settings): Layout {
   const added = Object.entries(next?.layout ?? {}).map(([name, { kind, schema }]) => [
     name,

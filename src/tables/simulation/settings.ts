@@ -1,7 +1,7 @@
-/** The options of `simulateTables`, checked and with their defaults. */
+/** Validates the options of `simulateTables`, and applies their defaults. */
 import { inspect, types } from 'node:util'
 import type { Layout, Tables, View } from '../api/api.js'
-// Not from errors.js: with all of the tables, the bundler has no reason to split their files.
+// Import from index.js, not errors.js, or the bundler would split the tables into chunks.
 import { TablesError } from '../index.js'
 import { checkLayout } from '../layout.js'
 import type { SimulatedFaults, SimulationContext } from './api.js'
@@ -10,7 +10,7 @@ export type FaultKind = keyof SimulatedFaults
 export const FAULT_KINDS = ['kills', 'pauses', 'lostAnswers', 'outages', 'clocks'] as const
 
 const FUNCTIONS = ['outside', 'setup', 'instance', 'client', 'always', 'atEnd']
-/** The default, the least and the most. */
+/** The default, minimum and maximum of each numeric option. */
 const NUMBERS = {
   seeds: [100, 1, 1e9],
   firstSeed: [1, 0, 1e15],
@@ -97,7 +97,7 @@ function versionOf(name: string, layout: unknown, instance: unknown): Version {
   return { layout, instance } as Version
 }
 
-/** A misspelt check would never run, so it is refused. */
+/** Rejects unknown options, because a misspelt check would silently never run. */
 function objectOf(name: string, value: unknown, known: readonly string[]): Given {
   if (typeof value !== 'object' || value === null) throw invalid(name, 'an object', value)
   const unknown = Object.keys(value).find((key) => !known.includes(key))

@@ -1,9 +1,9 @@
-/** Leaves clients and faults out of a failed run, as long as it fails in the same way. */
+/** Minimizes a failing run: removes clients and faults as long as it fails in the same way. */
 import type { Plan } from './plan.js'
 import type { Failure } from './runtime.js'
 import type { Seed } from './seed.js'
 
-/** Counted in events and not in time, so that a seed always gives the same story. */
+/** The budget is in events, not in time, so that a seed always produces the same trace. */
 const EVENTS_MAX = 150_000
 const RUNS_MAX = 100
 
@@ -27,14 +27,14 @@ export async function shorten(failed: Seed, run: (plan: Plan) => Promise<Seed>):
         if (kept.length > 0 || list === 'faults') await fails({ [list]: kept })
       }
   }
-  // From here on each fault waits for the commit that it has struck, whatever else is left out.
+  // Pin each fault to the event that it hit, so that removing other things does not move it.
   await fails({ faults: failed.faults.struck })
   for (let before = -1; before !== sizeOf(best.plan); ) {
     before = sizeOf(best.plan)
     await thin('faults')
     await thin('clients')
   }
-  // Instances that make their own load do less in a shorter time.
+  // If the instances generate their own load, reduce it by shortening the run.
   if (best.plan.clients.length === 0 && best.plan.deploys.length === 0) {
     const lastMs = best.runtime.story.lines.findLast(({ isFault }) => isFault)?.atMs ?? 0
     for (let moreMs = 1; lastMs + moreMs < best.plan.durationMs; moreMs *= 4)
@@ -45,7 +45,7 @@ export async function shorten(failed: Seed, run: (plan: Plan) => Promise<Seed>):
 
 const sizeOf = ({ clients, faults }: Plan): number => clients.length + faults.length
 
-/** The same check with other numbers is the same failure. */
+/** Returns a failure's signature. The same check with different numbers is the same failure. */
 function signOf(failure: Failure | null): string | null {
   if (failure === null) return null
   const frames = String(Object(failure.cause).stack).match(/^\s+at .*/gm) ?? []

@@ -1,4 +1,4 @@
-/** The store of a seed. It tells what each commit changes, and knows which jobs are left. */
+/** The simulated store. It reports what each commit changes, and which jobs are left. */
 import type { WatchBatch } from '../../client/etcd/watch.js'
 import type { RequestOp, TxnRequest, TxnResponse } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import type { Version } from '../../machine/kv/version.js'
@@ -65,7 +65,7 @@ export class SimulatedStore extends MemorySource {
     return jobOf(this.#texts.get(path))
   }
 
-  /** Returns those that are due, run, or wait for another attempt. A cron always has a next run. */
+  /** Returns the jobs that are due, running or awaiting a retry. Idle cron jobs do not count. */
   jobsLeft(now: number): [path: string, job: StoredJob][] {
     return [...this.#texts].flatMap(([path, text]): [string, StoredJob][] => {
       const job = isJobText(text) ? jobOf(text) : {}

@@ -1,22 +1,22 @@
-/** What has happened in a run, and the part of it that a failure shows. */
+/** The trace of a run, and the selection of the lines to show for a failure. */
 
-/** A story of this length is shown whole. */
+/** A trace of up to this many lines is shown in full. */
 const SHORT = 12
 const LINES_MAX = 24
-/** Of a long story, so many last lines are always shown. */
+/** The number of final lines that are always shown. */
 const LAST_LINES = 3
 const COLUMNS = { wrap: 120, cut: 180 }
 const CHANGES_MAX = 6
 const INDENT = `\n${' '.repeat(14)}`
 const UUID = /\b([\da-f]{8})-[\da-f]{4}-[\da-f]{4}-[\da-f]{4}-[\da-f]{12}\b/g
-/** Clients, jobs, keys and values: what two lines may have in common. */
+/** Matches the names that two lines may share: clients, jobs, keys and values. */
 const NAMES = /client \d+|[\w@.:-]*\w/g
 
 export interface Details {
   readonly isFault?: boolean
-  /** Of a commit. */
+  /** The changes, if the line describes a commit. */
   readonly changes?: readonly string[]
-  /** The line only says that these jobs begin their first attempt, or end. */
+  /** Set if the line only reports the first attempt or the completion of these jobs. */
   readonly plainJobs?: readonly string[]
 }
 
@@ -49,7 +49,7 @@ export class Story {
   }
 }
 
-/** Leaves out the jobs that have run once, written nothing, and met no fault. */
+/** Omits the jobs that ran once, wrote nothing, and were not hit by a fault. */
 function withoutPlainJobs(lines: readonly Line[]): Line[] {
   const others = lines.flatMap(({ text, plainJobs }) => (plainJobs ? [] : text)).join('\n')
   const struck = lines.flatMap(({ isFault }, at) => (isFault && lines[at - 1]?.plainJobs) || [])

@@ -1,4 +1,4 @@
-/** Node's timers and clocks in simulated time. Each belongs to the process whose code calls it. */
+/** Node's timers and clocks in simulated time. A timer belongs to the process that created it. */
 import { AsyncResource } from 'node:async_hooks'
 import hooks from 'node:perf_hooks'
 import timers, * as timersByImport from 'node:timers'
@@ -26,7 +26,7 @@ export interface TimerRuntime {
 type Task = (...values: unknown[]) => void
 type Options = { readonly signal?: AbortSignal | undefined }
 
-/** As in Node: whole ms, and one for all that is out of range. */
+/** As in Node, delays are whole ms, and a delay that is out of range becomes 1 ms. */
 const delayOf = (ms: unknown): number =>
   Number(ms) >= 1 && Number(ms) <= TIMER_MS_MAX ? Math.trunc(Number(ms)) : 1
 
@@ -38,7 +38,7 @@ class Timer {
   readonly #numbered: Timer[]
   /** Keeps the AsyncLocalStorage of its creator. */
   readonly #scope = new AsyncResource('quorate.timer')
-  /** Events of earlier rounds do nothing, and a cleared timer has none. */
+  /** Incremented by `refresh`, which invalidates earlier events. Null once the timer is cleared. */
   #round: number | null = 0
   #hasRef = true
 
@@ -120,7 +120,7 @@ export function replaceTimers(runtime: TimerRuntime, replacements: Replacements)
         yield await wait(Math.max(0, at - process.now), value, options)
     },
   }
-  // The program may also clear a timer that is older than the seed.
+  // The application may also clear a real timer that was created before the seed.
   const clearing = (before: (timer: never) => void) => (timer: unknown) => {
     const own = typeof timer === 'object' ? timer : numbered[Number(timer) - 1]
     if (own instanceof Timer) own.close()
@@ -157,7 +157,7 @@ export function replaceTimers(runtime: TimerRuntime, replacements: Replacements)
   })
 }
 
-/** Returns the exports of each module of timers, with the functions that an `import` has of them now. */
+/** Returns each timer module's exports, with the functions that an `import` currently sees. */
 export function importedTimers(): [exports: object, imported: Record<string, unknown>][] {
   const functionsOf = (all: object) =>
     Object.fromEntries(Object.entries(all).filter(([name]) => /^(set|clear)/.test(name)))
@@ -172,7 +172,7 @@ function abortError(cause: unknown): Error {
   return Object.assign(error, { name: 'AbortError', code: 'ABORT_ERR' })
 }
 
-/** What Node keeps in a Timeout or an Immediate. */
+/** The internal fields of Node's Timeout and Immediate. */
 export interface RealTimer {
   readonly _destroyed: boolean
   readonly _idleTimeout?: number
@@ -185,8 +185,8 @@ export interface RealTimer {
 }
 
 /**
- * Moves a real timer into simulated time. A module gets one if it has kept Node's function, as
- * `const { setTimeout } = require('node:timers/promises')` does. It cannot fire during a seed.
+ * Moves a real timer, which cannot fire during a seed, into simulated time. A module creates one if
+ * it saved Node's function, as `const { setTimeout } = require('node:timers/promises')` does.
  */
 export function adopt({ actor: { process } }: TimerRuntime, timer: RealTimer): void {
   const scope = new AsyncResource('quorate.timer')
@@ -204,7 +204,7 @@ export function adopt({ actor: { process } }: TimerRuntime, timer: RealTimer): v
 export function replaceClocks(runtime: TimerRuntime, replacements: Replacements): void {
   const wall = () => runtime.actor.process.wall
   const now = () => runtime.actor.process.now
-  // A proxy, so that older dates are instances of it, and its dates are ordinary ones afterwards.
+  // Use a proxy, so that `instanceof` holds for dates created before, during and after the seed.
   const proxy: DateConstructor = new Proxy(Date, {
     construct: (Before, values, made) =>
       Reflect.construct(

@@ -1,4 +1,4 @@
-/** Rows, jobs and values as a story names them. */
+/** Formats rows, jobs and values for a simulation's trace. */
 import { inspect } from 'node:util'
 import { messageOf } from '../api/errors.js'
 import { jobOf } from '../format/jobs.js'
@@ -23,7 +23,7 @@ export function errorOf(error: unknown): string {
   return typeof message === 'string' ? `${kind ?? name}: ${message}` : messageOf(error)
 }
 
-/** Whether it is a row, a job or a cron, and no timer, entry of an index or mark. */
+/** True for a row, job or cron job, and false for a timer, index entry or mark. */
 export function isVisible(path: string): boolean {
   const folder = folderOf(path)
   return !folder.includes('~') || folder === CRONS || folder.endsWith(DEAD)
@@ -43,11 +43,11 @@ export const isJobText = (text: string | undefined): boolean => text?.startsWith
 
 export interface Change {
   readonly text: string
-  /** The tables have made it by themselves. */
+  /** The library made the change automatically, as with expiry. */
   readonly isRoutine: boolean
 }
 
-/** Returns null for a claim, and for what else would only lengthen a story. */
+/** Describes a change. Returns null for claims and other noise that the trace omits. */
 export function changeOf(
   path: string,
   before: string | undefined,

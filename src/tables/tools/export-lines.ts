@@ -1,4 +1,4 @@
-/** The lines of an export (docs/tables/tools.md): what a stored key becomes, and what a line stores. */
+/** Converts between stored keys and the JSON lines of an export (docs/tables/tools.md). */
 import { inspect } from 'node:util'
 import type { Key } from '../api/api.js'
 import { type Place, TablesError } from '../api/errors.js'
@@ -16,13 +16,13 @@ export const EXPORT = { format: 'quorate-tables', version: 1 } as const
 
 type Members = Readonly<Record<string, unknown>>
 
-/** `name` is that of the table or queue. */
+/** A key and value to export or import. `name` is its table or queue. */
 export interface Stored {
   readonly type: 'rows' | 'jobs' | 'crons' | 'once'
   readonly name?: string
   readonly path: string
   readonly text: string
-  /** Of a job that is not dead: its place among those of its millisecond. */
+  /** For a job that is not dead, its position among the jobs due in the same millisecond. */
   readonly order?: number
 }
 
@@ -36,7 +36,7 @@ const OF_ROW = ['row', 'dates', 'expires']
 const OF_JOB = ['due', 'data', 'attempts', 'error', 'claim', 'lost', 'cutOff', 'behind', 'order']
 const OF_DEAD = ['dead', 'expires', 'data', 'attempts', 'error', 'failed', 'stack', 'claim']
 
-/** Returns null for a key or value of another tool, which no program could read. */
+/** Returns null for a key or value from another tool, which no application could read. */
 export function lineOf({ type, name, path, text, order }: Stored): Members | null {
   const members = membersOf(text)
   const dead = folderOf(path) !== (name ?? CRONS) && { dead: true }
@@ -55,7 +55,7 @@ export function lineOf({ type, name, path, text, order }: Stored): Members | nul
   }
 }
 
-/** Throws a TablesError that says what is wrong. */
+/** Parses and validates a line. Throws a TablesError if it is invalid. */
 export function parseLine(value: unknown): Line {
   const line: Members = isPlainObject(value) ? value : {}
   if ('index' in line && 'table' in line && !('row' in line)) {
@@ -105,7 +105,7 @@ export function parseLine(value: unknown): Line {
   )
 }
 
-/** Returns a plain object as a row, whose key is in these fields. Throws a TablesError. */
+/** Converts a plain object to a row, using `fields` as its key. Throws a TablesError. */
 export function parseObject(row: unknown, table: string, fields: readonly string[]): Stored {
   const parts = fields.map((field) => {
     const part = fieldOf(Object(row), field)
@@ -129,7 +129,7 @@ function rowOf(table: string, key: Key, line: Members): { path: string; text: st
   return { path, text: textOfEdit(line as unknown as RowEdit, undefined, { table, key }) }
 }
 
-/** Returns whether it is dead. */
+/** Validates the properties of a job's line, and returns whether the job is dead. */
 function requireJob(line: Members, naming: readonly string[], place: Place): boolean {
   const isDead = line.dead === true
   const needed = [...naming, 'data', ...(isDead ? ['attempts', 'error'] : [])]
@@ -153,12 +153,12 @@ function jobOf(line: Members, place: Place): { text: string; order?: number } {
       throw invalid(`${name} must be a string`, place)
   const times = ['due', 'expires', 'failed'].filter((name) => name in members)
   const timed = Object.fromEntries(times.map((name) => [name, timeOf(name, members[name], place)]))
-  // The time of the timer has to be the first property.
+  // `due` or `expires` must be the first property.
   const text = JSON.stringify({ due: undefined, expires: undefined, ...members, ...timed })
   return dead === true ? { text } : { text, order: Number(order) }
 }
 
-/** A misspelt `expires` would make a row last for ever. */
+/** Also rejects unknown properties: a misspelt `expires` would make a row permanent. */
 function requireMembers(
   line: Members,
   needed: readonly string[],

@@ -1,4 +1,4 @@
-/** Writes tables as JSON lines, all of one revision. It keeps one page in memory. */
+/** Exports a consistent snapshot of the tables as JSON lines, holding one page in memory. */
 import type { EtcdClient } from '../../client/etcd/client.js'
 import { CRONS, deadOf, dueOf, ONCE } from '../format/paths.js'
 import { isOverdue, timerOf } from '../format/timers.js'
@@ -9,7 +9,7 @@ import { Past } from './past.js'
 
 export interface Totals extends Record<Stored['type'], number> {
   indexes: number
-  /** Rows and dead jobs whose time is over are left out. */
+  /** The number of expired rows and dead jobs, which are skipped. */
   expired: number
 }
 
@@ -23,17 +23,17 @@ export const noTotals = (): Totals => ({
 })
 
 export interface ExportOptions {
-  /** Tables and queues. Default: all, with the crons and the results of `once`. */
+  /** The tables and queues to export. Default: all, plus cron jobs and the results of `once`. */
   readonly only?: readonly string[] | undefined
-  /** For each request. */
+  /** The timeout of each request. */
   readonly timeoutMs: number
-  /** It is counted up. */
+  /** The export increments these counters. */
   readonly totals: Totals
-  /** Receives the path of a value that another tool has stored, and that is left out. */
+  /** Called with the path of each skipped value that another tool has stored. */
   onForeign(path: string): void
 }
 
-/** Yields whole lines. The last says that the export is complete. */
+/** Yields whole lines. The last line marks the export as complete. */
 export async function* exportTables(
   { store }: Inspector,
   client: Pick<EtcdClient, 'watch'>,

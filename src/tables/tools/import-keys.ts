@@ -1,4 +1,4 @@
-/** Checks the keys of an import: that none is repeated, and that they are like those of their table. */
+/** Checks an import's keys for duplicates, and for types that differ from the table's keys. */
 import { createHash } from 'node:crypto'
 import type { CallOptions, Key } from '../api/api.js'
 import type { Inspector } from './inspector.js'
@@ -7,12 +7,12 @@ import type { Inspector } from './inspector.js'
 const [HASH_WORDS, SLOT_WORDS] = [3, 5]
 const FIRST_SLOTS = 1_024
 const LOAD_MAX = 0.75
-/** Their slots take 160 MiB. Later keys are still compared with these, but not with each other. */
+/** Their slots take 160 MiB. Later keys are compared with these, but not with each other. */
 export const SEEN_KEYS_MAX = 6_000_000
 
 export interface ObjectPosition {
   readonly line: number
-  /** From 1 on. A whole array may be on one line. */
+  /** The object's number, starting at 1. One line can hold a whole array of objects. */
   readonly object: number
 }
 
@@ -73,7 +73,7 @@ export async function sampleKeys(
   return samples
 }
 
-/** Returns how the key differs from all of the others, or null. */
+/** Returns a message if the key's type matches none of the other keys, and otherwise null. */
 export function keyMismatchOf(key: Key, others: readonly Key[]): string | null {
   const [other] = others
   if (other === undefined || others.some((one) => isLike(key, one))) return null

@@ -1,6 +1,6 @@
 /**
- * Writes the lines of an export, in batches. A line replaces what has its key, and one that is stored
- * already is not written again. Indexes are added last, as a program adds them to a table with rows.
+ * Imports the lines of an export in batches. A line replaces the value with the same key, unless it
+ * is identical. Indexes are added last, as when an application adds them to an existing table.
  */
 import type { CallOptions } from '../api/api.js'
 import { messageOf, TablesError } from '../api/errors.js'
@@ -19,7 +19,7 @@ import { type Inspector, refuseKind, requireAddable } from './inspector.js'
 import type { Overview } from './inspector-api.js'
 import { keptDates } from './shown-rows.js'
 
-/** The number of a line, or the place of a plain object. */
+/** A line number, or the position of a plain object in the input. */
 export type Position = number | ObjectPosition
 
 export function shownPosition(position: Position): string {
@@ -28,7 +28,7 @@ export function shownPosition(position: Position): string {
   return line === object ? `line ${line}` : `line ${line} (object ${object})`
 }
 
-/** What the store has before the import. */
+/** The store's contents before the import. */
 export type Present = Pick<Overview, 'tables' | 'queues' | 'empty' | 'indexes'>
 
 interface Numbered {
@@ -36,14 +36,14 @@ interface Numbered {
   readonly stored: Stored
 }
 
-/** What is wrong with a line, or has kept it from being written. */
+/** A line is invalid, or could not be written. */
 export class LineError extends Error {
   constructor(position: Position, cause: unknown) {
     super(`${shownPosition(position)}: ${messageOf(cause)}`, { cause })
   }
 }
 
-/** Checks what no line shows by itself: that each export is whole, and that names and indexes fit the store. */
+/** Checks across lines that each export is complete, and that names and indexes fit the store. */
 export class Structure {
   readonly indexes: Definition[] = []
   /** The tables and queues that the store lacks. */
@@ -62,7 +62,6 @@ export class Structure {
     return this.#isOpen
   }
 
-  /** Throws TablesError. */
   add(line: Line): void {
     if (line.type === 'start' && this.#isOpen)
       throw new TablesError('Invalid', 'another export begins, so the one before was truncated')
@@ -75,7 +74,6 @@ export class Structure {
     } else if (line.name !== undefined) this.#name(line.name, line.type)
   }
 
-  /** Throws TablesError. */
   end(): void {
     if (this.#isOpen)
       throw new TablesError(
@@ -97,13 +95,13 @@ export class Structure {
 }
 
 export class Importer {
-  /** Of the lines up to `line`. */
+  /** The totals of the lines up to `line`. */
   readonly totals = noTotals()
-  /** So many of them were stored already. */
+  /** How many of those lines were already stored with the same value. */
   unchanged = 0
-  /** So many further ones are records of crons of which the store has a later state. */
+  /** How many cron job records were skipped because the store has a newer state. */
   newer = 0
-  /** So many rows had a Date where they now have a string. */
+  /** How many rows had a Date replaced by a string. */
   undated = 0
   /** All lines up to this one are written. */
   line: Position = 0
@@ -113,7 +111,7 @@ export class Importer {
   readonly #waiting: Numbered[] = []
   #bytes = 0
 
-  /** `timeoutMs` is for each batch. */
+  /** `timeoutMs` applies to each batch. */
   constructor(tables: Inspector, options: CallOptions) {
     this.#tables = tables
     this.#options = options
@@ -127,7 +125,7 @@ export class Importer {
     )
   }
 
-  /** Throws LineError. All lines before that one are written then. */
+  /** Writes the buffered lines. If it throws a LineError, all earlier lines have been written. */
   async flush(): Promise<void> {
     const lines = this.#waiting.splice(0)
     this.#bytes = 0
@@ -151,7 +149,7 @@ export class Importer {
   }
 }
 
-/** Writes the first lines, as many as the batch takes. */
+/** Writes as many of the lines as fit into the batch. */
 async function store(transaction: Transaction, lines: readonly Numbered[], batch: Batch) {
   const { run } = transaction
   const offered = lines.slice(0, batch.limit).map(({ stored }) => stored)
@@ -184,7 +182,7 @@ async function store(transaction: Transaction, lines: readonly Numbered[], batch
   return { length, live, unchanged, newer, undated }
 }
 
-/** A cron would repeat a run. That includes the last one of the export, which may have finished since. */
+/** True if the import would make a cron job repeat a run, even the export's latest one. */
 function setsBack(before: string | undefined, text: string): boolean {
   const [stored, imported = ''] = [before, text]
     .map(jobOf)

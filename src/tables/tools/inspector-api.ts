@@ -1,44 +1,44 @@
-/** What the inspector shows of tables. All of it can be sent as JSON, where a Date becomes its ISO string. */
+/** The inspector's types. All can be sent as JSON, where a Date becomes its ISO string. */
 import type { CallOptions, Key, Range, ReadOptions } from '../api/api.js'
 import type { StoredIndex } from '../api/index-api.js'
 import type { JobCounts, ListedCron } from '../api/job-api.js'
 
-/** All of one revision. Each list is in the order of the names. */
+/** A summary of the store at one revision. Each list is sorted by name. */
 export interface Overview {
   readonly revision: number
-  /** `rows` includes those that have expired and are not deleted yet. */
+  /** `rows` includes expired rows that are not deleted yet. */
   readonly tables: readonly { readonly name: string; readonly rows: number }[]
   readonly queues: readonly QueueSummary[]
-  /** Tables or queues from which all was deleted. The store does not say which of the two. */
+  /** Emptied tables or queues. The store does not record which of the two they were. */
   readonly empty: readonly string[]
   readonly indexes: readonly StoredIndex[]
   readonly crons: readonly ListedCron[]
-  /** The timers of expiry that are due, and the time of the first. A program that runs deletes their rows. */
+  /** The number of due expiry timers, and the oldest one's time. Applications delete their rows. */
   readonly overdue: { readonly timers: number; readonly since?: Date }
 }
 
 export interface QueueSummary extends JobCounts {
   readonly name: string
-  /** Since when the first of the waiting jobs is due. */
+  /** The due time of the oldest waiting job. */
   readonly oldestDueAt?: Date
 }
 
-/** The steps that lead to each Date of a row, such as `[['createdAt']]`. */
+/** The path to each Date in a row, such as `[['createdAt']]`. */
 export type DatePlaces = readonly (readonly (string | number)[])[]
 
 export interface ShownRow {
   readonly key: Key
-  /** As stored: a Date is its ISO string. It is absent if there is `text`. */
+  /** The row as stored, with Dates as ISO strings. Absent if `text` is present. */
   readonly row?: unknown
   readonly dates?: DatePlaces
   readonly expires?: string
-  /** What another tool has stored in the place of a row. */
+  /** The raw value, if another tool has stored something that is not a row. */
   readonly text?: string
-  /** The revision that wrote it. */
+  /** The row's mod revision. */
   readonly revision: number
 }
 
-/** The bounds are keys, or with `index` the values of its first fields. */
+/** The bounds apply to keys, or to the indexed values if `index` is given. */
 export interface RowQuery extends Range<unknown>, ReadOptions {
   readonly index?: string | undefined
   /** The `next` of the previous page. */
@@ -48,10 +48,10 @@ export interface RowQuery extends Range<unknown>, ReadOptions {
   readonly reverse?: boolean | undefined
 }
 
-/** It leaves out expired rows and ends after some megabytes. So it may be short, or empty, and have a `next`. */
+/** A page omits expired rows and is limited in bytes, so even an empty one may have a `next`. */
 export interface RowPage {
   readonly rows: readonly ShownRow[]
-  /** It is safe in a URL. */
+  /** A URL-safe cursor for the next page. */
   readonly next?: string
   /** How many rows the whole range has. */
   readonly count: number
@@ -59,9 +59,9 @@ export interface RowPage {
 
 export interface RowEdit {
   readonly row: unknown
-  /** Default: the places that had a Date before, and still have the ISO string of one. */
+  /** The paths of Dates. Default: those that held a Date before and still hold a date string. */
   readonly dates?: DatePlaces | undefined
-  /** Places that become a Date besides those. */
+  /** Paths to convert to Dates in addition to `dates`. */
   readonly addedDates?: DatePlaces | undefined
   /** An ISO string, or null for never. Default: as before. */
   readonly expires?: string | null | undefined
@@ -72,10 +72,10 @@ export interface EditOptions extends CallOptions {
   readonly ifRevision?: number | undefined
 }
 
-/** `timeoutMs` is for each batch. */
+/** `timeoutMs` applies to each batch. */
 export interface BatchOptions extends CallOptions {
-  /** It ends after so many jobs. Default: all. */
+  /** The maximum number of jobs to process. Default: no limit. */
   readonly limit?: number | undefined
-  /** Receives the number of jobs so far. */
+  /** Receives the number of jobs processed so far. */
   readonly onProgress?: ((done: number) => void) | undefined
 }

@@ -1,7 +1,7 @@
 /**
- * Shows and mends tables without a program's layout, for `quorate tables`, the dashboard and the metrics.
- * Its reads write nothing. Its writes are transactions like a program's, so they keep timers, marks and
- * the indexes that the store lists. It cannot check a schema.
+ * Inspects and edits tables without the application's layout, for `quorate tables`, the dashboard
+ * and metrics. Its reads write nothing. Its writes are ordinary transactions, so they maintain
+ * timers, deletion marks and the stored indexes. It cannot validate rows against a schema.
  */
 import type { CallOptions, Key, ReadOptions, TablesOptions } from '../api/api.js'
 import { type Place, TablesError } from '../api/errors.js'
@@ -41,7 +41,7 @@ import type {
 import { type Kind, kindOf, overviewOf } from './overview.js'
 import { PAGE_LENGTH, pageOf, shownRowOf, textOfEdit } from './shown-rows.js'
 
-/** The row has another revision than `ifRevision`. */
+/** The row's revision differs from `ifRevision`. */
 export class RowChanged extends TablesError {
   constructor(place: Place, what: string) {
     super('Invalid', what, place)
@@ -53,7 +53,7 @@ export class Inspector {
   readonly #engine: Engine
   readonly #keeper: Keeper
   readonly #kinds = new Map<string, Kind>()
-  /** The indexes that its keeper adds to the store. */
+  /** The indexes that `addIndexes` wants the keeper to add. */
   readonly #declared: Definition[] = []
   #isKeeping = false
 
@@ -87,7 +87,7 @@ export class Inspector {
     await this.#edit(table, key, options, (before) => textOfEdit(edit, before, { table, key }))
   }
 
-  /** Returns false if there is no such row. */
+  /** Returns false if the row does not exist. */
   delete(table: string, key: Key, options: EditOptions = {}): Promise<boolean> {
     return this.#edit(table, key, options, () => undefined)
   }
@@ -99,13 +99,13 @@ export class Inspector {
     return this.#read((scope) => listJobs(scope, queue, page), options)
   }
 
-  /** Gives a dead job new attempts. Returns false if there is none, or a job with this id waits or runs. */
+  /** Requeues a dead job. Returns false if there is none, or its id is in use by a newer job. */
   async retry(queue: string, id: string, options?: CallOptions): Promise<boolean> {
     const path = pathOf(requireName(queue), id)
     return this.write((transaction) => retryJob(transaction, path, this.#engine.now()), options)
   }
 
-  /** As `retry` for each dead job, in batches. Returns how many it has retried. */
+  /** Retries all dead jobs in batches, and returns how many it retried. */
   async retryAll(queue: string, options: BatchOptions = {}): Promise<number> {
     const dead = deadOf(requireName(queue))
     return this.#forAll(
@@ -117,7 +117,7 @@ export class Inspector {
     )
   }
 
-  /** An id may have a dead job and a newer one. With `state`, the other one stays. Returns false if there is none. */
+  /** Returns whether a job existed. `state` selects between a dead and a newer job with this id. */
   async cancel(
     queue: string,
     id: string,
@@ -149,7 +149,7 @@ export class Inspector {
       const { path, date } = state === 'dead' ? { path: listed, date: '' } : parseTimer(listed)
       const text = await transaction.run.get(path)
       const isClaimed = jobOf(text).claim !== undefined
-      // A timer may be stale, and that of a job that runs is among those of the delayed ones.
+      // Check the job itself: a timer may be stale, and the delayed timers include running jobs.
       const isInState =
         state === 'dead' ||
         (timerOf(path, text) === `${dueOf(queue)}/${date}/${path}` &&
@@ -171,7 +171,7 @@ export class Inspector {
     return listIndexes(this.#engine, options)
   }
 
-  /** Resolves when they are filled. `onError` gets the duplicates, and the rows that cannot be indexed. */
+  /** Resolves when the indexes are filled. `onError` receives duplicates and unindexable rows. */
   async addIndexes(indexes: readonly Definition[], options?: CallOptions): Promise<void> {
     this.#declared.push(...indexes)
     try {
@@ -203,12 +203,12 @@ export class Inspector {
     return this.#keeping().write(change, options)
   }
 
-  /** Waits for open calls. The source stays open. */
+  /** Waits for pending calls. The source stays open. */
   close(): Promise<void> {
     return this.#engine.close()
   }
 
-  /** A write may have to wait for an index, and no program may be there to fill it. */
+  /** Starts the keeper, since a write may wait for an index that no application is filling. */
   #keeping(): Engine {
     if (!this.#isKeeping) void this.#keeper.follow(this.#declared)
     this.#isKeeping = true
@@ -236,7 +236,7 @@ export class Inspector {
         transaction.get(path),
         refuseKind(transaction, table, 'queue'),
       ])
-      // It has no revision if an earlier write of the same commit has set it.
+      // The read set has no revision if an earlier write in the same group has set the row.
       if (ifRevision !== undefined && ifRevision !== transaction.run.reads.get(path)) {
         const since = before === undefined ? 'was deleted' : 'has changed'
         const what =
@@ -248,7 +248,7 @@ export class Inspector {
     }, options)
   }
 
-  /** Calls `change` for each path of the span, and returns how often it has returned true. It reads the job at `jobPathOf`. */
+  /** Calls `change` for each path, and counts true results. Prefetches the jobs at `jobPathOf`. */
   async #forAll(
     all: Span,
     options: BatchOptions,
@@ -297,7 +297,7 @@ export function requireAddable(
   }
 }
 
-/** A row among jobs would never run, and a job among rows could not be read. */
+/** Rejects the wrong kind: a row in a queue would never run, and a job in a table is unreadable. */
 export async function refuseKind({ run }: Transaction, name: string, wrong: Kind): Promise<void> {
   if ((await kindOf(run, name)) !== wrong) return
   const right = wrong === 'queue' ? 'table' : 'queue'

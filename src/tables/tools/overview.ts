@@ -1,4 +1,4 @@
-/** Finds the tables and queues of a store by their keys, and counts them without reading them. */
+/** Discovers a store's tables and queues from its keys, and counts their rows and jobs. */
 import type { Run } from '../commit/run.js'
 import { readCatalog } from '../engine/stored-catalog.js'
 import {
@@ -18,7 +18,7 @@ import type { Overview, QueueSummary } from './inspector-api.js'
 
 export type Kind = 'table' | 'queue' | 'empty'
 
-/** `known` has the kinds of an earlier overview, for the names that have become empty since. It is updated. */
+/** `known` remembers each name's kind between calls, for names that have become empty. */
 export async function overviewOf(scope: Scope, known: Map<string, Kind>): Promise<Overview> {
   const { transaction, now } = scope
   const { run } = transaction
@@ -51,7 +51,7 @@ export async function overviewOf(scope: Scope, known: Map<string, Kind>): Promis
   return { revision, tables, queues, empty: all('empty'), indexes, crons, overdue }
 }
 
-/** Only a queue has timers of its own, or dead jobs. A commit does not depend on the answer. */
+/** Only a queue has its own timers or dead jobs. A commit does not validate these reads. */
 export async function kindOf(run: Run, name: string): Promise<Kind> {
   const [rows = 0, ...ofQueue] = await run.peek(`${name}/`, async (snapshot) => {
     const count = async (folder: string) => Number((await snapshot.count(rowsIn(folder)))[0]?.text)
@@ -64,7 +64,7 @@ export async function kindOf(run: Run, name: string): Promise<Kind> {
 
 const rowsIn = (folder: string): Span => startingWith(`${folder}/`)
 
-/** Reads one key of each name, and goes on behind all others that begin in the same way. */
+/** Finds all names by reading one key per folder, and skipping the rest of that folder. */
 async function namesIn(run: Run): Promise<string[]> {
   const names: string[] = []
   for (let from = ''; ; ) {

@@ -1,7 +1,7 @@
 /**
- * Reads folders at one revision, for however long that takes. The store may compact that revision
- * meanwhile. So a watch notes what the keys that are still to be read had before their first change, and
- * later pages are read at a newer revision and corrected by these notes.
+ * Reads folders at a fixed revision, even if the store compacts that revision meanwhile. A watch
+ * saves the original value of each unread key that changes. After a compaction, pages are read at a
+ * newer revision and corrected with the saved values.
  */
 import type { EtcdClient } from '../../client/etcd/client.js'
 import { compare } from '../../client/etcd/txn.js'
@@ -15,7 +15,7 @@ import { countOf, type Store } from '../store/store.js'
 import { pause } from '../store/waiting.js'
 
 const NOTED_BYTES_MAX = 128 * 1024 * 1024
-/** What a note takes besides its path and text. */
+/** The memory overhead of a saved value, in addition to its path and text. */
 const NOTE_BYTES = 100
 const READS_PER_REQUEST = 120
 
@@ -27,18 +27,18 @@ export class Past {
   readonly #folders: ReadonlySet<string>
   readonly #timeoutMs: number
   readonly #stop = new AbortController()
-  /** Undefined: the key did not exist. */
+  /** The original values of changed keys. Undefined means that the key did not exist. */
   readonly #noted = new Map<string, string | undefined>()
   #notedBytes = 0
-  /** No key before it will be read again. */
+  /** No key before this path will be read again. */
   #cursor = ''
   #readAt: number
-  /** All changes up to this revision are noted, and the prefix had so many keys then. */
+  /** The watch has seen all changes up to `revision`, when the prefix had this many `keys`. */
   #watched: { revision: number; keys: number }
-  /** Why the notes are incomplete. */
+  /** The error that stopped the watch, after which the saved values are incomplete. */
   #failure: unknown
 
-  /** `timeoutMs` is for each request. */
+  /** `timeoutMs` applies to each request. */
   constructor(store: Store, revision: number, folders: Iterable<string>, timeoutMs: number) {
     this.#store = store
     this.#revision = revision
@@ -70,7 +70,7 @@ export class Past {
       yield await batches.next((begin) => this.#nextPage(to, begin()))
   }
 
-  /** For paths that sort after the last page. */
+  /** Reads single paths, which must sort after the last page. */
   async getAll(paths: readonly string[]): Promise<Map<string, string | undefined>> {
     const found = new Map<string, string | undefined>()
     for (let at = 0; at < paths.length; at += READS_PER_REQUEST) {
@@ -131,7 +131,7 @@ export class Past {
     }
   }
 
-  /** Finds a newer revision up to which all changes are noted. */
+  /** Moves to a newer revision up to which all changes have been saved. */
   async #moveOn(): Promise<void> {
     const [store, { revision, keys }] = [this.#store, this.#watched]
     if (revision > this.#readAt) {

@@ -1,4 +1,4 @@
-/** Rows as they are stored, for tools that have no layout: pages of them, and the text of an edited one. */
+/** Lists and edits rows in their stored form, for tools that have no layout. */
 
 import { inspect } from 'node:util'
 import type { Key, ListOptions } from '../api/api.js'
@@ -35,7 +35,7 @@ export function shownRowOf({ path, text, revision }: Entry): ShownRow {
   }
 }
 
-/** Unlike a program's list, it deletes no expired row, so the right to read suffices. */
+/** Unlike an application's `list`, it deletes no expired rows, so read permission is enough. */
 export async function pageOf(
   run: Run,
   table: string,
@@ -58,7 +58,7 @@ export async function pageOf(
   const addRows = async (batch: Batch): Promise<boolean> => {
     const [span, wanted] = [last ? beyond(all, last, reverse) : all, Math.min(left, batch.limit)]
     if (span.from >= span.to) return false
-    // One more tells whether any follow.
+    // Read one extra row to find out whether more follow.
     const listed = await run.peek(folder, (snapshot) =>
       snapshot.list(span, wanted + 1, reverse, batch.budget),
     )
@@ -74,7 +74,7 @@ export async function pageOf(
   for (const batches = new Batches(); left > 0 && bytes < PAGE_BYTES; )
     if (!(await batches.next((begin) => addRows(begin())))) return { rows, count: await counted }
   const next = Buffer.from(last?.slice(folder.length) ?? '', 'latin1').toString('base64url')
-  // The cursor of the empty key would be empty too, and so be taken for none.
+  // The empty key would have an empty cursor, which would look like the end.
   return { rows, next: next || 'A', count: await counted }
 }
 
@@ -108,7 +108,7 @@ async function rowsBehind(run: Run, index: StoredIndex, entries: readonly Entry[
   )
 }
 
-/** Returns what to store in the place of `before`. Throws if a program could not read it as it is meant. */
+/** Returns the value to store instead of `before`. Throws if the edit is invalid. */
 export function textOfEdit(edit: RowEdit, before: string | undefined, place: Place): string {
   const { row, expires = expiryOf(before), addedDates } = edit
   const plain = storable(row, false, place)
@@ -120,7 +120,7 @@ export function textOfEdit(edit: RowEdit, before: string | undefined, place: Pla
     const value = valueAt(row, steps)
     return isoOf(['value', ...steps].join('.'), value, place) !== value
   })
-  // An index compares the stored strings, so each Date gets the form that a program writes.
+  // An index compares the stored strings, so normalize each Date as an application would.
   const stored =
     inexact.length === 0
       ? { ...plain, dates }
@@ -136,7 +136,7 @@ function withDates({ json }: Serialized, dates: DatePlaces, place: Place): unkno
   for (const steps of dates) {
     const path = ['value', ...steps]
     const text = valueAt(top, path)
-    // A place may be listed twice.
+    // A path may be listed twice, in which case the value is already a Date.
     if (typeof text !== 'string') continue
     const date = new Date(isoOf(path.join('.'), text, place))
     Object(valueAt(top, path.slice(0, -1)))[path.at(-1) ?? ''] = date
@@ -182,11 +182,11 @@ export function keptDates(row: unknown, before: string | undefined): DatePlaces 
 const stringsOf = (row: unknown): Field[] =>
   [{ path: [], value: row }, ...fieldsOf(row)].filter(({ value }) => typeof value === 'string')
 
-/** Returns the time of a timer in the stored form. */
+/** Parses an expiry or due time, and returns it in the stored form. */
 export const timeOf = (name: string, value: unknown, place: Place): string =>
   dateOf(Date.parse(isoOf(name, value, place)))
 
-/** It needs a zone, or the time would depend on the machine. */
+/** Requires a time zone, or the result would depend on the machine. */
 function isoOf(name: string, value: unknown, place: Place): string {
   const ms = typeof value === 'string' ? parseTime(value, Number.NaN, 'refused') : null
   if (ms !== null) return new Date(ms).toISOString()

@@ -1,4 +1,4 @@
-/** An index compares a Date as its ISO string, so a time that somebody has typed has to get that form. */
+/** Converts typed times in a query's bounds to ISO strings, which is how indexes store Dates. */
 import { inspect } from 'node:util'
 import type { Range } from '../api/api.js'
 import { type Definition, indexError } from '../format/catalog.js'
@@ -6,12 +6,12 @@ import { parseTime } from '../format/written-time.js'
 import type { ShownRow } from './inspector-api.js'
 
 const STORED_FORM = '0000-00-00T00:00:00.000Z'
-/** From the year to the second. Day 31 serves as the end of any month. */
+/** The maximum of each part, from year to second. Day 31 is accepted as the end of any month. */
 const PARTS_MAX = [9999, 12, 31, 24, 59, 59]
 
 /**
- * Tools have no schema, so `samples` tells which fields are Dates. A time without a zone is in UTC, as the
- * rows are shown. Throws a TablesError if a bound of such a field is no time.
+ * Tools have no schema, so `samples` shows which fields are Dates. A time without a zone is UTC,
+ * like the displayed rows. Throws a TablesError if a bound on a Date field is not a time.
  */
 export async function withStoredTimes(
   index: Definition,
@@ -27,7 +27,7 @@ export async function withStoredTimes(
     const field = index.on[at]
     const dated = rows.filter(({ dates }) => dates?.some((steps) => steps?.[0] === field))
     if (dated.length === 0 || (typeof value !== 'string' && typeof value !== 'number')) return value
-    // The beginning of a time, such as 2030-01, sorts right as it is.
+    // A partial time, such as 2030-01, already sorts correctly.
     const start = String(value).replace(' ', 'T')
     const isStart = takesStart !== 'never' && beginsTime(start)
     if (isStart && takesStart === 'first') return start

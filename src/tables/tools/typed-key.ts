@@ -1,4 +1,4 @@
-/** Keys as people type and read them: `42` is a number, `["a",1]` a tuple, `"42"` and `ada` are texts. */
+/** Keys in text form: `42` is a number, `["a",1]` a tuple, and `"42"` and `ada` are strings. */
 import type { Key } from '../api/api.js'
 
 const isPart = (part: unknown): boolean => typeof part === 'string' || Number.isSafeInteger(part)
@@ -13,7 +13,7 @@ export function keyOfText(text: string): Key {
   }
 }
 
-/** A text gets quotation marks if it would be taken for another key, or has what cannot be seen. */
+/** Quotes a string if it would parse as another key, or contains invisible characters. */
 export function textOfKey(key: Key): string {
   const isPlain = typeof key === 'string' && /^[^\s\p{C}]+$/u.test(key) && keyOfText(key) === key
   return isPlain ? key : JSON.stringify(key)
