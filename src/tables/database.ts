@@ -226,7 +226,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     // Only warn, since a hot reload legitimately repeats the call.
     if ([...this.workers].some((worker) => worker.isOpenFor(queueOf(path))))
       this.#warn(
-        `the cron job ${name} is started twice. It has one pattern, and a run calls one handler`,
+        `the cron job ${name} is started twice. Only the last pattern applies, and each run calls one handler`,
       )
     const config = workerConfigOf({ ...options, attempts, concurrency: 1 }, placeOf(path))
     const worker = this.#startWorker(queueOf(path), config, (text, job) => {
@@ -396,6 +396,6 @@ const isNested = (): boolean => CALLING.getStore()?.isFunctionRunning === true
 
 /** A nested call would commit even if the outer one failed, and again in each of its reruns. */
 async function refuseNested(call: string): Promise<never> {
-  const message = `\`${call}\` was called by the function of another call, so pass its tables on: ${TRANSACTION_RULE}`
+  const message = `\`${call}\` was called inside another transaction; use that transaction's tables instead: ${TRANSACTION_RULE}`
   throw new TablesError('Invalid', message)
 }

@@ -55,7 +55,7 @@ export function indexed(table: object, indexes: unknown, options?: unknown): obj
  */
 export function queue<Data, Input = Data>(schema?: SchemaOf<Data, Input>): QueueOf<Data, Input>
 export function queue(schema?: Schema<unknown>, options?: unknown): QueueOf<unknown, unknown> {
-  optionCheck(': pass attempts and their times to `work`')('queue', options)
+  optionCheck(': pass retry and timeout options to `work`')('queue', options)
   return { kind: 'queue', schema }
 }
 

@@ -96,7 +96,7 @@ export class Indexing {
         indexError('Invalid', index, 'was dropped, and a later openTables has replaced this one'),
       )
     if (stored === undefined && !hasSpace(all, index.table)) {
-      const what = `cannot be added: the table has ${INDEXES_MAX} in the store, so drop one`
+      const what = `cannot be added: the table already has ${INDEXES_MAX} indexes, so drop one`
       return run.stop(indexError('TooLarge', index, what))
     }
     const clash = stored === undefined ? null : clashOf(index, stored)
@@ -147,7 +147,7 @@ export class Indexing {
     let entries = 0
     for (const index of indexes) entries += (await this.pending(index)).size
     if (rows + entries <= KEYS_MAX) return
-    const message = `the transaction writes ${rows} rows and ${entries} entries of indexes, and the limit is ${KEYS_MAX} keys`
+    const message = `the transaction writes ${rows} rows and ${entries} entries in indexes, and the limit is ${KEYS_MAX} keys`
     throw new TablesError('TooLarge', message, { table: indexes[0]?.table ?? '' })
   }
 

@@ -68,6 +68,6 @@ export function definitionOf(named: Named, options: unknown): Definition {
     throw invalid(`has only \`on\` and \`unique\`, which is true or false, got ${inspect(options)}`)
   // An index on a nested field would stay empty, and a unique one would check nothing.
   const path = fields.find((field) => field.includes('.'))
-  if (path !== undefined) throw invalid(`can have only top-level fields, and not ${path}`)
+  if (path !== undefined) throw invalid(`can have only top-level fields, not ${path}`)
   return { ...named, on: fields, unique }
 }

@@ -84,7 +84,7 @@ export function listDead(
 function spansOf({ transaction, now }: Scope, queue: string) {
   // A commit could not validate these reads: timers have no deletion mark, and time changes states.
   if (!transaction.run.isReadOnly) {
-    const message = 'jobs are counted and listed in `read` or `watch`, not in a write'
+    const message = 'jobs can be counted and listed only in `read` or `watch`, not in a write'
     throw new TablesError('Invalid', message, { table: queue })
   }
   return spansOfQueue(queue, now())

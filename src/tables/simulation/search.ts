@@ -87,7 +87,7 @@ async function explain(failed: Seed, failure: Failure, run: (plan: Plan) => Prom
   const repeat = `To repeat it, add the option \`seed: ${failed.plan.seed}\`.`
   if (failure.reason !== 'Failed')
     return errorOf(failed, failure, [...headed(BEFORE, story.tail()), repeat])
-  const whole = headed('What has happened (! marks a fault):', story.excerpt(failure.text))
+  const whole = headed('What happened (! marks a fault):', story.excerpt(failure.text))
   if (!failed.settings.isDeterministic) return errorOf(failed, failure, whole)
   const difference = await differenceOf(failed, run)
   if (difference !== null) {
@@ -122,9 +122,9 @@ async function differenceOf(
   if (at < 0) return null
   const text =
     'the program is not deterministic: a second run behaved differently. ' +
-    'It keeps state in a module or in the test, or has kept a function such as Date.now or randomUUID ' +
+    'It keeps state in a module or in the test, or has saved a function such as Date.now or randomUUID ' +
     'from before the simulation. Create its state in `instance` or `outside`. ' +
-    'If a library keeps it, as some for ids do, set `deterministic: false`.' +
+    'If a library keeps such state, as some id generators do, set `deterministic: false`.' +
     `\n  first:  ${first[at]?.trim()}\n  second: ${second[at]?.trim()}`
   return { reason: 'NotDeterministic', text }
 }

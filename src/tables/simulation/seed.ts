@@ -25,8 +25,8 @@ const BUSY_MS_MIN = 30_000
 const POLL_INTERVAL_MS = 1_000
 const UNSETTLED =
   'It awaits a promise that never settles, or loops without end. ' +
-  'A kill leaves a queue or lock blocked if a module has it, since all instances share that. ' +
-  'Real work, as of import(), zlib or an addon, does not end in simulated time either'
+  'All instances share module state, so a kill can leave a module-level queue or lock blocked. ' +
+  'Real asynchronous work, such as import(), zlib or an addon, never ends in simulated time'
 
 export class Seed {
   readonly settings: Settings

@@ -64,7 +64,7 @@ export class Structure {
 
   add(line: Line): void {
     if (line.type === 'start' && this.#isOpen)
-      throw new TablesError('Invalid', 'another export begins, so the one before was truncated')
+      throw new TablesError('Invalid', 'a new export starts here, so the previous one is truncated')
     if (line.type === 'start' || line.type === 'end') this.#isOpen = line.type === 'start'
     else if (line.type === 'index') {
       this.#name(line.index.table, 'rows')
@@ -78,7 +78,7 @@ export class Structure {
     if (this.#isOpen)
       throw new TablesError(
         'Invalid',
-        'the export was truncated: its last line, {"end":true}, is missing. If you have taken a part on purpose, add that line',
+        'the export was truncated: its last line, {"end":true}, is missing. If you shortened it on purpose, add that line',
       )
   }
 

@@ -277,7 +277,7 @@ export class Inspector {
 
 export function requireName(name: string): string {
   if (typeof name === 'string' && NAME.test(name)) return name
-  const message = `a name must have 1 to 64 letters, digits, _ and -, unlike ${JSON.stringify(name)}`
+  const message = `a name must have 1 to 64 letters, digits, _ and -, got ${JSON.stringify(name)}`
   throw new TablesError('Invalid', message)
 }
 
@@ -292,7 +292,7 @@ export function requireAddable(
     if (clash !== null) throw clash
     if (same !== undefined) continue
     if (!hasSpace(all, index.table))
-      throw indexError('TooLarge', index, `cannot be added: the table has ${INDEXES_MAX}`)
+      throw indexError('TooLarge', index, `cannot be added: the limit is ${INDEXES_MAX} per table`)
     all.push({ ...index, state: 'filling' })
   }
 }

@@ -174,9 +174,7 @@ export class Past {
     this.#noted.set(path, text)
     this.#notedBytes += sizeOf(path, text)
     if (this.#notedBytes > NOTED_BYTES_MAX)
-      throw new Error(
-        `over ${NOTED_BYTES_MAX / 2 ** 20} MiB of what was still to be read have changed`,
-      )
+      throw new Error(`over ${NOTED_BYTES_MAX / 2 ** 20} MiB of the unread data have changed`)
   }
 }
 

@@ -82,7 +82,7 @@ async function readyIndex(run: Run, table: string, name: string): Promise<Stored
   const all = (await readCatalog(run)) ?? []
   const index = all.find((one) => isNamed(one, { table, name }))
   if (index?.state === 'ready') return index
-  if (index !== undefined) throw indexError('Invalid', index, `is not ready, but ${index.state}`)
+  if (index !== undefined) throw indexError('Invalid', index, `is not ready: it is ${index.state}`)
   const others = all.flatMap((one) => (one.table === table ? one.name : [])).join(', ')
   throw indexError('Invalid', { table, name }, `is not in the store, which has ${others || 'none'}`)
 }

@@ -28,7 +28,7 @@ describe('a call inside a function', () => {
       await write
     })
     await expect(outer).rejects.toMatchObject({ kind: 'Invalid' })
-    expect(await inner.promise).toMatch('`write` was called by the function of another call')
+    expect(await inner.promise).toMatch('`write` was called inside another transaction')
     expect(await db.read(({ rows }) => rows.list())).toEqual([])
   })
 
