@@ -1,6 +1,6 @@
 /**
- * Makes a new cluster of copied directories. Their logs stay as they are. They get another id, so
- * that they and the originals refuse each other wherever they meet.
+ * Turns copied data directories into a new cluster. Their logs do not change. They get a new
+ * cluster id, so that the copies and the originals reject each other.
  */
 import { toHex } from '../../base/bytes.js'
 import { type Log, SILENT } from '../../base/log.js'
@@ -26,7 +26,7 @@ import { raftOf } from '../protocols/raft.js'
 const CLUSTER_ID_BYTES = 8
 const CLOSE_MS_MAX = 60_000
 
-/** Two commands at once get the same shares, and so give the same id. */
+/** Hashes the copies' random shares, so that concurrent commands derive the same id. */
 export function clusterIdOfCopies({ shares }: Relocation): string {
   return toHex(digest(utf8Encode(shares.toSorted().join())).subarray(0, CLUSTER_ID_BYTES))
 }
@@ -36,7 +36,7 @@ export function shownIdOfCopies(copied: Relocation): string {
   return BigInt(etcdIds(clusterIdOfCopies(copied), []).cluster).toString(16)
 }
 
-/** The directory must not be locked. Throws NodeError. */
+/** Reads the log's last entry and voters. The directory must be unlocked. Throws NodeError. */
 export function readLogEnd(
   config: NodeConfig,
   log: Log,
@@ -54,7 +54,7 @@ export function readLogEnd(
   })
 }
 
-/** The list of members is written last, so an interrupted call is repeated. Throws NodeError. */
+/** Writes the member list last, so that an interrupted call is redone. Throws NodeError. */
 export function joinCopies(
   config: NodeConfig,
   copied: Relocation,
@@ -63,18 +63,18 @@ export function joinCopies(
 ): Promise<Remembered> {
   return withDirectory(config, disk, async (dataDir) => {
     const id = clusterIdOfCopies(copied)
-    // A peer's copy may be older than the last start that this copy knows of its original.
+    // Forget the peers' recorded starts, or a peer's copy could be rejected as outdated.
     const starts = dataDir.file(STARTS_FILE)
     if (await disk.exists(starts)) await onDisk(starts, () => disk.remove(starts))
     const before = dataDir.identity.newCluster
-    // `--force-new-cluster` works once, also if it is left in the settings of the copies.
+    // `--force-new-cluster` must work only once, even if the copies' settings still contain it.
     const isCopy = before === undefined || before.isCopy === true || undefined
     await dataDir.setNewCluster({ id, isComplete: true, isCopy, follows: copied.clusterId })
     const found = {
       nodeId: config.name,
       clusterId: id,
       etcdClusterId: etcdIds(id, []).cluster,
-      // The members' ids in etcd's API are derived from it and do not change.
+      // Keep the token, because the member ids in the etcd API are derived from it.
       clusterToken: etcdMembers(config).token,
       initialToken: config.clusterToken,
       members: [...membersOfFlags(config)],
@@ -95,7 +95,7 @@ async function withDirectory<T>(
   try {
     const dataDir = await openDirectory(config, life, disk)
     const using = use(dataDir, life)
-    // It is only closed early by a failure of the disk.
+    // `life` closes early only if the disk fails.
     return await Promise.race([using, life.closed.then(() => using)])
   } finally {
     await life.close()

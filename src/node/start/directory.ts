@@ -1,4 +1,4 @@
-/** The data directory of a node that joins by itself. Nothing in it is ever deleted. */
+/** Prepares the data directory of a node that auto-joins. No file in it is ever deleted. */
 import { join } from 'node:path'
 import type { Log } from '../../base/log.js'
 import type { JoinResponse } from '../../gen/quorate/peer/v1/peer.js'
@@ -10,8 +10,8 @@ import type { Disk } from '../host/disk.js'
 import { onDisk } from '../host/small-file.js'
 
 /**
- * Moves a node's files into `former-UID`. The directory itself stays, as it may be a mount point. The
- * files that say what the others are move last, so an interrupted move is taken up again.
+ * Moves a node's files into `former-UID`. The directory itself stays, as it may be a mount point.
+ * The files that identify the others move last, so that an interrupted move is resumed.
  */
 export function moveAside(dataDir: string, uid: string, disk: Disk, log: Log): Promise<void> {
   return onDisk(dataDir, async () => {
@@ -25,7 +25,7 @@ export function moveAside(dataDir: string, uid: string, disk: Disk, log: Log): P
   })
 }
 
-/** From the second write on, the directory is that of the new member. Throws NodeError. */
+/** Binds the directory to the admitted member. The second write commits. Throws NodeError. */
 export async function bindTo(
   dataDir: string,
   uid: string,

@@ -1,8 +1,7 @@
 /**
- * `--force-new-cluster`: for a cluster that has lost its majority permanently. One surviving member
- * begins a new cluster with its data. The log and the directory stay as they are. The log gets
- * another entry, in which this member is the only one. The directory gets the id of the new
- * cluster, so that members of the old one are refused.
+ * `--force-new-cluster`: recovers from the permanent loss of a majority. One surviving member
+ * starts a new cluster with its data. Its log gets one more entry, which makes it the only member.
+ * Its directory gets a new cluster id, so that members of the old cluster are rejected.
  */
 import { randomBytes } from 'node:crypto'
 import { type Log, SILENT } from '../../base/log.js'
@@ -39,7 +38,7 @@ export async function forceNewCluster(
 ): Promise<Remembered | null> {
   const life = new Life(SILENT, 2 * CLOSE_MS_MAX)
   try {
-    // It is only closed early by a failure of the disk.
+    // `life` closes early only if the disk fails.
     return await Promise.race([beginAlone(config, log, life, disk), life.closed.then(() => null)])
   } finally {
     await life.close()
@@ -67,7 +66,7 @@ async function beginAlone(
   const graceMs = () => CLOSE_MS_MAX
   const storage = await openFiles({ config, consensus, dataDir, log, life, graceMs })
   const self = await memberIn(storage, config, log)
-  // An interrupted attempt is repeated: its entry in the log does no harm.
+  // Resume an interrupted attempt with the same id. Appending the entry again is harmless.
   const newCluster: NewCluster = before ?? {
     id: randomBytes(CLUSTER_ID_BYTES).toString('hex'),
     isComplete: false,
@@ -78,7 +77,7 @@ async function beginAlone(
   const found = rememberedOf(config, self, newCluster)
   if (!(await writeMembers(path, found, disk)))
     throw dataRefused(`${path}: no space left on the disk`)
-  // A copy may begin a cluster of its own.
+  // Clear any mark as a copy, since a copy may start its own cluster.
   if (await disk.exists(dataDir.file(MOVES_FILE))) await writeMoves(path, NO_MOVES, disk)
   await dataDir.setNewCluster({ ...newCluster, isComplete: true })
   log.warn(
@@ -98,7 +97,7 @@ async function memberIn(
   log: Log,
 ): Promise<Member> {
   const { core } = await recoverCore({
-    // No other member is used any more.
+    // Recover as a single node, because no peer can repair the log any more.
     storage: { ...storage, isAlone: true },
     consensus: raftOf(config),
     self: { id: config.name, seed: 1, incarnation: 1 },
@@ -118,7 +117,7 @@ async function memberIn(
   return { ...known, details: { name, peerUrls, promotes: false, replaces: null } }
 }
 
-/** Resolves once the entry is on disk. */
+/** Appends an entry that makes `member` the only member, and resolves once it is synced. */
 function append({ records, wal }: Storage<WalRecord>, member: Member): Promise<void> {
   const { recover, encodeRecords, lastIndexOf } = protocols.raft
   const self = { id: member.id, seed: 1, incarnation: 1 }
@@ -138,7 +137,7 @@ function rememberedOf(config: NodeConfig, { id, details }: Member, { id: cluster
     nodeId: id,
     clusterId,
     etcdClusterId: etcdIds(clusterId, []).cluster,
-    // The members' ids in etcd's API are derived from it and do not change.
+    // Keep the token, because the member ids in the etcd API are derived from it.
     clusterToken: etcdMembers(config).token,
     initialToken: config.clusterToken,
     members: [{ id, name, peerUrls: [...peerUrls], isLearner: false, hasJoined: true }],

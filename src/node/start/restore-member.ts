@@ -1,4 +1,4 @@
-/** Chooses between a backup file and an archive, for `quorate snapshot restore` and `restoreFrom`. */
+/** Chooses between a backup file and an archive, for `snapshot restore` and `restoreFrom`. */
 import type { MachineBackup } from '../../machine/backup/own-machine.js'
 import type { Store } from '../../machine/kv/store.js'
 import { backupAt } from '../restore/backup-folder.js'
@@ -12,8 +12,8 @@ import {
 } from '../restore/restore.js'
 
 /**
- * `from` is a file, a folder for its newest backup, an archive, or any of them in a bucket. Returns what was
- * restored, or null if an archive that may be empty is so. Throws NodeError.
+ * `from` is a backup file, a directory of backups or an archive, locally or in a bucket. Returns
+ * the restored state, or null if the node's own archive is empty. Throws NodeError.
  */
 export async function restoreMember(
   from: string,

@@ -1,4 +1,4 @@
-/** The ports of a node that is no member yet: it answers probes, and tells peers what it knows. */
+/** The ports of a node that is not a member yet. They serve health probes and peers' queries. */
 import type { Log } from '../../base/log.js'
 import { decodeAnnouncement } from '../../consensus/formation/announcement.js'
 import { isNodeId } from '../../consensus/ids.js'
@@ -17,22 +17,22 @@ import { waitsToJoin } from '../status/member-problems.js'
 import { Permit } from './permit.js'
 
 /**
- * Within this time each member of a cluster calls the address of one that is lost. That takes longest
- * after a power loss, as the old connection then ends only with an unanswered ping.
+ * Within this time, every member of an existing cluster reconnects to a lost member's address. The
+ * slowest case is a power loss, where the old connection ends only after a ping times out.
  */
 const LISTEN_MS = PEER_CHANNEL.keepaliveMs + PEER_CHANNEL.keepaliveTimeoutMs + 1_000
 
-/** A cluster that a waiting node knows of at first hand. */
+/** First-hand evidence that a cluster exists. */
 export interface Evidence {
   readonly clusterId: string
   readonly text: string
-  /** What lets the node join. Absent: it depends on whether the cluster has a majority. */
+  /** How the operator can let the node join. Absent if that depends on the cluster's majority. */
   readonly advice?: string
 }
 
 export class WaitingRoom {
   why = 'waiting to join: asking the peers'
-  /** What `quorate status` advises. Absent: to start the other members. */
+  /** The advice that `quorate status` shows. By default, it is to start the other members. */
   next: string | undefined
   evidence: Evidence | null
   readonly permit: Permit
@@ -47,7 +47,7 @@ export class WaitingRoom {
     this.permit = new Permit(config)
   }
 
-  /** Whether members of an earlier cluster would have called by now. */
+  /** True if members of an existing cluster would have connected by now. */
   get hasListened(): boolean {
     return performance.now() >= this.#listensUntil
   }
@@ -91,10 +91,10 @@ export class WaitingRoom {
   }
 
   /**
-   * Members that the settings do not list cannot be asked, but they call. That needs no proof, as it
-   * only keeps this node from forming a cluster:
-   * 1. A forms a cluster alone. B and C join, and nobody updates the settings of A.
-   * 2. A loses its disk. It has no peer to ask, and would begin an empty cluster.
+   * Members missing from the settings cannot be polled, but they connect to this node. Their Hello
+   * needs no authentication, because it can only prevent a bootstrap:
+   * 1. A bootstraps alone. B and C join, and nobody updates the settings of A.
+   * 2. A loses its disk. It has no peer to poll, and would bootstrap an empty cluster.
    */
   #calledBy({ clusterId, nodeId, label, bootstrap }: Hello): void {
     const name = label || nodeId
