@@ -96,10 +96,10 @@ export async function open<M extends Typed, R extends Typed>(
   const members = new Set(node.members.list.map(({ id }) => id))
   const met = StartsFile.open(
     config.dataDir,
-    (one) => members.has(one.id) && forming.believes(one),
+    (one) => members.has(one.id) && forming.copyDetector.isAuthentic(one),
     dataDir.disk,
   )
-  forming.starts(
+  forming.copyDetector.begin(
     ownStart(config, dataDir.identity, self),
     met,
     witnessesOf(config, dataDir.identity),

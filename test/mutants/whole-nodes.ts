@@ -99,7 +99,7 @@ export const BUGS: Bugs = {
     caughtBy: { mode: 'raft-deploys' },
   },
   'member-proof-not-needed-twice': {
-    file: 'node/members/forming.ts',
+    file: 'node/members/copy-detector.ts',
     find: 'return !isProven && this.#proven.get(start.id) === start.incarnation',
     replace: 'return !isProven && start.incarnation < 0',
     why: 'A peer that has proved its identity may connect without proof later, so a recorded Hello is accepted as one of an older release.',
@@ -256,7 +256,7 @@ export const BUGS: Bugs = {
     },
   },
   'pbft-each-start-written-down': {
-    file: 'node/members/forming.ts',
+    file: 'node/members/copy-detector.ts',
     find: 'now - before < START_MS_MIN',
     replace: 'now - before < 0',
     why: 'Every start number that a peer reports is written to disk at once, so a faulty replica can block the others with syncs.',

@@ -69,7 +69,7 @@ function memberWith(stage: Stage, moves: Partial<Moves> = {}, more: State = {}) 
       get list(): readonly KnownMember[] {
         return addresses.applyTo(state.recorded)
       },
-      forming: { newestStartOf: () => state.met },
+      forming: { copyDetector: { newestStartOf: () => state.met } },
       nameOf: (id: string) => id,
       isConnected: () => state.isConnected,
       wasRemoved: () => state.isRemoved,

@@ -191,9 +191,9 @@ it('a replica of a grown cluster exits as a copy only after f+1 reports', { tags
     n1.start()
     const node = await cluster.until('n1 runs', () => n1.node)
     expect(node.members.list).toHaveLength(7)
-    for (const id of ['n3', 'n4']) node.members.forming.heardCopy(id)
+    for (const id of ['n3', 'n4']) node.members.forming.copyDetector.heardCopy(id)
     expect(node.life.hasEnded).toBe(false)
-    node.members.forming.heardCopy('n5')
+    node.members.forming.copyDetector.heardCopy('n5')
     expect(node.life.hasEnded).toBe(true)
   }),
 )

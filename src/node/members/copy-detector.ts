@@ -1,0 +1,251 @@
+/**
+ * Detects nodes that run on a copy of a data directory, which may lack votes and log entries.
+ * Each startup of a directory is a numbered `Start` (consensus/formation/member-starts.ts). Members
+ * record each other's newest start, and repeat what they know in every handshake.
+ */
+
+import type { HandshakeSeals } from '../../consensus/authentication/handshake-seals.js'
+import {
+  judgeStart,
+  type SealedStart,
+  type Start,
+  type StartVerdict,
+  startBytes,
+} from '../../consensus/formation/member-starts.js'
+import type { NodeId } from '../../consensus/ids.js'
+import { dataRefused, NodeError } from '../../replica/errors.js'
+import { NOT_AT_ADDRESS, type Objection, type Resident } from '../../rpc/communicator/types.js'
+import { GO_ON_WITHOUT } from '../../wal/refusal.js'
+import type { StartsFile } from '../directory/starts-file.js'
+
+/** Rate limit on a peer's starts. Recording one blocks this node, and no real process is faster. */
+const START_MS_MIN = 200
+
+export interface HandshakeTrust {
+  readonly seals: HandshakeSeals
+  /** The smallest number of members that must include a correct one. */
+  readonly weakQuorum: number
+}
+
+export interface CopyEvents {
+  /** Stops the node with this error. */
+  refused(error: NodeError): void
+  /** This directory is an old copy. It must never start again, or it could pass for the newest. */
+  outdated(error: NodeError): void
+  /** These peers reached this directory's original. The node must not contact them again. */
+  copied(by: readonly NodeId[]): void
+  /** Returns when the peer opened its current stream to this node, or null. */
+  calledSince(id: NodeId): number | null
+  /** Changes the number of the current start, and calls `done` once that is on disk. */
+  renumber(number: number, done: () => void): void
+}
+
+export class CopyDetector {
+  readonly #trust: HandshakeTrust
+  readonly #events: CopyEvents
+  readonly #onChange: () => void
+  #own: { readonly start: SealedStart; readonly met: StartsFile } | null = null
+  /** The incarnation in which each member last proved its identity. */
+  readonly #proven = new Map<NodeId, number>()
+  /** When the newest start of each member was recorded (monotonic ms). */
+  readonly #recordedAt = new Map<NodeId, number>()
+  /** The peers that have this node's start on disk. */
+  readonly #witnesses = new Set<NodeId>()
+  #witnessesMin = 0
+  /** For each witness, `calledSince` at the time when it last confirmed this node's start. */
+  readonly #acceptedOn = new Map<NodeId, number>()
+  /** The peers that have reported this directory as a copy. */
+  readonly #accusers = new Set<NodeId>()
+  #isRenumbering = false
+
+  /** `onChange` is called when `ownStart` or `peerStarts` has changed. */
+  constructor(trust: HandshakeTrust, events: CopyEvents, onChange: () => void) {
+    this.#trust = trust
+    this.#events = events
+    this.#onChange = onChange
+  }
+
+  get ownStart(): SealedStart | null {
+    return this.#own?.start ?? null
+  }
+
+  get peerStarts(): readonly SealedStart[] {
+    return this.#own?.met.all ?? []
+  }
+
+  get witnesses(): ReadonlySet<NodeId> {
+    return this.#witnesses
+  }
+
+  /** How many peers must record this start before the node may bootstrap (new-key.ts). */
+  get witnessesMin(): number {
+    return this.#witnessesMin
+  }
+
+  newestStartOf(id: NodeId): Start | undefined {
+    return this.peerStarts.find((one) => one.id === id)
+  }
+
+  /** True if the member itself signed this start. With Raft, starts need no signature. */
+  isAuthentic(start: SealedStart): boolean {
+    return this.#trust.seals.isGood(start.id, 'start', startBytes(start), start.seal)
+  }
+
+  /** Call this before any message is sent or handled. PBFT rejects a Hello without a start. */
+  begin(start: Start, met: StartsFile, witnessesMin = 0): void {
+    this.#witnessesMin = witnessesMin
+    const seal = this.#trust.seals.seal('start', startBytes(start))
+    this.#own = { start: { ...start, seal }, met }
+    this.#onChange()
+  }
+
+  /**
+   * Handles a peer's report that another process runs this directory at this member's address. If a
+   * weak quorum has already accepted this start, the other process is the copy.
+   */
+  heardCopy(by: NodeId): void {
+    this.#accusers.add(by)
+    if (this.#accusers.size < this.#trust.weakQuorum) return
+    if (this.#witnesses.size < this.#trust.weakQuorum) this.#events.copied([...this.#accusers])
+  }
+
+  /** Counts the peer as a witness if the starts that it has recorded include this node's. */
+  noteWitness(id: NodeId, met: readonly SealedStart[]): void {
+    const own = this.ownStart
+    if (!met.some((one) => own?.id === one.id && judgeStart(own, one) === 'known')) return
+    this.#witnesses.add(id)
+    const since = this.#events.calledSince(id)
+    if (since !== null) this.#acceptedOn.set(id, since)
+  }
+
+  /** Returns the error to stop with if a peer knows a later start of this directory, or null. */
+  whyOutdated(met: readonly SealedStart[], by: NodeId, hasFormed: boolean): NodeError | null {
+    const start = this.ownStart
+    if (start === null) return null
+    const newest = met.find(({ id, uid }) => id === start.id && uid === start.uid)
+    if (newest === undefined || judgeStart(start, newest) !== 'older') return null
+    if (!this.isAuthentic(newest) || (hasFormed && this.#outranks(newest, by))) return null
+    return this.#witnessesMin > 0 ? usedKey(by) : oldCopy(by, newest, start)
+  }
+
+  /** Records a peer's start. Returns false if it came too soon, or could not be stored. */
+  tryRecord(start: SealedStart | null): boolean {
+    return !this.#isTooSoon(start) && this.#record(start) !== null
+  }
+
+  /** Returns why a caller is rejected, or null once its start is on disk. */
+  objection(start: SealedStart, isProven: boolean, resident: () => Resident): Objection | null {
+    const { id } = start
+    if (this.#isReplayed(start, isProven))
+      return { code: 'signature', text: `${id} has proved its identity before, and does not now` }
+    const elsewhere = this.#notAtAddress(start, resident)
+    if (elsewhere !== null) return elsewhere
+    if (this.#isTooSoon(start))
+      return { code: 'malformed', text: `${id} restarts more often than a process can` }
+    const verdict = this.#record(start)
+    if (verdict === null)
+      return {
+        code: 'malformed',
+        text: `the disk of this node is full, so the start of ${id} cannot be recorded: free some space`,
+      }
+    if (verdict !== 'older') return null
+    return {
+      code: 'start',
+      text: `a later start of ${id} is known: this is an old copy of its data directory`,
+    }
+  }
+
+  /**
+   * Accepts a newer start only once it has responded at its member's address. Messages go nowhere
+   * else, so only that process can vote. An incoming connection alone is not enough:
+   * 1. A's directory is copied and started elsewhere. The copy connects to B with A's next start.
+   * 2. B records that start, and repeats it in its handshakes.
+   * 3. A, which has lost nothing, concludes that it is an old copy.
+   *
+   * Start 1 is exempt, because a copy never has that number.
+   */
+  #notAtAddress(start: SealedStart, resident: () => Resident): Objection | null {
+    if (start.number === 1 || this.#own?.met.judge(start) !== 'newer') return null
+    const found = resident()
+    if (found === 'caller') return null
+    if (found === 'unknown') return { code: 'unconfirmed', text: NOT_AT_ADDRESS }
+    const text = `${start.id} still runs at its address: this is a copy of its data directory`
+    return { code: 'copy', text }
+  }
+
+  /**
+   * Renumbers this start above a copy's later one, if that is safe, and returns true then. Releases
+   * up to 0.4.0 record any start that connects, and a faulty replica can relay one. If the peer has
+   * stayed connected to this process since accepting its start, it has sent nothing to the copy.
+   */
+  #outranks(later: Start, by: NodeId): boolean {
+    const own = this.#own
+    const number = later.number + 1
+    const isUnbroken = this.#acceptedOn.get(by) === this.#events.calledSince(by)
+    if (own === null || !isUnbroken || !Number.isSafeInteger(number)) return false
+    if (this.#isRenumbering) return true
+    this.#isRenumbering = true
+    this.#events.renumber(number, () => {
+      this.#isRenumbering = false
+      this.begin({ ...own.start, number }, own.met)
+    })
+    return true
+  }
+
+  /**
+   * Detects a replayed handshake: a process that has proved its identity once always does so.
+   * 1. A member proves its identity only to peers that support it, as older releases do not.
+   * 2. An attacker replays one of its handshakes without a proof, posing as an older release.
+   * 3. Without this check, the node would disconnect the real member.
+   */
+  #isReplayed(start: Start, isProven: boolean): boolean {
+    if (isProven) this.#proven.set(start.id, start.incarnation)
+    return !isProven && this.#proven.get(start.id) === start.incarnation
+  }
+
+  #isTooSoon(start: SealedStart | null): boolean {
+    if (start === null || this.#own?.met.judge(start) !== 'newer') return false
+    const now = performance.now()
+    const before = this.#recordedAt.get(start.id)
+    if (before !== undefined && now - before < START_MS_MIN) return true
+    this.#recordedAt.set(start.id, now)
+    return false
+  }
+
+  /**
+   * Records a start. Returns null if the write fails. A full disk must not stop the node:
+   * 1. The disks of two nodes are full. They accept no commands, but serve reads.
+   * 2. The third node is restarted.
+   * 3. If recording its start stopped the others, no node would be left, and none could restart.
+   */
+  #record(start: SealedStart | null): StartVerdict | null {
+    if (start === null || this.#own === null) return 'known'
+    try {
+      const verdict = this.#own.met.meet(start)
+      if (verdict === null) this.#recordedAt.delete(start.id)
+      if (verdict === 'newer') this.#onChange()
+      return verdict
+    } catch (error) {
+      if (!(error instanceof NodeError)) throw error
+      this.#events.refused(error)
+      return null
+    }
+  }
+}
+
+function usedKey(by: NodeId): NodeError {
+  return dataRefused(
+    `this data directory was wiped: ${by} knows another one with this key. ` +
+      'A replica that has lost its log and votes must not vote again with its key; put the directory back ' +
+      'as it was when the node last ran, or give the replica another key with `quorate member replace` (docs/members.md)',
+  )
+}
+
+function oldCopy(by: NodeId, newest: Start, own: Start): NodeError {
+  return dataRefused(
+    `this data directory is an old copy: ${by} knows start ${newest.number} of it, and this is ` +
+      `${newest.number === own.number ? 'another start of that number' : `start ${own.number}`}. ` +
+      'A member that has lost its log and votes must not rejoin under its name; ' +
+      `put the newest directory back, ${GO_ON_WITHOUT}`,
+  )
+}
