@@ -120,7 +120,7 @@ export const BUGS: Bugs = {
     caughtBy: { mode: 'raft-nodes' },
   },
   'node-believes-a-strangers-user': {
-    file: 'node/members/passed-changes.ts',
+    file: 'node/members/forwarded-changes.ts',
     find: 'const standing = standingOf({ certificate, isSealed }, port, node.members.list)',
     replace: "const standing = 'member'",
     why: 'The peer port believes the user that a request names, without a proof that a member sent it.',

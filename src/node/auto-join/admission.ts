@@ -10,7 +10,7 @@ import type { Route } from '../../rpc/types.js'
 import { requirePeerUrls } from '../../server/etcd/member-changes.js'
 import { endpointsOf } from '../directory/known.js'
 import { UID } from '../directory/uid.js'
-import { carryOut } from '../members/changes.js'
+import { executeChange } from '../members/changes.js'
 import type { RaftNode } from '../protocols/raft-membership.js'
 import { BLANK_STATE, type InitState, initRoute } from './init-call.js'
 import {
@@ -118,7 +118,7 @@ async function admit(
   if (!isWanted(configuration, applicant)) throw refused(UNWANTED)
   if (before.some(({ id }) => members.isConnected(id) || arriving.has(id))) throw refused(IS_THERE)
   pending.add(name)
-  const change = carryOut(node, { type: 'Admit', ...applicant }, ADMISSION_MS_MAX)
+  const change = executeChange(node, { type: 'Admit', ...applicant }, ADMISSION_MS_MAX)
   const outcome = await change.finally(() => pending.delete(name))
   if (outcome.type !== 'Changed')
     throw refused((outcome.type === 'Refused' && WHY[outcome.refusal]) || BUSY)

@@ -4,7 +4,7 @@ import type { ChangeOutcome } from '../../consensus/member-change.js'
 import type { ScaleRequest } from '../../gen/quorate/v1/quorate.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import { invalid } from '../../server/errors.js'
-import { carryOut } from '../members/changes.js'
+import { executeChange } from '../members/changes.js'
 import type { RaftNode } from '../protocols/raft-membership.js'
 
 const SIZE_MAX = 64
@@ -31,7 +31,7 @@ export function scale(
     throw invalid(`${JSON.stringify(odd.slice(0, 300))} is not a valid node name`)
   if (!wanted.some((name) => present.includes(name)))
     throw invalid(`one of the current members has to stay: ${present.join(', ')}`)
-  return carryOut(node, { type: 'Scale', wanted }, timeoutMs)
+  return executeChange(node, { type: 'Scale', wanted }, timeoutMs)
 }
 
 /** Returns the first names of a series such as `web-0`, `web-1`, or null if these are none. */

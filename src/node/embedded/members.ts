@@ -10,7 +10,7 @@ import { dataRefused } from '../../replica/errors.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import { type KnownMember, urlOf } from '../directory/known.js'
 import { etcdMembers } from '../members/etcd-ids.js'
-import { OwnChange } from '../members/own-changes.js'
+import { LocalMemberChange } from '../members/local-changes.js'
 import type { Node } from '../node.js'
 import type { SignedChanges } from '../protocols/signed-changes.js'
 import { untilCurrent } from '../requests/health.js'
@@ -33,12 +33,17 @@ const REFUSALS: readonly Code[] = [
 
 /** `requireOpen` throws once the node is closed. */
 export function membersOf(node: Node, requireOpen: () => void): Members {
-  const byLeader = async <T>(given: ChangeOptions, act: (change: OwnChange) => Promise<T>) => {
+  const byLeader = async <T>(
+    given: ChangeOptions,
+    act: (change: LocalMemberChange) => Promise<T>,
+  ) => {
     requireOpen()
     const calls = node.members.calls()
     if (calls === null)
       throw refused('over PBFT the replicas sign each change: use propose, sign and commit')
-    return await onceCurrent(node, given, (leftMs) => act(new OwnChange(node, calls, leftMs)))
+    return await onceCurrent(node, given, (leftMs) =>
+      act(new LocalMemberChange(node, calls, leftMs)),
+    )
   }
   const bySigners = async (
     given: ChangeOptions,

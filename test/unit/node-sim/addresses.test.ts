@@ -6,7 +6,7 @@ import type { AnyChange } from '../../../src/consensus/member-change.js'
 import { type LocatedProcess, Sighting } from '../../../src/gen/quorate/peer/v1/peer.js'
 import type { KnownMember } from '../../../src/node/directory/known.js'
 import { type Moves, NO_MOVES, readMoves } from '../../../src/node/directory/moves-file.js'
-import { Addresses } from '../../../src/node/members/relocation/addresses.js'
+import { MovedAddresses } from '../../../src/node/members/relocation/addresses.js'
 import { locate, locateRoute } from '../../../src/node/members/relocation/locate.js'
 import type { RaftNode } from '../../../src/node/protocols/raft-membership.js'
 import { DATA_DIR } from '../../../src/node-sim/cluster.js'
@@ -82,7 +82,7 @@ function memberWith(stage: Stage, moves: Partial<Moves> = {}, more: State = {}) 
     life: { clock, hasEnded: false, atEnd: () => {}, fail: stage.cluster.runtime.fail },
     log: SILENT,
   }
-  const addresses: Addresses = new Addresses(node as unknown as RaftNode)
+  const addresses: MovedAddresses = new MovedAddresses(node as unknown as RaftNode)
   return {
     ...{ addresses, state, changes, life: node.life },
     urlsOf: (id: string) => node.members.list.find((one) => one.id === id)?.peerUrls,

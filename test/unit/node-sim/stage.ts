@@ -6,7 +6,7 @@ import type { NodeConfig } from '../../../src/node/config.js'
 import type { KnownMember } from '../../../src/node/directory/known.js'
 import type { Host } from '../../../src/node/host/host.js'
 import { MemoryWatch } from '../../../src/node/host/memory.js'
-import type { Access } from '../../../src/node/members/relocation/locate.js'
+import type { LocateAccess } from '../../../src/node/members/relocation/locate.js'
 import { type Cluster, DATA_DIR } from '../../../src/node-sim/cluster.js'
 import type { MachineDisk } from '../../../src/node-sim/disk.js'
 import { PEER_PORT } from '../../../src/node-sim/member.js'
@@ -46,7 +46,7 @@ export class Stage {
   /** The machine of n1. */
   readonly parts: { readonly host: Host; readonly log: typeof SILENT }
   /** Of a caller with the secret. */
-  readonly access: Access
+  readonly access: LocateAccess
 
   constructor(cluster: Cluster) {
     const { config, disk } = cluster.members[0]!

@@ -1,7 +1,7 @@
 /** When the members raise the version of their state machine, after which no deploy can go back. */
 import { describe, expect, it } from 'vitest'
 import { decodeVersion } from '../../../src/consensus/machine-version.js'
-import { Machines } from '../../../src/node/members/machines.js'
+import { MachineVersions } from '../../../src/node/members/machines.js'
 import type { Finding } from '../../../src/replica/problems.js'
 
 /** A cluster that runs version 1, as one member sees it once all three have version 2. */
@@ -32,7 +32,7 @@ function member(scenario: Scenario = {}) {
     raised.push(decodeVersion(command))
     return is.outcome
   }
-  const machines = new Machines({
+  const machines = new MachineVersions({
     name: is.name,
     config: { hasFormed: is.hasFormed, holdsMachineVersion: is.holds },
     dataDir: { identity: {} },

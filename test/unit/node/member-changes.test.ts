@@ -3,8 +3,8 @@ import { describe, expect, it } from 'vitest'
 import { featureSet, NO_FEATURES, READABLE } from '../../../src/consensus/features.js'
 import type { AnyChange, ChangeOutcome } from '../../../src/consensus/member-change.js'
 import { parseJoinToken } from '../../../src/crypto/join-token.js'
-import { carryOut, replaceMember, setJoinToken } from '../../../src/node/members/changes.js'
-import { OwnChange } from '../../../src/node/members/own-changes.js'
+import { executeChange, replaceMember, setJoinToken } from '../../../src/node/members/changes.js'
+import { LocalMemberChange } from '../../../src/node/members/local-changes.js'
 import { changeError } from '../../../src/server/etcd/member-changes.js'
 import { nodeOf, type RaftParts } from '../../support/fake-node.js'
 
@@ -108,7 +108,7 @@ describe('a change of the members', () => {
     ],
   ])('%s', async (_, change, scenario, expected) => {
     const { node, steps } = leader(scenario)
-    await carryOut(node, change, LONG_MS)
+    await executeChange(node, change, LONG_MS)
     expect(steps).toEqual(expected)
   })
 
@@ -118,7 +118,7 @@ describe('a change of the members', () => {
     ['waits no longer than its timeout', BUSY, 0, BUSY],
     ['does not wait after any other refusal', NO_QUORUM, LONG_MS, NO_QUORUM],
   ])('that is refused %s', async (_, first, timeoutMs, outcome) => {
-    expect(await carryOut(leader({ outcomes: [first] }).node, REMOVE, timeoutMs)).toBe(outcome)
+    expect(await executeChange(leader({ outcomes: [first] }).node, REMOVE, timeoutMs)).toBe(outcome)
   })
 })
 
@@ -175,7 +175,7 @@ describe("a program's own change", () => {
       life: { clock: { now: () => 0 } },
     }
     const calls = { add: call('add'), promote: call('promote'), setJoinToken: call('token') }
-    return { asked, change: new OwnChange(node as never, calls as never, timeoutMs) }
+    return { asked, change: new LocalMemberChange(node as never, calls as never, timeoutMs) }
   }
 
   it.each([

@@ -4,7 +4,11 @@ import { expect, it, onTestFinished } from 'vitest'
 import { uriOf } from '../../../src/crypto/certificate-names.js'
 import type { PeerAuth } from '../../../src/node/config.js'
 import { CallProof, standingOf } from '../../../src/node/members/call-proof.js'
-import { NO_USERS, passedChangesRoute, passOnTo } from '../../../src/node/members/passed-changes.js'
+import {
+  forwardedChangesRoute,
+  forwardToLeader,
+  NO_USERS,
+} from '../../../src/node/members/forwarded-changes.js'
 import { etcdCluster } from '../../../src/rpc/etcd-services.js'
 import { PEER_PORT_LIMITS } from '../../../src/rpc/limits.js'
 import { createServer } from '../../../src/rpc/server.js'
@@ -36,7 +40,7 @@ async function passOn(scenario: Scenario) {
     return { header: undefined, members: [] }
   })
   const admitRootNamed = async (user: string | undefined) => void Object.assign(seen, { user })
-  const route = passedChangesRoute(
+  const route = forwardedChangesRoute(
     nodeOf({ name: 'n1', clusterId: 'c', configuredAt: 1, list: [] }),
     {
       routes: scenario.hasRoute === false ? [] : [removal],
@@ -52,7 +56,11 @@ async function passOn(scenario: Scenario) {
   onTestFinished(() => server.close(0))
   const list = [{ ...PLACE, peerUrls: [`http://127.0.0.1:${port}`] }]
   const node = nodeOf({ name: 'n2', clusterId, leader: knownLeader, list, appliedIndex: () => 1 })
-  const send = passOnTo(node, { peerAuth: follower, toPeers: {}, users: { nameOf: () => 'ann' } })
+  const send = forwardToLeader(node, {
+    peerAuth: follower,
+    toPeers: {},
+    users: { nameOf: () => 'ann' },
+  })
   const call = { metadata: (key: string) => (key === 'token' ? 'of ann' : undefined) }
   await send(
     etcdCluster.memberRemove,

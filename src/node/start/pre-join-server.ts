@@ -30,7 +30,7 @@ export interface Evidence {
   readonly advice?: string
 }
 
-export class WaitingRoom {
+export class PreJoinServer {
   why = 'waiting to join: asking the peers'
   /** The advice that `quorate status` shows. By default, it is to start the other members. */
   next: string | undefined

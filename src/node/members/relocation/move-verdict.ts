@@ -9,7 +9,7 @@ export const IF_COPY =
 export const IF_EITHER =
   'If the members have moved, and never run at their former addresses again, run `quorate relocate moved`. If these are copies, run `quorate relocate copy` (docs/members.md#members-that-move)'
 
-export type Place =
+export type MoveVerdict =
   /** Start, and use these addresses instead of the recorded ones. */
   | { readonly type: 'Start'; readonly moves: readonly Move[] }
   /** Never take part in this cluster. */
@@ -33,7 +33,7 @@ export interface Peer {
   readonly members: readonly KnownMember[]
 }
 
-export interface Findings {
+export interface ProbeResults {
   readonly self: KnownMember
   /** The members with the addresses recorded in the data directory. */
   readonly recorded: readonly KnownMember[]
@@ -48,7 +48,7 @@ export interface Findings {
   readonly wasCalled: boolean
 }
 
-export function nextPlace(found: Findings): Place {
+export function judgeMove(found: ProbeResults): MoveVerdict {
   const { self, atOwn, peers, listed } = found
   const former = self.peerUrls.join()
   const here = urlsIn(listed, self.id)
@@ -85,7 +85,7 @@ export function nextPlace(found: Findings): Place {
 }
 
 /** Returns why the members that stayed cannot vouch for this node's move, or null. */
-function whyNot(found: Findings, named: readonly Peer[]): string | null {
+function whyNot(found: ProbeResults, named: readonly Peer[]): string | null {
   const { self, recorded, listed, peers } = found
   if (named.length > 0 && found.hasEarlierPeer) return needsUpdate(found)
   if (named.some(({ serves }) => serves)) return null
@@ -107,13 +107,13 @@ function whyNot(found: Findings, named: readonly Peer[]): string | null {
     : 'Too few of the listed members answer to tell a move from a copy'
 }
 
-function needsUpdate({ self, listed }: Findings): string {
+function needsUpdate({ self, listed }: ProbeResults): string {
   const command = `quorate member update ${self.name} --peer-urls ${urlsIn(listed, self.id).join()}`
   return `A member runs a release before 0.5.0, which records a move only by \`${command}\``
 }
 
 /** `own` is this node's address, or empty to keep the recorded one. */
-function start({ self, recorded, peers }: Findings, own: readonly string[]): Place {
+function start({ self, recorded, peers }: ProbeResults, own: readonly string[]): MoveVerdict {
   const others = peers
     .filter(({ isAtListed, isAtRecorded, waits }) => isAtListed && !isAtRecorded && !waits)
     .map(({ id, members }) => ({ id, peerUrls: urlsIn(members, id) }))
@@ -123,7 +123,7 @@ function start({ self, recorded, peers }: Findings, own: readonly string[]): Pla
   return { type: 'Start', moves }
 }
 
-function copy(why: string): Place {
+function copy(why: string): MoveVerdict {
   return { type: 'Copy', why }
 }
 

@@ -28,7 +28,7 @@ const UNPROVEN_USER =
   'quorate: the leader cannot verify the user that this member names: send the request to the leader'
 
 /** What the leader needs to execute forwarded changes. */
-export interface PassedChanges {
+export interface ForwardedChanges {
   /** The membership routes, without their permission checks. */
   readonly routes: readonly Route[]
   readonly users: Pick<
@@ -38,7 +38,7 @@ export interface PassedChanges {
 }
 
 /** For a state machine that has no users. */
-export const NO_USERS: PassedChanges['users'] = {
+export const NO_USERS: ForwardedChanges['users'] = {
   enabled: false,
   serves: true,
   nameOf: () => '',
@@ -53,7 +53,10 @@ interface FollowerParts {
   readonly users: Pick<Identity, 'nameOf'>
 }
 
-export function passOnTo(node: RaftNode, { peerAuth, toPeers, users }: FollowerParts): PassOn {
+export function forwardToLeader(
+  node: RaftNode,
+  { peerAuth, toPeers, users }: FollowerParts,
+): PassOn {
   const { secret, mode } = peerAuth
   const proof = new CallProof(secret, PURPOSE)
   return async (method, request, call, timeoutMs) => {
@@ -91,9 +94,9 @@ export function passOnTo(node: RaftNode, { peerAuth, toPeers, users }: FollowerP
   }
 }
 
-export function passedChangesRoute(
+export function forwardedChangesRoute(
   node: RaftNode,
-  { routes, users }: PassedChanges,
+  { routes, users }: ForwardedChanges,
   { port, trail }: { readonly port: PeerPort; readonly trail: AuditTrail },
 ): Route {
   const proof = new CallProof(port.peerAuth.secret, PURPOSE)

@@ -11,10 +11,10 @@ import type { Node } from '../node.js'
 import { untilCurrent } from '../requests/health.js'
 import { etcdMembers } from './etcd-ids.js'
 
-const AGAIN_MS = 200
+const RETRY_MS = 200
 
 /** One membership change, with a deadline for all steps. Methods reject with RpcError. */
-export class OwnChange {
+export class LocalMemberChange {
   readonly #node: Node
   readonly #calls: MemberCalls
   readonly #until: number
@@ -54,13 +54,13 @@ export class OwnChange {
   /** Promotes a learner, and retries until it has caught up. */
   async promote(member: KnownMember): Promise<void> {
     const { message: behind } = changeError({ type: 'Refused', refusal: 'behind' })
-    for (; ; await sleep(AGAIN_MS))
+    for (; ; await sleep(RETRY_MS))
       try {
         await this.#ask(this.#calls.promote, { ID: this.#idOf(member) })
         return
       } catch (error) {
         const isBehind = error instanceof RpcError && error.message === behind
-        if (!isBehind || performance.now() + 2 * AGAIN_MS >= this.#until) throw error
+        if (!isBehind || performance.now() + 2 * RETRY_MS >= this.#until) throw error
       }
   }
 

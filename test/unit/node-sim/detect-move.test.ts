@@ -23,9 +23,13 @@ import {
   readMoves,
   writeMoves,
 } from '../../../src/node/directory/moves-file.js'
-import { locate, locateRoute, type Question } from '../../../src/node/members/relocation/locate.js'
+import {
+  type LocateQuery,
+  locate,
+  locateRoute,
+} from '../../../src/node/members/relocation/locate.js'
 import { clusterIdOfCopies } from '../../../src/node/start/copy.js'
-import { findPlace } from '../../../src/node/start/find-place.js'
+import { detectMove } from '../../../src/node/start/detect-move.js'
 import { DATA_DIR } from '../../../src/node-sim/cluster.js'
 import { DATA_REFUSED } from '../../../src/replica/errors.js'
 import { peer } from '../../../src/rpc/services.js'
@@ -59,14 +63,14 @@ async function start(stage: Stage, { members = RECORDED, nodeId = 'n1', ...more 
   const cluster = { nodeId, clusterId: 'c', etcdClusterId: '1', clusterToken: 't', members }
   const warnings: string[] = []
   const parts = { ...stage.parts, onWaiting: (why: string) => warnings.push(why) }
-  const finding = findPlace(given, withRemembered(given, cluster), parts)
+  const finding = detectMove(given, withRemembered(given, cluster), parts)
   const moves = finding.then((config) => config.moves?.pending)
   await stage.within(500, moves)
   return {
     finding,
     warnings,
     outcome: () => stage.within(2_500, moves),
-    ask: (question: Question) => locate(at('n1'), question, stage.access),
+    ask: (question: LocateQuery) => locate(at('n1'), question, stage.access),
   }
 }
 

@@ -38,9 +38,14 @@ import { type Move, type Moves, readMoves, writeMoves } from '../directory/moves
 import type { Lock } from '../host/disk.js'
 import type { Host } from '../host/host.js'
 import { openTls } from '../host/tls.js'
-import { type Access, locateRoute, lookFor } from '../members/relocation/locate.js'
-import { IF_COPY, IF_EITHER, nextPlace, type Place } from '../members/relocation/next-place.js'
-import { askPeers, lookAtOwn } from '../members/relocation/survey.js'
+import { type LocateAccess, locateRoute, probeSeeker } from '../members/relocation/locate.js'
+import {
+  IF_COPY,
+  IF_EITHER,
+  judgeMove,
+  type MoveVerdict,
+} from '../members/relocation/move-verdict.js'
+import { askPeers, probeOwnAddress } from '../members/relocation/survey.js'
 import { WaitingPorts } from '../ports/waiting.js'
 import { joinCopies, readLogEnd } from './copy.js'
 
@@ -62,7 +67,7 @@ interface Parts {
  * Resolves with the configuration once the member may take part. `given` is the settings, and
  * `config` adds what the directory has stored. Throws NodeError, or the signal's abort reason.
  */
-export async function findPlace(
+export async function detectMove(
   given: NodeConfig,
   config: NodeConfig,
   parts: Parts,
@@ -73,7 +78,7 @@ export async function findPlace(
   const { clusterId } = ownerOf(config)
   if (moves.copied?.clusterId === clusterId) {
     const known = await joinCopies(config, moves.copied, parts.log, disk)
-    return await findPlace(given, withRemembered(config, known), parts)
+    return await detectMove(given, withRemembered(config, known), parts)
   }
   const recorded = withMoves(membersOfFlags(config), moves.pending)
   const self = recorded.find(({ id }) => id === config.name)
@@ -94,9 +99,9 @@ export async function findPlace(
   const incarnation = randomInt(1, INCARNATION_MAX)
   const process = { clusterId, nodeId: self.id, uid, start: starts + 1, incarnation }
   const lists = { self, recorded, listed, configured }
-  const found = await new Search(config, { process, moves, ...lists }, parts).run()
+  const found = await new MoveDetector(config, { process, moves, ...lists }, parts).run()
   return found.copied?.clusterId === clusterId
-    ? await findPlace(given, config, parts)
+    ? await detectMove(given, config, parts)
     : { ...config, moves: found, listed }
 }
 
@@ -109,16 +114,16 @@ interface Situation {
   readonly configured: readonly KnownMember[]
 }
 
-class Search {
+class MoveDetector {
   readonly #config: NodeConfig
   readonly #own: Situation
   readonly #parts: Parts
   readonly #tls: ReturnType<typeof openTls>
-  readonly #access: Access
+  readonly #access: LocateAccess
   #moves: Moves
   #lock: Lock | null = null
   /** Null until the peers have been asked once. */
-  #place: Place | null = null
+  #verdict: MoveVerdict | null = null
   #wasCalled = false
   #isSettled = false
   #prepared: Promise<PreparedCopy> | null = null
@@ -152,8 +157,8 @@ class Search {
       await ports.open(waiting, this.#tls, host, log)
       log.info({}, 'listening only for probes, while this member finds out whether it has moved')
       for (;;) {
-        const place = await untilAborted(this.#attempt(), signal)
-        await this.#inTurn(() => this.#act(place))
+        const verdict = await untilAborted(this.#attempt(), signal)
+        await this.#serialized(() => this.#act(verdict))
         if (!this.#isSettled) await sleep(PAUSE_MS)
         signal?.throwIfAborted()
         if (this.#failure !== null) throw this.#failure
@@ -167,31 +172,32 @@ class Search {
     }
   }
 
-  async #attempt(): Promise<Place> {
+  async #attempt(): Promise<MoveVerdict> {
     const { process, recorded, listed, self } = this.#own
     const { whyCopy } = this.#moves
     if (whyCopy !== '') return { type: 'Copy', why: whyCopy }
     const wasCalled = this.#wasCalled
-    const atOwn = await lookAtOwn(process, recorded, this.#access)
+    const atOwn = await probeOwnAddress(process, recorded, this.#access)
     // A single-node cluster has no peers to disturb, so even a copy may start.
     if (recorded.length === 1) {
-      const isHere = async () => (await lookFor(process, listed, this.#access)) === Sighting.SEEKER
+      const isHere = async () =>
+        (await probeSeeker(process, listed, this.#access)) === Sighting.SEEKER
       return { type: 'Start', moves: atOwn === Sighting.SILENT && (await isHere()) ? listed : [] }
     }
     const others =
       atOwn === Sighting.SEEKER || atOwn === Sighting.ORIGINAL
         ? { peers: [], hasEarlierPeer: false }
         : await askPeers(process, this.#own, this.#access)
-    return nextPlace({ self, recorded, listed, atOwn, wasCalled, ...others })
+    return judgeMove({ self, recorded, listed, atOwn, wasCalled, ...others })
   }
 
-  async #act(place: Place): Promise<void> {
+  async #act(verdict: MoveVerdict): Promise<void> {
     if (this.#isSettled) return
-    if (place.type === 'Start') return await this.#settle(place.moves, {})
+    if (verdict.type === 'Start') return await this.#settle(verdict.moves, {})
     // Persist the verdict, or the copy would pass for a moved member while its original is down.
-    if (place.type === 'Copy' && this.#moves.whyCopy === '')
-      await this.#save({ whyCopy: place.why })
-    this.#place = place
+    if (verdict.type === 'Copy' && this.#moves.whyCopy === '')
+      await this.#save({ whyCopy: verdict.why })
+    this.#verdict = verdict
     const [why, now] = [this.#why(), performance.now()]
     if (why === this.#warned.why && now - this.#warned.at < WARNING_MS) return
     this.#warned = { why, at: now }
@@ -215,7 +221,7 @@ class Search {
     this.#moves = moves
   }
 
-  #inTurn<T>(step: () => Promise<T>): Promise<T> {
+  #serialized<T>(step: () => Promise<T>): Promise<T> {
     const result = this.#busy.then(step)
     this.#busy = result.catch(() => {})
     return result
@@ -223,12 +229,13 @@ class Search {
 
   #finding(): Finding & { readonly cause: string } {
     const member = this.#own.self.name
-    const place = this.#place
-    const { why: cause = 'it is asking its peers' } = place?.type === 'Start' ? {} : (place ?? {})
-    if (place?.type === 'Copy')
+    const verdict = this.#verdict
+    const { why: cause = 'it is asking its peers' } =
+      verdict?.type === 'Start' ? {} : (verdict ?? {})
+    if (verdict?.type === 'Copy')
       return { member, what: `the data directory of ${member} is a copy`, cause, next: IF_COPY }
     const what = `${member} waits at an address that its cluster does not know`
-    const isTaken = place?.type === 'Wait' && place.isTaken
+    const isTaken = verdict?.type === 'Wait' && verdict.isTaken
     return { member, what, cause, next: isTaken ? IF_COPY : IF_EITHER }
   }
 
@@ -245,7 +252,7 @@ class Search {
       locateRoute(
         config,
         () => [...recorded, ...listed],
-        (request) => this.#answer(request),
+        (request) => this.#respond(request),
       ),
       streaming(peer.exchange, (stream) =>
         stream.onMessage(({ content }) => {
@@ -266,7 +273,7 @@ class Search {
     ]
   }
 
-  async #answer({ seeker, preparesCopy, relocation }: LocateRequest) {
+  async #respond({ seeker, preparesCopy, relocation }: LocateRequest) {
     const { process, self, recorded, listed } = this.#own
     const isOther = seeker?.clusterId === process.clusterId && seeker.nodeId !== self.id
     const failed = (error: unknown): never => {
@@ -274,8 +281,9 @@ class Search {
       this.#failure = error
       throw new RpcError(Code.FAILED_PRECONDITION, error.message)
     }
-    if (preparesCopy) this.#prepared ??= this.#inTurn(() => this.#prepare())
-    if (relocation !== undefined) await this.#inTurn(() => this.#obey(relocation)).catch(failed)
+    if (preparesCopy) this.#prepared ??= this.#serialized(() => this.#prepare())
+    if (relocation !== undefined)
+      await this.#serialized(() => this.#applyRelocation(relocation)).catch(failed)
     return {
       process,
       name: self.name,
@@ -283,16 +291,16 @@ class Search {
       members: [...listed],
       whyCopy: this.#moves.whyCopy,
       notReady: this.#whyUnsure(),
-      sighting: isOther ? await lookFor(seeker, recorded, this.#access) : Sighting.UNSPECIFIED,
+      sighting: isOther ? await probeSeeker(seeker, recorded, this.#access) : Sighting.UNSPECIFIED,
       copy: preparesCopy ? await this.#prepared?.catch(failed) : undefined,
     }
   }
 
   /** Returns why a move cannot be declared yet, or ''. */
   #whyUnsure(): string {
-    const place = this.#place
-    if (place === null) return 'it is asking its peers'
-    return place.type === 'Wait' && place.isTaken ? place.why : ''
+    const verdict = this.#verdict
+    if (verdict === null) return 'it is asking its peers'
+    return verdict.type === 'Wait' && verdict.isTaken ? verdict.why : ''
   }
 
   async #prepare(): Promise<PreparedCopy> {
@@ -311,7 +319,7 @@ class Search {
   }
 
   /** Applies the decision of `quorate relocate`. Throws RpcError or NodeError. */
-  async #obey(relocation: Relocation): Promise<void> {
+  async #applyRelocation(relocation: Relocation): Promise<void> {
     if (this.#isSettled) return
     const { process, recorded, self } = this.#own
     const { clusterId, members, shares, newestId } = relocation

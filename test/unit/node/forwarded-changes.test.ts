@@ -4,10 +4,10 @@ import type { MemberRemoveRequest } from '../../../src/gen/etcd/api/etcdserverpb
 import { AUTH_ERRORS } from '../../../src/machine/auth/errors.js'
 import type { PeerAuth } from '../../../src/node/config.js'
 import {
-  type PassedChanges,
-  passedChangesRoute,
-  passOnTo,
-} from '../../../src/node/members/passed-changes.js'
+  type ForwardedChanges,
+  forwardedChangesRoute,
+  forwardToLeader,
+} from '../../../src/node/members/forwarded-changes.js'
 import { etcdCluster } from '../../../src/rpc/etcd-services.js'
 import { PEER_PORT_LIMITS } from '../../../src/rpc/limits.js'
 import { createServer } from '../../../src/rpc/server.js'
@@ -60,7 +60,7 @@ async function passOn(follower: PeerAuth, scenario: Scenario = {}) {
   })
   const admitRootNamed = (name: string | undefined) =>
     name === 'root' || !enabled ? Promise.resolve() : Promise.reject(authError(AUTH_ERRORS.denied))
-  const users: PassedChanges['users'] = {
+  const users: ForwardedChanges['users'] = {
     enabled,
     serves,
     nameOf: ({ metadata }) => TOKENS.get(metadata('token')) ?? '',
@@ -73,14 +73,14 @@ async function passOn(follower: PeerAuth, scenario: Scenario = {}) {
     warn: ({ reason }) => audit.push({ reason }),
   })
   const changes = { routes: [removal], users }
-  const route = passedChangesRoute(replicaOf('n1', 7), changes, {
+  const route = forwardedChangesRoute(replicaOf('n1', 7), changes, {
     port: { peerAuth: leader, clusterToken: 'token' },
     trail,
   })
   const server = createServer({ routes: knows ? [route] : [], limits: PEER_PORT_LIMITS })
   const { port } = await server.listen('127.0.0.1', 0)
   try {
-    const send = passOnTo(replicaOf('n2', configuredAt, `127.0.0.1:${port}`), {
+    const send = forwardToLeader(replicaOf('n2', configuredAt, `127.0.0.1:${port}`), {
       ...{ peerAuth: follower, toPeers: {}, users: { nameOf: () => user } },
     })
     const metadata = (key: string) => (key === 'token' ? token : undefined)

@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest'
 import { Sighting } from '../../../src/gen/quorate/peer/v1/peer.js'
 import {
-  type Findings,
-  nextPlace,
+  judgeMove,
   type Peer,
-} from '../../../src/node/members/relocation/next-place.js'
+  type ProbeResults,
+} from '../../../src/node/members/relocation/move-verdict.js'
 
 const url = (id: string, site: string) => `http://${id}.${site}:2380`
 /** n1, n2, ... at these sites. An empty one has no address. */
@@ -25,8 +25,8 @@ const peer = (id: string, more: Partial<Peer> = {}): Peer => ({
 const UNLISTED = { isAtListed: false }
 const WAITING = { isAtRecorded: false, waits: true, serves: false }
 
-function placeOf(found: Partial<Findings>): string {
-  const place = nextPlace({
+function placeOf(found: Partial<ProbeResults>): string {
+  const place = judgeMove({
     ...{ self: RECORDED[0]!, recorded: RECORDED, listed: members('new', 'old', 'old') },
     ...{ atOwn: Sighting.SILENT, peers: [], hasEarlierPeer: false, wasCalled: false, ...found },
   })
@@ -38,7 +38,7 @@ const MOVES = `Start [${url('n1', 'new')}]`
 const STAYS = 'Start []'
 const EITHER = 'cannot tell a move from a copy'
 
-it.each<[string, Partial<Findings>, string]>([
+it.each<[string, Partial<ProbeResults>, string]>([
   ['it answers at its recorded address itself', { atOwn: Sighting.SEEKER }, STAYS],
   ['a peer finds it there', { peers: [peer('n2', { sighting: Sighting.SEEKER })] }, STAYS],
   [
