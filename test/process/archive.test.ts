@@ -199,7 +199,9 @@ it('never begins empty, or passes over a piece, if the archive is unreadable or 
   const first = files('changes').find((file) => /\d+_2_\w+$/.test(file))!
   writeFileSync(first, readFileSync(first, 'latin1').replace('value', 'other'), 'latin1')
   const own = { archive, restoreFrom: archive }
-  await expect(start('b', own)).rejects.toThrow(/damaged.*the last moment before it.*revision 1/)
+  await expect(start('b', own)).rejects.toThrow(
+    /damaged.*the last restorable point before it.*revision 1/,
+  )
   expect(await quorate(['snapshot', 'list', archive, '--verify'])).toMatchObject({ code: 7 })
   rmSync(first)
   await expect(start('b', own)).rejects.toThrow('lacks piece 2')

@@ -110,7 +110,7 @@ export async function chainTo(
   const backup = lineage.backups.findLast(({ time }) => time <= at)
   if (backup === undefined)
     throw refusal(
-      `has nothing as old as ${timeText(at)}: it begins at ${pointText(oldest)}; name a later moment, or none for the newest state`,
+      `has nothing as old as ${timeText(at)}: it begins at ${pointText(oldest)}; specify a later time, or none for the newest state`,
     )
   const chain = await chainFrom(objects, lineage, backup)
   const count = chain.pieces.findIndex(({ time }) => time > at) + 1
@@ -121,7 +121,7 @@ export async function chainTo(
   const next = lineage.backups.find(({ sequence }) => sequence > end.sequence)
   if (next !== undefined) throw unknownBetween(objects, end.time, next.time)
   throw refusal(
-    `lacks piece ${end.sequence + 1}, so what follows cannot be restored; the last moment before it is ${pointText(end)}`,
+    `lacks piece ${end.sequence + 1}, so what follows cannot be restored; the last restorable point before it is ${pointText(end)}`,
   )
 }
 
@@ -211,7 +211,7 @@ export class Replay {
         const before =
           this.#chain.pieces[this.#chain.pieces.indexOf(piece) - 1] ?? this.#chain.backup
         throw dataRefused(
-          `${objects.url}/${piece.name}: ${error.message}; the last moment before it is ${pointText(before)}`,
+          `${objects.url}/${piece.name}: ${error.message}; the last restorable point before it is ${pointText(before)}`,
         )
       }
     }

@@ -78,7 +78,7 @@ export async function sourceIn(objects: ObjectStore, wanted: Wanted): Promise<Re
       isPastHead && (await orphanedHeads(objects)).find(({ time }) => time >= head.time)
     if (orphan)
       throw dataRefused(
-        `${objects.url}: ${orphanText(orphan)}; the last moment before it is ${pointText(head)}`,
+        `${objects.url}: ${orphanText(orphan)}; the last restorable point before it is ${pointText(head)}`,
       )
     const chain = await chainTo(objects, lineage, wanted)
     return { type: 'Archive', objects, lineage, chain, backup: chain.backup }

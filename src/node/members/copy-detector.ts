@@ -137,7 +137,10 @@ export class CopyDetector {
   objection(start: SealedStart, isProven: boolean, resident: () => Resident): Objection | null {
     const { id } = start
     if (this.#isReplayed(start, isProven))
-      return { code: 'signature', text: `${id} has proved its identity before, and does not now` }
+      return {
+        code: 'signature',
+        text: `${id} proved its identity earlier, but this handshake has no proof`,
+      }
     const elsewhere = this.#notAtAddress(start, resident)
     if (elsewhere !== null) return elsewhere
     if (this.#isTooSoon(start))

@@ -57,7 +57,7 @@ async function beginAlone(
   const before = last?.isCopy === true ? undefined : last
   if (before?.isComplete === true) {
     const text =
-      '--force-new-cluster has no effect: this directory has begun a new cluster before. Remove the flag'
+      '--force-new-cluster has no effect: this directory has already started a new cluster. Remove the flag'
     if (log === SILENT) warnProgram(undefined, withOptionNames(text))
     else log.warn({ cluster: before.id }, text)
     return await readMembers(path, disk)

@@ -96,13 +96,13 @@ function optionsOf(
     ...from,
     credentials: archive?.credentials,
     dated: (time) => log.info({ asOf: new Date(time).toISOString() }, 'restoring the archive'),
-    report: (progress) => log.info({ progress }, 'the restore goes on'),
+    report: (progress) => log.info({ progress }, 'restore in progress'),
     check: (saved) => requireMachine(saved, machine),
   }
 }
 
 function beginsEmpty(path: string): string {
-  return `the archive ${path.replace(/\?.*/, '')} is empty, so this node begins a new store`
+  return `the archive ${path.replace(/\?.*/, '')} is empty, so this node starts with a new store`
 }
 
 function backupOfNew(machine: StateMachine): MachineBackup {
