@@ -74,7 +74,7 @@ it.each<[string, Partial<ProbeResults>, string]>([
   ['the others serve without it', { peers: [peer('n2')] }, MOVES],
   ['it completes a majority', { peers: [peer('n2', { serves: false })] }, MOVES],
   ['its list is stale for n3', { listed: members('new', 'old', 'x'), peers: [peer('n2')] }, MOVES],
-  ['nobody answers', {}, 'Too few of the listed members respond'],
+  ['nobody answers', {}, 'Too few of the listed members answer'],
   ['a member runs an earlier release', { peers: [peer('n2')], hasEarlierPeer: true }, 'update n1'],
   [
     'it is a copy in a drill whose original is down',

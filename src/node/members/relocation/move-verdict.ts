@@ -104,7 +104,7 @@ function whyNot(found: ProbeResults, named: readonly Peer[]): string | null {
     return null
   return found.hasEarlierPeer
     ? needsUpdate(found)
-    : 'Too few of the listed members respond to tell a move from a copy'
+    : 'Too few of the listed members answer to tell a move from a copy'
 }
 
 function needsUpdate({ self, listed }: ProbeResults): string {
