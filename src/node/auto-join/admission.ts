@@ -1,4 +1,4 @@
-/** A member's answers to nodes that join by themselves. The leader admits them. */
+/** A member's responses to auto-joining nodes. Only the leader admits them. */
 import { EMPTY } from '../../base/bytes.js'
 import type { Configuration } from '../../consensus/contract.js'
 import { addedAt, type NodeId } from '../../consensus/ids.js'
@@ -23,7 +23,7 @@ import {
 } from './inquiry.js'
 import { heardLeader } from './left-behind.js'
 
-/** Time for an admitted node to connect. Two processes of one name would otherwise oust each other. */
+/** Grace period for an admitted node to connect, or two with one name would evict each other. */
 const ARRIVAL_MS = 5_000
 
 const BUSY = 'the members cannot be changed now'
@@ -60,7 +60,7 @@ export function autoJoinRoutes(node: RaftNode): Route[] {
   return [admissionRoute(node), initRoute(config, name, forInit)]
 }
 
-/** Such a node was allowed to form a cluster. Each of the others still needs its own permit. */
+/** True during the bootstrap. Such a node reports no cluster, as each peer needs its own permit. */
 function isForming({ dataDir, config }: RaftNode): boolean {
   return !dataDir.identity.formed && config.remembered === undefined
 }
@@ -93,13 +93,13 @@ function factsAbout(
     isInitialDirectory: configuration.members.some(
       (one) => one.id === name && one.uid === uid && one.details === undefined,
     ),
-    // The caller may be a member of the other cluster, and would end.
+    // With a second cluster around, the caller may be a member there, and must not be stopped.
     wasRemoved:
       nodeId !== '' && members.wasRemoved(nodeId) && !status.problems.secondCluster.isThere,
   }
 }
 
-/** Resolves with the id of the new member once a majority has it. Throws RpcError. */
+/** Resolves with the new member's id once the change is committed. Throws RpcError. */
 async function admit(
   { name, peerUrls, uid }: Applicant,
   node: RaftNode,
@@ -112,7 +112,7 @@ async function admit(
   if (!UID.test(uid)) throw new RpcError(Code.INVALID_ARGUMENT, 'the uid is malformed')
   if (members.isChanging || pending.has(name)) throw refused(BUSY)
   const before = predecessorsOf(configuration, applicant)
-  // The answer to its last request was lost.
+  // The node is already admitted, but the response to its last request was lost.
   const own = before.find((one) => one.uid === uid && configuration.learners.includes(one.id))
   if (own !== undefined) return own.id
   if (!isWanted(configuration, applicant)) throw refused(UNWANTED)
@@ -123,7 +123,7 @@ async function admit(
   if (outcome.type !== 'Changed')
     throw refused((outcome.type === 'Refused' && WHY[outcome.refusal]) || BUSY)
   const { id } = outcome
-  // Another node of its name may have ousted it already. It could not start from a list that lacks it.
+  // Another node of that name may have replaced it already. It cannot start from a list without it.
   if (!members.list.some((one) => one.id === id)) throw refused(IS_THERE)
   arriving.add(id)
   life.clock.after(ARRIVAL_MS, () => arriving.delete(id))

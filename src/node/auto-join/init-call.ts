@@ -1,4 +1,4 @@
-/** Both ends of the call with which `quorate init` asks a node for its state, or lets it begin a cluster. */
+/** Both sides of the call with which `quorate init` polls a node, or permits a bootstrap. */
 import { randomBytes } from 'node:crypto'
 import { concat, EMPTY } from '../../base/bytes.js'
 import { digest } from '../../crypto/hashing.js'
@@ -16,7 +16,7 @@ const NONCE_BYTES = 16
 const CALL_MS_MAX = 2_000
 const OTHER_SECRET = 'it needs the --cluster-secret-file that it runs with'
 
-/** What a node says about itself. The rest of an answer follows from its settings. */
+/** The state that a node reports. The rest of the response comes from its settings. */
 export type InitState = Omit<InitResponse, 'name' | 'peers' | 'plannedClusterId' | 'proof'>
 export type Grant = Omit<InitRequest, 'nonce' | 'proof'>
 
@@ -62,7 +62,7 @@ export async function callInit(
   }
 }
 
-/** `answer` gets only the requests of callers that could be members. */
+/** Only callers that could be members reach the handler. */
 export function initRoute(
   config: NodeConfig,
   name: string,

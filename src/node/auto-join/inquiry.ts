@@ -1,4 +1,4 @@
-/** Both ends of the call with which a node asks its peers for their cluster, and to be admitted. */
+/** Both sides of the call with which an auto-joining node finds its cluster and asks to join. */
 import { randomBytes } from 'node:crypto'
 import { concat, EMPTY } from '../../base/bytes.js'
 import { isNodeId } from '../../consensus/ids.js'
@@ -23,10 +23,10 @@ export const ADMISSION_MS_MAX = 5_000
 export type Question = Partial<Pick<InquireRequest, 'uid' | 'nodeId' | 'applies'>>
 export type Answer = Omit<InquireResponse, 'name' | 'proof'>
 
-/** One round of questions to the configured peers. */
+/** The result of polling the configured peers once. */
 export interface Survey {
   readonly answers: readonly InquireResponse[]
-  /** A text for each peer that gave no valid answer. */
+  /** A message for each peer that gave no valid response. */
   readonly problems: readonly string[]
 }
 
@@ -57,7 +57,7 @@ export function plannedClusterId(config: NodeConfig): string {
   return clusterIdOf(config.clusterToken, names)
 }
 
-/** Names a new cluster. All nodes need the same to begin it. */
+/** Identifies a bootstrap. It proceeds only if all nodes have the same plan. */
 export function planOf(restores: boolean, clusterId: string): string {
   return `${restores ? 'restore' : 'form'} ${clusterId}`
 }
@@ -77,7 +77,7 @@ export class Inquirer {
     this.#proof = new CallProof(config.peerAuth.secret, PURPOSE)
   }
 
-  /** `known`: members to ask as well, as the cluster may have grown since the settings were read. */
+  /** Polls the configured peers, and `known` too, since the cluster may have grown. */
   async survey(question: Question, known: readonly KnownMember[] = []): Promise<Survey> {
     const named = known.filter(({ name }) => name !== '').map((one) => ({ ...one, id: one.name }))
     const others = endpointsOf([...named, ...configuredPeers(this.#config)], this.#name)
@@ -95,7 +95,7 @@ export class Inquirer {
     }
   }
 
-  /** Resolves with the answer, or with why there is none. */
+  /** Resolves with the response, or with an error message. */
   async ask(endpoint: string, question: Question): Promise<InquireResponse | string> {
     const answer = await this.call(endpoint, question)
     if (!(answer instanceof RpcError)) return answer
@@ -124,7 +124,7 @@ export class Inquirer {
   }
 }
 
-/** `answer` gets only the requests of callers that could be members. It may throw RpcError. */
+/** Only callers that could be members reach the handler, which may throw RpcError. */
 export function inquiryRoute(
   config: NodeConfig,
   name: string,
@@ -145,7 +145,7 @@ export function inquiryRoute(
   })
 }
 
-/** Without a secret the certificate is the only proof, and the same authority may sign for clients. */
+/** Without a secret, the certificate is the only proof, and its CA may also sign for clients. */
 function isCertified(config: NodeConfig, name: string, { certificate }: CallContext): boolean {
   const holder = { role: 'member', cluster: config.clusterToken, name } as const
   if (claimOf(certificate?.subjectAltName, holder) === 'foreign') return false

@@ -1,8 +1,8 @@
 /**
- * A node without a leader asks its configured peers whether the cluster has gone on without it. Its
- * own connections may never tell:
+ * A node without a leader polls its configured peers to learn whether it was removed. Its own peer
+ * connections may never reveal that:
  * 1. E is down when the cluster shrinks to A, B and C. Later each of these loses its disk in turn.
- * 2. E starts. It calls three ids that no longer exist, and nobody calls E.
+ * 2. E starts. It dials three member ids that no longer exist, and no member dials E.
  */
 
 import type { NodeId } from '../../consensus/ids.js'
@@ -41,7 +41,7 @@ export function watchForRemoval(node: RaftNode): void {
   lookLater()
 }
 
-/** A learner never campaigns, so it keeps the name of a leader that has long been lost. */
+/** Returns the leader unless it is silent. A learner never campaigns, so it never forgets one. */
 export function heardLeader({ core, leader }: RaftNode['replica']): NodeId | null {
   return core?.isLeaderSilent === true ? null : leader
 }

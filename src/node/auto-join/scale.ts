@@ -34,7 +34,7 @@ export function scale(
   return executeChange(node, { type: 'Scale', wanted }, timeoutMs)
 }
 
-/** Returns the first names of a series such as `web-0`, `web-1`, or null if these are none. */
+/** Returns `size` names of the series in `known` (`web-0`, `web-1`), or null if there is none. */
 export function numbered(known: readonly string[], size: number): string[] | null {
   const numberOf = (name: string) => /\d{1,9}$/.exec(name)?.[0] ?? ''
   const [first = ''] = [...known].sort((a, b) => Number(numberOf(a)) - Number(numberOf(b)))
@@ -42,7 +42,7 @@ export function numbered(known: readonly string[], size: number): string[] | nul
   if (digits === '') return null
   const nameAt = (n: number) => first.slice(0, -digits.length) + `${n}`.padStart(digits.length, '0')
   const series = (length: number) => Array.from({ length }, (_, i) => nameAt(Number(digits) + i))
-  // With a gap, as in n1, n2, n7, the same size would remove a member.
+  // Reject a series with a gap (n1, n2, n7), where even an unchanged size would remove a member.
   const distinct = new Set(known)
   return series(distinct.size).every((name) => distinct.has(name)) ? series(size) : null
 }

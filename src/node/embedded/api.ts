@@ -1,41 +1,41 @@
-/** What a program gets from `createNode`. */
+/** The public types of the node that `createNode` returns. */
 import type { ErrorKind, QuorateError } from '../../base/error-kind.js'
-// Declares `Symbol.asyncDispose` for programs whose compiler lacks it.
+// Declares `Symbol.asyncDispose` for applications whose compiler settings lack it.
 import type { EtcdClient } from '../../client/index.js'
 import type { Members } from './members-api.js'
 
 /** What `node.status()` returns. */
 export interface QuorateNodeStatus {
   /**
-   * Raft: `leader`, `follower`, `candidate`, `pre-candidate` or `learner`. PBFT: such as `primary`
-   * or `backup`.
+   * With Raft: `leader`, `follower`, `candidate`, `pre-candidate` or `learner`. With PBFT: for
+   * example `primary` or `backup`.
    */
   readonly role: string
-  /** Raft's term or PBFT's view. It rises with each change of the leader. */
+  /** The Raft term or PBFT view. It increases with each leader change. */
   readonly term: number
   /** The name of the leader or primary, or null if this node knows none. */
   readonly leader: string | null
-  /** The last entry of the log that this node knows to be committed. */
+  /** The highest log index that this node knows to be committed. */
   readonly commitIndex: number
-  /** The last entry that its state machine has applied. */
+  /** The highest log index that this node's state machine has applied. */
   readonly appliedIndex: number
   /**
-   * The hash of the state at `appliedIndex`, or empty. A machine of your own is hashed when this field
-   * is first read, so read it at once: it is empty if the node has applied more or closed by then.
+   * The hash of the state at `appliedIndex`, or empty. A custom state machine is hashed on first
+   * access, so read this at once: it is empty if the node has since applied more or closed.
    */
   readonly stateHash: string
-  /** False while the node waits for the other initial members, and so runs no protocol yet. */
+  /** False while the node is waiting for the other initial members to bootstrap the cluster. */
   readonly formed: boolean
   /**
-   * Whether the node serves, is up to date and, if it has joined as a voter, votes. Wait for it on all
-   * members before you stop the next one.
+   * True once the node serves, has caught up and, unless it is a learner, votes. During a rolling
+   * restart, wait until all members are ready before you stop the next one.
    */
   readonly ready?: boolean
-  /** The version of your machine with which the cluster executes commands. */
+  /** The version of your state machine with which the cluster executes commands. */
   readonly machineVersion?: number
-  /** What an operator should put right, a sentence each, such as states that differ. */
+  /** Problems that an operator should fix, one sentence each, such as diverged states. */
   readonly warnings?: readonly string[]
-  /** With an archive, on the leader: the age of the oldest change that it lacks, in ms. 0: it has all. */
+  /** On a leader with an archive: the age in ms of the oldest unarchived change, or 0. */
   readonly archiveBehindMs?: number
 }
 
@@ -56,9 +56,9 @@ export interface QuorateNode {
    */
   submit(command: Uint8Array, options?: { readonly timeoutMs?: number }): Promise<Uint8Array>
   /**
-   * Queries the machine. The answer is linearizable unless `consistency` is `stale`: then it is
-   * this node's current state, which needs no leader. Right after a start, both can wait: until a
-   * leader is known, or until the node has applied what it knew to be committed.
+   * Queries the state machine. The result is linearizable unless `consistency` is `stale`, which
+   * reads this node's current state and needs no leader. Right after startup, both kinds can wait:
+   * for a leader, or until the node has applied the entries that it knows to be committed.
    */
   query(
     query: Uint8Array,
@@ -67,10 +67,10 @@ export interface QuorateNode {
   /** Returns what this node knows now, without asking the others. */
   status(): QuorateNodeStatus
   /**
-   * Enables all features of this release, once every member runs it. Afterwards no member can
-   * return to an earlier release. Rejects with a SubmitError that names a member which still runs
-   * an earlier release. With `holdMachineVersion`, it also raises the cluster to the version of this
-   * node's machine, which all members must run.
+   * Enables all features of this release once every member runs it. Afterwards no member can be
+   * downgraded. Rejects with a SubmitError that names a member still on an earlier release. With
+   * `holdMachineVersion`, it also raises the cluster to this node's state machine version, which
+   * all members must support.
    */
   finishUpgrade(options?: { readonly timeoutMs?: number }): Promise<void>
   /** `failed` is emitted when the node had to stop because of an error. */
@@ -86,7 +86,7 @@ export interface QuorateNode {
 export type LeaderTask = (signal: AbortSignal, tenure: { readonly term: number }) => unknown
 
 /**
- * The node that `createNode` returns. It is a type of its own, so that programs which implement
+ * The node that `createNode` returns. It is a separate type so that applications which implement
  * `QuorateNode` keep compiling.
  */
 export interface EmbeddedNode extends QuorateNode {
@@ -96,9 +96,9 @@ export interface EmbeddedNode extends QuorateNode {
    */
   readonly client: EtcdClient
   /**
-   * Runs the task each time that this node becomes the leader, once it has applied all that was
-   * committed and the last run has returned. Resolves after the node has stopped or `signal` has
-   * aborted. Rejects, and runs the task no more, if it throws while the node leads.
+   * Runs the task each time this node becomes leader, once it has applied all committed entries and
+   * the previous run has returned. Resolves after the node has stopped or `signal` has aborted. If
+   * the task throws while the node is leader, this rejects and does not run it again.
    */
   whileLeading(task: LeaderTask, options?: { readonly signal?: AbortSignal }): Promise<void>
   /** Resolves with the node's metrics in Prometheus's text format, without those of the process. */
@@ -106,9 +106,9 @@ export interface EmbeddedNode extends QuorateNode {
   /** Lists, adds, replaces and removes members. */
   readonly members: Members
   /**
-   * Writes the state to a file for `restoreFrom`, while commands go on. It has all that was
-   * acknowledged before the call, or, if `stale`, what this node has. `timeoutMs` limits the wait for
-   * that state. Rejects with a SubmitError then, and with a NodeError if the file cannot be written.
+   * Saves the state to a file for `restoreFrom`, without blocking commands. The backup has every
+   * write acknowledged before the call or, with `stale`, this node's current state. Rejects with a
+   * SubmitError if that state is not available in `timeoutMs`, or a NodeError if the write fails.
    */
   backup(
     file: string,
@@ -124,20 +124,20 @@ export interface EmbeddedNode extends QuorateNode {
 export class SubmitError extends Error implements QuorateError {
   /** The name of the class, as a stack trace shows it. */
   override readonly name = 'SubmitError'
-  /** What has gone wrong, in the terms of docs/reference/errors.md. It can be more exact than `outcome`. */
+  /** The kind of failure (docs/reference/errors.md). It can be more specific than `outcome`. */
   readonly kind: ErrorKind
   /** Whether the call may have changed something, or may still do so. */
   readonly mayHaveEffect: boolean
   /**
-   * NotLeader and Overloaded: not executed. Indeterminate: it may have been executed, or may still
-   * be.
+   * `NotLeader` and `Overloaded` mean that the command was not executed. `Indeterminate` means that
+   * it may have been executed, or may still be.
    */
   readonly outcome: 'NotLeader' | 'Overloaded' | 'Indeterminate'
   /** With NotLeader: the leader, if known. */
   readonly leader: string | null
 
   /**
-   * Creates one, for instance for a fake in a test. By default `kind` follows from `outcome` and
+   * Creates the error, for example in a test. By default, `kind` is derived from `outcome` and
    * `leader`.
    */
   constructor(

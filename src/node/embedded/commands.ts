@@ -1,4 +1,4 @@
-/** A program's commands and queries: checks them, waits for a leader, and turns outcomes into errors. */
+/** An embedded node's commands and queries: validation, waiting for a leader, and errors. */
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { types } from 'node:util'
@@ -125,7 +125,7 @@ export async function untilCaughtUp(node: Node, timeoutMs: number): Promise<void
     )
 }
 
-/** The first command of a cluster is checked with the version that will apply it. */
+/** Raises the machine version, so that the first command is checked by the one that runs it. */
 async function onceRaised(
   node: Node,
   timeoutMs: number,
@@ -141,7 +141,7 @@ async function onceRaised(
   return refusal ?? send(end - performance.now())
 }
 
-/** Repeats a request that was not executed because no leader was known, as soon as there is one. */
+/** Retries a request that was rejected for lack of a leader, as soon as one is known. */
 async function onceLed(
   node: Node,
   timeoutMs: number,
@@ -153,7 +153,7 @@ async function onceLed(
     if (outcome.type !== 'NotLeader') return outcome
     if (outcome.leader !== null) return { ...outcome, leader: node.members.nameOf(outcome.leader) }
     if ((await node.status.leaderWithin(end - performance.now())) === null) return outcome
-    // The new leader may already be gone again.
+    // Pause, because the new leader may already have lost its leadership.
     await sleep(AGAIN_MS)
     if (performance.now() >= end) return outcome
   }
@@ -164,7 +164,7 @@ async function onceLed(
  * node.
  */
 function requireBytes(what: string, bytes: unknown): void {
-  // Under Jest, a Buffer is no instance of the test's Uint8Array.
+  // Avoid `instanceof`: under Jest, a Buffer is not an instance of the test's Uint8Array.
   if (!types.isUint8Array(bytes))
     throw withKind('Invalid', new TypeError(`a ${what} must be a Uint8Array`))
 }
@@ -181,14 +181,14 @@ export function requireTime(timeoutMs: unknown): void {
     )
 }
 
-/** Returns the result for the caller, who may change it. Throws SubmitError. */
+/** Returns a copy of the result, which the caller may modify. Throws SubmitError. */
 export function resultOf(submitted: CommandOutcome): Uint8Array {
   // Copied because the session keeps these bytes for repeated requests and for snapshots.
   if (submitted.type === 'Result') return programBytes(submitted.result)
   throw errorOf(submitted)
 }
 
-/** Returns the kind of error for a call that has changed nothing, and has got no result. */
+/** Returns the error kind for a call that had no effect and got no result. */
 export function unavailable({ replica }: Node): 'Closed' | 'Unavailable' {
   return replica.hasStopped ? 'Closed' : 'Unavailable'
 }

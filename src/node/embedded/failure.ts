@@ -1,4 +1,4 @@
-/** How a program learns why its node has stopped, if it does not listen. The process stays the program's. */
+/** Warns that a node failed while nothing listens for `failed`. The process is never exited. */
 import type { Node } from '../node.js'
 
 export function reportFailure({ members, name }: Node, failure: Error): void {
@@ -6,7 +6,7 @@ export function reportFailure({ members, name }: Node, failure: Error): void {
   process.emitWarning(text, 'QuorateWarning')
 }
 
-/** Gives the error of a call the node's failure as its cause, if there is one. */
+/** Sets the node's failure, if any, as the cause of a call's error. */
 export function withFailure({ life }: Node, error: Error): Error {
   return life.failure === null ? error : Object.assign(error, { cause: life.failure })
 }

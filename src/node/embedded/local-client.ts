@@ -37,7 +37,7 @@ export function localClient(node: Node): EtcdClient {
   const dialMember = dialWith(tls.toClientPorts)
   const client = new LocalClient(NodeStore.of(node), {
     endpoints: [OWN_NODE],
-    // A second copy of a request would only add to the work of this process.
+    // Never resend a slow request, which would only add load to this same process.
     attemptTimeoutMs: Number.POSITIVE_INFINITY,
     dial: (endpoint) =>
       endpoint === OWN_NODE ? new LocalChannel(endpoint, server) : dialMember(endpoint),

@@ -9,29 +9,29 @@ export interface Member {
   readonly name: string
   /** `host:port` for the other members. */
   readonly address: string
-  /** Null if it has no client port, or has not been heard of. */
+  /** The member's client endpoint. Null if it has none, or has not contacted this node. */
   readonly clientEndpoint: string | null
-  /** `joining`: it will vote once it has caught up. A `learner` waits for `promote`. */
+  /** A `joining` member votes once it has caught up. A `learner` waits for `promote`. */
   readonly state: 'unstarted' | 'joining' | 'learner' | 'voter'
   /** Whether this node has a connection to it. */
   readonly connected: boolean
 }
 
-/** Options of `createNode` for a new member. The token is a secret, and valid for an hour. */
+/** The `createNode` options for a new member. The token is secret, and valid for an hour. */
 export interface Invitation {
   /** The name of the new member. */
   readonly name: string
-  /** The `host:port` at which the other members expect it. */
+  /** The `host:port` at which the other members expect the new member. */
   readonly listenPeer: string
-  /** The `host:port` of the members by their names, through which it finds the cluster. */
+  /** The members' `host:port` by name, through which the new member finds the cluster. */
   readonly peers: Readonly<Record<string, string>>
   /** Admits one node with an empty directory as this member. */
   readonly joinToken: string
 }
 
 /**
- * Adds or removes a PBFT replica, or gives one another key. `publicKey` is what `quorate keygen`
- * prints. Addresses are `host:port`.
+ * Adds or removes a PBFT replica, or replaces its key. `publicKey` is what `quorate keygen` prints.
+ * Addresses are `host:port`.
  */
 export type ReplicaChange =
   | {
@@ -43,7 +43,7 @@ export type ReplicaChange =
   | { readonly replace: string; readonly publicKey: string }
   | { readonly remove: string }
 
-/** The options of each change of the members. */
+/** The options of every membership change. */
 export interface ChangeOptions {
   /** How long to wait for the change. Default: 30 s. */
   readonly timeoutMs?: number
@@ -66,8 +66,8 @@ export interface Members {
     options?: ChangeOptions & { readonly learner?: boolean },
   ): Promise<Invitation>
   /**
-   * Raft: adds a member of the same name, which takes the place of this one once it has caught up.
-   * By default it has the same `address`.
+   * Raft: adds a member with the same name, which replaces this one once it has caught up. By
+   * default it has the same `address`.
    */
   replace(
     member: string,
@@ -76,34 +76,34 @@ export interface Members {
   /** Raft: removes a member permanently. */
   remove(member: string, options?: ChangeOptions): Promise<void>
   /**
-   * With `autoJoin`: sets the wanted members, and resolves once all others are removed. A number means
-   * the first so many of names such as `web-0`, `web-1`.
+   * With `autoJoin`: sets the desired members, and resolves once all others are removed. A number N
+   * selects the first N names of a series such as `web-0`, `web-1`.
    */
   scale(wanted: number | readonly string[], options?: ChangeOptions): Promise<void>
-  /** Raft: gives a learner its vote. */
+  /** Raft: promotes a learner to a voter. */
   promote(member: string, options?: ChangeOptions): Promise<void>
   /** Raft: changes the address at which the others reach a member. */
   update(member: string, address: string, options?: ChangeOptions): Promise<void>
   /** PBFT: returns a change as JSON, which a quorum of the replicas has to sign. */
   propose(change: ReplicaChange, options?: ChangeOptions): Promise<string>
-  /** PBFT: returns the change with this replica's signature. Sign only what its operator wants. */
+  /** PBFT: adds this replica's signature. Sign only changes that its operator has approved. */
   sign(change: string, options?: ChangeOptions): Promise<string>
-  /** PBFT: puts a signed change into force. Resolves with the text of the new cluster file. */
+  /** PBFT: applies a signed change. Resolves with the contents of the new cluster file. */
   commit(change: string, options?: ChangeOptions): Promise<string>
 }
 
-/** A change of the members was refused, or its outcome is unknown. */
+/** A membership change was rejected, or its outcome is unknown. */
 export class MemberError extends Error implements QuorateError {
   /** The name of the class, as a stack trace shows it. */
   override readonly name = 'MemberError'
-  /** What has gone wrong, in the terms of docs/reference/errors.md. It can be more exact than `outcome`. */
+  /** The kind of failure (docs/reference/errors.md). It can be more specific than `outcome`. */
   readonly kind: ErrorKind
   /** Whether the call may have changed something, or may still do so. */
   readonly mayHaveEffect: boolean
-  /** Indeterminate: the change may have been made, or may still be. */
+  /** `Indeterminate` means that the change may have been made, or may still be. */
   readonly outcome: 'Refused' | 'Indeterminate'
 
-  /** Creates one, for instance for a fake in a test. `kind` defaults to `outcome`. */
+  /** Creates the error, for example in a test. `kind` defaults to `outcome`. */
   constructor(outcome: MemberError['outcome'], message: string, kind: ErrorKind = outcome) {
     super(message)
     this.kind = kind

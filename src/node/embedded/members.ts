@@ -1,4 +1,4 @@
-/** `node.members`: translates a program's names and addresses, and the errors. */
+/** Implements `node.members`: resolves names and addresses, and translates errors. */
 
 import { EMPTY, fromHex } from '../../base/bytes.js'
 import { withKind } from '../../base/error-kind.js'
@@ -83,7 +83,7 @@ export function membersOf(node: Node, requireOpen: () => void): Members {
   }
 }
 
-/** Calls the listener if the node stops because it is no member any more. */
+/** Calls the listener if the node stops because it is no longer a member. */
 export async function whenRemoved(
   { life, dataDir }: Node,
   listener: (reason: Error) => void,
@@ -96,7 +96,7 @@ export async function whenRemoved(
   if (!hasFailed && why !== undefined) listener(dataRefused(why))
 }
 
-/** Acts once this node knows the present members. */
+/** Runs `act` once this node's member list is up to date. */
 async function onceCurrent<T>(
   node: Node,
   { timeoutMs = TIMEOUT_MS }: ChangeOptions,
@@ -139,7 +139,7 @@ function find(node: Node, text: string): KnownMember {
   return found
 }
 
-/** A member that is replaced may lead, so the new one asks it too, under another name. */
+/** Builds an invitation. A replaced member may be the leader, so it is listed under its id. */
 function placeOf(node: Node, name: string, url: string): Omit<Invitation, 'joinToken'> {
   const listenPeer = withoutScheme(url)
   const others = node.members.list
@@ -174,7 +174,7 @@ function peerUrl(node: Node, address: string): string {
   return urlOf(parsed(node, address))
 }
 
-/** An address without a scheme uses TLS if that of this member does. */
+/** Parses an address. Without a scheme, it uses TLS if this member's address does. */
 function parsed({ name, members }: Node, address: string) {
   const own = members.list.find(({ id }) => id === name)?.peerUrls[0]
   const endpoint = parseEndpoint(String(address), own?.startsWith('https:'))

@@ -1,6 +1,6 @@
 /**
- * Lets tables read the store of their own node. They have the rights of its requests: those of root
- * over Raft, and those of the node's client key over PBFT.
+ * Lets tables read their own node's store directly, with the same permissions as the node's
+ * requests: those of root with Raft, and those of the node's client key with PBFT.
  */
 import { callerOfKey, type User } from '../../machine/auth/caller.js'
 import { CommandTag } from '../../machine/kv/commands.js'
@@ -16,11 +16,11 @@ export class NodeStore implements OwnStore {
   /** Null over Raft. */
   readonly #user: User | null
   #reader: RevisionReader | null = null
-  /** The revision of the users when the reader was made, or null if they were off. */
+  /** The auth revision when `#reader` was created, or null if authentication was disabled. */
   #rights: number | null = null
   #isClosed = false
 
-  /** Null if the node has another machine, or lacks the client key that PBFT needs. */
+  /** Returns null for a custom state machine, or a PBFT replica without a client key. */
   static of(node: Node): NodeStore | null {
     const { kv } = node.replica
     return kv === null || node.requests.users === null ? null : new NodeStore(node, kv)
@@ -38,8 +38,9 @@ export class NodeStore implements OwnStore {
   }
 
   /**
-   * The only voter is a quorum by itself (thesis §6.4). It has committed an entry of its term, so it
-   * knows all commits. It must have applied them too, as a learner may have done so sooner.
+   * True if a local read is linearizable without messages. A sole voter is a quorum (thesis §6.4),
+   * and knows all commits once it has committed an entry of its term. It must also have applied
+   * them, as a learner may have done so first.
    */
   get isCurrent(): boolean {
     const { replica } = this.#node
@@ -78,7 +79,7 @@ export class NodeStore implements OwnStore {
     return this.#reader
   }
 
-  /** A primary of PBFT may be faulty. So an empty query is ordered, which this replica executes itself. */
+  /** Catches up for a linearizable read. PBFT orders an empty query, as the primary may lie. */
   async confirm(timeoutMs: number): Promise<boolean> {
     const { client } = this.#node.requests
     const withinMs = Math.min(timeoutMs, client.commandTimeoutMs)

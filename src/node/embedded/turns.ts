@@ -1,4 +1,4 @@
-/** Lets a burst of commands wait for their turns in order, instead of refusing them. */
+/** Queues a burst of commands in order, instead of rejecting those above the in-flight limit. */
 import { TIMER_MS_MAX } from '../../base/timers.js'
 import type { CommandOutcome } from '../../server/etcd/backend.js'
 import { INFLIGHT_MAX } from '../requests/session-client.js'
@@ -9,11 +9,11 @@ const WAITING_BYTES_MAX = 256 * 1024 * 1024
 
 export class Turns {
   readonly #running = { count: 0, bytes: 0 }
-  /** Each begins its command. */
+  /** A callback for each queued command, which sends it. */
   readonly #waiting = new Set<() => void>()
   #waitingBytes = 0
 
-  /** `send` gets the time that is left. */
+  /** Calls `send` with the remaining time, once the in-flight limits allow it. */
   run(
     bytes: number,
     timeoutMs: number,

@@ -1,6 +1,6 @@
 /**
- * Runs etcd requests as a client of a PBFT cluster. An answer counts once f+1 replicas agree on it,
- * or Q if it is to a query that was not ordered.
+ * Runs etcd requests as a client of a PBFT cluster. A reply is accepted once f+1 replicas agree on
+ * it. A query that was not ordered needs a full quorum.
  */
 
 import { ClientError } from '../../client/errors.js'
@@ -12,7 +12,7 @@ import { Code, RpcError } from '../../rpc/status.js'
 import type { CommandOutcome, EtcdBackend } from '../../server/etcd/backend.js'
 import { revisionOf } from '../../server/etcd/header.js'
 
-/** Returns the encoded answer that f+1 replicas agree on. Throws ClientError. */
+/** Returns the encoded reply that f+1 replicas agree on. Throws ClientError. */
 export interface Asks {
   run(kind: Operation['kind'], payload: Uint8Array, timeoutMs: number): Promise<Uint8Array>
 }
@@ -20,9 +20,9 @@ export interface Asks {
 export interface BackendEvents {
   /** f+1 replicas confirmed that the store has reached this revision. */
   saw(revision: number): void
-  /** f+1 replicas have answered. */
+  /** Called when f+1 replicas have replied. */
   answered(): void
-  /** The replicas refuse the gateway's key or this request. */
+  /** Called when the replicas reject the gateway's key or this request. */
   refused(why: string): void
 }
 
@@ -61,7 +61,7 @@ export function gatewayBackend(
   }
 }
 
-/** Converts an error into an outcome. Throws RpcError if a repetition would fail as well. */
+/** Converts an error into an outcome. Throws RpcError if a retry would fail as well. */
 function outcomeOf(error: ClientError, events: BackendEvents): CommandOutcome {
   switch (error.kind) {
     case 'NotPermitted':
@@ -72,7 +72,7 @@ function outcomeOf(error: ClientError, events: BackendEvents): CommandOutcome {
       throw new RpcError(Code.INVALID_ARGUMENT, `quorate: ${error.message}`)
     case 'Overloaded':
       return { type: 'Overloaded', reason: error.message }
-    // No replica has received the request, so the caller may repeat it.
+    // No replica has received the request, so the caller may retry it.
     case 'Unavailable':
     case 'Closed':
       return { type: 'NotLeader', leader: null }

@@ -35,7 +35,7 @@ const AGAIN_MS = 200
 const NOTHING = Number.MAX_SAFE_INTEGER
 const DELETE = 1
 const ALL_KEYS: readonly Interval[] = [{ low: '', high: ABOVE_ALL_KEYS }]
-/** In the words of Go's gRPC, as etcd's clients expect it. */
+/** Worded as in Go's gRPC, because etcd's clients expect that text. */
 const DENIED = `rpc error: code = PermissionDenied desc = ${AUTH_ERRORS.denied.message}`
 
 export interface FeedParts {
@@ -43,9 +43,9 @@ export interface FeedParts {
    * Runs a linearizable query. The result is one status byte followed by the response. Throws RpcError.
    */
   ask(query: Uint8Array): Promise<Uint8Array>
-  /** New revisions are known. */
+  /** Called when new revisions are known. */
   changed(): void
-  /** Watchers that `refuses` now names have to end at once, or they would miss changes. */
+  /** Called when permissions change. Watches that `refuses` now rejects must be cancelled. */
   rightsChanged(): void
 }
 
@@ -64,7 +64,7 @@ export class ChangeFeed implements WatchSource {
   readonly #fetching = new Set<number>()
   #again: NodeJS.Timeout | null = null
   #closed = false
-  /** What the gateway's key may read, and so what the pages contain. */
+  /** The key ranges that the gateway may read. The pages contain only these. */
   #readable = ALL_KEYS
   revision = 0
   compactRevision = -1
@@ -85,12 +85,12 @@ export class ChangeFeed implements WatchSource {
     return 'pending'
   }
 
-  /** Returns why the range cannot be watched, as of the last answer, or null. */
+  /** Returns why the range cannot be watched, according to the last reply, or null. */
   refuses(range: KeyRange): string | null {
     return allows({ isRoot: false, read: this.#readable, write: [] }, 'read', range) ? null : DENIED
   }
 
-  /** Reports that an answer contained this revision. */
+  /** Reports that a reply contained this revision. */
   saw(revision: number): void {
     if (revision <= this.revision) return
     this.revision = revision
@@ -102,7 +102,7 @@ export class ChangeFeed implements WatchSource {
     this.#note(await this.#ask(NOTHING, 0))
   }
 
-  /** Checks for changes after the revision `sent`, up to which all watchers have received them. */
+  /** Polls for changes after `sent`, the last revision that all watchers have received. */
   poll(sent: number): void {
     if (this.#pageOf(sent + 1) === null) this.#fetch(sent + 1)
   }
@@ -180,7 +180,7 @@ export class ChangeFeed implements WatchSource {
       const before = this.#readable
       try {
         const result = await this.#parts.ask(encodeCommand(CommandTag.CHANGES, request))
-        // The answer may be older than the one that has changed the rights meanwhile.
+        // The permissions changed during the request, so this reply may be outdated.
         if (before !== this.#readable) continue
         const response = ChangesResponse.decode(result)
         const readable = readableIn(response)
@@ -206,10 +206,7 @@ export class ChangeFeed implements WatchSource {
   }
 }
 
-/**
- * Creates the event with a history of its own, which contains the previous key-value pair if there
- * was one.
- */
+/** Converts an event into a version that links to the previous key-value pair, if there was one. */
 function changeOf({ type, kv, prevKv }: Event, sub: number): Version {
   assert(kv !== undefined, 'an event is of a key')
   const key = latin1Decode(kv.key)

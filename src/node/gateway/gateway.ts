@@ -43,7 +43,7 @@ import type { GatewayConfig } from './config.js'
 import { HealthCheck } from './health-check.js'
 import { GatewayMetrics } from './metrics.js'
 
-/** Time for calls in progress to end when the gateway stops. The process has 10 s in all. */
+/** Grace period for in-flight calls at shutdown. The whole shutdown may take 10 s. */
 const CALLS_MS_MAX = 7_000
 const USAGE = 2
 /** A request without fields lists all alarms. */
@@ -137,7 +137,7 @@ export class Gateway {
   }
 
   /**
-   * Starts a gateway. Resolves once it listens, even if the replicas do not answer yet. Throws
+   * Starts a gateway. Resolves once it listens, even if the replicas do not respond yet. Throws
    * NodeError. A simulation passes its own `network`.
    */
   static async start(
@@ -158,8 +158,8 @@ export class Gateway {
   }
 
   /**
-   * Starts a gateway without a port, for a command that calls its `routes`. Resolves once f+1 replicas
-   * have answered. Throws ClientError.
+   * Starts a gateway without a port, for a command that calls its `routes`. Resolves once f+1
+   * replicas have responded. Throws ClientError.
    */
   static async inProcess(config: Omit<GatewayConfig, 'listen' | 'tls' | 'http'>): Promise<Gateway> {
     const unused = { listen: { host: '0.0.0.0', port: 0 }, http: { hosts: [], origins: [] } }
@@ -219,7 +219,7 @@ export class Gateway {
       this.#log.error({ err: error, path }, 'a call failed')
     const view = () => this.#view
     const answers = () => this.#health.answers
-    // Where users begin turned off, any caller could make itself root and lock all other clients out.
+    // If authentication starts disabled, any caller could become root and lock other clients out.
     const routes = this.routes({ managesUsers: startsWithAuth(this.#config.cluster.genesis) })
     const tally = new CallTally(routes)
     const metrics = new GatewayMetrics({
@@ -258,7 +258,7 @@ export class Gateway {
     this.#server = server
   }
 
-  /** Refuses a Raft cluster. Its nodes have to be trusted and their answers cannot be compared. */
+  /** Rejects a Raft cluster, whose nodes must be trusted and whose replies cannot be compared. */
   async #refuseRaft(): Promise<void> {
     const { endpoints, dialTimeoutMs, replicaTls } = this.#config
     const tls = replicaTls === undefined ? {} : { tls: replicaTls }

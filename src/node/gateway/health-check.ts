@@ -1,25 +1,18 @@
-/**
- * Whether the cluster answers, judged by clients' requests and by a periodic request of its own.
- */
+/** Tracks whether the cluster responds, from clients' requests and from a periodic probe. */
 import { messageOf } from '../../base/error-code.js'
 
-/**
- * Time between two requests of the check itself; also how long a start may take before a failure is
- * reported.
- */
+/** The interval between probes, and the grace period before a failure at startup is reported. */
 const REQUEST_EVERY_MS = 3_000
-/** After this time without an answer the cluster counts as unavailable. */
+/** After this time without a reply, the cluster counts as unavailable. */
 const ANSWER_AGE_MS_MAX = 10_000
 const CHECK_EVERY_MS = 500
 
 export interface HealthCheckParts {
   /** Monotonic milliseconds. */
   now(): number
-  /** Sends a request. Resolves once f+1 replicas have answered, rejects if they do not in time. */
+  /** Sends a probe. Resolves once f+1 replicas have replied, and rejects on a timeout. */
   request(): Promise<void>
-  /**
-   * The cluster began or ceased to answer. `why` is the error of the last request, if it failed.
-   */
+  /** Called when the cluster starts or stops responding. `why` is the last probe's error. */
   changed(answers: boolean, why: string | null): void
 }
 
@@ -53,14 +46,14 @@ export class HealthCheck {
     if (this.#timer !== null) clearInterval(this.#timer)
   }
 
-  /** Called whenever f+1 replicas have answered any request. */
+  /** Called whenever f+1 replicas have replied to any request. */
   answered(): void {
     this.#answeredAt = this.#parts.now()
     this.#why = null
     this.#report(true)
   }
 
-  /** For a probe. Resolves with null if the cluster answers now, otherwise with the reason. */
+  /** Probes now. Resolves with null if the cluster responds, and otherwise with the reason. */
   ask(): Promise<string | null> {
     return this.#parts.request().then(() => null, messageOf)
   }

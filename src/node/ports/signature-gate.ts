@@ -2,7 +2,7 @@ import type { Gate } from '../../server/admission.js'
 import { CallVerifier } from '../../server/call-verifier.js'
 import type { Node } from '../node.js'
 
-/** Returns the gate of calls whose user is the key that has signed them. */
+/** Returns the access check for signed calls, whose user is identified by the signing key. */
 export function signatureGate({
   protocol: { callKeys },
   replica: { kv },

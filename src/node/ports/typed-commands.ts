@@ -1,4 +1,4 @@
-/** Decides whether this node takes a SubmitCommand without a session, and runs those of a program's machine. */
+/** Admits a SubmitCommand that has no session, and runs those for a custom state machine. */
 import type { SubmitCommandRequest } from '../../gen/quorate/v1/quorate.js'
 import { quorate } from '../../rpc/services.js'
 import { Code, RpcError } from '../../rpc/status.js'
@@ -20,7 +20,7 @@ export function typedPartsOf(node: Node, gate: Gate): TypedParts {
     commandBytesMax: node.requests.commandBytesMax,
     admit: admittedCall(quorate.submitCommand, gate, (request, context) => {
       requireAble(node, request)
-      // While users are on, only a user may learn the leader's address.
+      // With authentication enabled, only a valid user may learn the leader's address.
       gate.identity?.userOf(context)
       if (node.protocol.electsLeader) requireLeader(node)
     }),
@@ -36,7 +36,7 @@ function requireAble(node: Node, { raw }: SubmitCommandRequest): void {
   if (otherMachine !== null) throw invalid(`${otherMachine}: send its commands as raw`)
   if (requests.signed === null) return
   const hasKey = protocol.submitting.refusal === undefined
-  // A program's machine has no users, so every caller would act with this node's key.
+  // A custom state machine has no users, so every caller would act with this node's key.
   if (replica.kv === null && !(hasKey && config.pbft?.signsRawCommands === true))
     throw new RpcError(Code.UNIMPLEMENTED, NO_RAW)
   if (!hasKey) throw new RpcError(Code.UNIMPLEMENTED, NO_KEY)
@@ -58,7 +58,7 @@ function requireLeader({ replica: { leader, leads }, members }: Node): void {
 async function runRaw(node: Node, command: Uint8Array, context: CallContext): Promise<Uint8Array> {
   const { requests, members } = node
   const endpointOf = (id: string) => members.clientEndpointOf(id)
-  // The first command of a cluster is checked with the version that will apply it.
+  // Raise the machine version first, so the first command is checked by the version that runs it.
   const notRaised = members.machines.holdsFirstCommand ? await members.machines.raise() : null
   if (notRaised !== null) throw toRpcError(notRaised, endpointOf)
   const reason = requests.checkRefusal(command)

@@ -1,4 +1,4 @@
-/** What `serve` and `createNode` hand to the rules: their input in one form, without a default or a check. */
+/** The settings of `serve` and `createNode` in one common form, before defaults and checks. */
 import type { ProtocolName } from '../../consensus/protocols.js'
 import { NodeError, USAGE } from '../../replica/errors.js'
 import type { ArchiveOptions } from '../archive/options.js'
@@ -43,7 +43,7 @@ interface Optional
   /** The addresses that this node announces to its peers, besides its entry in `initialCluster`. */
   readonly advertisePeers: NodeConfig['listenPeers']
   readonly clusterState: 'new' | 'existing'
-  /** It is read only if the node joins: later starts do not need it, and its file may be deleted. */
+  /** Read only if the node joins. Later startups do not need it, so its file may be deleted. */
   readonly joinToken: { readonly from: string; read(): string }
   readonly forceNewCluster: boolean
   readonly autoJoin: boolean
@@ -61,21 +61,21 @@ interface Optional
   readonly http: Given<HttpCallers>
 }
 
-/** Who has asked. The rules name each setting by its flag, and the caller puts in its own name for it. */
+/** The source of the settings. Errors name flags, which `createNode` replaces by options. */
 export interface Caller {
-  /** Whether it is `createNode`. */
+  /** True for `createNode`, false for `serve`. */
   readonly isProgram: boolean
   warn(text: string): void
 }
 
-/** For what no node can run with. */
+/** Returns the error for a setting with which no node can run. */
 export function refusal(text: string): NodeError {
   return new NodeError(USAGE, text)
 }
 
 /**
- * For a mistake that a node can run with. `serve` refuses it. A program is warned, since it ran with
- * an earlier release, and must not fail to start after an upgrade.
+ * Reports a mistake that a node can run with. `serve` rejects it. An application only gets a
+ * warning, since an earlier release accepted it and an upgrade must not break its startup.
  */
 export function objectTo(caller: Caller, text: string, exitCode = USAGE): void {
   if (!caller.isProgram) throw new NodeError(exitCode, text)

@@ -1,4 +1,4 @@
-/** The settings of a node that joins by itself, for `serve` and `createNode`. */
+/** Validates the auto-join settings of `serve` and `createNode`. */
 import { NodeError, USAGE } from '../../replica/errors.js'
 import type { NodeConfig } from '../config.js'
 

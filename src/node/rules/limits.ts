@@ -1,4 +1,4 @@
-/** The meaning of a node's times and sizes. */
+/** Validates a node's timing and size limits, and fills in their defaults. */
 import { inspect } from 'node:util'
 import type { Retention } from '../../server/etcd/auto-compaction.js'
 import {
@@ -76,8 +76,8 @@ function isRecorderSize(bytes: number): boolean {
 }
 
 /**
- * A bare number is not guessed at. It may be meant as hours, ms or revisions, and history that was
- * compacted by a wrong guess is lost.
+ * Rejects a bare number instead of guessing whether it means hours, ms or revisions. History that
+ * is compacted after a wrong guess is lost.
  */
 function retentionOf(given: Retention | null, caller: Caller): Retention | null {
   if (!given) return null

@@ -1,27 +1,27 @@
-/** Where objects are, as people write it: a folder, or `s3://BUCKET/PREFIX`. */
+/** Parses the location of an object store: a directory, or `s3://BUCKET/PREFIX`. */
 import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { NodeError, USAGE } from '../../replica/errors.js'
 
-/** What signs the requests to a bucket. The providers of AWS's SDK return this. */
+/** The credentials for a bucket. The credential providers of the AWS SDK return this shape. */
 export interface Credentials {
   /** The id of the access key, as in AWS_ACCESS_KEY_ID. */
   readonly accessKeyId: string
-  /** Its secret, as in AWS_SECRET_ACCESS_KEY. */
+  /** The secret of the access key, as in AWS_SECRET_ACCESS_KEY. */
   readonly secretAccessKey: string
-  /** Only temporary credentials have it, as in AWS_SESSION_TOKEN. */
+  /** The session token of temporary credentials, as in AWS_SESSION_TOKEN. */
   readonly sessionToken?: string | undefined
 }
 
 export interface BucketLocation {
   readonly type: 'Bucket'
-  /** Without its parameters. */
+  /** The `s3://` URL without its query parameters. */
   readonly url: string
   readonly bucket: string
   /** Without a slash at either end. */
   readonly prefix: string
   readonly region: string
-  /** The bucket's address. The names of objects follow after a slash. */
+  /** The bucket's HTTP URL. An object's URL appends a slash and its key. */
   readonly address: string
 }
 
@@ -30,7 +30,7 @@ export type Location = BucketLocation | { readonly type: 'Folder'; readonly url:
 type Environment = Readonly<Record<string, string | undefined>>
 
 const PARAMETERS = ['endpoint', 'region', 'style']
-/** A key has 1,024 bytes, and the names in an archive need a part of them. */
+/** An S3 key has at most 1,024 bytes, which must also fit the archive's object names. */
 const PREFIX_BYTES_MAX = 512
 
 export function isUrl(text: string): boolean {
@@ -73,7 +73,7 @@ export function locationOf(text: string, what: string, env: Environment = proces
   const endpoint = endpointOf(own || `https://s3.${region}.${domain}`)
   if (endpoint === null)
     throw refusal('expected an endpoint such as https://HOST or http://HOST:9000, without a user')
-  // A certificate for *.HOST does not cover a name with a dot.
+  // Use path style for a bucket name with a dot, which a certificate for *.HOST does not cover.
   const style = given.get('style') ?? (own || !/^[a-z0-9-]+$/.test(bucket) ? 'path' : 'host')
   if (style !== 'path' && style !== 'host') throw refusal('expected style=path or style=host')
   const { protocol, host, pathname } = endpoint
@@ -87,7 +87,7 @@ export function locationOf(text: string, what: string, env: Environment = proces
   return { type: 'Bucket', url, bucket, prefix, region, address }
 }
 
-/** Returns the place that has this one as an object, and the object's name. Null for a whole bucket. */
+/** Splits a location into its parent and an object name. Returns null for a bucket's root. */
 export function parentOf(location: BucketLocation): [BucketLocation, string] | null {
   const parts = location.prefix.split('/')
   const name = parts.pop()

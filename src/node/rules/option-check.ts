@@ -1,4 +1,4 @@
-/** Checks a program's options by the rows of `serve`, and words errors with their names. */
+/** Validates `createNode` options against the table of flags, and names options in errors. */
 import type { Log } from '../../base/log.js'
 import { DATA_REFUSED, NodeError, USAGE } from '../../replica/errors.js'
 import { DEFAULT_LIMITS, DEFAULT_TIMING } from '../config.js'
@@ -10,8 +10,8 @@ interface Range {
 }
 
 /**
- * A range of whole numbers, a choice of texts, or a type. Outside `ofFlag`, a number other than 0
- * causes a warning.
+ * The valid values: an integer range, a set of strings, or a type. A nonzero number outside the
+ * flag's narrower range `ofFlag` only causes a warning.
  */
 export type Accepted =
   | (Range & { readonly ofFlag?: Range })
@@ -20,12 +20,12 @@ export type Accepted =
 
 export interface ServeOption {
   readonly flag: string
-  /** With a dot for a field of an option. */
+  /** The option's name, with a dot for a nested field. */
   readonly option: string
   readonly accepts?: Accepted
 }
 
-/** The options whose values are checked. `serve` has no machine of its own, and so no flag for one. */
+/** The options whose values are checked. Those of custom state machines have no flag. */
 const CHECKED: readonly Omit<ServeOption, 'flag'>[] = [
   ...SERVE_OPTIONS,
   { option: 'holdMachineVersion', accepts: { type: 'boolean' } },
@@ -45,10 +45,10 @@ export function isNodeOption(name: string): boolean {
   return KNOWN.some((known) => known.split('.')[0] === name)
 }
 
-/** Programs of 0.3.0 may run with values of these that `serve` refuses. */
+/** Invalid values of these options only warn, because 0.3.0 accepted them. */
 const LENIENT = /^(timing|limits)\./
 
-/** A program without a logger has to hear of a mistake in its options, too. */
+/** Logs a warning, or emits a process warning if the application has no logger. */
 export function warnProgram(log: Log | undefined, text: string): void {
   if (log === undefined) process.emitWarning(`createNode: ${text}`, 'QuorateWarning')
   else log.warn({}, text)
@@ -82,7 +82,7 @@ function flattened(options: object): [string, unknown][] {
   })
 }
 
-/** Suggests an option of the same letters in another section, or that of a flag with this name. */
+/** Suggests a similar option in another section, or the option for a flag of this name. */
 function unknown(option: string): string {
   const letters = (name: string) => name.replace(/^.*\.|[-_]|Ms$/g, '').toLowerCase()
   const meant =
@@ -92,7 +92,7 @@ function unknown(option: string): string {
   return `the option ${option} is unknown, and has no effect${hint}`
 }
 
-/** Returns what was expected, or null if the value is that. */
+/** Returns a description of the valid values, or null if the value is valid. */
 function unmet(accepts: Accepted, value: unknown): string | null {
   if ('oneOf' in accepts)
     return accepts.oneOf.some((one) => one === value) ? null : accepts.oneOf.join(' or ')
@@ -106,7 +106,7 @@ function unmet(accepts: Accepted, value: unknown): string | null {
   return isList ? null : 'a list of strings'
 }
 
-/** Replaces the flags in a refusal by their options, except in a quoted command. */
+/** Replaces flag names in an error by option names, except inside quoted commands. */
 export function nameOptionsIn(error: unknown): void {
   if (!(error instanceof NodeError) || ![USAGE, DATA_REFUSED].includes(error.exitCode)) return
   error.stack = withOptionNames(error.stack ?? '')

@@ -1,4 +1,4 @@
-/** Whether the archive of a directory has a revision, for `db.close({ archived: true })`. */
+/** Checks that a directory's archive has a revision, for `db.close({ archived: true })`. */
 import type { DirectoryConnection } from '../../client/directory.js'
 import { STATUS } from '../../client/methods.js'
 import type { ArchiveCheck } from '../../tables/store/opener.js'

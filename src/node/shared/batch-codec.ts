@@ -1,13 +1,13 @@
 /**
- * Batches of reads and their answers as messages, in the framing of gRPC. A batch is an array in JSON.
- * An answer is such an array, a line feed, and the texts of all entries, which so need no escapes.
+ * Encodes read batches and their responses, with gRPC's framing. A batch is a JSON array. A
+ * response is a JSON array, a newline, and the entries' values, which thus need no escaping.
  */
 import type { Query } from '../../tables/store/direct.js'
 import type { BatchResponse, ReadBatch } from '../../tables/store/holder-store.js'
 
-/** The holder names it in its offer. Any change of the messages needs a new one, since releases mix. */
+/** Published by the lock holder. Increase it for any format change, since releases can mix. */
 export const BATCH_FORMAT = 1
-/** Begins each message. The preface of HTTP/2 begins otherwise. */
+/** The first byte of each message. It distinguishes them from the HTTP/2 preface. */
 export const FIRST_BYTE = 0
 const HEAD_BYTES = 5
 
@@ -21,7 +21,7 @@ export function encodeBatch(id: number, batch: ReadBatch): Buffer {
     const { from, to } = query.span
     return query.type === 'Count' ? [from, to] : [from, to, query.limit, Boolean(query.reverse)]
   })
-  // JSON has null in place of infinity.
+  // JSON encodes an infinite `revisionMin` as null.
   return framed(
     JSON.stringify([id, prefix, revision, isStale, batch.revisionMin, timeoutMs, queries]),
   )

@@ -1,4 +1,4 @@
-/** Reads the holder's store for the tables of another process, by the same rules as for its own. */
+/** Reads the lock holder's store for another process's tables, with the rules of local reads. */
 import { FORMAT } from '../../tables/format/paths.js'
 import { Budget } from '../../tables/store/budget.js'
 import { DirectReader } from '../../tables/store/direct.js'
@@ -9,7 +9,7 @@ import { type Entry, SCRATCH_BYTES } from '../../tables/store/store.js'
 import { NodeStore } from '../embedded/node-store.js'
 import type { Node } from '../node.js'
 
-/** An answer is encoded in one piece. A larger one is left to a request, which does that in steps. */
+/** A response is encoded in one go. Larger reads fall back to gRPC, which encodes in steps. */
 const RESULT_BYTES_MAX = 2 * 1024 * 1024
 const SLICE_MS = 4
 
@@ -41,7 +41,7 @@ export class BatchReader implements HolderStore {
       if (isConfirmed && !(await own.confirm(batch.timeoutMs))) return null
     }
     const applied = own.applied()
-    // After a take-over, the new holder may not have applied what the former one has served.
+    // After a take-over, the new holder may not yet have applied what the previous one served.
     if (applied === null || applied.revision < revision) return null
     const reader = revision === 0 ? applied : applied.at(revision)
     const direct = new DirectReader({ prefix, scratch: this.#scratch }, own, reader, this.#slices)

@@ -1,6 +1,6 @@
 /**
- * Both ends of the connection over which tables read the store of their holder. A batch that meets a
- * limit gets no answer here, and its snapshot then sends a request.
+ * Both ends of the socket over which tables read the store of the directory's lock holder. A batch
+ * that exceeds a limit gets a null response, and the reader falls back to a gRPC request.
  */
 import type { Duplex } from 'node:stream'
 import { ByteBudget } from '../../rpc/byte-budget.js'
@@ -8,14 +8,14 @@ import { MessageReader } from '../../rpc/message-reader.js'
 import type { BatchResponse, HolderStore } from '../../tables/store/holder-store.js'
 import { decodeAnswer, decodeBatch, encodeAnswer, encodeBatch } from './batch-codec.js'
 
-/** The unanswered batches of a connection. */
+/** The maximum number of batches in flight on one connection. */
 export const BATCHES_MAX = 16
 const BATCH_BYTES_MAX = 256 * 1024
 const ANSWER_BYTES_MAX = 4 * 1024 * 1024
 
-/** Returns the store of the holder at the other end. Its reads do not keep the process from ending. */
+/** Returns a proxy for the holder's store. Its reads do not keep the process alive. */
 export function holderStoreOn(socket: Duplex): HolderStore {
-  /** A batch stays here after its call has ended, or those to a frozen holder would pile up in the socket. */
+  /** Batches stay here after a timeout, or those for a frozen holder would pile up unbounded. */
   const open = new Map<number, (answer: BatchResponse | null) => void>()
   let lastId = 0
   socket.once('close', () => {
@@ -40,12 +40,12 @@ export function holderStoreOn(socket: Duplex): HolderStore {
 
 export interface BatchService {
   readonly store: HolderStore
-  /** For the answers that no process has read yet, over all connections. */
+  /** Limits the bytes of responses that no process has read yet, over all connections. */
   readonly unread: ByteBudget
   onError(error: unknown): void
 }
 
-/** `first`: the bytes that were already taken from the socket. */
+/** `first` has the bytes that were already read from the socket. */
 export function serveBatches(socket: Duplex, first: Buffer, service: BatchService): void {
   const { store, unread, onError } = service
   let open = 0
@@ -73,7 +73,7 @@ export function serveBatches(socket: Duplex, first: Buffer, service: BatchServic
   receive(first)
 }
 
-/** Ends the connection if a message is too large, or `take` throws. Returns its listener. */
+/** Closes the socket if a message is too large or `take` throws. Returns the data listener. */
 function onMessages(socket: Duplex, bytesMax: number, take: (message: Buffer) => void) {
   const reader = new MessageReader(bytesMax, new ByteBudget(2 * bytesMax))
   reader.isKnown = true

@@ -1,4 +1,4 @@
-/** The node of the process that has got the lock of a shared directory. */
+/** Runs the node in the process that holds the lock of a shared directory. */
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { abortable } from '../../client/abort.js'
@@ -16,30 +16,30 @@ import { type Host, realHost } from '../host/host.js'
 import type { NodeOptions } from '../node-options.js'
 import { ownArchiveCheck } from './archived.js'
 import { problemsText } from './problems.js'
-// Loaded before it is needed, so that a take-over neither waits for it nor reads the files of a later deploy.
+// Imported eagerly, so that a take-over neither waits for it nor loads a later deploy's files.
 import '../protocols/raft.js'
 import { isSole, type SoleNodeOptions } from '../sole-node.js'
 import type { RunningNode } from '../start-node.js'
 import { digestsOf } from './options.js'
 import { serveDirectory } from './socket.js'
 
-/** The next holder applies up to twice so many bytes of small requests, while all writes wait. */
+/** Bounds a take-over: the next holder replays up to twice this many bytes while writes wait. */
 const CHECKPOINT_BYTES = 256 * 1024
-/** It also reads and verifies all segments of the log. */
+/** Segments are small, because the next holder also reads and verifies all of them. */
 const SEGMENT_BYTES = 4 * 1024 * 1024
-/** No follower needs them, but a node whose last checkpoint is damaged does. */
+/** A single node keeps entries only to recover from a corrupted last checkpoint. */
 const LONE_KEEP_ENTRIES = 1_000
-/** Less is applied again sooner than a checkpoint is written. */
+/** Below these limits, replaying the log is faster than writing a final checkpoint. */
 const WORTH_A_CHECKPOINT = { entries: 16, bytes: 16 * 1024 }
 /** PM2 kills a process 1.6 s after its signal. */
 const LAST_CHECKPOINT_MS_MAX = 1_000
 const MEMBERS_MS_MAX = 500
 const IN_PLACE_MS = 500
 const LOOK_MS = 5
-/** Begins the obstacle of a node that waits for its cluster. */
+/** The prefix of the published `obstacle` while the node waits for its cluster. */
 export const WAITS = 'its node is '
 
-/** Releases the lock when the node ends, or fails to start. Throws NodeError, or the reason of the signal. */
+/** Starts the node, and releases the lock when it stops. Throws NodeError or the abort reason. */
 export async function hold(
   options: NodeOptions | SoleNodeOptions,
   lock: DirectoryLock,
@@ -51,7 +51,7 @@ export async function hold(
   waitsFor(starts)
   const mark = borrowed && { isBorrowed: true as const }
   let requireInPlace = (): void => {}
-  // A write to any file of a removed directory may be the first to fail.
+  // If the directory was removed, report that, whichever file's write failed first.
   const causeOf = (error: unknown): unknown => (lock.isInPlace ? error : removed(lock.path))
   const kept = isSole(options) ? { keepEntries: LONE_KEEP_ENTRIES } : {}
   const limits = { segmentBytes: SEGMENT_BYTES, ...kept, ...options.limits }
@@ -71,7 +71,7 @@ export async function hold(
     await lock.release()
     throw cause
   })
-  // The open files of a removed directory still take writes, which no later start would find.
+  // The open files of a removed directory still accept writes, which a restart would not find.
   requireInPlace = () => void (lock.isInPlace || node.life.fail(removed(lock.path)))
   const looks = setInterval(requireInPlace, IN_PLACE_MS).unref()
   node.life.atEnd('replica', () => clearInterval(looks))
@@ -106,7 +106,7 @@ export async function endOf(node: RunningNode): Promise<void> {
   if (refused !== undefined) throw dataRefused(refused)
 }
 
-/** Writes a checkpoint while the node still serves, so that the next holder has little to apply. */
+/** Writes a checkpoint while the node still serves, so that the next holder replays little. */
 export async function stop(node: RunningNode): Promise<void> {
   const { replica, data, protocol } = node
   const index = replica.appliedIndex()
@@ -123,8 +123,8 @@ export async function stop(node: RunningNode): Promise<void> {
 }
 
 /**
- * Clients that came sooner would be rejected, and pause longer each time. A member of a cluster may wait
- * for the others without end, and then has to say so to its clients.
+ * Waits until the node serves, or early clients would be rejected and back off. The wait is short
+ * in a cluster, where a member may wait forever for its peers and must report that to clients.
  */
 async function untilServing({ config, status, closed }: RunningNode, signal: AbortSignal) {
   const limit = isAlone(config) ? [] : [sleep(MEMBERS_MS_MAX, null, { ref: false })]
@@ -133,7 +133,7 @@ async function untilServing({ config, status, closed }: RunningNode, signal: Abo
 }
 
 /**
- * The lock is held over all steps of a start, and the node does not keep its process from ending.
+ * Returns a host that keeps the lock throughout startup, and does not keep the process alive.
  * `onSynced` is called before a write to the log is acknowledged.
  */
 function hostWith(lock: DirectoryLock, onSynced: () => void): Host {

@@ -1,7 +1,7 @@
 /** Compares the options with which several processes open one directory. */
 import { createHash } from 'node:crypto'
 
-/** These belong to a process, or to one start. */
+/** Options that are specific to one process or one startup. */
 const UNCOMPARED = [
   ...['dataDir', 'log', 'signal', 'machine', 'forward', 'joinToken', 'clusterState', 'firstStart'],
   ...['bootstrap', 'forceNewCluster', 'restoreFrom', 'restoreBumpRevision'],
@@ -23,9 +23,9 @@ export function differing(
   return Object.keys({ ...own, ...other }).filter((name) => own[name] !== other[name])
 }
 
-/** The order of fields does not count. Unknown options may be any object, so the depth is limited. */
+/** Serializes with sorted fields. The depth is limited, since unknown options may be anything. */
 function textOf(value: unknown, depth = 3): string {
-  // Bundlers write one function in different ways.
+  // Ignore a function's source, which differs between bundlers.
   if (typeof value === 'function') return 'function'
   if (typeof value !== 'object' || value === null) return String(value)
   const fields = depth === 0 ? [] : Object.entries(value).filter(([, one]) => one !== undefined)

@@ -3,7 +3,7 @@ import type { DirectoryConnection } from '../../client/directory.js'
 import { STATUS } from '../../client/methods.js'
 import { PROBLEM_KINDS, problemsIn } from '../../replica/problems.js'
 
-/** Returns the same series as the node's own metrics have. */
+/** Returns the same series as the node's own metrics. */
 export function problemsText(problems: readonly { readonly kind: string }[]): string {
   // The holder may run a later release, with further kinds.
   const found = new Set(problems.map(({ kind }) => kind))
@@ -13,7 +13,7 @@ export function problemsText(problems: readonly { readonly kind: string }[]): st
   return `# HELP quorate_problem Whether this node reports a problem of this kind.\n# TYPE quorate_problem gauge\n${lines.join('')}`
 }
 
-/** Returns no series if the holder does not answer, since zeros would claim that all is well. */
+/** Returns no series if the holder does not respond, since zeros would suggest good health. */
 export async function problemsOfHolder(
   { clientOptions: { dial, endpoints } }: DirectoryConnection,
   timeoutMs: number,
