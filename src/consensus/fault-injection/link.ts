@@ -13,7 +13,7 @@ export interface TargetFaults {
   readonly duplication: number
   /** Probability that a message is delayed so that later ones overtake it. */
   readonly reorder: number
-  /** Delay, uniform between both values. The order of messages stays. */
+  /** The delay is uniform between these two values, and preserves the order of messages. */
   readonly delayMinMs: number
   readonly delayMaxMs: number
 }
@@ -24,7 +24,7 @@ export interface FaultPlan {
   readonly targets: readonly TargetFaults[]
 }
 
-/** Not the name of any node, as no name is empty. */
+/** A wildcard for `nodeId`. It cannot clash with a node's name, which is never empty. */
 export const EVERY_PEER = ''
 
 /** Longer delays are rejected. */

@@ -1,7 +1,6 @@
 /**
- * What a node announces in each handshake: how far the cluster has formed, its endpoint for
- * clients, so that any node can name the leader's, its own start, and the newest starts that it
- * knows of others.
+ * What a node announces in each handshake: its bootstrap state, its client endpoint (so that any
+ * node can redirect to the leader), its own start, and the newest known starts of other members.
  */
 import { EMPTY } from '../../base/bytes.js'
 import { utf8Decode, utf8Encode } from '../../base/utf8.js'
@@ -23,18 +22,18 @@ export interface OwnStatement {
   readonly formation: FormationState
   /** `host:port`, or empty without a client port. */
   readonly clientEndpoint: string
-  /** Null if it is not given. */
+  /** The current start of the node's directory, or null if none is announced. */
   readonly start: SealedStart | null
 }
 
 export interface Announcement extends OwnStatement {
-  /** Starts of other members, one of each and each signed by its member. */
+  /** The newest known start of each other member, signed by that member. */
   readonly met: readonly SealedStart[]
   /** The node's signature of its own statement. Empty with Raft. */
   readonly seal: Uint8Array
 }
 
-/** Maximum number of starts in an announcement, more than any cluster has members. */
+/** Maximum number of starts in an announcement. No cluster has this many members. */
 const MET_MAX = 256
 
 export function encodeAnnouncement(announcement: Announcement): Uint8Array {
@@ -50,9 +49,8 @@ export function encodeAnnouncement(announcement: Announcement): Uint8Array {
 }
 
 /**
- * Returns null if the bytes are no announcement. Invalid starts and a second one of the same member
- * are left out, since each may have to be verified. Fields that a later version appends are
- * ignored.
+ * Returns null if the bytes are malformed. Drops invalid starts and duplicates for one member,
+ * since each may cost a signature check. Ignores fields that a later version appends.
  */
 export function decodeAnnouncement(bytes: Uint8Array): Announcement | null {
   const r = new Reader(bytes)
@@ -76,8 +74,8 @@ export function decodeAnnouncement(bytes: Uint8Array): Announcement | null {
 }
 
 /**
- * Returns the bytes that a node signs. They name the peer, as it could otherwise present them to
- * others as its own.
+ * Returns the bytes that a node signs. They name the receiver, which could otherwise replay them to
+ * other nodes.
  */
 export function ownStatementBytes(statement: OwnStatement, to: NodeId): Uint8Array {
   const { formation, clientEndpoint, start } = statement
@@ -92,7 +90,7 @@ function readSeal(r: Reader): Uint8Array {
   return new Uint8Array(r.chunk())
 }
 
-/** Whether a start is valid and its signature has the right size, as it is stored and forwarded unchanged. */
+/** Checks a start and the size of its signature, because it is stored and forwarded as is. */
 function isPossible(start: SealedStart): boolean {
   const { length } = start.seal
   return isPossibleStart(start) && (length === 0 || length === SIGNATURE_BYTES)

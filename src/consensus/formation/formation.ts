@@ -1,24 +1,25 @@
 /**
- * Decides when a cluster may form, which happens once (PROTOCOL 6). Each data directory has a
- * random uid. A node with an empty directory neither votes nor campaigns until all initial members
- * hold the same list of uids. That list becomes the first entry of every log. So a wiped node
- * cannot pass for a new one: its uid is in no list.
+ * Decides when a cluster may bootstrap ("form"), which happens once (PROTOCOL 6). Each data
+ * directory has a random uid. A node with an empty directory neither votes nor campaigns until all
+ * initial members hold the same list of uids. That list becomes the first entry of every log. So a
+ * wiped node cannot pass for a new one: its uid is in no list.
  *
  * It is not enough to have heard from all members once:
  * 1. A and B exchange uids while C is silent to both. B's is b1.
  * 2. A hears from C and forms {a, b1, c}. B adopts the list, and the two commit a write.
  * 3. B is wiped and comes back as b2.
  * 4. C heard from A before A formed, and now hears from b2. It forms {a, b2, c} with B, and the two
- *    elect a leader without that write. So a node forms only if every other member confirms on an
- *    open stream that it has the same list or has formed with it.
+ *    elect a leader without that write.
+ * So a node forms only if every other member confirms, on an open stream, that it has the same list
+ * or has formed with it.
  *
- * A node that was away takes the list from members that have formed, and a wiped member is rejected
- * because of theirs. Such a statement stays true, so it counts after the stream has ended. W
- * members must have formed with exactly this list, as a faulty one could otherwise make a new node
- * join a false cluster, or stop it.
+ * A node that was down takes the list from members that have formed, and their list also rejects a
+ * wiped member. Such a statement stays true, so it counts after the stream has closed. A weak
+ * quorum must have formed with exactly this list, or a faulty member could make a new node join a
+ * false cluster, or stop it.
  *
- * Over Raft a majority may form without the others (majority.ts). A member that the list leaves out
- * is late: it takes part only after the leader has bound its uid in the log.
+ * With Raft, a majority may form without the others (majority.ts). A member that the list leaves
+ * out is late: it takes part only after the leader has bound its uid in the log.
  */
 import { assert } from '../../base/assert.js'
 import { utf8Decode, utf8Encode } from '../../base/utf8.js'
@@ -27,7 +28,7 @@ import type { Member } from '../contract.js'
 import { compareNodeIds, type NodeId } from '../ids.js'
 import { advance, type Majority, type Vote } from './majority.js'
 
-/** A node's state in its handshake: whether it has formed, and the uids that it knows or has formed with. */
+/** A node's bootstrap state in its handshake: whether it has formed, and its list of uids. */
 export interface FormationState {
   readonly formed: boolean
   /** Sorted by id. */
@@ -40,7 +41,7 @@ export type FormationDecision =
   | { readonly type: 'Wait'; readonly missing: readonly NodeId[] }
   /** Write Bootstrap{members}, sync, and continue as a member. */
   | { readonly type: 'Form'; readonly members: readonly Member[] }
-  /** The cluster has formed without this member. Have the leader bind it, and then do as for Form. */
+  /** The cluster formed without this member. Have the leader bind it, then proceed as for Form. */
   | { readonly type: 'Late'; readonly members: readonly Member[] }
   /** The cluster has formed with another data directory of this member. */
   | { readonly type: 'Refuse'; readonly by: readonly NodeId[]; readonly formedWith: string }
@@ -48,15 +49,15 @@ export type FormationDecision =
 export interface Formation {
   readonly self: Member
   readonly initialMembers: readonly NodeId[]
-  /** W: of so many members at least one is honest. 1 with Raft. */
+  /** The smallest number of members that must include a correct one. 1 with Raft. */
   readonly weakQuorum: number
   /** The last state of each other member with an open stream. */
   readonly heard: Map<NodeId, { readonly uid: string; readonly state: FormationState }>
-  /** The list that each other member has formed with, by its own account. */
+  /** The list with which each other member claims to have formed. */
   readonly claims: Map<NodeId, readonly Member[]>
-  /** The list of a member that has formed, if it is no claim because the members have changed. */
+  /** A formed member's list that does not match the initial members, because they changed. */
   changed: readonly Member[] | null
-  /** Null if all members are needed. */
+  /** Null if all initial members are needed for the bootstrap. */
   readonly majority: Majority | null
 }
 
@@ -114,12 +115,12 @@ export function decide(f: Formation): FormationDecision {
   }
   const listed = (id: NodeId) => f.changed?.find((one) => one.id === id)?.uid
   const formedWith = listed(f.self.id) || f.self.uid
-  // It would otherwise wait for initial members that are long gone.
+  // Reject now, or the node would wait for initial members that were removed long ago.
   if (formedWith !== f.self.uid) {
     const by = [...f.heard].filter(([, { state }]) => state.members === f.changed)
     return { type: 'Refuse', by: by.map(([id]) => id), formedWith }
   }
-  // The leader knows whether this directory is the member's. A second cluster must not form.
+  // A second cluster must not form, so let the leader decide whether this directory is valid.
   if (f.changed !== null && (f.majority !== null || listed(f.self.id) === ''))
     return late(
       f,
@@ -165,8 +166,8 @@ function viewOf(f: Formation) {
 }
 
 /**
- * Returns the list that this node confirms. Others may form with a complete one, so a node that
- * votes confirms only the one that it has accepted in round 0.
+ * Returns the list that this node confirms. Others may form with a complete list, so a node that
+ * takes part in Paxos confirms only the one that it accepted in round 0.
  */
 function confirmed(f: Formation): readonly Member[] {
   const known = knownMembers(f)
@@ -184,8 +185,8 @@ function hasInitialMembers(f: Formation, members: readonly Member[]): boolean {
 }
 
 /**
- * PBFT: the replicas may have changed again since this node's cluster file was written. Returns
- * what the list says about those in the file, with no data directory for one that was removed.
+ * With PBFT, the replicas may have changed since this node's cluster file was written. Returns the
+ * list's entries for the replicas in that file, with an empty uid for a removed one.
  */
 function withOwnNames(f: Formation, members: readonly Member[]): readonly Member[] {
   const find = (id: NodeId) => members.find((one) => one.id === id)
@@ -193,7 +194,7 @@ function withOwnNames(f: Formation, members: readonly Member[]): readonly Member
   return f.initialMembers.map((id) => find(id) ?? { id, uid: '' })
 }
 
-/** Whether the list has exactly the initial members, and the directory of the member that reports it. */
+/** True if the list has exactly the initial members, and the uid of the member reporting it. */
 function canHaveFormed(f: Formation, by: Member, members: readonly Member[]): boolean {
   return (
     hasInitialMembers(f, members) && members.some(({ id, uid }) => id === by.id && uid === by.uid)

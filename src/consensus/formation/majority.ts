@@ -1,14 +1,14 @@
 /**
- * How a majority of the initial members agrees on the list of uids, over Raft. Members that are
- * absent have an empty uid in it.
+ * Lets a majority of a Raft cluster's initial members agree on the list of directory uids. Absent
+ * members have an empty uid in it.
  *
- * The majority must not simply form with those that it sees:
+ * A majority must not simply bootstrap with the members that it sees:
  * 1. A and B see each other. A forms {a, b, -} and stops before B has formed.
  * 2. B and C form {-, b, c}, and commit a write.
  * 3. A returns and is elected by B. Its log does not bind C, so it would admit a wiped C.
  *
- * So the list is chosen by one instance of Paxos. Each member stores its vote and shows it in its
- * handshakes, which take the place of Paxos's messages. Round 0 is the way of formation.ts, in which
+ * So one instance of Paxos chooses the list. Each member stores its vote and announces it in its
+ * handshakes, which serve as the Paxos messages. Round 0 is the procedure of formation.ts, in which
  * all members confirm a complete list.
  */
 import { utf8Decode } from '../../base/utf8.js'
@@ -18,38 +18,38 @@ import { addedAt, compareNodeIds, type NodeId } from '../ids.js'
 
 export interface Ballot {
   readonly round: number
-  /** The uid of the member that began it, so that a wiped member does not use a ballot again. */
+  /** The proposer's directory uid, so that a wiped member never reuses a ballot. */
   readonly by: string
 }
 
-/** Never modified, only replaced. It must be on disk before a handshake shows it. */
+/** A Paxos acceptor's state. Immutable, and must be on disk before it is announced. */
 export interface Vote {
-  /** No list of an earlier ballot is accepted. */
+  /** The highest promised ballot. No list of an earlier ballot is accepted. */
   readonly promised: Ballot
   readonly accepted: { readonly ballot: Ballot; readonly members: readonly Member[] } | null
 }
 
 export interface Majority {
   vote: Vote
-  /** Whether the node has waited for the other members, and for word of a cluster that exists. */
+  /** True once the node has waited for the other members, and for news of an existing cluster. */
   hasWaited: boolean
-  /** Ticks since the vote has changed. */
+  /** Ticks since the vote last changed. */
   idleTicks: number
 }
 
-/** What a node knows at one moment. */
+/** A snapshot of what a node knows about its peers. */
 export interface View {
   readonly self: Member
   /** All initial members, sorted. The uid is empty for those without an open stream. */
   readonly members: readonly Member[]
-  /** Of the other members that have an open stream and have waited. */
+  /** The votes of the other members that have an open stream and have finished waiting. */
   readonly votes: ReadonlyMap<NodeId, Vote>
 }
 
 const FIRST_BALLOT: Ballot = { round: 0, by: '' }
 export const FIRST_VOTE: Vote = { promised: FIRST_BALLOT, accepted: null }
 
-/** A round gets more ticks than the one before, in case disks are slow, up to this number. */
+/** Each round lasts a tick longer than the last, to allow for slow disks, up to this limit. */
 const ROUND_TICKS_MAX = 10
 
 /** Takes every step that the view allows. Returns the list if it is chosen, otherwise null. */
@@ -85,7 +85,7 @@ function beginRound(m: Majority, view: View): void {
     m.vote = { ...m.vote, promised: { round: round + 1, by: view.self.uid } }
 }
 
-/** Phase 2a: the list of the latest ballot that any of a majority has accepted, or a new one. */
+/** Phase 2a: proposes the list of the highest ballot accepted in a majority, or a new list. */
 function propose(m: Majority, view: View): void {
   const ballot = m.vote.promised
   if (ballot.by !== view.self.uid || hasAccepted(m.vote, ballot)) return
@@ -107,8 +107,8 @@ function chosen({ vote }: Majority, view: View): readonly Member[] | null {
 }
 
 /**
- * Whether the lists are those of two clusters with the same flags. Lists of one cluster may differ
- * in a member whose binding was truncated, but they share the majority that formed it.
+ * True if the lists belong to two different clusters with the same flags. Lists of one cluster may
+ * differ in a member whose binding was truncated, but they share the majority that formed it.
  */
 export function areRivals(ours: readonly Member[], theirs: readonly Member[]): boolean {
   const isInitial = ({ id }: Member) => addedAt(id) === 1

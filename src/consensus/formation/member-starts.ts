@@ -1,20 +1,19 @@
 /**
- * Detects an old copy of a data directory. A directory counts its starts, durably, before it sends
- * anything, and each start has an incarnation of its own. Peers remember the newest start that they
- * know of each member, and name it in every handshake. A directory that was restored from a copy
- * has a valid uid and log, but not the votes given since:
+ * Detects an old copy of a data directory. A node durably counts its startups ("starts") before it
+ * sends anything, and gives each a random incarnation. Peers remember each member's newest start,
+ * and announce it in every handshake. A copy has a valid uid and log, but lacks later votes:
  * 1. A votes for B in term 5.
  * 2. A's directory is restored as it was in term 4.
- * 3. A votes for C in term 5. The copy is detected if a peer knows a start that the copy does not,
- *    or another start with the same number. A copy of the start that ran last cannot be detected.
- *    With PBFT each member signs its own starts and signs only real ones. So a later start is
- *    proved by its signature, whoever reports it.
+ * 3. A votes for C in term 5.
+ * The copy is detected if a peer knows a later start, or a different start with the same number. A
+ * copy taken during the most recent run cannot be detected. With PBFT, each member signs its own
+ * starts, so the signature proves a later start, whoever reports it.
  */
 import { utf8Decode, utf8Encode } from '../../base/utf8.js'
 import { type Reader, Writer } from '../../base/varint.js'
 import type { NodeId } from '../ids.js'
 
-/** One start of one member's data directory. */
+/** One startup of one member's data directory. */
 export interface Start {
   readonly id: NodeId
   readonly uid: string
@@ -25,8 +24,8 @@ export interface Start {
 }
 
 /**
- * A start with its member's signature (authentication/handshake-seals.ts), so that whoever forwards it
- * cannot have invented it.
+ * A start with its member's signature (authentication/handshake-seals.ts), so that a replica that
+ * forwards it cannot forge it.
  */
 export interface SealedStart extends Start {
   /** Empty with Raft. */
@@ -34,10 +33,10 @@ export interface SealedStart extends Start {
 }
 
 export type StartVerdict =
-  /** To be recorded on disk before a message of it is accepted. */
+  /** The start must be recorded on disk before any of its messages is accepted. */
   | 'newer'
   | 'known'
-  /** To be rejected, as a later one is known. */
+  /** The start must be rejected, because a later one is known. */
   | 'older'
 
 /** Compares a start with the newest known one of the same member, if any. */
@@ -74,7 +73,7 @@ export class StartsMet<S extends Start = Start> {
     return judgeStart(start, this.#byId.get(start.id))
   }
 
-  /** Remembers it if it is newer. */
+  /** Judges a start, and remembers it if it is newer. */
   meet(start: S): StartVerdict {
     const verdict = this.judge(start)
     if (verdict === 'newer') this.#byId.set(start.id, start)
@@ -87,7 +86,7 @@ export function writeStart(w: Writer, start: Start): void {
   w.varint(start.number).varint(start.incarnation)
 }
 
-/** What its member signs. */
+/** Returns the bytes that a member signs for its start. */
 export function startBytes(start: Start): Uint8Array {
   const w = new Writer(128)
   writeStart(w, start)

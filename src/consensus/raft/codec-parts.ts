@@ -22,12 +22,12 @@ const ENCODED = new WeakMap<LogEntry, Uint8Array>()
 
 /** With fewer requests an entry is not worth packing. */
 const PACKED_REQUESTS_MIN = 4
-/** Until it is packed, a smaller entry may have its commands twice. */
+/** Up to this size, an entry may hold its commands twice in memory until it is packed. */
 const TWICE_BYTES_MAX = 64 * 1024
 
 /**
- * An applied entry, which the log keeps only for slow followers. They need its bytes. The objects
- * of its requests would cost more in the garbage collector than it took to replicate them.
+ * An applied entry, kept in encoded form only for slow followers, which need just its bytes.
+ * Keeping its request objects would cost more in garbage collection than replicating them did.
  */
 class PackedEntry implements LogEntry {
   readonly index: number
@@ -62,7 +62,7 @@ function isPackable({ requests, configuration }: LogEntry): boolean {
   return requests.length >= PACKED_REQUESTS_MIN && configuration === null
 }
 
-/** Does not unpack the entry. */
+/** Returns the number of requests without unpacking the entry. */
 export function requestCount(entry: LogEntry): number {
   return entry instanceof PackedEntry ? entry.requestCount : entry.requests.length
 }
@@ -150,7 +150,7 @@ export function decodeEntry(bytes: Uint8Array): LogEntry | null {
   return entry
 }
 
-/** The last part of a message or an entry. */
+/** Requests must come last in a message or entry, because they end in optional fields. */
 export function writeRequests(w: Writer, requests: readonly Request[]): void {
   w.varint(requests.length)
   for (const request of requests) {
@@ -180,12 +180,12 @@ function isOfLaterRelease({ enables, command }: Request): boolean {
 }
 
 /**
- * Comes after a list of requests if clients sent some of them. Releases without the feature
- * `senders` stop here.
+ * Tags the user names that follow a list of requests, if clients sent some of them. Releases
+ * without the feature `senders` cannot read this.
  */
 const SENDERS = 2
 
-/** Writes each user once, then for each request its position in that list; 0: a member's own. */
+/** Writes each user name once, then each request's 1-based position in that list, or 0. */
 function writeSenders(w: Writer, requests: readonly Request[]): void {
   const places = new Map<string, number>()
   for (const { user } of requests)
@@ -204,7 +204,7 @@ function readSenders(r: Reader, requests: readonly Request[]): Request[] {
     const user = users[place - 1]
     if (place > 0 && user === undefined) r.fail()
     if (user === undefined) return request
-    // Written out, as it is much faster than a spread.
+    // List the fields explicitly, which is much faster than a spread.
     const { session, seq, ackedThrough, command } = request
     return { session, seq, ackedThrough, command, user }
   })

@@ -155,7 +155,7 @@ function readMessage(r: Reader, tag: number, term: number): Message | null {
       return { type: 'AppendEntries', term, prev, entries, leaderCommit, round, agreedTime }
     }
     case MESSAGE_TAGS.AppendEntriesReply: {
-      // Written out: an object that was made with a spread is slow to read, at each field.
+      // Avoid a spread, because every field of an object made with one is slow to read.
       const type = 'AppendEntriesReply'
       const [round, incarnation, accepted] = [r.varint(), r.varint(), r.byte() === 1]
       if (accepted) return { type, term, round, incarnation, accepted, matchIndex: r.varint() }

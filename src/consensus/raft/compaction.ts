@@ -1,9 +1,10 @@
 /**
- * Drops the entries that a snapshot covers (§7), except those that peers are about to need. A leader
- * holds them while a peer receives a snapshot, and for as long as it gains afterwards. Otherwise:
+ * Drops the entries that a snapshot covers (§7), except those that peers are about to need. A
+ * leader holds them while a peer receives a snapshot, and while its lag shrinks afterwards.
+ * Otherwise:
  * 1. A snapshot takes a minute to arrive. The peer then lacks the entries of that minute.
  * 2. Before it has them all, the leader takes its next snapshot and drops them.
- * 3. The peer needs another snapshot, which takes a minute. While clients write, it never catches up.
+ * 3. The peer needs another snapshot, which takes a minute. Under load it never catches up.
  */
 import type { Holding } from '../contract.js'
 import type { Index } from '../ids.js'
@@ -12,16 +13,16 @@ import { configurationsCompacted } from './membership.js'
 import { isActive, type Progress } from './progress.js'
 import type { HeldLog, Leader, RaftOut, State } from './state.js'
 
-/** The held entries may be as large as the snapshot, plus so many times `keepBytes`. */
+/** Held entries are limited to the snapshot's size plus this multiple of `keepBytes`. */
 const HELD_SHARES = 4
 /**
- * Election timeouts in which a peer has to gain. It may be silent for a part of them, while it
- * restores a large snapshot or restarts.
+ * A peer must reduce its lag within this many election timeouts. It may be silent for part of that
+ * time, while it restores a large snapshot or restarts.
  */
 export const GAIN_TIMEOUTS = 30
 const NOTHING = Number.POSITIVE_INFINITY
 
-/** Whether a snapshot at this index would allow the damaged part of the log on disk to be deleted. */
+/** True if a snapshot at this index allows deleting the corrupted part of the log on disk. */
 export function coversDamage(s: State, index: Index): boolean {
   return s.damagedThrough > 0 && Log.isWhole(s.log) && index >= s.damagedThrough
 }
@@ -32,14 +33,14 @@ export function compactLog(s: State, out: RaftOut): void {
   const keepEntries = needsSpace(s) ? 0 : s.options.keepEntries
   const snapshotIndex = Log.snapshotIndex(s.log)
   if (coversDamage(s, snapshotIndex)) {
-    // No entries are kept for slow followers this time, as the damaged part is among them.
+    // Keep no entries for slow followers this time, as the corrupted part is among them.
     compactThrough(s, snapshotIndex, [], out)
     s.damagedThrough = 0
   } else compactThrough(s, Log.compactionPoint(s.log, keepEntries, keepBytes), neededAfter(s), out)
   configurationsCompacted(s, snapshotIndex)
 }
 
-/** Frees the entries that were kept for slow followers, if the next snapshot may need their space. */
+/** Frees the entries kept for slow followers, if the next snapshot may need their disk space. */
 export function dropKeptEntries(s: State, out: RaftOut): void {
   if (!needsSpace(s) || s.held !== undefined || !Log.isWhole(s.log)) return
   if (s.log.offset.index < Log.snapshotIndex(s.log)) compactLog(s, out)
@@ -88,7 +89,7 @@ function neededAfter({ role, log }: State): Index[] {
   return Array.from(role.progress.values(), (p) => {
     if (!isExpected(p) || p.catchUp?.isGaining === false) return NOTHING
     const sent = p.state === 'snapshot' ? p.pendingSnapshot : p.nextIndex - 1
-    // It needs a newer snapshot in any case.
+    // This peer needs a newer snapshot anyway.
     if (sent < log.offset.index) return NOTHING
     return p.state === 'snapshot' ? sent : Math.max(p.matchIndex, log.offset.index)
   })
@@ -99,7 +100,7 @@ function isExpected(p: Progress): boolean {
   return isActive(p) || (p.catchUp?.snapshotIndex ?? 0) > 0
 }
 
-/** Notes which peers are behind, and whether they gain. Called once in an election timeout. */
+/** Tracks which peers lag, and whether they are catching up. Called every election timeout. */
 export function measureGains(s: State, leader: Leader): void {
   for (const p of leader.progress.values()) {
     const { catchUp, state } = p
@@ -107,7 +108,7 @@ export function measureGains(s: State, leader: Leader): void {
     const lag = s.commitIndex - Math.max(p.matchIndex, p.pendingSnapshot)
     const next = { snapshotIndex: catchUp?.snapshotIndex ?? 0, lag, timeouts: 0, isGaining: true }
     if (isLevel || !isExpected(p)) p.catchUp = undefined
-    // A transfer that makes no progress is ended by the host.
+    // Restart the period during a transfer. The host aborts one that makes no progress.
     else if (catchUp === undefined || (state === 'snapshot' && p.recentActive)) p.catchUp = next
     else if (++catchUp.timeouts < GAIN_TIMEOUTS) catchUp.lag = Math.max(catchUp.lag, lag)
     else p.catchUp = isActive(p) ? { ...next, isGaining: lag < catchUp.lag } : undefined

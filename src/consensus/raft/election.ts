@@ -65,7 +65,7 @@ export function becomeFollower(s: State, term: number, leader: NodeId | null, ou
 }
 
 /**
- * Whether this node may lead. It must have a vote, have a complete log and a disk that responds. A
+ * Whether this node may lead. It must be a voter, with a complete log and a responsive disk. A
  * leader with missing entries could neither send nor apply them, and one of them may have changed
  * the configuration.
  */
@@ -74,8 +74,8 @@ export function mayCampaign(s: State): boolean {
 }
 
 /**
- * Whether this node is a voter, or would be if its uncommitted configurations were truncated. Only
- * such a node may have the entry that removes it (thesis §4.2.2):
+ * Whether this node is a voter, or would be if its uncommitted configurations were truncated. It
+ * may be the only node that has the entry that removes it (thesis §4.2.2):
  * 1. A leads. B is to replace it, and the joint configuration is committed.
  * 2. A appends the configuration with B alone, and crashes before B receives it.
  * 3. B needs the vote of A, and A's log is longer. Only A can be elected, with the vote of B. It
@@ -255,7 +255,7 @@ export function onPreVoteReply(s: State, from: NodeId, m: PreVoteReply, out: Raf
     out.note({ rule: 'thesis §9.6', event: 'stale-reply', peer: from, term: m.term })
     return
   }
-  // The voter hears its leader again (`endFailover`). It is asked anew.
+  // The voter withdrew its pre-vote because it hears its leader (`endFailover`). Ask it again.
   if (!m.voteGranted && s.role.votes.get(from) === true) s.role.votes.delete(from)
   else recordVote(s.role.votes, from, m.voteGranted)
   switch (tally(s, s.role.votes)) {

@@ -1,10 +1,10 @@
 /**
- * An election as soon as the leader's connection closes, or it has been silent for T (PROTOCOL 14).
- * The follower only stops protecting its leader and asks for pre-votes early. So the term changes
- * only if a majority has lost the leader, and safety depends on nothing in this file.
+ * Starts an election as soon as the leader's connection closes, or it is silent for the minimum
+ * election timeout T (PROTOCOL 14). A follower only drops leader stickiness and requests pre-votes
+ * early. So the term changes only if a majority has lost the leader, and safety is unaffected.
  *
- * All followers notice either at the same moment. They take turns, as a split vote would cost a
- * whole election timeout.
+ * All followers notice the failure at the same time. They campaign in turns, because a split vote
+ * would cost a whole election timeout.
  */
 import { compareNodeIds, type NodeId } from '../ids.js'
 import {
@@ -18,20 +18,20 @@ import { isUpToDate, lastEntry } from './log.js'
 import type { PreVote } from './messages.js'
 import type { RaftOut, State } from './state.js'
 
-/** Between the turns of two voters. */
+/** The delay between the turns of two voters. */
 const TURN_TICKS = 3
 
-/** Whether this node has lost its leader within T, and has known no leader since. */
+/** True if this node lost its leader less than an election timeout ago, and has no new one. */
 export function isFailingOver(s: State): boolean {
   return s.failover?.isOver === false
 }
 
-/** Whether this node leaves the election to the voters before it, whatever its own timer says. */
+/** True while voters with lower ids have their turn, even if this node's timer has expired. */
 export function awaitsTurn({ failover, term }: State): boolean {
   return failover?.isTimeout === true && failover.term === term && failover.turnAt !== null
 }
 
-/** Returns whether this node has begun to ask for pre-votes. `electionElapsed` includes this tick. */
+/** Returns true if this node started a pre-vote. `electionElapsed` includes this tick. */
 export function tickFailover(
   s: State,
   disconnected: readonly NodeId[] | undefined,
@@ -53,7 +53,7 @@ function onDisconnected(s: State, peers: readonly NodeId[], out: RaftOut): void 
   if (s.role.type !== 'follower' || !isVoterStill(s)) return
   const { leader } = s.role
   if (leader === null || !peers.includes(leader)) return
-  // A proxy that keeps resetting all connections would depose each leader before it has done anything.
+  // Otherwise a proxy that keeps resetting all connections would depose every leader at once.
   if (s.failover !== undefined) {
     out.note({ rule: 'PROTOCOL 14', event: 'disconnection-ignored', peer: leader })
     return
@@ -64,7 +64,7 @@ function onDisconnected(s: State, peers: readonly NodeId[], out: RaftOut): void 
   out.note({ rule: 'PROTOCOL 14', event: 'leader-disconnected', peer: leader, term: s.term })
 }
 
-/** Returns the value of `electionElapsed` at which this node asks for pre-votes if it hears nobody. */
+/** Returns the `electionElapsed` at which this node starts a pre-vote if it hears no leader. */
 export function standsAt(s: State): number {
   const leader = s.role.type === 'follower' && isVoterStill(s) ? s.role.leader : null
   if (leader === null) return s.electionTimeout
@@ -85,7 +85,7 @@ function votersBefore(s: State, leader: NodeId): NodeId[] {
   return otherVoters(s).filter((id) => id !== leader && compareNodeIds(id, s.id) < 0)
 }
 
-/** Leaves the election to a voter that can win it, and does not wait for one that cannot. */
+/** Leaves the election to a candidate that can win, and skips the turn of one that cannot. */
 export function onPreVoteAnswered(
   s: State,
   from: NodeId,
@@ -103,23 +103,23 @@ export function onPreVoteAnswered(
   }
   failover.turnAt = null
   if (!failover.granted.includes(from)) failover.granted.push(from)
-  // Of two voters whose requests cross, exactly one goes on.
+  // If two voters' requests cross, exactly one of them continues.
   const precedes = !isUpToDate(lastEntry(s.log), lastLog) || compareNodeIds(from, s.id) < 0
   if (s.role.type === 'pre-candidate' && precedes) becomeFollower(s, s.term, null, out)
 }
 
 /**
- * This node leads or hears a leader. After a false alarm it takes its pre-votes back:
+ * Called when this node leads or hears a leader. After a false alarm it withdraws its pre-votes:
  * 1. Of five voters, A cannot hear the leader and keeps asking for pre-votes.
  * 2. B's connection is reset. It grants its pre-vote, and hears the leader again.
- * 3. The same happens to C. A would begin a term, although a majority has always heard the leader.
+ * 3. The same happens to C. A would start a term, although a majority has always heard the leader.
  */
 export function endFailover(s: State, out: RaftOut): void {
   const { failover } = s
   if (failover === undefined || failover.isOver) return
   failover.isOver = true
   failover.turnAt = null
-  // Timeouts are T apart anyway, so the next closed connection counts.
+  // Timeouts need no rate limit, so do not ignore the next closed connection.
   if (failover.isTimeout) s.failover = undefined
   if (s.term !== failover.term) return
   if (!failover.isTimeout)

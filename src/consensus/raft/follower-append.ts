@@ -22,8 +22,8 @@ export function onAppendEntries(s: State, from: NodeId, m: AppendEntries, out: R
   const conflict = contradictsCommitted(s, m.prev)
     ? m.prev
     : m.entries.find((id) => contradictsCommitted(s, id))
-  // Both entries are committed, which takes disks that went back in time. The node has to stop, or
-  // it would answer reads from a history that its cluster does not have.
+  // Both entries are committed, which is possible only if disks were rolled back. The node must
+  // stop, or it would serve reads from a history that its cluster does not have.
   if (conflict !== undefined && conflict.index <= m.leaderCommit) {
     out.note({ rule: '§5.4', event: 'log-diverged', peer: from, index: conflict.index })
     return

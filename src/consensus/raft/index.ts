@@ -75,7 +75,7 @@ export class Raft implements Core<Message, WalRecord> {
       configuredAt: configuredAt(s),
       endedChange: s.endedChange,
       matchIndex,
-      // Always there, since V8 compiles all readers again for each new set of fields.
+      // Always set these fields, since V8 recompiles all readers for each new object shape.
       isLogFull: isLogFull(s) || undefined,
       isLogHeld: s.held !== undefined || undefined,
       isLeaderSilent: (leaderOf(s) !== null && !leaderIsAlive(s)) || undefined,
@@ -85,7 +85,7 @@ export class Raft implements Core<Message, WalRecord> {
     }
   }
 
-  /** Optional, so that a program's stand-in for this class needs none. */
+  /** Optional, so that an application's mock of this class still compiles. */
   successors?(): readonly NodeId[] {
     return successors(this.state)
   }
@@ -134,7 +134,7 @@ export const raft: Omit<Protocol<Message, WalRecord, Options>, 'recover'> & {
   lastIndexOf,
 }
 
-/** Returns nothing while the record of a snapshot that replaced the log is not on disk yet. */
+/** Returns the last entry that is both committed and durable, or NO_ENTRY if that is unknown. */
 function settledIn(s: State): EntryId {
   const { log, commitIndex, durableIndex, persistedBatch, batch } = s
   const index = Math.min(commitIndex, durableIndex)

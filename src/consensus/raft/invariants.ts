@@ -43,7 +43,7 @@ export function checkState(s: State): string | null {
   return checkHoles(s) ?? checkRole(s) ?? checkBounds(s)
 }
 
-/** Nothing from the first missing entry on may count (docs/internals/decisions/0004). */
+/** No index may reach the first missing entry (docs/internals/decisions/0004). */
 function checkHoles(s: State): string | null {
   const { log } = s
   const missing = firstMissing(log)
@@ -117,7 +117,7 @@ export interface Before {
   readonly lastIndex: Index
   readonly agreedTime: number
   readonly agreedTerm: number
-  /** The agreed time from which it would continue as leader. */
+  /** The agreed time from which the node would continue as leader. */
   readonly continuedTime: number
   /** Whether it leads, or has heard from its leader within an election timeout. */
   readonly hearsLeader: boolean
@@ -145,7 +145,7 @@ export function checkTransition(before: Before, s: State): string | null {
   if (s.commitIndex < before.commitIndex) return 'commitIndex went back'
   if (s.lastApplied < before.lastApplied) return 'lastApplied went back'
   if (s.agreedTerm < before.agreedTerm) return 'the term of agreed time went back'
-  // A new leader may continue from less than a former one had that was cut off.
+  // Compare only within a term: a new leader's time may be behind that of a partitioned one.
   if (s.agreedTerm === before.agreedTerm && s.agreedTime < before.agreedTime)
     return 'agreed time went back'
   const stillLeads = before.leading && s.role.type === 'leader' && s.term === before.term

@@ -106,9 +106,9 @@ export function sendHeartbeat(s: State, to: NodeId, out: RaftOut): void {
 }
 
 /**
- * Sends the new commit index at once to followers whose clients wait for it. If no entries are
- * under way that would carry it, all followers get it, so that their clients soon read the new
- * state. That may wait a moment for the next entries.
+ * Sends the new commit index at once to followers whose clients wait for it. If no entries in
+ * flight would carry it, all followers get it, so that their clients soon read the new state. Those
+ * messages may wait briefly for the next entries.
  */
 export function sendCommitNotices(s: State, leader: Leader, out: RaftOut): void {
   const isIdle = s.commitIndex === Log.lastIndex(s.log)
@@ -208,9 +208,9 @@ export function onAppendEntriesReply(
 }
 
 /**
- * Starts over with a peer that has restarted. It may have lost entries that it never acknowledged,
- * and what was under way to it. Only replies to messages sent from now on count. The reply that
- * shows the restart does not count either, as it could be from the older of the two incarnations:
+ * Resets the progress of a peer that has restarted. It may have lost unacknowledged entries, and
+ * messages in flight. Only replies to messages sent from now on count. The reply that reveals the
+ * restart does not count either, as it could be from the older of the two incarnations:
  * 1. B acknowledges 9 and restarts; its disk has only 1..7.
  * 2. A reply of the new B arrives.
  * 3. The old acknowledgement arrives late. If it counted, 8 and 9 would commit, which B does not
@@ -239,13 +239,13 @@ function onAccepted(
   // later term committed.
   if (matchIndex > Log.lastIndex(s.log)) {
     out.note({ rule: '§5.4', event: 'stale-reply', peer: from, index: matchIndex })
-    // Or it has another history. It notices that only if the heartbeats name an entry that differs.
+    // Or its log has diverged, which it notices only if heartbeats name a conflicting entry.
     if (p.state === 'probe') Progress.becomeProbe(p, Log.lastIndex(s.log) + 1)
     return
   }
   const isNew = Progress.acknowledged(p, matchIndex)
-  // An acceptance of less than the probe asks for is late. If it opened the window, replies that are
-  // out of order would have the same entries sent over and over.
+  // An acceptance below the probed index is stale. If it opened the window, reordered replies would
+  // cause the same entries to be sent over and over.
   if (p.state === 'probe' && matchIndex >= p.nextIndex - 1) {
     Progress.becomeReplicate(p)
     out.note({ rule: '§5.3', event: 'progress-replicate', peer: from, index: p.nextIndex })

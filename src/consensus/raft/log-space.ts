@@ -1,30 +1,30 @@
 /**
- * Limits the log after the last snapshot. All of it is in memory, and is applied again at a start. A
- * snapshot takes minutes on a busy machine with a large store, and clients write meanwhile.
+ * Limits the log after the last snapshot, because all of it is in memory and is replayed at
+ * startup. A snapshot of a large store can take minutes, during which clients keep writing.
  */
 import { requestCount } from './codec-parts.js'
 import * as Log from './log.js'
 import type { LogEntry } from './messages.js'
 import type { Leader, State } from './state.js'
 
-/** Small keys that fill this much take longer to apply than a value of a megabyte. */
+/** Caps a request's replay cost: this many bytes of small keys take longer than a 1 MB value. */
 const SLOW_REQUEST_BYTES_MAX = 16 * 1024
 
 /**
- * By this share the log may exceed its limits while no snapshot fits on the disk, or nothing could be
- * deleted any more. Forwarded requests get less, as this node's host has not chosen them.
+ * The fraction by which the log may exceed its limits while no snapshot fits on the disk, so that
+ * clients can still delete data. Forwarded requests get less, as this host has not screened them.
  */
 export const RESERVE = { own: 0.5, forwarded: 0.25 } as const
 
 /**
- * Returns how much an applied entry counts towards the next snapshot: its memory, and with
- * checkpoints also the time that a start would need for it.
+ * Returns how much an applied entry counts towards the next snapshot: its memory or, with
+ * checkpoints, its replay time at startup if that weighs more.
  */
 export function weightOf({ options, features }: State, entry: LogEntry): number {
   const { snapshotBytes, checkpoints } = options
   const memory = Log.memoryOf(entry)
   if (checkpoints === undefined || !features.has('checkpoints')) return memory
-  // A recording has the number and the size of an entry's requests, and nothing else of them.
+  // Use only the count and size of the requests, since incident recordings keep nothing else.
   const slowBytes = Math.min(entry.sizeBytes, requestCount(entry) * SLOW_REQUEST_BYTES_MAX)
   return Math.max(memory, Math.ceil((slowBytes * snapshotBytes) / checkpoints.bytes))
 }
@@ -35,9 +35,9 @@ export function isLogFull(s: State): boolean {
 }
 
 /**
- * Whether the log has used the space that it may use by now. While a snapshot is written, half of
- * what is left may be used at once and the rest as the writing proceeds. So many writes become
- * slower, but none waits for the whole snapshot.
+ * True if the log has used its current allowance. While a snapshot is written, half of the
+ * remaining space may be used at once, and the rest as the writing proceeds. Many writes thus slow
+ * down a little, but none waits for the whole snapshot.
  */
 export function isSpaceUsed(s: State, leader: Leader): boolean {
   if (s.takingSnapshot === null) return false

@@ -32,10 +32,10 @@ export interface Log {
    */
   lostCommitted: boolean
   /**
-   * The newest configuration in a shape. (The name is part of the simulator's public types.) It is
-   * used if its entry is a hole. If a leader truncates that entry, an earlier configuration may
-   * also be in a hole. The node then knows which peers to ask, but not for certain who votes, and
-   * takes no part in decisions.
+   * The newest configuration in a shape (shape.ts), used if its entry is a hole. If a leader
+   * truncates that entry, an earlier configuration may also be in a hole. The node then knows which
+   * peers to ask, but not for certain who votes, and takes no part in decisions. (The field's name
+   * is part of the simulator's public types.)
    */
   told: ConfigurationAt | null
 }
@@ -189,7 +189,7 @@ export function append(log: Log, entries: readonly LogEntry[], batch: number): v
   }
 }
 
-/** Keeps an applied entry in less memory. */
+/** Replaces an applied entry by a more compact form. */
 export function pack(log: Log, entry: LogEntry): void {
   log.entries[entry.index - log.offset.index - 1] = packEntry(entry)
 }
@@ -236,12 +236,10 @@ export function rebase(log: Log, snapshot: SnapshotMeta): void {
   compact(log, snapshot.index)
 }
 
-/**
- * Measured memory of a request in addition to its bytes. With short commands it is most of a log.
- */
+/** The measured memory overhead of a request. With short commands it dominates the log's size. */
 const REQUEST_MEMORY_BYTES = 250
 
-/** Returns the approximate memory of an entry that is not packed, as all are after a start. */
+/** Estimates the memory of an unpacked entry. After a restart, all entries are unpacked. */
 export function memoryOf(entry: LogEntry): number {
   return entry.sizeBytes + REQUEST_MEMORY_BYTES * requestCount(entry)
 }

@@ -1,7 +1,7 @@
 /**
- * Restores what is known of a log after its disk has lost a part: from a shape after the damage, or
- * without the last snapshot (docs/internals/decisions/0004). Nothing that the node ever acknowledged is
- * forgotten. Each entry is known at least by index and term, or recovery stops.
+ * Reconstructs a log whose disk has lost a part, from a shape (shape.ts) written after the
+ * corruption, or without its last snapshot (docs/internals/decisions/0004). No acknowledged entry
+ * is forgotten: each is known at least by index and term, or recovery stops.
  */
 import { assert, present } from '../../base/assert.js'
 import type { Configuration, SnapshotMeta } from '../contract.js'
@@ -41,9 +41,9 @@ export function reconcile(log: Log.Log, written: Shape): void {
 }
 
 /**
- * Returns the shape without what the snapshot before it in the log covers. A shape can have an older
- * base: 1. The file of snapshot 20 is damaged. 2. The node starts from snapshot 10 and the log after
- * it, which leads to the same entry 20. 3. Its next shapes begin at 10.
+ * Returns the shape without the entries that the log's snapshot covers. Its base can be older:
+ * 1. The file of snapshot 20 is corrupted.
+ * 2. The node starts from snapshot 10 and the log after it. Its next shapes begin at 10.
  */
 function fromSnapshotOn(log: Log.Log, shape: Shape): Shape {
   if (log.snapshot === null || shape.base.index >= log.snapshot.index) return shape
@@ -125,7 +125,7 @@ function loseBase(
   known: { readonly configuration: Configuration; readonly committed: boolean },
 ): void {
   log.snapshot = null
-  // Left from an older log. A later record names the snapshot that covers it, or recovery stops.
+  // This base is from an older log. A later record must name a snapshot that covers it.
   if (base.index < log.offset.index) return
   const gone = base.index - log.offset.index
   log.entries = log.entries.slice(gone)

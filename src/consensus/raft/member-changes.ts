@@ -35,7 +35,7 @@ const RULE = '§6'
 
 type InitialUrls = ReadonlyMap<NodeId, readonly string[]>
 
-/** Begins a change. `tickMembers` answers it when it is complete. */
+/** Starts a membership change. `tickMembers` reports the outcome once it is complete. */
 export function onChangeMembers(
   s: State,
   {
@@ -51,7 +51,7 @@ export function onChangeMembers(
 ): void {
   if (s.role.type !== 'leader')
     return endChange(s, { number, outcome: { type: 'NotLeader', leader: leaderOf(s) } })
-  // A change that is committed waits for the next tick. Another one would take its answer away.
+  // A committed change is reported at the next tick. Another change would overwrite its outcome.
   const why = s.role.change === null ? beginChange(s, s.role, { change, initialUrls }, out) : 'busy'
   if (why !== null) {
     out.note({ rule: RULE, event: 'change-refused', detail: why })
@@ -90,7 +90,7 @@ function beginChange(
   const now = leaderTime(s, leader)
   const next = changed(withDetails(current, initialUrls), change, { newId, learnersMax, now })
   if (typeof next === 'string') return next
-  // Includes what may follow, so that a new member can join and be promoted, and any be removed.
+  // Reserve space for later steps, so that a member can always join, be promoted or be removed.
   const removes = change.type === 'Remove' || change.type === 'Dismiss'
   const bytes = removes ? configurationBytes(next) : reachableBytes(next)
   if (bytes > CONFIGURATION_BYTES_MAX) return 'too-long'
@@ -119,8 +119,8 @@ export function configuredAt(s: State): Index {
 }
 
 /**
- * Whether the learner is as good as a voter: all that it lacks is under way to it, or was committed
- * less than an election timeout ago (thesis §4.2.1). Under a load that keeps its window full, some
+ * True if the learner has caught up: every entry that it lacks is in flight, or was committed less
+ * than an election timeout ago (thesis §4.2.1). Under a load that keeps the window full, some
  * entries always wait to be sent, to the voters as well.
  */
 function hasCaughtUp(s: State, leader: Leader, id: NodeId): boolean {
@@ -177,7 +177,7 @@ export function tickMembers(s: State, leader: Leader, out: RaftOut): void {
   becomeFollower(s, s.term, null, out)
 }
 
-/** Removed members are sent the commit of their removal if they have its entry, then nothing more. */
+/** Stops replicating to removed members, after notifying those that have the removal's entry. */
 function dropRemoved(s: State, leader: Leader, out: RaftOut): void {
   const staying = replicaIds(configurationOf(s))
   for (const [peer, p] of leader.progress) {
@@ -190,8 +190,8 @@ function dropRemoved(s: State, leader: Leader, out: RaftOut): void {
 }
 
 /**
- * Makes a learner a voter if that was asked for when it was added, and it has caught up. One that has
- * taken a member for lost gives way if that member answers again.
+ * Promotes a caught-up learner if that was requested when it was added. A learner that replaces a
+ * lost member is removed instead if that member responds again.
  */
 function promoteNext(s: State, leader: Leader, out: RaftOut): void {
   const { members } = configurationOf(s)
@@ -199,7 +199,7 @@ function promoteNext(s: State, leader: Leader, out: RaftOut): void {
     if (details?.promotes !== true) continue
     const lost = details.onlyIfLost === true ? details.replaces : null
     const isBack = lost !== null && isThere(s, leader, lost)
-    // A new leader knows who is lost only after its first check of the quorum.
+    // A new leader knows which members are lost only after its first quorum check.
     const isKnown = lost === null || leader.progress.get(id)?.wasActive === true
     if (!isBack && !(isKnown && hasCaughtUp(s, leader, id))) continue
     const change = { type: isBack ? 'Remove' : 'Promote', id } as const

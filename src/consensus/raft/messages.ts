@@ -114,8 +114,8 @@ export interface Forward {
 }
 
 /**
- * A node with a damaged log requests missing entries (docs/internals/decisions/0004). Entries with the same
- * index and term are the same everywhere, so any peer can answer, whoever leads. These messages
+ * A node with a corrupted log requests missing entries (docs/internals/decisions/0004). Entries
+ * with the same index and term are identical, so any peer can reply, whoever leads. These messages
  * change no term.
  */
 export interface FetchEntries {
@@ -135,7 +135,7 @@ export interface FetchEntries {
 export interface FetchEntriesReply {
   readonly type: 'FetchEntriesReply'
   readonly term: number
-  /** The incarnation of the peer that answers. */
+  /** The incarnation of the replying peer. */
   readonly incarnation: number
   /** Ascending, possibly with gaps. */
   readonly entries: readonly LogEntry[]
@@ -179,7 +179,10 @@ export const GATE: { readonly [K in Message['type']]: Gate } = {
   FetchEntriesReply: 'durable',
 }
 
-/** Only a repair asks again on a timer. The leader repeats entries when a follower rejects later ones. */
+/**
+ * Identifies a payload that a timer may request again, so that duplicates can be dropped. Only
+ * repairs do that. The leader resends entries only after a rejection.
+ */
 export function payloadOf(m: Message): string | null {
   const first = m.type === 'FetchEntriesReply' ? m.entries[0] : undefined
   return first === undefined ? null : `entries ${first.index} ${first.term}`

@@ -20,14 +20,14 @@ export interface Options {
   /** Limits of one entry, which is a batch of requests. */
   readonly entryBytesMax: number
   readonly entryRequestsMax: number
-  /** Limits of what is appended and not committed. More requests are answered with Overloaded. */
+  /** Limits of what is appended and not committed. Further requests get `Overloaded`. */
   readonly uncommittedRequestsMax: number
   readonly uncommittedBytesMax: number
   /** Committed entries in one Apply, so that no effect is arbitrarily large. */
   readonly applyEntriesMax: number
   /**
-   * A snapshot is taken after so many applied entries or bytes. While it is written, requests wait
-   * so that the log does not grow to more than twice the bytes (log-space.ts).
+   * A snapshot is taken after this many applied entries, or `snapshotBytes`. While it is written,
+   * requests wait so that the log does not exceed twice those bytes (log-space.ts).
    */
   readonly snapshotEntries: number
   /**
@@ -37,29 +37,27 @@ export interface Options {
   readonly logEntriesMax?: number
   readonly snapshotBytes: number
   /**
-   * What keeps a start short with the feature `checkpoints`: `bytes` of small requests count as
-   * `snapshotBytes`, and `oldBytes` so counted are enough once the last is `oldMs` old in agreed time.
-   * Absent: snapshots are whole, and expensive.
+   * Keeps startup short with the feature `checkpoints`. `bytes` of small requests count as
+   * `snapshotBytes`. If the last checkpoint is `oldMs` old in agreed time, a weight of `oldBytes`
+   * triggers the next. Absent if all snapshots are full ones, which are expensive.
    */
   readonly checkpoints?: {
     readonly bytes: number
     readonly oldBytes: number
     readonly oldMs: number
   }
-  /** What is kept in memory before a snapshot for slow followers. Both limits apply. */
+  /** How much of the log before the snapshot is kept for slow followers. Both limits apply. */
   readonly keepEntries: number
   readonly keepBytes: number
-  /** Minimum agreed time between two empty timed batches. */
+  /** Minimum agreed time between two empty entries that only advance the time. */
   readonly timedBatchMsMin: number
   /** Maximum number of waiting linearizable reads. */
   readonly readsMax: number
-  /**
-   * Missing entries that are requested at once. The answer has the size limit of an AppendEntries.
-   */
+  /** Missing entries that are requested at once. The reply is limited like an AppendEntries. */
   readonly repairEntriesMax: number
   /** Maximum number of learners that are not to become voters. */
   readonly learnersMax: number
-  /** Runs of equal terms that a shape lists, at most RUNS_MAX. */
+  /** How many runs of equal terms a shape (shape.ts) lists, at most RUNS_MAX. */
   readonly shapeRunsMax: number
 }
 

@@ -7,8 +7,8 @@ import { assert } from '../../base/assert.js'
 import type { Index } from '../ids.js'
 
 /**
- * A peer that is behind gets messages and a window so many times as large. With those of the others
- * it would gain nothing while clients write enough to fill them, however fast its link is.
+ * Multiplies the message size and window of a lagging peer. With the normal limits, it could never
+ * catch up while clients write enough to fill them, however fast its link is.
  */
 export const CATCH_UP_SCALE = 2
 
@@ -20,17 +20,14 @@ export interface Progress {
    */
   matchIndex: Index
   nextIndex: Index
-  /**
-   * `probe`: whether a message is under way. The next one waits for its reply, or for that of a
-   * heartbeat.
-   */
+  /** In `probe`: true if a message is in flight. The next waits for its reply, or a heartbeat's. */
   probeSent: boolean
   /** `replicate`: messages that are not acknowledged, oldest first. */
   inflight: { lastIndex: Index; bytes: number }[]
   inflightBytes: number
   /** `snapshot`: the index of the snapshot that is being sent. */
   pendingSnapshot: Index
-  /** Whether the peer has replied since the last check for a quorum, and between the two before. */
+  /** Whether the peer replied in the current quorum check period, and in the previous one. */
   recentActive: boolean
   wasActive: boolean
   /** The peer's incarnation; null until it replies. */
@@ -48,10 +45,10 @@ export interface Progress {
 interface CatchUp {
   /** The last snapshot that the peer was sent since it fell behind, or 0. */
   readonly snapshotIndex: Index
-  /** The most committed entries that it lacked in this period, and the period's election timeouts. */
+  /** The peer's highest lag in entries during this period, and the election timeouts elapsed. */
   lag: number
   timeouts: number
-  /** False if it lacked the most at the end of the period before. */
+  /** False if the peer's lag was at its highest at the end of the previous period. */
   readonly isGaining: boolean
 }
 

@@ -11,7 +11,7 @@ import { type Leader, leaderOf, type RaftOut, type State } from './state.js'
 import { leaderTime } from './time.js'
 
 const TOO_MANY = 'too many uncommitted requests'
-/** Most election timeouts after which a follower repeats a request (replica/driver/forwarding.ts). */
+/** A follower resends within this many election timeouts (replica/driver/forwarding.ts). */
 const DELAYED_TIMEOUTS = 8
 
 /** Handles requests of this node's clients. */
@@ -41,8 +41,8 @@ export function onPropose(
 }
 
 /**
- * Handles requests that a follower forwards. They wait here while a limit is reached. For those that
- * it drops, the note `forward-dropped` has the host report a loss, and the follower sends them again.
+ * Handles requests that a follower forwards. They wait here while a limit is reached. If some are
+ * dropped, the note `forward-dropped` makes the host report a loss, and the follower resends them.
  */
 export function onForward(s: State, from: NodeId, m: Forward, out: RaftOut): void {
   if (s.role.type !== 'leader') return noteDropped(from, out)
@@ -52,8 +52,8 @@ export function onForward(s: State, from: NodeId, m: Forward, out: RaftOut): voi
 }
 
 /**
- * Does not wait for the next tick. Fast writers would use the space of many seconds until then, and
- * their next requests would time out.
+ * Checks the log's space now. Before the next tick, fast writers could use many seconds' allowance,
+ * and their next requests would time out.
  */
 function closeIfUsed(s: State, leader: Leader): void {
   leader.isLogFull = isSpaceUsed(s, leader)
@@ -184,8 +184,8 @@ function refusal(s: State, leader: Leader): string | null {
 }
 
 /**
- * Appends an empty entry when the state machine has something to expire, so that it also happens in
- * an idle cluster. At most one is under way, and they keep a minimum distance.
+ * Appends an empty entry when the state machine has something to expire, so that this also happens
+ * in an idle cluster. At most one is in flight, and they are `timedBatchMsMin` apart.
  */
 export function proposeTimedBatch(s: State, leader: Leader, out: RaftOut): void {
   if (s.nextDeadline === null || leader.timedBatch.index > s.lastApplied) return

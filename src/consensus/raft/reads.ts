@@ -17,7 +17,7 @@ import { termAt } from './log.js'
 import type { ReadIndex, ReadIndexReply } from './messages.js'
 import { configurationOf, leaderOf, type PendingRead, type RaftOut, type State } from './state.js'
 
-/** Election timeouts after which a forwarded read is rejected although the leader's link is busy. */
+/** While the leader's link is busy, a forwarded read waits up to this many election timeouts. */
 const BUSY_TIMEOUTS_MAX = 8
 
 /** Handles a read of this node's own host. */
@@ -63,7 +63,7 @@ function isQuorumWith(s: State, sender: NodeId): boolean {
   return voteResult(configurationOf(s), (id) => id === s.id || id === sender) === 'won'
 }
 
-/** Until then commitIndex may be lower than what a former leader has acknowledged. */
+/** Until this is true, commitIndex may be lower than what a former leader acknowledged. */
 function hasCommittedInTerm(s: State): boolean {
   return termAt(s.log, s.commitIndex) === s.term
 }
@@ -142,8 +142,8 @@ export function onReadIndexReply(s: State, from: NodeId, m: ReadIndexReply, out:
     out.note({ rule: 'thesis §6.4', event: 'stale-reply', peer: from })
     return
   }
-  // A read index covers all that was committed when the read began. If it does not, disks went back
-  // in time and this node has to stop. The present commitIndex would prove nothing:
+  // A read index covers all that was committed when the read began. If it does not, disks were
+  // rolled back and this node must stop. Comparing with the current commitIndex would be wrong:
   // 1. The leader replies with 8, and the reply is delayed.
   // 2. It commits 9, and this node learns that first.
   if (m.index < read.commitIndex) {

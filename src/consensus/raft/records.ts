@@ -64,7 +64,7 @@ export interface Filled {
   readonly entries: readonly LogEntry[]
 }
 
-/** Replaces a damaged part of the log. It has the shape of the log after that part. */
+/** Stands in for a corrupted part of the log, with the log's shape after that part. */
 export interface Lost {
   readonly type: 'Lost'
   readonly shape: Shape
@@ -104,8 +104,8 @@ export function bootstrapEntry(members: readonly Member[]): LogEntry {
 }
 
 /**
- * Term of the entry before the first one if the log begins in the middle, as older segments were
- * deleted. No entry has it.
+ * The placeholder term of the entry before the first one, if older segments were deleted and the
+ * log begins in the middle. No real entry has term 0.
  */
 const UNKNOWN_TERM = 0
 
@@ -200,7 +200,7 @@ export function recoverState(records: readonly WalRecord[], self: Self, options:
   return state
 }
 
-/** See contract.ts. The entry may be in a snapshot, or a hole of which index and term are known. */
+/** See contract.ts. The entry may be in a snapshot, or be a hole with a known index and term. */
 export function hasLostEnd(records: readonly WalRecord[], { index, term }: EntryId): boolean {
   const { log } = fold(records)
   return index > log.offset.index && Log.termAt(log, index) !== term
@@ -271,7 +271,7 @@ function fold(records: readonly WalRecord[]): Folded {
 }
 
 function setHardState(folded: Folded, record: { term: number; votedFor: NodeId | null }): void {
-  // The shape was taken after the following batch and includes what that batch changes.
+  // A Lost record's shape already includes the next batch, so ignore that batch's older term.
   if (folded.term === folded.lostTerm && record.term < folded.term) return
   assert(record.term >= folded.term, 'the term went backwards in the WAL')
   assert(

@@ -5,8 +5,8 @@ export interface Repair {
   /** Ticks since a leader was heard. */
   silentTicks: number
   /**
-   * Ticks since a peer was last asked, and the interval until the next one is. It doubles while
-   * nothing comes back.
+   * Ticks since the last repair request, and the interval until the next. The interval doubles
+   * while no entries arrive.
    */
   askElapsed: number
   askTicks: number
@@ -14,9 +14,9 @@ export interface Repair {
   asked: number
   /** The first missing index, or 0 for a lost base, that each peer has reported not to have. */
   readonly absent: Map<NodeId, Index>
-  /** The number of requests to each peer since its last answer. */
+  /** The number of requests to each peer since its last reply. */
   readonly unanswered: Map<NodeId, number>
-  /** The voters that have campaigned lately, so their logs are whole. */
+  /** The voters that have campaigned recently, which shows that their logs are complete. */
   readonly candidates: Set<NodeId>
   /** Ticks for which the peers are expected to elect a leader. */
   electionTicksLeft: number
@@ -26,7 +26,7 @@ export interface Repair {
   hopeless: boolean
 }
 
-/** A snapshot that is being sent to a peer. It is sent again only after a failure or `ticks`. */
+/** A snapshot that is being sent to a peer. It is resent only after a failure, or `ticks`. */
 export interface SnapshotOut {
   readonly index: Index
   ticks: number

@@ -1,8 +1,8 @@
 /**
- * Repairs a damaged log from the peers, whoever leads (docs/internals/decisions/0004). While entries are
- * missing, this node asks one peer after the other for them by index and term, and for a snapshot
- * if its own is lost. In turn it answers such requests of others with what it has, in any role and
- * even if its own log is damaged.
+ * Repairs a corrupted log from the peers, whoever leads (docs/internals/decisions/0004). While
+ * entries are missing, this node asks one peer after another for them by index and term, and for a
+ * snapshot if its own is lost. It also serves such requests, in any role and even if its own log is
+ * corrupted.
  *
  * Invariant: nothing from the first missing entry on is acknowledged, committed or applied here.
  */
@@ -56,7 +56,7 @@ export function noteIfHealed(s: State, out: RaftOut): void {
   out.note({ rule: RULE, event: 'log-healed', index: Log.lastIndex(s.log) })
 }
 
-/** Reports at a start what recovery found to be missing. */
+/** Reports at startup what recovery found to be missing. */
 export function noteDamage(s: State, out: RaftOut): void {
   if (s.repair === null) return
   const detail = s.log.lostBase === null ? counted(s.log.holes.length) : 'what its snapshot covers'
@@ -73,7 +73,7 @@ export function tickRepair(s: State, isReceivingSnapshot: boolean, out: RaftOut)
   // failed.
   const silent = repair.silentTicks >= 2 * s.options.electionTicks
   if (silent && s.role.type === 'follower') s.role.leader = null
-  // The next peer would send its snapshot too, and may even write one for that.
+  // Do not ask the next peer, which would also send a snapshot, and might write one for that.
   if (isReceivingSnapshot) {
     repair.askElapsed = 0
     return
@@ -102,15 +102,15 @@ export function onCandidate(s: State, from: NodeId): void {
   if (!isVoter(configuration, from)) return
   repair.candidates.add(from)
   if (voteResult(configuration, (id) => repair.candidates.has(id)) !== 'won') return
-  // Each of them has to campaign again for the wait to go on, as its log may be damaged later.
+  // To extend the wait, each must campaign again, since its log may get corrupted later.
   repair.candidates.clear()
   repair.electionTicksLeft = HOPELESS_TIMEOUTS * s.options.electionTicks
 }
 
 /**
- * Notes that a peer answers. If it was away, the wait for a leader begins anew:
- * 1. Only n3 has entry 180, which is not committed. Its disk damages the entry.
- * 2. n1 is down for long, and n3 denies its vote to n2, whose log is shorter.
+ * Notes a peer's reply. If the peer was unreachable before, the wait for a leader restarts:
+ * 1. Only n3 has entry 180, which is not committed. Its disk corrupts the entry.
+ * 2. n1 is down for a long time, and n3 denies its vote to n2, whose log is shorter.
  * 3. n1 returns and says that it lacks the entry. Only now can n1 and n2 elect a leader.
  */
 function onAnswer(s: State, repair: Repair, from: NodeId): void {
@@ -133,8 +133,8 @@ function giveUp(s: State, repair: Repair, out: RaftOut): void {
 }
 
 function ask(s: State, repair: Repair, peer: NodeId, out: RaftOut): void {
-  // The last answer of a peer counts until it is asked again. A peer that is unreachable may have a
-  // leader by now, who overwrites what is missing.
+  // A peer's last reply counts only until it is asked again. An unreachable peer may have a leader
+  // by now, which would overwrite the missing entries.
   repair.absent.delete(peer)
   repair.unanswered.set(peer, (repair.unanswered.get(peer) ?? 0) + 1)
   const wanted = wantedNow(s, repair)
@@ -261,7 +261,7 @@ function firstWanted(s: State): Index {
 }
 
 /**
- * Includes a leader that is no known member:
+ * Returns the other members, and also the leader if it is not a known member:
  * 1. A node loses its snapshot, and knows only the members that came before it.
  * 2. All of them have been replaced since.
  * 3. The leader sends a snapshot only if it is asked, as the node acknowledges nothing.

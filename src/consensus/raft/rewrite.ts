@@ -1,4 +1,4 @@
-/** Replaces a damaged log on disk by a snapshot and the entries after it, which are in memory. */
+/** Rewrites a corrupted log on disk from the snapshot and the entries that are in memory. */
 import { REWRITTEN_BYTES_MAX } from '../out.js'
 import * as Log from './log.js'
 import type { WalRecord } from './records.js'
@@ -6,7 +6,7 @@ import { takeSnapshot } from './snapshot.js'
 import type { RaftOut, State } from './state.js'
 
 export function onLogDamaged(s: State, out: RaftOut): void {
-  // Memory lacks entries as well, or the old log is the only way around a damaged snapshot.
+  // Do not rewrite if memory also lacks entries, or if a corrupted snapshot needs the old log.
   if (!Log.isWhole(s.log) || s.snapshotUnreadable) return
   const { snapshot, offset } = s.log
   const entries = s.log.entries.slice(Log.snapshotIndex(s.log) - offset.index)

@@ -1,8 +1,8 @@
 /**
  * The shape of a log is everything except the content of its entries: term, vote, the end of the
  * snapshot, the configuration in effect, and the runs of equal terms up to the last entry. Each
- * batch on disk is followed by the shape after it (docs/internals/decisions/0004). If a part of the log is
- * damaged, the next shape tells which entries are missing and how this node had voted.
+ * batch on disk is followed by the resulting shape (docs/internals/decisions/0004). If part of the
+ * log is corrupted, the next shape shows which entries are missing and how this node voted.
  *
  * A shape has a limited size. Runs are written newest first, and the oldest ones may be left out. A
  * reader must not guess them.
@@ -26,7 +26,7 @@ export interface TermRun {
 /** The rest of a snapshot's record, so that the file can still be used if the record is lost. */
 export type ShapeSnapshot = Pick<SnapshotMeta, 'time' | 'digest' | 'bytes'>
 
-/** A single byte in the place of a lost snapshot's file, which takes more. */
+/** A one-byte marker for a lost snapshot. A real snapshot's fields always take more bytes. */
 const SNAPSHOT_LOST = 1
 
 export interface Shape {
@@ -132,7 +132,7 @@ export function shapeOf(
   return isLost && haveChanged(configuration) ? { ...shape, snapshotLost: true } : shape
 }
 
-/** Whether a feature is enabled. The node itself forgets that together with its snapshot. */
+/** True once the members have changed. The feature set is lost with the snapshot, so infer it. */
 function haveChanged(members: ConfigurationAt | null): boolean {
   return members?.configuration.members.some(({ details }) => details !== undefined) === true
 }
@@ -162,7 +162,7 @@ export function reachableBytes(configuration: Configuration): number {
   })
 }
 
-/** A new member chooses its name when it joins, and may need a join token before. */
+/** Returns a member at its largest: a new one still gets a name, a uid and perhaps a token. */
 function largest(member: Member): Member {
   const { uid, details } = member
   if (uid !== '' || details === undefined) return member
@@ -213,7 +213,7 @@ export function encodeShape(shape: Shape): Uint8Array {
   return w.finish()
 }
 
-/** Returns null if the bytes are no shape. */
+/** Returns null if the bytes are not a valid shape. */
 export function decodeShape(bytes: Uint8Array): Shape | null {
   if (bytes.length > BYTES_MAX) return null
   const r = new Reader(bytes)

@@ -100,13 +100,12 @@ export function onSnapshotFailed(
   out: RaftOut,
 ): void {
   if (failed.peer === undefined && failed.unreadable === true) {
-    // With another digest it has just been replaced at the same index.
+    // If the digest differs, the snapshot has just been replaced at the same index.
     if (failed.snapshot.digest === s.log.snapshot?.digest) replaceSnapshot(s, failed.snapshot, out)
     return
   }
   if (failed.peer === undefined) {
-    // Not tried again at the next commit. Otherwise a disk without space would be asked for a
-    // snapshot with each entry.
+    // Back off, or a full disk would be asked for a snapshot with every committed entry.
     s.takingSnapshot = null
     s.snapshotRetryTicks = s.options.electionTicks
     out.note({ rule: '§7', event: 'snapshot-failed', index: failed.snapshot.index })

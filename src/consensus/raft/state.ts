@@ -29,7 +29,7 @@ export interface ForwardedRead {
   readonly commitIndex: Index
   /** The index to apply before the read is answered; null until the leader has replied. */
   index: Index | null
-  /** Whether the leader's link has been busy since, so that the reply may wait behind entries. */
+  /** True if the leader's link has been busy since, so the reply may be queued behind entries. */
   isBehindEntries?: true
 }
 
@@ -72,16 +72,16 @@ export interface Leader {
    * leader.
    */
   time: { readonly base: number; readonly at: number }
-  /** The last empty entry that carried the time. The next one waits until it is committed. */
+  /** The last empty entry that advanced the time. The next one waits until it is committed. */
   timedBatch: { index: Index; time: number }
   uncommitted: { requests: number; bytes: number }
   /** Whether requests have to wait for a snapshot. Decided at each tick. */
   isLogFull: boolean
-  /** Forwarded requests that wait for it, by session and seq, the last received last. */
+  /** Forwarded requests that wait for log space, by session and seq, in order of arrival. */
   readonly delayed: Map<string, Delayed>
   /**
-   * Followers that forwarded requests and need the commit index at once, with the last index
-   * concerned. (The name is part of the simulator's public types.)
+   * Followers that forwarded requests and need the commit index at once, each with the last log
+   * index after its requests. (The name is part of the simulator's public types.)
    */
   readonly owedNews: Map<NodeId, Index>
   /**
@@ -112,19 +112,19 @@ export interface HeldLog {
   readonly memoryBytes: number
 }
 
-/** Kept for an election timeout after this node has lost `leader` in `term`. */
+/** Kept for an election timeout after this node has lost `leader` in `term` (failover.ts). */
 export interface Failover {
   readonly leader: NodeId
   readonly term: number
-  /** The leader was silent for an election timeout. Absent: the host has reported it as lost. */
+  /** Set if the leader timed out. Absent if the host reported its connection as lost. */
   readonly isTimeout?: true
-  /** Ticks since then. */
+  /** Ticks since the leader was lost. */
   elapsed: number
-  /** The value of `elapsed` at which this node asks for pre-votes. Null: it does not, or did. */
+  /** The value of `elapsed` at which this node starts a pre-vote. Null if none is scheduled. */
   turnAt: number | null
-  /** Who has got this node's pre-vote. */
+  /** The peers to which this node has granted its pre-vote. */
   readonly granted: NodeId[]
-  /** Whether a leader has been known since. */
+  /** True once a leader is known again. */
   isOver: boolean
 }
 
@@ -148,7 +148,7 @@ export interface State {
    * reported the rest, from a later term.
    */
   ledCommitIndex: Index
-  /** The commit index that a leader has named last. Only for the status. */
+  /** The commit index in a leader's last message. Used only for the status. */
   leaderCommit: Index
   /** The last index whose Apply was emitted. */
   lastApplied: Index
@@ -209,14 +209,14 @@ export interface State {
    */
   snapshotUnreadable: boolean
   held?: HeldLog | undefined
-  /** From the last Tick. */
+  /** The disk's state, as reported by the last Tick. */
   disk?: DiskNeeds | undefined
 
   /** Progress of the repair while entries are missing from the log; otherwise null. */
   repair: Repair | null
   /**
-   * All damage on disk is at or below this index, and is deleted once a snapshot covers it. 0 if
-   * there is none.
+   * All corruption on disk is at or below this index, and is deleted once a snapshot covers it. 0
+   * if there is none.
    */
   damagedThrough: Index
   /** Snapshots sent to peers with damaged logs. */

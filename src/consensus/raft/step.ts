@@ -66,8 +66,8 @@ export function stepState(s: State, input: Input<Message>, out: RaftOut): void {
 }
 
 function onReceive(s: State, from: NodeId, m: Message, out: RaftOut): void {
-  // These name entries by index and term and say nothing about the current term. They neither raise
-  // it nor are outdated.
+  // Repair messages name entries by index and term, and are independent of the current term. They
+  // neither raise it nor become stale.
   if (m.type === 'FetchEntries') return Repair.onFetchEntries(s, from, m, out)
   if (m.type === 'FetchEntriesReply') return Repair.onFetchEntriesReply(s, from, m, out)
   if (m.type === 'PreVote' || m.type === 'RequestVote') Repair.onCandidate(s, from)

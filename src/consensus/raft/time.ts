@@ -3,10 +3,10 @@
  * leader continues from its log and from the last leader's messages.
  *
  * The time of a former leader is dropped when a message or an entry of a later term arrives:
- * 1. A leads in term 1 and is cut off. Its time goes on.
+ * 1. A leads in term 1 and is partitioned. Its time keeps advancing.
  * 2. B leads in term 2, continues from the time in its log, and grants a lease.
  * 3. A hears from B and is elected in term 3. With its own time the lease would expire too early,
- *    by as long as A was cut off.
+ *    by as long as A was partitioned.
  */
 import { assert } from '../../base/assert.js'
 import { lastEntry } from './log.js'

@@ -11,7 +11,7 @@ import type { TimeoutNow } from './messages.js'
 import { isActive, type Progress } from './progress.js'
 import { configurationOf, type Leader, type RaftOut, type State } from './state.js'
 
-/** Returns the voters that reply and are less than T behind. None during a transfer or a change. */
+/** Returns the active, caught-up voters. Empty during a transfer or a membership change. */
 export function successors(s: State): NodeId[] {
   const { role } = s
   const { voters, votersOutgoing } = configurationOf(s)

@@ -12,7 +12,7 @@ import { endFailover } from './failover.js'
 import type { Message } from './messages.js'
 import { diskHangs, type RaftOut, type State } from './state.js'
 
-/** More of an AppendEntries or a Forward has arrived. This acknowledges no entry and no read. */
+/** Handles a partly received AppendEntries or Forward. This acknowledges no entry or read. */
 export function onArriving(s: State, { from, term }: Arriving, out: RaftOut): void {
   if (term !== s.term) return
   if (s.role.type === 'leader') {
@@ -36,7 +36,7 @@ export function reportSlowSync(s: State, leader: NodeId, out: RaftOut): void {
   if (s.termBatch <= s.persistedBatch) out.sendAhead(leader, signOfLife(s))
 }
 
-/** The leader counts its sender as active, and otherwise ignores it as outdated. */
+/** A reply that makes the leader count this node as active, and is otherwise ignored as stale. */
 function signOfLife({ term, incarnation }: State): Message {
   const reply = { type: 'AppendEntriesReply', term, round: 0, incarnation } as const
   return { ...reply, accepted: false, rejected: 0, hint: { index: 0, term: 0 } }

@@ -1,11 +1,11 @@
 /**
- * At each start the replica has forgotten what it signed: accepted and prepared batches, and the
- * views that it left.
+ * A faulty replica that forgets at each restart what it signed: the batches that it accepted and
+ * prepared, and the views that it left.
  */
 import type { WalRecord } from '../../pbft/index.js'
 import type { Behaviour } from './faulty-replica.js'
 
-/** What it executed can be fetched from others. */
+/** The records that survive a restart. Executed batches can be fetched from other replicas. */
 const REMEMBERED: ReadonlySet<WalRecord['type']> = new Set([
   'Bootstrap',
   'Stable',

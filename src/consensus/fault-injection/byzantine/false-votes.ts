@@ -1,12 +1,11 @@
-/** Replicas whose proposals and votes are not what they seem. */
+/** Faulty replicas that send conflicting or invalid proposals and votes. */
 import type { Batch, Digest, Message } from '../../pbft/messages.js'
 import { batchAt } from '../../pbft/slot.js'
 import { type Behaviour, type FaultyReplica, instead } from './faulty-replica.js'
 
 /**
- * As primary it proposes two batches for one index, each to half of the other replicas. In each
- * phase it votes for the batch that the receiver knows. f+1 such replicas together split the honest
- * ones.
+ * An equivocating primary: it proposes two batches for one index, each to half of the backups, and
+ * votes for whichever the receiver knows. f+1 such replicas together can split the correct ones.
  */
 export const equivocate = (): Behaviour => ({
   send: (flight, replica) =>
@@ -43,10 +42,7 @@ function twinOf(
   return batch == null ? null : replica.digestOf(twin(batch))
 }
 
-/**
- * Its proposals have a digest that is not that of their batch, and it votes for batches that do not
- * exist.
- */
+/** Proposes digests that do not match their batches, and votes for batches that do not exist. */
 export const wrongDigest = (): Behaviour => ({
   send: (flight, replica) => {
     const { message: m, to } = flight
@@ -72,9 +68,9 @@ export const wrongDigest = (): Behaviour => ({
 })
 
 /**
- * Its COMMITs have valid MACs but invalid signatures (decision 14). Each receiver accepts them, but
- * cannot prove them to another replica. A batch that Q commit with its help can be executed, but
- * not shown to a replica that was left behind.
+ * Sends COMMITs with valid MACs but invalid signatures (decision 14). Each receiver accepts them,
+ * but cannot prove them to another replica. A batch whose quorum includes such a COMMIT can be
+ * executed, but its certificate does not convince a lagging replica.
  */
 export const hollowCommits = (): Behaviour => ({
   send: (flight, replica) => {

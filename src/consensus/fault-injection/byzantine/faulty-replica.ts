@@ -1,7 +1,7 @@
 /**
- * A Byzantine replica: an honest core whose inputs and messages are changed by a behaviour with the
- * replica's key. It can sign anything in its own name and nothing in the name of others. The
- * simulator and real nodes use the same decoration.
+ * A Byzantine replica: a correct core whose inputs and messages are altered by a `Behaviour`. It
+ * can sign anything in its own name, but nothing in the name of others. The simulator and real
+ * nodes use the same wrapper.
  */
 import { concat, toHex } from '../../../base/bytes.js'
 import { utf8Encode } from '../../../base/utf8.js'
@@ -19,31 +19,29 @@ export interface Flight {
 }
 
 /**
- * Whether the honest core gets an input as well, and messages that a second core with the same key
- * sends because of it.
+ * The result of intercepting an input. `first` is true if the correct core also receives it. `said`
+ * has the messages that a second core with the same key sends in response.
  */
 export interface Heard {
   readonly first: boolean
   readonly said: readonly Flight[]
 }
 
-/** One kind of behaviour. Everything that is absent is done honestly. */
+/** One kind of Byzantine behaviour. Where a hook is absent, the replica behaves correctly. */
 export interface Behaviour {
-  /** Returns the time that the honest core gets instead of the wall clock's (ms). */
+  /** Returns the wall clock time (ms) to give to the correct core instead of the real one. */
   clock?(now: number): number
-  /** Called before the honest core. */
+  /** Intercepts an input before the correct core receives it. */
   hear?(input: Input<Message>, replica: FaultyReplica): Heard
-  /**
-   * Returns what is sent instead of one message. Returning the same message means honest behaviour.
-   */
+  /** Returns the messages to send instead of this one. Returning it unchanged is correct. */
   send?(flight: Flight, replica: FaultyReplica): readonly Flight[]
   /** Returns additional messages in each tick. */
   tick?(replica: FaultyReplica): readonly Flight[]
-  /** Whether a message is the fault itself, and not only a preparation for it. Absent: all are. */
+  /** True if a message counts as a fault, not just as preparation for one. Default: true. */
   isLie?(flight: Flight, replica: FaultyReplica): boolean
-  /** Returns what it still knows of its log at a start. */
+  /** Returns the log records that the replica still has at startup. */
   records?(records: readonly WalRecord[]): readonly WalRecord[]
-  /** Returns what a client gets instead of the answer, or null for none. */
+  /** Returns the reply to send to a client instead of this one, or null to send none. */
   answer?(answer: Uint8Array): Uint8Array | null
   /** Returns what is sent instead of a part of a snapshot. */
   part?(part: Uint8Array): Uint8Array
@@ -53,7 +51,7 @@ export interface FaultyReplicaSetup {
   readonly clusterId: string
   readonly crypto: Crypto
   readonly state: State
-  /** Other Byzantine replicas that it cooperates with. */
+  /** The other Byzantine replicas with which this one colludes. */
   readonly partners: ReadonlySet<NodeId>
 }
 
@@ -65,7 +63,7 @@ export class FaultyReplica {
     this.#setup = setup
   }
 
-  /** The state of the honest core. Only read. */
+  /** The state of the correct core. Behaviours must not modify it. */
   get state(): State {
     return this.#setup.state
   }
@@ -82,13 +80,13 @@ export class FaultyReplica {
     this.#ticks++
   }
 
-  /** The replicas that it deceives. */
+  /** The replicas that this one deceives: all except itself and its partners. */
   get victims(): NodeId[] {
     const { partners } = this.#setup
     return this.state.replicas.filter((id) => id !== this.id && !partners.has(id))
   }
 
-  /** Whether this is one of the half that gets the second version. */
+  /** True if this replica is in the half of the victims that gets the conflicting message. */
   isOther(to: NodeId): boolean {
     return this.victims.indexOf(to) % 2 === 1
   }
@@ -102,7 +100,7 @@ export class FaultyReplica {
     return toHex(crypto.digest(hashedBytes(clusterId, batch)))
   }
 
-  /** Returns the digest of nothing that exists. */
+  /** Returns a digest that matches no batch or state. */
   garbage(salt: string): Digest {
     return toHex(this.#setup.crypto.digest(utf8Encode(`garbage ${salt}`)))
   }
@@ -133,14 +131,14 @@ export class FaultyReplica {
 }
 
 /**
- * Returns what the signature of a statement with an invalid one covers. The simulator uses it in
- * place of a MAC.
+ * Returns the bytes that a deliberately invalid signature covers. The simulator accepts such a
+ * signature in place of a MAC.
  */
 export function hollowBytes(clusterId: string, statement: Statement): Uint8Array {
   return concat([signedBytes(clusterId, statement), Uint8Array.of(0)])
 }
 
-/** Returns the core as other replicas see it. Calls `acted` each time it deviates. */
+/** Wraps a core with a faulty behaviour. Calls `acted` each time it deviates from the protocol. */
 export function lying(
   core: Core<Message, WalRecord>,
   {

@@ -1,7 +1,7 @@
 /**
- * It makes certificates from its own vote repeated, and from the names of others under its own
- * signature. They prove batches and states that never existed (FISCO's checkPrecommitWeight counted
- * a signer twice).
+ * A faulty replica that forges certificates for batches and states that never existed. It repeats
+ * its own vote, or puts other replicas' names under its own signature. (FISCO's
+ * checkPrecommitWeight counted a signer twice.)
  */
 import type { Checkpoint, Commit, ViewChange } from '../../pbft/messages.js'
 import { quorum } from '../../pbft/quorum.js'
@@ -36,7 +36,7 @@ function neverCommitted(replica: FaultyReplica): Flight[] {
   const own = replica.says<Commit>({ type: 'Commit', view, index: lastExecuted + 1, digest })
   const q = quorum(replicas.length)
   const ours = Array.from({ length: q }, () => own)
-  // The same with the names of others, whose signatures are invalid.
+  // The same certificate with other replicas' names, for which the signatures are invalid.
   const forged = replicas.slice(0, q).map((sender) => ({ ...own, sender }))
   return [ours, forged].flatMap((commits) =>
     replica.toVictims({ type: 'CommittedBatch', commits, batch }),

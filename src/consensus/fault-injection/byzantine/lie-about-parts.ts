@@ -1,13 +1,13 @@
 /** Wrong parts of snapshots, for the simulator and for a real node with fault injection. */
 import { nextInt, type RandomState } from '../../../base/random.js'
 
-/** Returns null for no answer. */
+/** Corrupts a snapshot part. Returns null to send no response. */
 export type PartLie = (
   part: Uint8Array | null,
   random: RandomState,
 ) => { readonly part: Uint8Array | null } | null
 
-/** Draws one of the ways in which a part can be wrong, for each answer. */
+/** Corrupts each response in a randomly chosen way. */
 export const lieAboutParts: PartLie = (part, random) => {
   const at = nextInt(random, 0, Math.max(0, (part?.length ?? 0) - 1))
   switch (nextInt(random, 0, 5)) {

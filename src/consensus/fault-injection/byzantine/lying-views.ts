@@ -1,11 +1,11 @@
-/** Replicas that lie while the view changes. */
+/** Faulty replicas that send false messages during a view change. */
 import type { NewView, Proposed, ViewChange } from '../../pbft/messages.js'
 import { consequenceOf } from '../../pbft/new-view.js'
 import { type Behaviour, type FaultyReplica, type Flight, instead } from './faulty-replica.js'
 
 /**
- * It leaves a view without showing what it prepared, or with an h that it cannot prove. It also
- * reports each primary as lost.
+ * Sends VIEW-CHANGE messages that omit its prepared batches, or claim a stable checkpoint that it
+ * cannot prove. It also reports every primary as lost.
  */
 export const lyingViewChange = (): Behaviour => ({
   send: (flight, replica) => {
@@ -29,8 +29,8 @@ function lie(m: ViewChange, replica: FaultyReplica): Partial<ViewChange> {
 }
 
 /**
- * As primary of a new view it sends other proposals than follow from the view changes: nothing
- * instead of what was prepared, the older of two certificates, or its own view change Q times.
+ * As the new primary, sends proposals that do not follow from the view changes: null requests in
+ * place of prepared batches, the older of two certificates, or its own VIEW-CHANGE Q times.
  */
 export function lyingNewView(): Behaviour {
   let lies = 0
@@ -38,7 +38,7 @@ export function lyingNewView(): Behaviour {
     send: (flight, replica) => {
       const { message: m } = flight
       if (m.type !== 'NewView' || m.sender !== replica.id) return [flight]
-      // Every receiver gets the same.
+      // Choose the variant by view, so that every receiver gets the same one.
       lies = Math.max(lies, m.view)
       return instead(flight, lieOf(m, replica, lies))
     },
@@ -63,8 +63,8 @@ const LIES: readonly Lie[] = [
 ]
 
 /**
- * Returns the first variant from `first` on that is wrong here. Without prepared batches most are
- * correct.
+ * Returns the first variant, starting at `first`, that differs from the correct NEW-VIEW. Without
+ * prepared batches, most variants do not differ.
  */
 function lieOf(m: NewView, replica: FaultyReplica, first: number): NewView {
   for (let i = 0; i < LIES.length; i++) {
@@ -100,7 +100,7 @@ function ofLowestView(m: NewView, replica: FaultyReplica): Proposed[] {
 
 const HURRY_TICKS = 60
 
-/** Returns a view change to the next view that it leads. It takes f more to make others join. */
+/** Requests the next view in which it is primary. Others join only if f more replicas do so. */
 function hurried(replica: FaultyReplica): Flight[] {
   const { view, replicas, stable, viewChange } = replica.state
   if (replica.ticks % HURRY_TICKS !== 0) return []

@@ -1,4 +1,4 @@
-/** Replicas that send what is signed, and of no use. */
+/** Faulty replicas that send validly signed but useless messages. */
 
 import type { Checkpoint, Commit, Prepare, SnapshotVote } from '../../pbft/messages.js'
 import { type Behaviour, type Flight, instead } from './faulty-replica.js'
@@ -6,7 +6,7 @@ import { type Behaviour, type Flight, instead } from './faulty-replica.js'
 const KEPT_MAX = 64
 const AT_ONCE = 3
 
-/** It repeats old messages of earlier views, and of an epoch that never existed. */
+/** Replays messages of earlier views, and sends messages of an epoch that never existed. */
 export function replay(): Behaviour {
   let said: Flight[] = []
   let next = 0
@@ -31,7 +31,7 @@ export function replay(): Behaviour {
 const FAR_INDEX = 1_000_000
 const FAR_VIEW = 10_000
 
-/** It votes for indices and requests views that are far ahead. */
+/** Votes for indices, and requests views, that are far in the future. */
 export const farFuture = (): Behaviour => ({
   send: (flight, replica): readonly Flight[] => {
     const { message: m } = flight
@@ -56,7 +56,7 @@ export const farFuture = (): Behaviour => ({
 
 const FLOODED_AT_ONCE = 6
 
-/** In every tick it sends as much as the others accept, all of it signed and useless. */
+/** At every tick, sends as many signed but useless messages as the others accept. */
 export const flood = (): Behaviour => ({
   tick: (replica) => {
     const { view, lastExecuted, stable, options } = replica.state
@@ -88,7 +88,7 @@ export const garbageCheckpoints = (): Behaviour => ({
     if (m.type !== 'Checkpoint' && m.type !== 'SnapshotVote') return [flight]
     return instead(flight, replica.signed({ ...m, digest: replica.garbage(to) }))
   },
-  // Also for indices ahead. One vote alone makes neither a checkpoint nor a state to fetch.
+  // Also vote for future indices. One vote must neither stabilize a checkpoint nor start a fetch.
   tick: (replica) => {
     if (replica.ticks % EVERY_TICKS !== 0) return []
     const { lastExecuted, options, agreedTime, history } = replica.state

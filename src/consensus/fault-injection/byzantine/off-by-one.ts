@@ -1,7 +1,7 @@
 /**
- * Its votes and proposals are slightly wrong: view or index is off by one, or it repeats an earlier
- * one. It changes the way regularly. The twins search applies the same changes to messages under
- * way (sim/twins/mutation.ts).
+ * A faulty replica whose votes and proposals are slightly wrong: the view or index is off by one,
+ * or an earlier message is repeated. It cycles through these changes. The Twins search applies the
+ * same changes to messages in flight (sim/twins/mutation.ts).
  */
 import type { Message, Proposed, SlotId, Statement } from '../../pbft/messages.js'
 import { type Behaviour, instead } from './faulty-replica.js'
@@ -14,7 +14,7 @@ export interface Change {
   readonly change: (typeof CHANGES)[number]
 }
 
-/** A view change has no index. */
+/** All combinations, except index changes of a VIEW-CHANGE, which has no index. */
 export const SMALL_CHANGES: readonly Change[] = KINDS.flatMap((kind) =>
   CHANGES.filter((change) => kind !== 'ViewChange' || !change.startsWith('index')).map(
     (change) => ({ kind, change }),
@@ -23,7 +23,7 @@ export const SMALL_CHANGES: readonly Change[] = KINDS.flatMap((kind) =>
 
 export type Sign = <S extends Statement>(statement: S) => S
 
-/** `before` is the last message of its kind with another content, or the message itself. */
+/** Applies a change to a message. `before` is the previous message of its type, if any. */
 export function changed(
   m: Message,
   { change }: Change,
@@ -49,7 +49,7 @@ function shifted<S extends SlotId & Statement>(s: S, field: 'view' | 'index', by
   return { ...s, [field]: Math.max(0, s[field] + by) }
 }
 
-/** Half of a request timeout, so that a view survives some of them. */
+/** How long each change is used: half a request timeout, so that a view survives some. */
 const TICKS_OF_EACH = 25
 
 export function offByOne(): Behaviour {
@@ -70,7 +70,7 @@ export function offByOne(): Behaviour {
 export class LastSaid {
   readonly #last = new Map<string, readonly [Message, Message | null]>()
 
-  /** Returns the last one of the same kind with another content, or null for the first. */
+  /** Records this message, and returns the previous one of the same type, or null. */
   before(m: Message): Message | null {
     const [last = null, before = null] = this.#last.get(m.type) ?? []
     if (last === m) return before

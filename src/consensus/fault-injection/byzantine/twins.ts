@@ -1,8 +1,8 @@
 /**
- * Two honest nodes with one key that do not know of each other (Bano et al. 2020,
- * docs/internals/model-checking.md). Together they contradict themselves, forget, and vote twice. The other
- * replicas are divided: each twin communicates with one side only. After four rounds with different
- * divisions the second twin starts again as a copy of the first.
+ * Two correct nodes that share one key and do not know of each other (Bano et al. 2020,
+ * docs/internals/model-checking.md). Together they equivocate, forget, and vote twice. The other
+ * replicas are partitioned, and each twin communicates with one side only. After four rounds with
+ * different partitions, the second twin restarts as a copy of the first.
  */
 
 import { AssertionError } from '../../../base/assert.js'
@@ -13,7 +13,7 @@ import { type Message, Pbft, type State } from '../../pbft/index.js'
 import type { Behaviour, FaultyReplica, Flight, Heard } from './faulty-replica.js'
 
 const ROUNDS = 4
-/** The timeout of a request, and of a new view. */
+/** The length of a round, equal to the request timeout and the view change timeout. */
 const ROUND_TICKS = 50
 
 export function twins(): Behaviour {
@@ -22,8 +22,8 @@ export function twins(): Behaviour {
   let ticks = 0
 
   /**
-   * Whether a replica is on the second twin's side. All divisions are used in turn, except those
-   * that leave a twin alone.
+   * True if a replica is on the second twin's side. The rounds cycle through all partitions, except
+   * those that leave a twin alone.
    */
   const isSecondsPeer = (id: NodeId, { victims }: FaultyReplica): boolean => {
     const cut = 1 + (round % Math.max(1, 2 ** Math.min(victims.length, 16) - 2))
@@ -47,14 +47,14 @@ export function twins(): Behaviour {
   }
 }
 
-/** Returns the part of an input that the second twin gets: ticks, and the requests of clients. */
+/** Feeds the second twin: ticks, client requests, checkpoints and its own side's messages. */
 function heardBySecond(second: Second, input: Input<Message>, ofSecond: boolean) {
   if (input.type === 'CheckpointTaken') return second.learn(input.index, input.digest)
   const isOfBoth = input.type === 'Tick' || input.type === 'Propose'
   return ofSecond || isOfBoth ? second.step(input) : []
 }
 
-/** Remembered states of the first node's machine. */
+/** How many checkpoint digests of the first twin are kept. */
 const DIGESTS_MAX = 8
 
 /**
@@ -64,7 +64,7 @@ const DIGESTS_MAX = 8
 class Second {
   readonly #core: Pbft
   readonly #digests = new Map<number, string>()
-  /** Checkpoints that it needs and the first node has not reached yet. */
+  /** Checkpoints that this twin has requested, and the first has not reached yet. */
   #awaited: number[] = []
   /** Two nodes with one key may violate an invariant. The second one then stops. */
   #dead = false
@@ -72,7 +72,7 @@ class Second {
 
   constructor(first: State) {
     const state = clonePlain(first, new Set([first.options]))
-    // What the first has written counts for both.
+    // Treat the first twin's pending writes as persisted.
     this.#core = new Pbft(state)
     this.step({ type: 'Persisted', batch: state.batch })
   }
@@ -81,13 +81,13 @@ class Second {
     return this.#dead
   }
 
-  /** Returns the messages that it sends. */
+  /** Handles an input, and returns the messages that this twin sends. */
   step(input: Input<Message>): Flight[] {
     if (!this.#dead) this.#run(input)
     return this.#said.splice(0)
   }
 
-  /** Passes on a state of the first node's machine. */
+  /** Gives this twin a checkpoint digest of the first twin's state machine. */
   learn(index: number, digest: string): Flight[] {
     this.#digests.set(index, digest)
     for (const old of this.#digests.keys())
@@ -107,7 +107,7 @@ class Second {
     }
   }
 
-  /** Returns the completions of the effects that it asked for. */
+  /** Runs one step, and returns the inputs that complete its effects. */
   #stepOnce(input: Input<Message>): Input<Message>[] {
     let written = 0
     const more: Input<Message>[] = []

@@ -1,20 +1,20 @@
 /** Replicas that hold back what they should send. */
 import { type Behaviour, type Flight, instead } from './faulty-replica.js'
 
-/** It receives everything and sends nothing. */
+/** Receives everything and sends nothing. */
 export const silent = (): Behaviour => ({ send: () => [], answer: () => null })
 
-/** It is honest to some replicas and silent to the others. */
+/** Behaves correctly towards some replicas, and is silent towards the others. */
 export const muteToSome = (): Behaviour => ({
   send: (flight, replica) => (replica.isOther(flight.to) ? [] : [flight]),
 })
 
-/** Part of the request timeout that it lets pass. */
+/** The fraction of the request timeout for which proposals are delayed. */
 const SHARE = 0.6
 
 /**
- * It does everything just before the others time out (Aardvark, Clement et al. 2009 §4): a primary
- * that slows the cluster down and is never replaced.
+ * A primary that acts just before the backups time out, so that it slows the cluster down but is
+ * never replaced (Aardvark, Clement et al. 2009 §4).
  */
 export function slow(): Behaviour {
   let held: { readonly due: number; readonly flight: Flight }[] = []
@@ -34,7 +34,7 @@ export function slow(): Behaviour {
   }
 }
 
-/** As primary it never proposes the requests of some clients (Aardvark, 2009 §4: fairness). */
+/** A primary that never proposes some clients' requests (Aardvark, 2009 §4: fairness). */
 export const starve = (): Behaviour => ({
   send: (flight, replica) => {
     const { message: m } = flight

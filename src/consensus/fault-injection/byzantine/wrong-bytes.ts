@@ -1,7 +1,7 @@
-/** Replicas that follow the protocol, and change the data that they hand out. */
+/** Faulty replicas that follow the protocol, but corrupt the data that they serve. */
 import type { Behaviour } from './faulty-replica.js'
 
-/** It changes a byte in the parts of snapshots that others fetch. */
+/** Changes a byte in each snapshot part that others fetch. */
 export const wrongParts = (): Behaviour => ({
   part: (part) => {
     const lie = new Uint8Array(part)
@@ -11,7 +11,7 @@ export const wrongParts = (): Behaviour => ({
   },
 })
 
-/** It works correctly, but sends wrong answers to clients. */
+/** Executes correctly, but sends wrong replies to clients. */
 export const wrongReplies = (): Behaviour => ({
   answer: (answer) => {
     const lie = new Uint8Array(answer)

@@ -1,15 +1,15 @@
-/** A replica that tries to cut leases short with the time of its batches. */
+/** A faulty replica that tries to expire leases early by falsifying its batches' timestamps. */
 import { EARLY_MS_MAX, LATE_MS_MAX } from '../../time-bounds.js'
 import type { Behaviour } from './faulty-replica.js'
 
 const CYCLE_MS = 16_000
 const FAR_MS = 60_000
-/** Of each bound it uses this share, so that most backups accept the time. */
+/** The fraction of the allowed clock skew that it uses, so that most backups accept the time. */
 const SHARE = 0.8
 
 /**
- * In turns its time is a minute behind, swings between both bounds, and is a minute ahead. The turns
- * follow the true clock, so such replicas vote for each other's proposals.
+ * The clock cycles: a minute behind, swinging between both skew limits, then a minute ahead. The
+ * phases follow the real clock, so several such replicas vote for each other's proposals.
  */
 export const wrongTime = (): Behaviour => ({
   clock: (now) => {
