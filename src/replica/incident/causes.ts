@@ -1,4 +1,4 @@
-/** Finds in the histories why a node was not heard, and says only what they show. */
+/** Explains from the recordings why a node was silent. It claims only what they show. */
 import type { NodeId } from '../../consensus/ids.js'
 import type { History } from './history.js'
 import { type Apply, type Burst, coveredMs, cpuShareIn, type Sync } from './slowness.js'
@@ -14,11 +14,11 @@ export interface Cluster {
 
 export interface Cause extends Span {
   readonly kind: 'disk' | 'link' | 'ended' | 'stall' | 'apply' | 'transfer' | 'state' | 'unknown'
-  /** The node at fault. For a link: the sender, then those that it did not reach. */
+  /** The node at fault. For a link: the sender, followed by the nodes that it did not reach. */
   readonly nodes: readonly History[]
   /** A few words, for a heading. */
   readonly title: string
-  /** A sentence that can follow "because", or for `unknown` a semicolon. */
+  /** A clause that can follow "because", or a semicolon if `kind` is `unknown`. */
   readonly clause: string
   /** If several nodes were at fault together, the cause of each. */
   readonly parts?: readonly Cause[]
@@ -37,7 +37,7 @@ function longApply(node: History, { index, ...span }: Apply): Cause {
   return { ...span, kind: 'apply', nodes: [node], title: `long apply at ${node.name}`, clause }
 }
 
-/** Returns why the event loop did not run: the entry that it was applying, if that took most of the time. */
+/** Explains an event loop stall, by a long apply if one took most of that time. */
 function stalled(node: History, stall: Span | Burst): Cause {
   const apply = explaining(node.longApplies, stall)
   if (apply !== undefined) return longApply(node, apply)
@@ -60,14 +60,14 @@ function timeOf(stall: Span | Burst): string {
   return `${duration(stall.delayedMs)} within ${whole}, up to ${duration(stall.longestMs)} at a time`
 }
 
-/** Returns all times at which the node's process was slow, whatever its disk did. */
+/** Returns the node's stalls and long applies. Slow syncs are not included. */
 export function slowProcess(node: History): Cause[] {
   const stalls = [...node.stalls, ...node.bursts].map((one) => stalled(node, one))
   const applies = node.longApplies.map((one) => longApply(node, one))
   return [...applies, ...stalls.filter(({ kind }) => kind !== 'apply')]
 }
 
-/** Joins the causes of several nodes. It begins with the last of them. */
+/** Combines the causes of several nodes. The result has the span of the one that began last. */
 export function together(causes: readonly [Cause, ...Cause[]]): Cause {
   const parts = [...new Map(causes.map((one) => [one.title, one])).values()]
   const [last = causes[0]] = [...parts].sort((a, b) => b.fromMs - a.fromMs)
@@ -92,7 +92,7 @@ export function explaining<S extends Span>(spans: readonly S[], span: Span): S |
 
 /** Returns why `receiver` heard nothing from `sender` during the silence. */
 export function whySilent(c: Cluster, sender: History, receiver: History, silence: Span): Cause {
-  // What began it counts. A long silence may have other causes later on.
+  // Consider only the start of the silence. A long one may have other causes later.
   const early = { ...silence, toMs: Math.min(silence.toMs, silence.fromMs + c.electionTimeoutMs) }
   const middleMs = (early.fromMs + early.toMs) / 2
   for (const node of [sender, receiver]) {
@@ -127,7 +127,7 @@ function cutLink(sender: History, deaf: readonly History[], silence: Span): Caus
   }
 }
 
-/** Returns null if nothing shows that the node's process ended when the silence began. */
+/** Returns the node's exit as the cause, or null if nothing shows one when the silence began. */
 export function ended(c: Cluster, node: History, silence: Span): Cause | null {
   const { fromMs } = silence
   const around = { fromMs: fromMs - c.electionTimeoutMs, toMs: fromMs + c.electionTimeoutMs }
@@ -138,7 +138,7 @@ export function ended(c: Cluster, node: History, silence: Span): Cause | null {
   const hasFailed = node
     .all('alarm')
     .some((one) => one.reason === 'error' && includes(around, one.atMs))
-  // A later start shows nothing: a node that hangs or is cut off is often killed for that.
+  // A much later restart is no evidence, since a hung or partitioned node is often killed.
   const hasStarted = startMs !== undefined && includes(around, startMs)
   if (closedAt.length === 0 && !hasStarted && !hasFailed) return null
   const signs = [
@@ -147,10 +147,10 @@ export function ended(c: Cluster, node: History, silence: Span): Cause | null {
       : [`${listed(closedAt.map(({ name }) => name))} saw its connection close`]),
     ...(startMs === undefined ? [] : [`it started again ${duration(startMs - fromMs)} later`]),
   ]
-  // One sign alone has other explanations: a firewall resets a connection, or a node that was cut
-  // off is restarted.
+  // One sign alone has other explanations: a firewall resets a connection, or a partitioned node is
+  // restarted.
   const surely = closedAt.length + (startMs === undefined ? 0 : 1) > 1 ? '' : ' probably'
-  // A leader that is stopped hands its leadership over first.
+  // A leader that is stopped cleanly transfers its leadership first.
   const wasLeader = c.nodes.some((other) => other.standingAt(fromMs - 1)?.leader === node.id)
   const how = hasFailed
     ? 'exited with an error'
@@ -163,8 +163,8 @@ export function ended(c: Cluster, node: History, silence: Span): Cause | null {
 }
 
 /**
- * Returns the silence in which a probe made the node give its leader up at this time, if one did.
- * The note is that of a closed connection, which follows no such silence.
+ * Returns the silence during which a failed probe made the node abandon its leader at `atMs`. A
+ * closed connection leaves the same note, but is not preceded by such a silence.
  */
 export function probedSilence(
   c: Cluster,
@@ -189,7 +189,7 @@ function closings(c: Cluster, node: History, { id }: History): number[] {
   ].map(({ atMs }) => atMs)
 }
 
-/** An unknown cause, with what happened too late to be the cause. */
+/** Returns an unknown cause, and mentions events that came too late to explain the silence. */
 function notEnded(c: Cluster, node: History, silence: Span): Cause {
   const cause = unknown([node], silence)
   const first = (times: readonly number[], what: string): string[] => {

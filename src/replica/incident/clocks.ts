@@ -1,21 +1,21 @@
 /**
- * Lines up the clocks of nodes by the messages that they exchanged. A message arrives after it was
- * sent, so the fastest ones in each direction limit the difference of two clocks from both sides.
+ * Aligns the nodes' clocks by the messages that they exchanged. A message arrives after it was
+ * sent, so the fastest message in each direction bounds the offset of two clocks from both sides.
  */
 import type { NodeId } from '../../consensus/ids.js'
 
-/** Messages that are kept for each peer and direction. */
+/** Maximum number of sampled messages for each peer and direction. */
 const SAMPLES_MAX = 8_192
-/** Only the last pairs are used, as clocks drift. */
+/** Only this many of the latest send/receive pairs are used, because clocks drift. */
 const PAIRS_MAX = 200
-/** This share of the pairs may be two different messages that look alike. */
+/** The fraction of pairs to discard, as they may be two different messages with equal keys. */
 const OUTLIERS = 0.1
-/** A longer round trip means that a direction has only such pairs, or none that was fast. */
+/** A longer round trip means that one direction has only false matches, or no fast message. */
 const ROUND_TRIP_MS_MAX = 500
 
-/** When each message was first seen. Of many, the same part is kept at the sender and the receiver. */
+/** When each message was first seen. Sampling is by key, so both ends keep the same messages. */
 class Samples {
-  /** Null: the other end may know another message by this key, or a later copy. */
+  /** Null if the key is ambiguous: the other end may have seen another message, or a resend. */
   readonly firstMs = new Map<number, number | null>()
   /** When the connection to the peer last closed. The peer may have started again since. */
   closedMs = Number.NEGATIVE_INFINITY
@@ -64,26 +64,26 @@ export interface NodeClock {
   readonly node: NodeId
   readonly incarnation: number
   readonly exchange: Exchange
-  /** Messages before this time may repeat some from before the recording. */
+  /** Earlier messages may be resends of messages from before the recording began. */
   readonly trustedFromMs: number
-  /** The node's wall clock less its monotonic one. */
+  /** The node's wall clock minus its monotonic clock. */
   readonly wallOffsetMs: number
 }
 
 export interface Alignment {
   /** To be added to the times of the recording. */
   readonly offsetMs: number
-  /** `wall`: by its own wall clock, as no message connects it with a recording before it. */
+  /** `wall` means that no message links it to an earlier recording, so its wall clock is used. */
   readonly by: 'wall' | 'messages'
 }
 
-/** A difference between two clocks, and how many messages it is known from. */
+/** An offset between two clocks, and the number of messages that it is based on. */
 interface Estimate {
   readonly ms: number
   readonly pairs: number
 }
 
-/** Returns for each recording how to get the wall clock of the first. */
+/** Returns for each recording the offset that maps its times to the first one's wall clock. */
 export function align(clocks: readonly NodeClock[]): Alignment[] {
   const found = new Map<NodeClock, Alignment>()
   const ways: (Estimate & { readonly to: NodeClock })[] = []
@@ -110,7 +110,7 @@ function aheadOf(a: NodeClock, b: NodeClock): Estimate | null {
   return back === null || (there?.pairs ?? 0) >= back.pairs ? there : { ...back, ms: -back.ms }
 }
 
-/** Returns the least difference between the clocks at a message's two ends, or null. */
+/** Returns the smallest receive time minus send time, ignoring outliers, or null. */
 function fastest(from: NodeClock, to: NodeClock): Estimate | null {
   const received = to.exchange.from.get(from.node)?.firstMs
   const differences: number[] = []
@@ -122,6 +122,6 @@ function fastest(from: NodeClock, to: NodeClock): Estimate | null {
   }
   const last = differences.slice(-PAIRS_MAX).sort((a, b) => a - b)
   const ms = last[Math.floor(OUTLIERS * last.length)]
-  // A single pair may be a message that another start of the node sent or got again.
+  // Require three pairs, since one could match a message of another incarnation of the node.
   return ms === undefined || last.length < 3 ? null : { ms, pairs: last.length }
 }

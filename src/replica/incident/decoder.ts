@@ -1,6 +1,6 @@
 /**
- * Reads what encoder.ts has written. What was left out gets a substitute that a core treats alike:
- * zeros for a command, the digits of its number for a digest.
+ * Reads what encoder.ts has written. Omitted data gets a substitute that a core treats the same
+ * way: zeros for a command, and a digest's number for the digest.
  */
 import { EMPTY } from '../../base/bytes.js'
 import { Reader } from '../../base/varint.js'
@@ -11,11 +11,11 @@ import type { NodeId } from '../../consensus/ids.js'
 import { decodeKeyChange } from '../../consensus/key-change.js'
 import { HAS, PLAIN, VOTES, type Vote } from './encoder.js'
 
-/** More than a message between nodes can hold. */
+/** Larger than any message between nodes. */
 const BYTES_MAX = 16 * 1024 * 1024
 const SHORT_BYTES_MAX = 64 * 1024
 
-/** Its methods throw RangeError for bytes that no encoder has written. */
+/** The methods throw RangeError for malformed input. */
 export class Decoder {
   r = new Reader(EMPTY)
   readonly #names: readonly NodeId[]
@@ -55,7 +55,7 @@ export class Decoder {
     return number === 0 ? null : number - 1
   }
 
-  /** Returns a view that nobody may write to. */
+  /** Returns a shared buffer of zeros, which must not be modified. */
   zeros(length: number): Uint8Array {
     this.require(length <= BYTES_MAX)
     if (length > this.#zeros.length) this.#zeros = new Uint8Array(2 * length)
@@ -96,7 +96,7 @@ export class Decoder {
     })
   }
 
-  /** The caller knows the type from the place in the recording. */
+  /** Reads untyped data. The caller knows the type from the position in the recording. */
   plain<T>(): T {
     return this.#plain() as T
   }
@@ -152,7 +152,7 @@ export class Decoder {
   #manifest(): Uint8Array {
     const marked = this.r.varint()
     const number = Math.floor(marked / 2)
-    // It is unknown only after damage, where nothing is replayed.
+    // The manifest is unknown only after a corrupted block, where nothing is replayed.
     if (marked % 2 === 0) return this.#manifests.get(number) ?? EMPTY
     const manifest = new Uint8Array(this.#length(SHORT_BYTES_MAX))
     const content = this.r.varint()

@@ -1,13 +1,11 @@
 /**
- * Writes what a core is given and what it holds, without what clients have stored. Everything in a
- * recording passes through here:
+ * Encodes a core's inputs and state without any client data. Everything in a recording passes
+ * through here, and decoder.ts reads it.
  *
- * - Of a command, a user's name and a manifest only the length is written.
- * - A digest becomes a number: 1 for the first, 2 for the next other one. A core only compares
- *   digests, so it takes the same steps with these.
+ * - Commands, user names and manifests are reduced to their lengths.
+ * - Digests are numbered in order of first appearance. A core only compares digests, so it takes
+ *   the same steps with these numbers.
  * - Signatures, MACs and all other bytes are left out. Public keys are written.
- *
- * decoder.ts reads it.
  */
 
 import { assert } from '../../base/assert.js'
@@ -26,7 +24,7 @@ import { Output } from './output.js'
 export type Vote = Proposed | Prepare | Commit
 export const VOTES = ['Proposed', 'Prepare', 'Commit'] as const
 
-/** What follows, in data of any shape. */
+/** The type tags of untyped data. */
 export const PLAIN = {
   undefined: 0,
   null: 1,
@@ -51,21 +49,21 @@ export const PLAIN = {
 export const HAS = {
   user: 1,
   auth: 2,
-  /** Another client than that of the request before. */
+  /** The request has a different client than the previous one, so its public key follows. */
   principal: 4,
   manifest: 8,
   readOnly: 16,
   enables: 32,
-  /** It names features or public keys, and the core reads it. */
+  /** The command follows, because it names features or public keys that the core reads. */
   command: 64,
 } as const
 
-/** Fields that hold a digest, whatever its form. The hash of an embedder's machine is any text. */
+/** Fields that hold a digest in any format. A custom state machine's hash can be any string. */
 const DIGEST_FIELDS: ReadonlySet<string> = new Set(['digest', 'hash', 'tokenHash'])
 const SHA256 = /^[0-9a-f]{64}$/i
-/** Further names are written out each time. A faulty replica can invent any number of them. */
+/** Size of the name table. Later names are inlined, as a faulty replica can invent any number. */
 const NAMES_MAX = 256
-/** Manifests are told apart by so many bytes at each end: a signature, and a request's digest. */
+/** Manifests are compared by this many bytes at each end: a signature, and a request digest. */
 const MANIFEST_END_BYTES = 16
 
 /** Its tables grow with what is written, so a recorder takes a new encoder for each state. */
@@ -75,14 +73,14 @@ export class Encoder {
   readonly #digests = new Map<string, number>()
   #lastDigest = ''
   #lastDigestNumber = 0
-  /** PBFT counts a manifest once if requests share the object, or elsewhere its content. */
+  /** PBFT deduplicates manifests by identity in some places and by content in others: keep both. */
   readonly #lists = new WeakMap<Uint8Array, number>()
   readonly #listContents = new Map<number, number>()
   #manifestCount = 0
   #lastManifest = 0
   #lastSignature = 0
 
-  /** `names` gets the ids of nodes, numbered from 1. */
+  /** `names` collects the node ids that are written, numbered from 1. */
   constructor(names: Map<NodeId, number>, w = new Output()) {
     this.#names = names
     this.w = w
@@ -199,7 +197,7 @@ export class Encoder {
     const number = ++this.#manifestCount
     this.#lastManifest = number
     if (isShared) this.#lists.set(manifest, number)
-    // A signature for one request is valid for no other, so it can only equal its neighbour's.
+    // A single request's signature fits no other request, so compare it only with the previous one.
     else if (before === undefined || !equalBytes(manifest, before)) this.#lastSignature++
     const content = isShared ? numberIn(this.#listContents, endsOf(manifest)) : this.#lastSignature
     this.w.varint(2 * number + 1)

@@ -1,4 +1,4 @@
-/** Says in plain words what happened: each change of the leader, and each fault. */
+/** Describes each leader change and each fault of an incident in plain sentences. */
 import { type Cause, type Cluster, slowDisk, slowProcess, whySilent } from './causes.js'
 import type { History } from './history.js'
 import { because, endOf, type Leadership, leadershipsIn, ownEndOf } from './leader-changes.js'
@@ -6,10 +6,10 @@ import { type Episode, type Occurrence, ranked } from './ranking.js'
 import { joined, lengthOf, overlapOf, type Span } from './spans.js'
 import { duration } from './words.js'
 
-/** After a start, so many election timeouts without a message are no fault: peers connect first. */
+/** After a restart, this many silent election timeouts are normal while peers connect. */
 const CONNECT_TIMEOUTS = 5
 
-/** Returns one for each cause, the worst first. */
+/** Returns one episode for each cause, worst first. */
 export function episodesIn(c: Cluster): Episode[] {
   const leaderships = leadershipsIn(c)
   const episodes = leaderChanges(c, leaderships)
@@ -27,12 +27,12 @@ export function episodesIn(c: Cluster): Episode[] {
   return ranked(c, episodes, leaderships)
 }
 
-/** Whether a fault is part of one that has its paragraph already. */
+/** True if a fault is part of one that is already described. */
 function explains(c: Cluster, known: Cause, fault: Cause, span: Span): boolean {
   if (known.parts?.some((part) => explains(c, part, fault, span))) return true
   if (fault.kind === 'state')
     return known.title === fault.title && overlapOf(known, span) >= -c.electionTimeoutMs
-  // What a node has measured is a fault of its own, whatever else happened to it.
+  // A slowdown that a node measured is a separate fault, whatever else happened to the node.
   if (['disk', 'stall', 'apply'].includes(fault.kind))
     return known.title === fault.title && overlapOf(known, fault) > 0
   if (known.kind === 'stall' || known.kind === 'apply') return false
@@ -71,14 +71,14 @@ function leaderChanges(c: Cluster, leaderships: readonly Leadership[]): Occurren
   })
 }
 
-/** Finds faults whether a leader changed or not, those that explain others first. */
+/** Yields all faults, with or without a leader change. Those that explain others come first. */
 function* faultsIn(
   c: Cluster,
   leaderships: readonly Leadership[],
 ): Generator<[cause: Cause, span: Span, sentence: string]> {
   for (const node of c.nodes) {
     for (const cause of slowProcess(node)) yield [cause, cause, `${cause.clause}.`]
-    // One paragraph for a disk that is slow again and again, with its longest sync.
+    // Describe a repeatedly slow disk once, with its longest sync.
     for (const span of joined(node.slowSyncs, 5 * c.electionTimeoutMs)) {
       const syncs = node.slowSyncs.filter((sync) => overlapOf(sync, span) > 0)
       const [longest] = syncs.sort((a, b) => lengthOf(b) - lengthOf(a))
@@ -117,7 +117,7 @@ function* silences(
   }
 }
 
-/** Whether a silence is that between a node and a member before it was added, or after it was removed. */
+/** True if a silence is explained by a member that was not added yet, or already removed. */
 function isNoMember(c: Cluster, receiver: History, silence: Span): boolean {
   const wasNeverHeard = receiver.covered.some(({ fromMs }) => fromMs === silence.fromMs)
   const fromMs = silence.fromMs - c.electionTimeoutMs

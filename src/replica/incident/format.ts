@@ -1,7 +1,7 @@
 /**
- * The file of a recording: frames, each with a checksum of its own, so that damage costs only the
- * frames that it hits. The first and the last frame are the same header. Between them are numbered
- * blocks: a state of the core, then blocks of records, then the next state, and so on.
+ * The file format of a recording. Each frame has its own checksum, so corruption loses only the
+ * affected frames. The first and last frames are the same header. Between them are numbered blocks:
+ * a state of the core, then blocks of records, then the next state, and so on.
  *
  *     frame:   "QINC", checksum (4), length (4), number (4), kind (1), payload
  *     header:  JSON, the same in every format
@@ -12,9 +12,9 @@ import { crc32c } from '../../base/crc32c.js'
 import type { Note } from '../../consensus/contract.js'
 import type { Index, NodeId } from '../../consensus/ids.js'
 
-/** Changes with every change of an encoding in this folder. */
+/** Increase this whenever an encoding in this folder changes. */
 export const FORMAT = 2
-/** That of 0.3.0, which is still read. It lacks the delays of the event loop, and long applies. */
+/** The format of 0.3.0, which is still readable. It lacks event loop delays and long applies. */
 export const FIRST_FORMAT = 1
 export const EXTENSION = '.incident'
 /** Times in blocks are tenths of a millisecond on the node's monotonic clock. */
@@ -29,7 +29,7 @@ export const TAG = {
   persisted: 4,
   read: 5,
   otherInput: 6,
-  /** A digest that the core computed in the step of the input before. It has no time. */
+  /** A digest that the core computed while handling the preceding input. It has no time. */
   digest: 7,
   observation: 8,
 } as const
@@ -41,7 +41,7 @@ export interface Frame {
   readonly payload: Uint8Array
 }
 
-/** Why a recording was written. `saved`: somebody asked for it. */
+/** Why a recording was written. `saved` means that an operator requested it. */
 export type Reason = 'election' | 'stepdown' | 'wait' | 'corrupt' | 'error' | 'saved'
 
 export interface Header {
@@ -76,8 +76,8 @@ export type Observation =
   | ({ readonly type: 'standing' } & Standing)
   | ({ readonly type: 'note' } & Note)
   /**
-   * A slow sync of the log has ended or, at the end of a recording, is still running. `loopMs`: for so
-   * much of it the event loop was delayed.
+   * A slow log sync has ended or, at the end of a recording, is still running. `loopMs` is the part
+   * of it during which the event loop was delayed.
    */
   | {
       readonly type: 'sync'
@@ -85,11 +85,11 @@ export type Observation =
       readonly isOver: boolean
       readonly loopMs?: number
     }
-  /** The event loop was delayed until now. `cpuMs`: what the process has used meanwhile. */
+  /** The event loop was delayed until now. `cpuMs` is the process's CPU time meanwhile. */
   | { readonly type: 'delay'; readonly ms: number; readonly cpuMs?: number }
-  /** An entry took long to apply, until `agoMs` before now. */
+  /** An entry took long to apply. It finished `agoMs` before this record. */
   | { readonly type: 'apply'; readonly index: Index; readonly ms: number; readonly agoMs: number }
-  /** So many requests have ended after a long wait. `ms`: the longest. */
+  /** `count` requests have finished after a long wait, the longest of which was `ms`. */
   | { readonly type: 'waits'; readonly count: number; readonly ms: number }
   | { readonly type: 'connection'; readonly peer: NodeId; readonly isOpen: boolean }
   | { readonly type: 'alarm'; readonly reason: 'corrupt' | 'error' }
@@ -114,11 +114,11 @@ export function sizeOfFrames(frames: readonly Frame[]): number {
   return frames.reduce((sum, { payload }) => sum + FRAME_HEAD_BYTES + payload.length, 0)
 }
 
-/** Returns the intact frames. After damage it searches for the next one. */
+/** Returns the intact frames. After corruption, it searches for the next frame. */
 export function decodeFrames(bytes: Uint8Array): Frame[] {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
   const frames: Frame[] = []
-  // A file full of false beginnings would otherwise be checked once for each.
+  // Bound the checksum work, which a file full of false frame headers would make quadratic.
   let budgetBytes = 4 * bytes.length
   for (let at = 0; at + FRAME_HEAD_BYTES <= bytes.length && budgetBytes > 0; at++) {
     if (view.getUint32(at) !== MAGIC) continue

@@ -1,4 +1,4 @@
-/** What all recordings of one node say about it, on the common clock. */
+/** Merges all recordings of one node into a history on the common clock. */
 import type { NodeId } from '../../consensus/ids.js'
 import { FIRST_FORMAT, type Observation, type Standing } from './format.js'
 import { SLOW_SHARE } from './observer.js'
@@ -15,7 +15,7 @@ import {
 import { gapsIn, includes, joined, lengthOf, overlapOf, type Span, shifted } from './spans.js'
 import { type Observed, type Survey, usualGapMs } from './survey.js'
 
-/** A recording, and what is added to its times. */
+/** A recording, and the offset from its clock to the common clock. */
 export interface Track<M extends { readonly type: string }, C> {
   readonly survey: Survey<M, C>
   readonly offsetMs: number
@@ -26,16 +26,16 @@ type Of<T extends Observation['type']> = Extract<Observation, { type: T }> & { a
 export class History {
   readonly id: NodeId
   readonly name: string
-  /** Where there are records. Empty if the node has no recording. */
+  /** The intervals that have records. Empty if the node has no recording. */
   readonly covered: readonly Span[]
-  /** When the process ran no timer and read no message. */
+  /** The intervals in which the process ran no timer and read no message. */
   readonly stalls: readonly Span[]
-  /** All delays of the event loop, and the series of those that are too short for a stall. */
+  /** All event loop delays, and the bursts of delays that are too short to be stalls. */
   readonly delays: readonly Delay[]
   readonly bursts: readonly Burst[]
   readonly longApplies: readonly Apply[]
   readonly slowSyncs: readonly Sync[]
-  /** When the node was started, if a recording goes back so far. */
+  /** The times at which the node started, if a recording reaches back that far. */
   readonly starts: readonly number[]
   readonly observed: readonly Observed[]
   readonly #heard = new Map<NodeId, Span[]>()
@@ -57,7 +57,7 @@ export class History {
     )
     this.observed = onceEach(tracks)
     const slowMs = SLOW_SHARE * (tracks[0]?.survey.recording.header.electionTimeoutMs ?? 0)
-    // Without recorded delays, the pauses between inputs stand for them.
+    // The first format has no delay records, so use the pauses between inputs instead.
     const pauses = all(({ recording, covered, running }) =>
       recording.header.format === FIRST_FORMAT ? gapsIn(covered, running.spans, 0) : [],
     )
@@ -113,13 +113,13 @@ export class History {
     return last?.seen.type === 'standing' ? last.seen : null
   }
 
-  /** Returns when no message came from the peer. Between two followers of Raft that is usual. */
+  /** Returns the intervals without a message from the peer. These are normal between followers. */
   silencesOf(peer: NodeId): Span[] {
     return gapsIn(this.covered, this.#heard.get(peer) ?? [], this.#gapMs)
   }
 }
 
-/** Two files of a node may overlap. */
+/** Merges the observations without duplicates, since two files of a node may overlap. */
 function onceEach(tracks: readonly Track<{ type: string }, unknown>[]): Observed[] {
   const beginOf = ({ survey, offsetMs }: (typeof tracks)[number]) =>
     (survey.covered[0]?.fromMs ?? 0) + offsetMs

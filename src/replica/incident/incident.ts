@@ -1,4 +1,4 @@
-/** Puts the recordings of a cluster's nodes together: replays them, lines them up and explains them. */
+/** Combines the recordings of a cluster's nodes: replays, aligns and explains them. */
 import type { Index, NodeId } from '../../consensus/ids.js'
 import { BUILD } from './build.js'
 import type { Cause, Cluster } from './causes.js'
@@ -22,11 +22,11 @@ export interface IncidentFile {
 }
 
 export interface OpenOptions {
-  /** Replays recordings of other builds too. Their states show whether that went the same way. */
+  /** Also replay recordings of other builds. Comparing the states shows whether they agree. */
   readonly replaysAll?: boolean
 }
 
-/** No file has anything to show. */
+/** Thrown if no file has any readable record. */
 export class UnreadableError extends Error {}
 
 export type AnyTrack = Track<{ readonly type: string }, unknown>
@@ -34,15 +34,15 @@ export type AnyTrack = Track<{ readonly type: string }, unknown>
 /** Times are those of the first recording's wall clock. */
 export interface Incident extends Cluster, Span {
   readonly tracks: readonly AnyTrack[]
-  /** The worst first. */
+  /** Worst first. */
   readonly episodes: readonly Episode[]
-  /** The fault of each node in each of their occurrences. */
+  /** Each node's fault in each occurrence of the episodes. */
   readonly faults: readonly Cause[]
-  /** For an incident without an episode. */
+  /** The summary to show if there are no episodes. */
   readonly calm: string
   /** What is missing or uncertain, in sentences. */
   readonly caveats: readonly string[]
-  /** Violations of what must hold between nodes, in sentences. */
+  /** Descriptions of safety violations between nodes, or null. */
   readonly twoLeaders: string | null
   readonly twoEntries: string | null
 }

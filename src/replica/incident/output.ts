@@ -1,17 +1,17 @@
 /**
- * Writes what `Reader` of base/varint.ts reads. A recorder writes a dozen numbers for each input,
- * most of them small, so this has a shorter path for them than `Writer`.
+ * A byte writer for the `Reader` of base/varint.ts. It is faster than `Writer` for small numbers,
+ * of which the recorder writes about a dozen per input.
  */
 import { assert } from '../../base/assert.js'
 import { utf8Encode } from '../../base/utf8.js'
 
 const VARINT_BYTES_MAX = 8
-/** Four bytes of a varint. */
+/** The range of a varint's first four bytes. */
 const LOW = 2 ** 28
 
 export class Output {
   #bytes: Uint8Array
-  /** May be set to 0, to begin again in the same memory. */
+  /** Set this to 0 to reuse the buffer. */
   length = 0
 
   constructor(capacity = 4_096) {

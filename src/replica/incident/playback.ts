@@ -1,6 +1,6 @@
 /**
- * Goes through a recording, record by record. In a replay it makes a core from each recorded state,
- * and gives it the inputs that follow.
+ * Steps through a recording, record by record. In a replay, it restores a core from each recorded
+ * state, and feeds it the inputs that follow.
  */
 import { concat, toHex } from '../../base/bytes.js'
 import { Sha256 } from '../../base/sha256.js'
@@ -31,7 +31,7 @@ export type Played<M, C> = { readonly atMs: number } & (
       readonly recorded: Restored<M, C> | null
       readonly isTooLarge: boolean
     }
-  /** Records are missing from here to the next one. `isInvalid`: although their checksum is right. */
+  /** Records are missing here. `isInvalid` means that they are malformed despite their checksum. */
   | { readonly type: 'gap'; readonly isInvalid: boolean }
 )
 
@@ -54,7 +54,7 @@ const OBSERVATIONS: { readonly [T in Observation['type']]: Readonly<Record<strin
   alarm: { reason: 'string' },
 }
 
-/** Returns the SHA-256 of a state as it is recorded. A running core and its replay have the same. */
+/** Returns the SHA-256 of a state's recorded form, which is equal for a core and its replay. */
 export function hashOf(core: Pick<Recordable<never>, 'writeState'>): string {
   const names = new Map<NodeId, number>()
   const e = new Encoder(names)
@@ -71,7 +71,7 @@ export class Playback<M, C> {
   readonly #protocol: Replayable<M, C>
   readonly #replays: boolean
   #decoder: Decoder
-  /** The position of the next block, and the number that it has unless some are missing. */
+  /** The position of the next block, and its expected number. */
   #block: number
   #number: number | null = null
   #at = 0

@@ -1,6 +1,6 @@
 /**
- * Raft in a recording. The core reads only the number and the size of the requests in an entry, so
- * an entry takes a few bytes however many it has.
+ * Records and replays a Raft core. The core reads only the number and size of an entry's requests,
+ * so an entry takes a few bytes however many requests it has.
  */
 import { EMPTY } from '../../base/bytes.js'
 import type { Request } from '../../consensus/contract.js'
@@ -104,7 +104,7 @@ function readMessage(d: Decoder): Message {
   return { type: 'ReadIndexReply', term, id, index: r.varint() }
 }
 
-/** Index and time are written as differences. Time may go back: a hole has none. */
+/** Writes indices and times as deltas. The time can decrease, because a hole has none. */
 function writeEntries(e: Encoder, entries: readonly LogEntry[]): void {
   const { w } = e
   w.varint(entries.length)

@@ -1,4 +1,4 @@
-/** Adds to episodes the requests that waited, joins those with the same cause, and puts the worst first. */
+/** Attributes delayed requests to faults, groups these by cause, and sorts them worst first. */
 import type { Cause, Cluster } from './causes.js'
 import type { History } from './history.js'
 import type { Leadership } from './leader-changes.js'
@@ -9,15 +9,15 @@ import { counted, duration, listed, timeOfDay } from './words.js'
 /** A change of the leader, or a fault without one. */
 export interface Occurrence extends Span {
   readonly cause: Cause
-  /** Who led afterwards. Null: nobody, as far as the recordings go. */
+  /** The leader afterwards, or null if the recordings show none. */
   readonly leadership: Leadership | null
   readonly isLeaderChange: boolean
   readonly text: string
 }
 
-/** The worst occurrence of a cause. Its text also sums up the others. */
+/** The worst occurrence of a cause. Its text also summarizes the other occurrences. */
 export interface Episode extends Occurrence {
-  /** Of all occurrences. */
+  /** The causes of all occurrences. */
   readonly causes: readonly Cause[]
 }
 
@@ -50,14 +50,14 @@ export function ranked(
   })
 }
 
-/** All nodes apply the same entries, and a process that stands still is only delayed for longer. */
+/** Groups long applies across nodes, which run the same entries, and all stalls of one node. */
 function keyOf({ kind, nodes, title, parts }: Cause): string {
   if (parts !== undefined) return title
   if (kind === 'apply') return kind
   return kind === 'stall' ? `${kind} ${nodes[0]?.id}` : title
 }
 
-/** About how long clients were held up (ms). Different states and fatal errors are worse than any wait. */
+/** Estimates how long clients were delayed (ms). Divergence and fatal errors rank highest. */
 function harmOf(c: Cluster, one: Weighed): number {
   if (one.cause.kind === 'state') return Number.MAX_SAFE_INTEGER
   const isFailover = one.isLeaderChange && one.cause.kind !== 'transfer'
@@ -89,16 +89,16 @@ function withWaits(
   return [...all, ...others]
 }
 
-/** Returns the occurrence that took most of a wait, if those that can hold it up took half. */
+/** Returns the occurrence that explains most of a wait, if the candidates cover half of it. */
 function holdingUp(wait: Wait, all: readonly Weighed[]): Weighed | undefined {
-  // At the node that has it, a fault may outlast the election that it has caused.
+  // On the faulty node itself, a fault may outlast the election that it caused.
   const spanOf = ({ fromMs, toMs, cause }: Weighed): Span => ({
     fromMs,
     toMs: cause.nodes[0] === wait.node ? Math.max(toMs, cause.toMs) : toMs,
   })
   const sharedMs = (one: Weighed): number => overlapOf(spanOf(one), wait)
   const during = all.filter((one) => sharedMs(one) > 0)
-  // The others go on without a single follower.
+  // A single faulty follower delays only its own requests.
   const isSingle = new Set(during.map(({ cause }) => cause.nodes[0])).size === 1
   const possible = during.filter(
     ({ cause, isLeaderChange, leadership }) =>

@@ -11,16 +11,16 @@ export interface Recordable<M> {
   writeState(e: Encoder): void
   standing(): Standing
   configuration(): Configuration
-  /** From now on `computed` gets each digest that the core computes. Absent: it computes none. */
+  /** Passes each digest that the core computes to `computed`. Absent if it computes none. */
   watchDigests?(computed: (digest: string) => void): void
-  /** Whether the leader changes because its time is over. That is no incident. */
+  /** True during a scheduled leader rotation, which is not an incident. */
   isRotating?(): boolean
 }
 
 /** A core that was made from a recorded state. */
 export interface Restored<M, C> extends Recordable<M> {
   readonly core: C
-  /** `digests`: those that the core computed in this step, in their order. */
+  /** `digests` are those that the core computed in this step, in order. */
   step(input: Input<M>, digests: readonly string[]): readonly Effect<M, unknown>[]
   /** Returns the first violated invariant of the state in words, or null. */
   check(): string | null
@@ -29,7 +29,7 @@ export interface Restored<M, C> extends Recordable<M> {
 export interface Replayable<M, C> {
   readMessage(d: Decoder): M
   restore(d: Decoder): Restored<M, C>
-  /** Returns numbers that tell a message from most others, the same at its sender and its receiver. */
+  /** Returns numbers that distinguish a message from most others, and are equal at both ends. */
   numbersOf(message: M): readonly number[]
   /** Returns what two nodes must agree on if both apply an entry of this index. */
   contentOf(entry: Entry): string

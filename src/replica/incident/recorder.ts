@@ -1,6 +1,6 @@
 /**
- * Records the inputs of a core, and now and then its state, from which a replay can start. It is
- * the trace of a driver. If it fails, it stops recording and the node goes on.
+ * Records a core's inputs, and periodically its state, from which a replay can start. The driver
+ * calls it as its trace. After an error it stops recording, and the node keeps running.
  */
 import { utf8Encode } from '../../base/utf8.js'
 import type { Effect, Input, Self, Tick } from '../../consensus/contract.js'
@@ -21,9 +21,9 @@ import { Observer, type ObserverSetup } from './observer.js'
 import { Output } from './output.js'
 import { RingBuffer } from './ring-buffer.js'
 
-/** Longer than the time between two files, so that the second has all that came after the first. */
+/** Longer than the minimum interval between two files, so that they leave no gap. */
 const KEEP_MS = 12 * 60_000
-/** A state is recorded after so much time, or when the records since the last fill their share. */
+/** A state is recorded at this interval, or when the records since the last fill a section. */
 const STATE_EVERY_MS = 2 * 60_000
 const SECTIONS = 8
 const BLOCK_BYTES_MAX = 32 * 1024
@@ -33,7 +33,7 @@ export interface RecorderSetup<M> extends ObserverSetup<M> {
   readonly self: Pick<Self, 'id' | 'incarnation'>
   readonly release: string
   readonly clock: { now(): number; wall(): number }
-  /** Called once. */
+  /** Called once, when the recorder stops because of an error. */
   failed(error: unknown): void
 }
 
@@ -45,12 +45,12 @@ export class Recorder<M, R> implements Trace<M, R> {
   readonly #blockBytes: number
   /** Writes the open block. */
   #encoder: Encoder
-  /** The time of the last record, in units. */
+  /** The time of the last record, in tenths of a millisecond. */
   #at = 0
-  /** When the next state is due: at this time, or after so many more bytes. */
+  /** The next state is due at this time, or after this many more bytes. */
   #stateDueMs = Number.NEGATIVE_INFINITY
   #stateDueBytes = 0
-  /** Those of the last tick in this section. */
+  /** The features of the last tick in this section. */
   #features: Tick['features'] | null = null
   #hasFailed = false
 
@@ -106,7 +106,7 @@ export class Recorder<M, R> implements Trace<M, R> {
     this.#observer.waited(ms)
   }
 
-  /** The machine has just applied an entry, which took so long. */
+  /** Called when the state machine has applied an entry, which took `ms`. */
   applied(index: Index, ms: number): void {
     if (!this.#hasFailed) this.#observer.applied(index, ms, this.#setup.clock)
   }
@@ -116,7 +116,7 @@ export class Recorder<M, R> implements Trace<M, R> {
     this.#setup.triggered(reason)
   }
 
-  /** Returns the frames of a file that ends with the present state. Not to be called within a step. */
+  /** Returns the frames of a file that ends with the current state. Call it between steps. */
   capture(): Frame[] {
     const { clock } = this.#setup
     const endMs = clock.now()
@@ -222,7 +222,7 @@ export class Recorder<M, R> implements Trace<M, R> {
     const e = this.#encoder
     this.#ring.add(FRAME.records, e.w.copy())
     this.#stateDueBytes -= e.w.length
-    // A large record has made its memory grow.
+    // Release the buffer if a large record has grown it.
     if (e.w.length > 2 * this.#blockBytes) e.w = new Output(2 * this.#blockBytes)
     this.#openBlock()
   }
@@ -249,7 +249,7 @@ export class Recorder<M, R> implements Trace<M, R> {
     this.#observer.repeat()
   }
 
-  /** Returns only the time if the state would leave too little of the memory to the records. */
+  /** Encodes the time and the state. Omits a state that exceeds a quarter of the buffer. */
   #stateWith(e: Encoder): Uint8Array {
     const timeBytes = e.w.varint(this.#at).length
     this.#setup.core.writeState(e)

@@ -1,4 +1,4 @@
-/** Opens the file of a recording, and says what is missing in it. */
+/** Opens a recording's file, and reports which parts are missing. */
 import { utf8Decode } from '../../base/utf8.js'
 import { decodeFrames, FIRST_FORMAT, FORMAT, FRAME, type Frame, type Header } from './format.js'
 
@@ -6,13 +6,13 @@ export interface Recording {
   /** The name of its file. */
   readonly file: string
   readonly header: Header
-  /** The intact ones, in their order. */
+  /** The intact blocks, in order. */
   readonly blocks: readonly Frame[]
-  /** What is missing, as a sentence without a subject. Null: nothing. */
+  /** What is missing, as a phrase that follows the file name, or null. */
   readonly damage: string | null
 }
 
-/** Returns why the file cannot be read, as a sentence without a subject, if so. */
+/** Returns the recording, or why it is unreadable, as a phrase that follows the file name. */
 export function openRecording(file: string, bytes: Uint8Array): Recording | string {
   if (bytes.length === 0) return 'is empty'
   const frames = decodeFrames(bytes)

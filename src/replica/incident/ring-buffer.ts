@@ -1,6 +1,6 @@
 /**
- * The blocks that a recorder keeps. They are bytes that never change, so the garbage collector has
- * little to visit, and a recording is taken without copying them.
+ * The blocks that a recorder keeps. They are immutable byte arrays, so the garbage collector has
+ * little to trace, and saving a recording copies nothing.
  */
 import type { Frame } from './format.js'
 

@@ -1,10 +1,10 @@
 /**
- * Tells apart three ways in which a node is slow: its event loop, its disk, and an entry that takes
- * long to apply. Each would look like the others if only its duration were known.
+ * Distinguishes three causes of a slow node: its event loop, its disk, and an entry that is slow to
+ * apply. By duration alone, each would look like the others.
  */
 import { joined, lengthOf, overlapOf, type Span } from './spans.js'
 
-/** A time in which the event loop ran no timer. */
+/** An interval in which the event loop ran no timer. */
 export interface Delay extends Span {
   /** The part of it in which the process used a CPU, from 0 to 1. Null: not recorded. */
   readonly cpuShare: number | null
@@ -28,7 +28,7 @@ export function coveredMs<S extends Span>(
   return others.reduce((ms, one) => ms + Math.max(0, overlapOf(one, span)) * weightOf(one), 0)
 }
 
-/** Returns those that take half of their time, and `slowMs` in all. */
+/** Groups delays into bursts that are at least half delay, and total at least `slowMs`. */
 export function burstsOf(delays: readonly Span[], slowMs: number): Burst[] {
   return joined(delays, slowMs).flatMap((span) => {
     const own = delays.filter((one) => overlapOf(one, span) > 0)
@@ -41,17 +41,17 @@ export function burstsOf(delays: readonly Span[], slowMs: number): Burst[] {
   })
 }
 
-/** A delayed event loop does not see the end of a sync, so only the rest is evidence against the disk. */
+/** A delayed event loop notices the end of a sync late, so only the rest is the disk's fault. */
 export function isDiskAtFault(sync: Span, delayedMs: number, slowMs: number): boolean {
   return lengthOf(sync) - delayedMs >= Math.max(slowMs, delayedMs)
 }
 
-/** Any entry takes long if the process is suspended in the middle of it. */
+/** True if an apply was slow, not counting time in which the process was suspended. */
 export function isLongApply(apply: Span, delays: readonly Delay[], slowMs: number): boolean {
   return lengthOf(apply) - coveredMs(apply, delays, ({ cpuShare }) => 1 - (cpuShare ?? 0)) >= slowMs
 }
 
-/** Returns how much of its delays within the span the process computed, or null. */
+/** Returns the fraction of the delays in this span that was CPU time, or null if unknown. */
 export function cpuShareIn(span: Span, delays: readonly Delay[]): number | null {
   const known = delays.filter(({ cpuShare }) => cpuShare !== null)
   const ms = coveredMs(span, known)

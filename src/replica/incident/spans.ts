@@ -9,7 +9,7 @@ export function lengthOf({ fromMs, toMs }: Span): number {
   return toMs - fromMs
 }
 
-/** Negative if they are apart. */
+/** Returns the length of the overlap, which is negative if the spans are disjoint. */
 export function overlapOf(a: Span, b: Span): number {
   return Math.min(a.toMs, b.toMs) - Math.max(a.fromMs, b.fromMs)
 }
@@ -22,7 +22,7 @@ export function shifted({ fromMs, toMs }: Span, ms: number): Span {
   return { fromMs: fromMs + ms, toMs: toMs + ms }
 }
 
-/** Joins those that are at most `gapMs` apart. They may come in any order. */
+/** Merges spans that are at most `gapMs` apart. The input need not be sorted. */
 export function joined(spans: readonly Span[], gapMs = 0): Span[] {
   const all: Span[] = []
   for (const span of [...spans].sort((a, b) => a.fromMs - b.fromMs)) {
@@ -44,7 +44,7 @@ export function gapsIn(within: readonly Span[], spans: readonly Span[], gapMs: n
   })
 }
 
-/** Collects moments into spans. */
+/** Collects timestamps into spans, and starts a new span after each gap. */
 export class Moments {
   readonly spans: { fromMs: number; toMs: number }[] = []
   readonly #gapMs: number

@@ -1,4 +1,4 @@
-/** Goes through a whole recording once, and keeps what is needed to explain it. Times are the node's. */
+/** Reads a recording once, and keeps what is needed to explain it. Times are the node's own. */
 import type { Effect, Entry } from '../../consensus/contract.js'
 import type { Index, NodeId } from '../../consensus/ids.js'
 import { Exchange } from './clocks.js'
@@ -20,12 +20,12 @@ export interface Comparison {
   readonly replayed: string
 }
 
-/** Returns the longest pause between two inputs, or two messages of a peer, that means nothing. */
+/** Returns the longest normal pause between two inputs, or two messages of a peer. */
 export function usualGapMs({ electionTimeoutMs, heartbeatMs }: Header): number {
   return Math.max(electionTimeoutMs / 2, 3 * heartbeatMs)
 }
 
-/** The same for two inputs alone: even an idle node has a tick in each heartbeat interval. */
+/** A tighter bound for inputs alone: even an idle node ticks in each heartbeat interval. */
 function tickGapMs({ heartbeatMs }: Header): number {
   return 1.5 * heartbeatMs
 }
@@ -33,9 +33,9 @@ function tickGapMs({ heartbeatMs }: Header): number {
 export class Survey<M extends { readonly type: string }, C> {
   readonly recording: Recording
   readonly isReplayed: boolean
-  /** Where there are records. */
+  /** The intervals that have records. */
   readonly covered: Span[] = []
-  /** When the core got inputs, and messages of each peer. */
+  /** When the core received any input, and when it received messages from each peer. */
   readonly running: Moments
   readonly heard = new Map<NodeId, Moments>()
   readonly observed: Observed[] = []
@@ -43,11 +43,11 @@ export class Survey<M extends { readonly type: string }, C> {
   readonly exchange = new Exchange()
   /** The first invariant that a state violated. */
   violation: string | null = null
-  /** Where the core threw first, and what. */
+  /** The core's first exception during the replay. */
   thrown: { readonly atMs: number; readonly message: string } | null = null
   hasInvalid = false
   hasTooLargeState = false
-  /** Inputs in all, and those that a core was given again. */
+  /** The number of inputs, and of those that were replayed. */
   inputs = 0
   replayedInputs = 0
   readonly #protocol: Replayable<M, C>

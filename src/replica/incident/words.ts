@@ -5,7 +5,7 @@ export function duration(ms: number): string {
   return ms < 120_000 ? `${(ms / 1_000).toFixed(1)} s` : `${(ms / 60_000).toFixed(1)} min`
 }
 
-/** Returns the time of day in UTC, with so many digits of a second. */
+/** Returns the time of day in UTC, with `digits` decimal places. */
 export function timeOfDay(wallMs: number, digits = 0): string {
   const part = (unitMs: number, of: number, length = 2) =>
     String(((Math.floor(wallMs / unitMs) % of) + of) % of).padStart(length, '0')

@@ -1,8 +1,8 @@
 /**
- * A checkpoint on its way to a member that is far behind: the content of its snapshot, and then that
- * of each file of pages that it lists. The files are sent as they are, so neither side converts or
- * holds the state, and the receiver starts from them as after a restart. Files that the receiver
- * has from an earlier transfer, complete or not, are left out.
+ * Sends and receives a checkpoint for a member that is far behind: first its snapshot file, then
+ * each page file that it lists. The files are sent as they are, so neither side converts or buffers
+ * the state, and the receiver starts from them as after a restart. Files that the receiver kept
+ * from an earlier transfer, even an interrupted one, are skipped.
  */
 import { concat, EMPTY } from '../../base/bytes.js'
 import type { FileError } from '../../wal/file-system.js'
@@ -14,10 +14,10 @@ import type { SkippingSender } from './sink.js'
 
 type Ended = (error: FileError | null) => void
 
-/** Reads a checkpoint from its first byte to its last, with one file of pages open at a time. */
+/** Reads a checkpoint from start to end, with one page file open at a time. */
 export class CheckpointSource {
   readonly bytesTotal: number
-  /** The file of pages that is read, or null while the snapshot is. */
+  /** The page file that is being read, or null while the snapshot file is. */
   file: SnapshotFile | null = null
   readonly #store: SnapshotStore
   readonly #snapshot: SnapshotReader
@@ -64,19 +64,19 @@ export class CheckpointSource {
   }
 }
 
-/** Keeps the complete files of the last interrupted transfer, as the next one probably lists them too. */
+/** Keeps an interrupted transfer's complete files, which the next one probably needs too. */
 export class InterruptedTransfer {
   readonly #pages: PageFiles
   readonly #swept: Ended
   #release: (() => void) | null = null
 
-  /** `swept`: called when files have been deleted. */
+  /** `swept` is called after files have been deleted. */
   constructor(pages: PageFiles, swept: Ended) {
     this.#pages = pages
     this.#swept = swept
   }
 
-  /** Takes over a hold on files. */
+  /** Takes over a hold that protects files from deletion. */
   keep(release: () => void): void {
     this.discard()
     this.#release = release
@@ -94,20 +94,20 @@ export class InterruptedTransfer {
 interface TargetSetup {
   readonly store: SnapshotStore
   readonly interrupted: InterruptedTransfer
-  /** Absent: all files are sent. */
+  /** Absent if the sender cannot skip files. */
   readonly sender: SkippingSender | undefined
 }
 
-/** Stores a checkpoint that arrives. Its snapshot gets its name last. */
+/** Stores an incoming checkpoint. Its snapshot file is renamed into place last. */
 export class CheckpointTarget implements Pick<Receiving, 'write' | 'finish' | 'abort'> {
   readonly #store: SnapshotStore
   readonly #snapshot: Receiving
   readonly #snapshotBytes: number
   readonly #interrupted: InterruptedTransfer
   readonly #sender: SkippingSender | undefined
-  /** The beginning of the snapshot, with the list. */
+  /** The first bytes of the snapshot, which contain the list of page files. */
   #first = EMPTY
-  /** The files that are not complete. Null until the snapshot is. */
+  /** The page files that are still incomplete. Null until the snapshot file is complete. */
   #waiting: SnapshotFile[] | null = null
   #pages: Receiving | null = null
   #release: (() => void) | null = null
@@ -139,7 +139,7 @@ export class CheckpointTarget implements Pick<Receiving, 'write' | 'finish' | 'a
       this.abort()
       return done(UNLIKE_ITS_LIST, null)
     }
-    // It also syncs the folder with the names of the other files.
+    // This also syncs the directory entries of the page files.
     this.#snapshot.finish(expected, (error, file) => {
       this.#hasFailed = error !== null
       if (error === null) this.#release?.()
@@ -156,7 +156,7 @@ export class CheckpointTarget implements Pick<Receiving, 'write' | 'finish' | 'a
     this.#leaveFiles()
   }
 
-  /** After an error nothing is kept, as the disk may be full. */
+  /** Keeps the received files for a retry, except after an error, as the disk may be full. */
   #leaveFiles(): void {
     if (this.#release !== null) this.#interrupted.keep(this.#release)
     this.#release = null
@@ -211,7 +211,7 @@ export class CheckpointTarget implements Pick<Receiving, 'write' | 'finish' | 'a
     })
   }
 
-  /** Reads each file that is here, since its damage may be why this node needs a snapshot. */
+  /** Verifies each local file, since its corruption may be why this node needs a snapshot. */
   #findMissing(files: SnapshotFile[], done: (missing: SnapshotFile[]) => void): void {
     const sender = this.#sender
     if (sender === undefined) return done(files)
@@ -230,7 +230,7 @@ export class CheckpointTarget implements Pick<Receiving, 'write' | 'finish' | 'a
   }
 }
 
-/** As for another content than was announced. */
+/** Has the same code as a digest mismatch, so the node does not stop. */
 const UNLIKE_ITS_LIST: FileError = {
   code: 'DIGEST',
   operation: 'receive',

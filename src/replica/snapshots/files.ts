@@ -1,4 +1,4 @@
-/** A replica's snapshot files: reads and deletes them, gives each one writer, and reports disk errors. */
+/** Reads and deletes a replica's snapshots, allows one writer per file, and reports errors. */
 import { present } from '../../base/assert.js'
 import type { SnapshotMeta } from '../../consensus/contract.js'
 import type { Index } from '../../consensus/ids.js'
@@ -21,7 +21,7 @@ export interface SnapshotFilesSetup extends Surroundings {
   readonly mayHavePages?: boolean
 }
 
-/** Whether an unfinished file was deleted. Nothing refers to it yet, and the core asks for another. */
+/** True if an unfinished file was deleted. That is harmless: the core requests another. */
 export function isDeleted(error: FileError | null): boolean {
   return error?.code === 'ENOENT' && error.operation === 'rename'
 }
@@ -66,7 +66,7 @@ export class SnapshotFiles {
 
   /**
    * `done` receives the verified chunks, which can be iterated once, and the pages of a checkpoint.
-   * Without them the node stops.
+   * If they cannot be read, the node stops.
    */
   read(
     snapshot: SnapshotMeta,
@@ -112,7 +112,7 @@ export class SnapshotFiles {
     )
   }
 
-  /** A damaged snapshot that the log names needs an operator; after a disk error a restart may help. */
+  /** Stops the node. A corrupted snapshot needs an operator; other errors may pass on restart. */
   fail(error: FileError | null): void {
     const isDamaged = error?.code === SNAPSHOT_CORRUPT && error.operation === 'read'
     this.#around.events.failed(isDamaged ? damaged(error.message, false) : fileFailed(error))

@@ -64,8 +64,8 @@ export class IncomingSnapshots {
   }
 
   /**
-   * Lets the second sender of a snapshot wait for the end of the first, which may take minutes. A leader
-   * that is refused at once begins again with each heartbeat.
+   * Rejects a second sender only after a delay, since the first transfer may take minutes. A leader
+   * that is rejected at once would start over with each heartbeat.
    */
   #refuseLater(): SnapshotSink {
     const hold = (done: () => void): void => {
@@ -108,7 +108,7 @@ export class IncomingSnapshots {
       this.#unreceived(error)
       done(null)
     }
-    // Right after there was no space for a snapshot, it would take all that the log needs again.
+    // Wait after the disk was full, or the snapshot would again take the space that the log needs.
     const waitMs = this.#receiveAgainAt - clock.now()
     if (waitMs <= 0) this.#files.store.receive(target.index, opened)
     else clock.after(waitMs, () => this.#files.store.receive(target.index, opened))
@@ -140,9 +140,9 @@ export class IncomingSnapshots {
     }
   }
 
-  /** Without space for a peer's snapshot this node stays behind, but it still votes. */
+  /** Handles a failed receive. With a full disk this node stays behind, but it still votes. */
   #unreceived(error: FileError | null): void {
-    // Another content than was announced is no reason to stop.
+    // A digest mismatch is the sender's fault, and no reason to stop.
     if (error?.code === 'DIGEST') return
     if (isDeleted(error)) return this.#files.logged(error, undefined)
     if (error === null || !DISK_FULL.has(error.code)) return this.#files.fail(error)

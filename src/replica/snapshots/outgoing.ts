@@ -11,18 +11,18 @@ import type { SnapshotFiles } from './files.js'
 
 /** A snapshot on disk, ready to be sent. */
 export interface SnapshotSource {
-  /** Describes what it covers; not interpreted here. */
+  /** The encoded snapshot metadata, which the transport does not interpret. */
   readonly meta: Uint8Array
   readonly bytesTotal: number
-  /** Where the files of pages begin, some of which the receiver may have. Absent: there are none. */
+  /** The offset of the page files, which the receiver may partly have. Absent if none exist. */
   readonly filesAt?: number
-  /** In order. Returns null if the file cannot be read, and may return fewer bytes. */
+  /** Reads sequentially. May return fewer bytes, or null if the file cannot be read. */
   read(offset: number, length: number, done: (bytes: Uint8Array | null) => void): void
   close(): void
 }
 
 export class OutgoingSnapshots {
-  /** The size of the last snapshot that was opened for a peer, with its files of pages. */
+  /** The size of the last snapshot that was opened for a peer, including its page files. */
   lastSentBytes = 0
   readonly #files: SnapshotFiles
 
@@ -57,8 +57,8 @@ export class OutgoingSnapshots {
   }
 
   /**
-   * Opens a snapshot to send parts of it. `done` receives null if it does not exist. This node goes
-   * on if it is damaged, because its own state is in memory.
+   * Opens a snapshot to serve parts of it. `done` receives null if it does not exist. Corruption
+   * does not stop this node, because its own state is in memory.
    */
   openParts(index: Index, done: (file: OpenFile | null) => void): void {
     this.#files.store.openToSend(index, (error, reader) => {

@@ -1,6 +1,6 @@
-/** The parts of a transfer that its receiver has already. Both sides pass over them. */
+/** The byte ranges of a transfer that the receiver already has. Both sides skip them. */
 export class PresentRanges {
-  /** The length of each by its offset. */
+  /** The length of each range, by its offset. */
   readonly #lengths = new Map<number, number>()
 
   add(offset: number, bytes: number): void {

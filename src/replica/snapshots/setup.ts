@@ -15,18 +15,18 @@ export interface SnapshotOwner {
 
 export interface SnapshotLimits {
   /**
-   * How much of a snapshot is written at once, which blocks the event loop for some milliseconds and
-   * takes several turns of it. The time counts as well, since keys that have changed after the last
-   * compaction are visited twice and written once.
+   * Limits one slice of snapshot writing, which blocks the event loop for some milliseconds and
+   * takes several of its turns. Time is limited too, since keys that changed after the last
+   * compaction are visited twice but written once.
    */
   readonly write: { readonly bytes: number; readonly ms: number }
-  /** The same while clients wait for the snapshot. */
+  /** The larger limits that apply while clients wait for the snapshot. */
   readonly awaitedWrite: SnapshotLimits['write']
-  /** Pause before the next snapshot when there was no space. Each attempt fills the disk for a moment. */
+  /** The retry delay after the disk was full, since each attempt briefly fills it again. */
   readonly fullPauseMs: number
   /**
-   * The same for a peer's snapshot, the longest wait of a second sender, and the silence after which
-   * that one replaces the first. It is shorter than the time that a sender waits (`snapshotStallMs`).
+   * The retry delay for a peer's snapshot. Also the longest wait of a second sender, and the
+   * silence after which it replaces the first. Shorter than a sender's timeout (`snapshotStallMs`).
    */
   readonly fullPeerPauseMs: number
 }

@@ -1,6 +1,6 @@
 /**
- * A snapshot that a leader sends whole. A chunk that arrives before the file is open has to wait, and
- * the next one comes after that.
+ * Receives a snapshot that a leader streams. A chunk that arrives before the file is open waits,
+ * and the next chunk is not delivered until then.
  */
 import { concat } from '../../base/bytes.js'
 import type { TargetFile } from '../state-transfer/fetcher.js'
@@ -8,7 +8,7 @@ import type { PresentRanges } from './present-ranges.js'
 
 /** Receives one snapshot. Chunks come in order and were checked. */
 export interface SnapshotSink {
-  /** Why it accepts no chunk, if that is certain from the start. */
+  /** Why the sink rejects every chunk, if that is known from the start. */
   readonly refusal?: string
   /** The bytes are valid until `done` is called, and the next chunk comes after that. */
   chunk(offset: number, bytes: Uint8Array, done: (ok: boolean) => void): void
@@ -24,13 +24,13 @@ export interface SnapshotSink {
   abort(): void
 }
 
-/** The sender of a snapshot, if it can leave out the files that this node has. */
+/** The sender of a snapshot, if it can skip the files that this node has. */
 export interface SkippingSender {
-  /** Has all that was reported to `present`. */
+  /** All ranges that were reported to `present`. */
   readonly ranges: PresentRanges
-  /** Called before the chunk that completes the list of files is done. */
+  /** Reports a range to skip. Called before the chunk that ends the file list is acknowledged. */
   present(offset: number, bytes: number): void
-  /** Called often while files are verified, which may take longer than the sender waits. */
+  /** A keep-alive while local files are verified, which may outlast the sender's timeout. */
   verifying(): void
 }
 
@@ -56,7 +56,7 @@ export class Sink implements SnapshotSink {
   #bytes = 0
   #isOver = false
   #isFinishing = false
-  /** Since when it has waited for the next chunk. Null while this node is busy with the file. */
+  /** When the sink began to wait for the next chunk. Null while it is busy with the file. */
   #idleSince: number | null = null
 
   constructor({ bytesTotal, isCovered, open, received, now, present }: SinkSetup) {
@@ -80,7 +80,7 @@ export class Sink implements SnapshotSink {
     return this.#idleSince === null || this.#now() - this.#idleSince < silentMsMax
   }
 
-  /** Null if it has ended. */
+  /** Null once the transfer has ended. */
   get bytesMissing(): number | null {
     return this.#isOver ? null : this.#bytesTotal - this.#bytes
   }

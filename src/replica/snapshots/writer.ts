@@ -10,9 +10,9 @@ import { isDeleted, type SnapshotFiles } from './files.js'
 import type { SnapshotSetup } from './setup.js'
 
 export class SnapshotWriter {
-  /** This node's last snapshot, if there was no space for it. */
+  /** The last snapshot that failed for lack of disk space, if none has succeeded since. */
   lastUnwritten: { readonly index: Index; readonly at: number } | null = null
-  /** Reports that to the core. */
+  /** Reports that failure to the core, which then retries. */
   #resume: (() => void) | null = null
   readonly #files: SnapshotFiles
   readonly #setup: SnapshotSetup
@@ -27,11 +27,11 @@ export class SnapshotWriter {
   /** How much of this node's own snapshot is complete, in bytes. */
   get bytesWritten(): number {
     if (this.#pages === null) return this.#files.store.bytesWritten
-    // The size of a checkpoint does not follow from that of the last one.
+    // Estimate by fraction, since a checkpoint's size is unrelated to that of the last one.
     return Math.floor(this.#pages.share * (this.#setup.owner.status().snapshotBytesExpected ?? 0))
   }
 
-  /** Whether a snapshot did not fit on the disk, for as long as the core tries it again. */
+  /** True if a snapshot recently did not fit on the disk, and the core is still retrying. */
   get lacksSpace(): boolean {
     const { lastUnwritten } = this
     if (lastUnwritten === null) return false
@@ -56,13 +56,13 @@ export class SnapshotWriter {
       return clock.soon(() => done(null))
     }
     this.#files.beginWriting(snapshot.index)
-    // This node has made progress without that snapshot, and needs the space.
+    // This node has advanced without the interrupted transfer, and needs its disk space.
     this.#files.interrupted.discard()
     const from = clock.now()
     const ended: Done<SnapshotFile> = (error, file) => {
       this.#files.endWriting(snapshot.index)
-      // The node goes on without a snapshot. All members write theirs at the same entry, so a
-      // full disk would otherwise stop them all at once, and again after each start.
+      // Continue without a snapshot. All members write theirs at the same entry, so full disks
+      // would otherwise stop them all at once, and again after each restart.
       if (error !== null && DISK_FULL.has(error.code)) {
         this.#files.logFull(error, 'no snapshot can be written, and the log keeps growing')
         const resume = (): void => done(null)
@@ -121,8 +121,8 @@ export class SnapshotWriter {
   }
 
   /**
-   * Joins chunks in a buffer, which is used again for the next ones. This is no generator, as one that
-   * was never started would not release what was captured.
+   * Joins chunks in a reused buffer. This is not a generator, because one that was never started
+   * would not release the captured state.
    */
   #joined(source: Iterator<Uint8Array>, first?: Uint8Array): Iterable<Uint8Array> {
     const { write, awaitedWrite } = this.#setup.limits

@@ -1,8 +1,7 @@
 /**
- * Divides content into chunks at positions that the content determines: where the rolling hash of
- * the last bytes ends in zeros. An insertion or deletion moves no other boundary, so two snapshots
- * of similar states have nearly all chunks in common. Fixed positions would not achieve this
- * (docs/internals/decisions/0006).
+ * Content-defined chunking: cuts where the rolling hash of the last bytes has enough zero bits. An
+ * insertion or deletion moves no other boundary, so two snapshots of similar states have nearly all
+ * chunks in common. Fixed offsets would not achieve this (docs/internals/decisions/0006).
  */
 import { nextUint32, seededRandom } from '../../base/random.js'
 

@@ -18,12 +18,12 @@ export interface TargetFile {
 }
 
 export interface FetcherPorts {
-  /** Returns a part of this node's own last snapshot, or null. */
+  /** Reads a part from this node's own last snapshot. `done` gets null if it is not there. */
   own(name: PartName, done: (part: Uint8Array | null) => void): void
   openTarget(target: SnapshotMeta, done: (file: TargetFile | null) => void): void
-  /** Requests one part of a snapshot from a peer. The request or its answer may be lost. */
+  /** Requests one part of a snapshot from a peer. The request or its response may be lost. */
   ask(from: NodeId, snapshot: PartName, part: PartName): void
-  /** Requests nothing more from this peer for now. */
+  /** Called when the fetcher stops using this peer as its source. */
   leave(from: NodeId): void
   received(from: NodeId, target: SnapshotMeta): void
   /** Monotonic time (ms). */
@@ -42,7 +42,7 @@ export interface FetcherLimits {
   readonly againMs: number
   /** Longest wait for one part. Like `turnMs`, it excludes the time of this node's own work. */
   readonly sourceTimeoutMs: number
-  /** Total wait after which another source is used, so that a deliberately slow one costs no more. */
+  /** Total wait after which the source is replaced, which bounds the cost of a slow, faulty one. */
   readonly turnMs: number
   /** Time for which received parts are kept for another attempt. */
   readonly keepMs: number
@@ -63,7 +63,7 @@ export type FetchProblem =
 interface SourceAttempt {
   readonly from: NodeId
   readonly failed: (why: FetchProblem) => void
-  /** The outstanding parts, oldest first, each with the value of `waitedMs` when it was requested. */
+  /** The outstanding parts, oldest first, each with `waitedMs` at the time of its request. */
   readonly asked: Map<PartName, number>
   /** Whether a part has arrived since the last check for lost ones. */
   isDelivering: boolean
@@ -83,7 +83,7 @@ interface Transfer {
   busy: boolean
 }
 
-/** Numbers of parts so far. */
+/** Counts parts: fetched from peers, found locally, and rejected as invalid. */
 export interface FetchCounts {
   fetched: number
   ours: number
@@ -128,11 +128,11 @@ export class Fetcher {
     this.#watch(attempt)
   }
 
-  /** Handles an answer; null means that the peer does not have the part. */
+  /** Handles a response. A null `part` means that the peer does not have it. */
   answered(from: NodeId, name: PartName, part: Uint8Array | null): void {
     const { file, plan } = this.#transfer ?? {}
     const attempt = this.#attempt
-    // An answer to an earlier attempt, or a duplicate.
+    // Ignore a duplicate, or a response to an earlier attempt.
     if (attempt?.from !== from || !attempt.asked.has(name) || plan === undefined || file === null)
       return
     this.#countWait()
@@ -168,9 +168,7 @@ export class Fetcher {
     })
   }
 
-  /**
-   * Does what is possible now: writes the next part, reads from the own snapshot, sends requests.
-   */
+  /** Advances the transfer: writes the next part, or looks for one locally, or requests it. */
   #goOn(): void {
     const transfer = this.#transfer
     if (transfer === null || transfer.busy || transfer.file === null) return
@@ -190,7 +188,7 @@ export class Fetcher {
     if (wanted === undefined) return
     this.#busy(transfer, (then) =>
       this.#ports.own(wanted, (part) => {
-        // The own disk is verified like a peer.
+        // Local parts are verified like a peer's.
         if (part !== null && plan.take(wanted, part)) this.counts.ours++
         else this.#ask(transfer, wanted)
         then()
@@ -226,7 +224,7 @@ export class Fetcher {
       if (asked.size > 0 && waitedMs >= turnMs) return this.#giveUp('slow')
       if (waitedMs - oldest >= sourceTimeoutMs) return this.#giveUp('silent')
       const target = this.#transfer?.target
-      // While parts arrive, the others are behind them on the same stream.
+      // Do not resend while parts arrive, since the others are behind them on the same stream.
       if (target !== undefined && !attempt.isDelivering && waitedMs - oldest >= againMs / 2)
         for (const name of asked.keys()) this.#ports.ask(from, target.digest, name)
       attempt.isDelivering = false
@@ -260,7 +258,7 @@ export class Fetcher {
     })
   }
 
-  /** The own disk failed, not a peer. The next attempt begins from the start. */
+  /** Handles a failure of the local disk. The next attempt starts from the beginning. */
   #unwritable(): void {
     this.#drop()
     this.#giveUp('not written')

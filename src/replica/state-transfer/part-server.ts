@@ -20,7 +20,7 @@ export interface PartServerPorts {
   /** Index of the newest snapshot; 0 if there is none. */
   newest(): Index
   open(index: Index, done: (file: OpenFile | null) => void): void
-  /** Runs a task later, so that other work gets its turn between two pieces. */
+  /** Runs a task later, so that other work can run between two reads. */
   soon(task: () => void): void
 }
 
@@ -148,7 +148,7 @@ export class PartServer {
     })
   }
 
-  /** A damaged file is written again under its name, which an open one would never show. */
+  /** Closes a corrupted file, since an open handle would never see its rewritten version. */
   #drop(file: OpenFile): void {
     const others = this.#snapshots.filter(({ held }) => held?.file !== file)
     if (others.length < this.#snapshots.length) file.close()

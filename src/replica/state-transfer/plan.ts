@@ -1,7 +1,7 @@
 /**
- * Keeps which parts of a snapshot are missing, starting from its digest. A received node is
- * replaced by the parts under it, until only chunks are left in the order of the content. Parts
- * that do not follow from the digest are rejected.
+ * Tracks which parts of a snapshot are missing, starting from its digest. A received tree node is
+ * replaced by its children, until only chunks are left, in content order. Parts that the digest
+ * does not cover are rejected.
  */
 import type { Hasher } from '../../base/sha256.js'
 import type { Cutting } from './cutter.js'
@@ -53,9 +53,7 @@ export class Plan {
     return [...new Set(near.map(({ name }) => name))].filter((name) => !this.#held.has(name))
   }
 
-  /**
-   * Takes a received part. Returns false if it does not have this name, or cannot be in this place.
-   */
+  /** Accepts a received part. Returns false if its hash, level or size is wrong. */
   take(name: PartName, part: Uint8Array): boolean {
     if (nameOf(part, this.#newHasher) !== name) return false
     const at = this.#wanted.findLastIndex((wanted) => wanted.name === name)

@@ -41,7 +41,7 @@ export function encodeNode(level: number, parts: readonly PartRef[]): Uint8Array
   return out.finish()
 }
 
-/** Returns null if the bytes are no valid node. */
+/** Returns null if the bytes are not a valid node. */
 export function decodeNode(
   part: Uint8Array,
   { fanOut }: Cutting,

@@ -1,4 +1,4 @@
-/** Makes one trace of the steps that the client and each node have recorded. */
+/** Merges the steps that the client and each node have recorded into one trace. */
 import type { NodeId } from '../../consensus/ids.js'
 import type { RecordedStep } from '../../gen/quorate/v1/incidents.js'
 import { missingOf } from './missing.js'
@@ -17,9 +17,9 @@ export interface Lane extends Record<Part, readonly RecordedStep[]> {
   readonly id: NodeId
   readonly name: string
   unknown: string | null
-  /** When its clock was 0, by its wall clock. */
+  /** The wall clock time at which this lane's clock was 0. */
   originMs: number
-  /** Each reading of its clock, between two of the client's. */
+  /** Readings of this lane's clock, each between two readings of the client's clock. */
   readonly readings: { askedMs: number; nowMs: number; answeredMs: number }[]
 }
 
@@ -70,7 +70,7 @@ export function assemble(recordings: Recordings): CommandTrace {
   return { protocol, error, nodes, ...parts }
 }
 
-/** The readings come first, so that a faulty replica cannot move a clock beyond them. */
+/** Lists the clock readings first, so that a faulty replica cannot shift a clock beyond them. */
 function passagesOf(lanes: readonly Lane[]): Passage[] {
   const passages = lanes.flatMap(({ readings }, i) =>
     readings.flatMap(({ askedMs, nowMs, answeredMs }) => [
@@ -112,7 +112,7 @@ function requestOf(all: readonly Placed[], cluster: Cluster): RequestTrace | nul
   const isKnown = (node: string) => cluster.nodes.some((one) => one.name === node && !one.unknown)
   const arrivals = arrivalsOf(all, cluster)
   const paired = new Set(arrivals.values())
-  // Any other arrival is of a vote for something else at the same index.
+  // Drop other arrivals, which are votes for a different batch at the same index.
   const placed = all.filter(
     (one) => one.kind !== 'arrived' || paired.has(one) || (!isKnown(one.peer) && isHeld(one, all)),
   )
@@ -151,7 +151,7 @@ function arrivalsOf(steps: readonly Placed[], { nodes }: Cluster): Map<Placed, P
     if (step.kind !== 'arrived' && step.kind !== 'received') continue
     const sender = step.kind === 'received' ? CLIENT : step.peer
     const copies = steps.filter((one) => one.node === sender && isCause(one, step, step.node))
-    // Only the client has several copies. A node reports a later one if its role has changed.
+    // Only the client sends several copies. A node reports a later one if its role has changed.
     const latestMs = step.atMs + (nodes.find(({ name }) => name === step.node)?.clockErrorMs ?? 0)
     const isAgain = copies.some((one) => arrivals.has(one))
     const sent =

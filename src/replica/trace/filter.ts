@@ -1,4 +1,4 @@
-/** Picks the steps of some requests from all that a node has recorded. Of equal steps it keeps the first. */
+/** Selects some requests' steps from a node's recorded events, and drops duplicates. */
 import type { Index } from '../../consensus/ids.js'
 import type { RecordedStep, TraceFilter } from '../../gen/quorate/v1/incidents.js'
 import type { Event } from './step-recorder.js'
@@ -9,16 +9,16 @@ export const BLANK_STEP: RecordedStep = {
   ...{ quorum: [], waitedMs: 0, seq: 0 },
 }
 
-/** Keeps its place, so that a long recording can be read in slices. */
+/** Works incrementally, so that a long recording can be filtered in slices. */
 export class StepFilter {
   readonly #filter: TraceFilter
   readonly #steps = new Map<string, RecordedStep>()
-  /** The entries with the requests, here or elsewhere. */
+  /** The indices of the entries with the requests, on this node or on others. */
   readonly #indices: Set<Index>
-  /** Those in this node's log, with their terms. */
+  /** The indices of those entries in this node's log, with their terms. */
   readonly #held = new Map<Index, number>()
   readonly #digests = new Set<string>()
-  /** PBFT commits an index also without its batch. These wait for the batch, by their digests. */
+  /** PBFT can commit an index before it has the batch. Such commits wait here, by digest. */
   readonly #early = new Map<string, Event>()
   /** The peers to which the requests were sent. */
   readonly #addressed = new Set<string | undefined>()
@@ -67,7 +67,7 @@ export class StepFilter {
     if (committed !== undefined) this.#add(committed, index)
   }
 
-  /** A leader sends no new entry to a follower that does not answer. Its other messages show why. */
+  /** A leader sends no entries to a silent follower, so show why its probes were dropped. */
   #dropped(event: Event): void {
     if (this.#addressed.has(event.peer)) return
     for (const index of this.#held.keys()) this.#add(event, index, { message: 'probe' })

@@ -1,4 +1,4 @@
-/** Says how far a request has come at each node that has not applied it, and whom that node waits for. */
+/** Describes how far a request got on each node that has not applied it, and who is awaited. */
 import { listed } from '../incident/words.js'
 import type { Cluster, Placed } from './assemble.js'
 import type { Missing } from './trace.js'
@@ -28,7 +28,7 @@ export function missingOf(steps: readonly Placed[], cluster: Cluster): Missing[]
   })
 }
 
-/** `own`: the steps of one node for the entry that it has appended. */
+/** `own` has one node's steps for the entry that it has appended. */
 function findingOf(appended: Placed, own: readonly Placed[], cluster: Cluster): Finding {
   const entry = `entry ${appended.index}`
   if (own.some(({ kind }) => kind === 'committed'))

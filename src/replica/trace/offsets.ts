@@ -1,12 +1,12 @@
 /**
- * Puts the clocks of a trace on one time line. Each message arrives after it was sent, which bounds
- * the difference of two clocks. The calls that read the trace bound it from both sides, and pass no
+ * Puts the clocks of a trace on one timeline. Each message arrives after it was sent, which bounds
+ * the offset between two clocks. The calls that read the trace bound it from both sides, and use no
  * link between nodes. So a link that is slow in one direction does not look half as slow in both.
  */
 
 const ROUNDING_MS = 1e-6
 
-/** A message between two clocks, which are given by their positions. Each time is on its own clock. */
+/** A message between two clocks, given by their indices. Each time is on its own clock. */
 export interface Passage {
   readonly from: number
   readonly sentMs: number
@@ -21,8 +21,8 @@ export interface Offset {
 }
 
 /**
- * Returns the offset of each clock against the first. `guessesMs` come from the wall clocks, and each
- * is taken if the bounds allow it. A passage that contradicts earlier ones is ignored.
+ * Returns each clock's offset from the first. `guessesMs` come from the wall clocks, and each is
+ * used if the bounds allow it. A message that contradicts earlier ones is ignored.
  */
 export function offsetsOf(guessesMs: readonly number[], passages: readonly Passage[]): Offset[] {
   const n = guessesMs.length

@@ -1,6 +1,6 @@
 /**
- * Records what a node does with all requests while somebody traces one. `filter.ts` picks the steps
- * of that request afterwards, because its client learns its session only on the way.
+ * Records what a node does with all requests while a trace is open. `filter.ts` selects the traced
+ * request's steps afterwards, because its client may not have a session id yet at the start.
  *
  * A replay of the incident recorder cannot give these steps. It shows what a correct core decided,
  * but not when a message left, whether it was dropped, or when the machine applied an entry.
@@ -18,13 +18,13 @@ const NUMBER_BYTES = 8
 /** A step that may concern many requests. */
 export interface Fact extends Partial<Omit<RecordedStep, 'atMs'>> {
   readonly kind: RecordedKind
-  /** Session, seq and entry of each request in it. The entry is 0 if it has none yet. */
+  /** A flat list of each request's session, seq and log index. The index is 0 if unassigned. */
   readonly ids?: readonly number[]
-  /** Raft: it holds for all entries up to this one. */
+  /** Raft: the fact applies to all entries up to this index. */
   readonly through?: Index
   /** Raft: how much of the log the leader knows to be on each voter's disk. */
   readonly matches?: readonly (readonly [NodeId, Index])[]
-  /** PBFT: tells the batches of one index apart. It never leaves the node. */
+  /** PBFT: distinguishes the batches of one index. It never leaves the node. */
   readonly digest?: string
 }
 
@@ -34,7 +34,7 @@ export interface Event {
   /** The other end of a message. */
   readonly peer?: NodeId
   readonly isArrival?: true
-  /** The batch of the WAL that has the fact, or that was synced. */
+  /** The WAL batch that contains the fact, or that was synced. */
   readonly batch?: number
   dropped?: DropReason
 }
@@ -45,7 +45,7 @@ export interface Traceable<M, R> {
   ofMessage(message: M): Fact | null
   ofRecord(record: R): readonly Fact[]
   ofNote(note: Note): Fact | null
-  /** Returns a message as it was sent. Only needed if the host keeps redundant parts from the core. */
+  /** Decodes a message as it was sent. Needed only if the host strips parts before the core. */
   decode?(bytes: Uint8Array): M | null
   /** The role is `view-change` while a replica is in no view. */
   standing(): { readonly role: string; readonly term: number }
@@ -66,7 +66,7 @@ export class StepRecorder<M, R> {
   readonly #now: () => number
   readonly #outgoing = new WeakMap<Uint8Array, { fact: Fact; sent: Map<NodeId, Event> }>()
   #bytesLeft: number
-  /** The time of the core's current step, and the place for its next decision. */
+  /** The time of the core's current step, and where in `events` its next decision goes. */
   #step = { atMs: 0, position: 0 }
 
   constructor(core: Traceable<M, R>, now: () => number, bytesMax: number) {
@@ -109,7 +109,7 @@ export class StepRecorder<M, R> {
     this.#record({ kind: 'waiting', ids: [session, seq, 0], seq: awaitedSeq })
   }
 
-  /** `admitted`: what the core gets of it, or null for nothing. */
+  /** Records an arrival. `admitted` is the part that reaches the core, or null. */
   arrived(peer: NodeId, bytes: Uint8Array, admitted: M | null): void {
     const message = this.#core.decode?.(bytes) ?? admitted
     const fact = message === null ? null : this.#core.ofMessage(message)
@@ -133,7 +133,7 @@ export class StepRecorder<M, R> {
     }
   }
 
-  /** The message may wait for the disk before it is sent. */
+  /** Remembers an outgoing message, which may wait for the disk before it is sent. */
   encoded(message: M, bytes: Uint8Array): void {
     const fact = this.#outgoing.has(bytes) ? null : this.#core.ofMessage(message)
     if (fact !== null) this.#outgoing.set(bytes, { fact, sent: new Map() })
@@ -160,7 +160,7 @@ export class StepRecorder<M, R> {
     this.#record({ kind: 'applied', ids: idsOf([entry]) })
   }
 
-  /** A core emits its records last, although its messages and commits follow from them. */
+  /** Inserts a decision at the start of the step, since a core emits its records last. */
   #decided(fact: Fact, batch: number): void {
     this.#add({ atMs: this.#step.atMs, fact, batch }, this.#step.position++)
   }

@@ -5,9 +5,9 @@ export const CLIENT = '(client)'
 /** An AppendEntries that reports the entry as committed, and does not carry it. */
 export const COMMIT_INDEX = 'commit index'
 
-/** Of one node and one filter. */
+/** Maximum number of steps for one node and one filter. */
 export const STEPS_MAX = 500
-/** Of each list in a filter. */
+/** Maximum length of each list in a filter. */
 export const FILTER_NUMBERS_MAX = 32
 
 export const RECORDED_KINDS = [
@@ -33,12 +33,12 @@ export const ELECTION_EVENTS: ReadonlyMap<string, string> = new Map([
 ])
 
 export interface CommandTrace {
-  /** Null if no node has recorded. */
+  /** Null if no node has recorded anything. */
   readonly protocol: 'raft' | 'pbft' | null
   /** Why the command failed, or null. */
   readonly error: string | null
   readonly nodes: readonly TracedNode[]
-  /** How the client opened its session. Null if it had one. */
+  /** The request that opened the client's session. Null if it already had one. */
   readonly opening: RequestTrace | null
   /** Null if the command was never sent. */
   readonly command: RequestTrace | null
@@ -48,14 +48,14 @@ export interface TracedNode {
   readonly name: string
   /** Why some or all of its steps are unknown, or null. */
   readonly unknown: string | null
-  /** By how much its times may be off, or null if it has none. */
+  /** The maximum error of the node's timestamps, or null if it has none. */
   readonly clockErrorMs: number | null
 }
 
 export interface RequestTrace {
-  /** By time. The first is at 0. */
+  /** Sorted by time. The first step is at 0. */
   readonly steps: readonly Step[]
-  /** The nodes that had not applied it when the trace ended. */
+  /** The nodes that had not applied the request when the trace ended. */
   readonly missing: readonly Missing[]
 }
 
@@ -87,6 +87,6 @@ export interface Missing {
   readonly node: string
   readonly state: 'unknown' | 'absent' | 'unsynced' | 'no-quorum' | 'uncommitted' | 'unapplied'
   readonly text: string
-  /** With `no-quorum`: the voters that it has not heard from. */
+  /** With `no-quorum`: the voters that the node has not heard from. */
   readonly awaited?: readonly string[]
 }

@@ -1,4 +1,4 @@
-/** The words of a trace, which the command line and the dashboard share. */
+/** The wording of a trace, which the command line and the dashboard share. */
 import { listed } from '../incident/words.js'
 import {
   type CommandTrace,
@@ -20,12 +20,12 @@ export function milliseconds(ms: number): string {
   return `${Math.max(0, ms).toFixed(ms < 99.95 ? 1 : 0)} ms`
 }
 
-/** Returns the parts that are worth reading. The opening is one only if a fault has struck it. */
+/** Returns the sections to show. The session's opening is shown only if a fault affected it. */
 export function sectionsOf({ opening, command }: CommandTrace): [title: string, RequestTrace][] {
   const sections: [string, RequestTrace][] = command === null ? [] : [['The command', command]]
   if (opening === null) return sections
   if (command === null) return [['The session did not open, so the command was not sent', opening]]
-  // A node that is cut off asks for pre-votes all the time.
+  // Ignore pre-votes, which a partitioned node requests all the time.
   const isStruck =
     opening.steps.some(
       ({ kind, detail }) => kind === 'election' && detail !== 'became-pre-candidate',
@@ -46,7 +46,7 @@ export function fateOf({ fate, sentMs, arrivedMs }: Delivery): string {
 export interface Context {
   readonly isPbft: boolean
   readonly voters: number
-  /** The steps of any other entry name it. */
+  /** The request's first log index. Steps of any other entry are labelled with their index. */
   readonly firstIndex: number
 }
 
