@@ -1,4 +1,4 @@
-/** Executes requests about users and roles, whose caller has the right to. */
+/** Executes requests about users and roles, after the caller's permission has been checked. */
 import { toHex } from '../../base/bytes.js'
 import { latin1Decode, latin1Encode } from '../../base/latin1.js'
 import type { Features } from '../../consensus/features.js'
@@ -23,14 +23,14 @@ import type { Role } from './records.js'
 import type { AuthRequest } from './requests.js'
 import { BUILT_IN_ROLES, ROOT } from './rights.js'
 
-/** What a member does with the tokens that it keeps in memory. */
+/** Notifies a member of logins and logouts, for the tokens that it keeps in memory. */
 export interface TokenListener {
-  /** A user logged in. The token itself is known to the member that sent the command. */
+  /** A user logged in. Only the member that sent the command knows the token itself. */
   loggedIn(login: {
     readonly user: string
     /** SHA-256 of the token's secret part, in hex. */
     readonly digest: string
-    /** Index of the entry, the other part of the token. */
+    /** The log index of the login, which is the other part of the token. */
     readonly index: number
   }): void
   /** The tokens of a user, or of all users for null, are not valid any more. */
@@ -53,7 +53,7 @@ export function runAuth(store: Store, auth: AuthRequest, context: AuthContext): 
   const { auth: users } = store
   const header = headerOf(store)
   if (context.principal !== null && !isForKeys(auth)) return encodeError(AUTH_ERRORS.keysOnly)
-  // The user that must keep the role `root`, so that somebody can always turn users off.
+  // The user that must keep the role `root`, so that authentication can always be disabled.
   const keeper = context.principal === null ? ROOT : toHex(context.principal)
   switch (auth.type) {
     case 'Status': {
@@ -83,7 +83,7 @@ export function runAuth(store: Store, auth: AuthRequest, context: AuthContext): 
       if (error !== null) return encodeError(error)
       const { name: user, password: digest } = auth.request
       context.tokens?.loggedIn({ user, digest, index: context.index })
-      // The member that made the secret part puts it in front.
+      // The member that generated the token's secret part prepends it.
       return encodeMessage(AuthenticateResponse, { header, token: `.${context.index}` })
     }
     case 'Disable':
@@ -111,7 +111,7 @@ function builtInRoles({ principal, features }: AuthContext): readonly string[] {
   return principal !== null && features?.has('governance') === true ? BUILT_IN_ROLES : []
 }
 
-/** Whether the request makes sense where users are keys. */
+/** True if the request is valid with PBFT, where users are public keys without passwords. */
 function isForKeys(auth: AuthRequest): boolean {
   if (auth.type === 'UserAdd')
     return auth.request.options?.noPassword === true && KEY_HEX.test(auth.request.name)

@@ -1,12 +1,13 @@
 /**
- * Users, roles, and whether users are on, with etcd's rules. Part of the replicated state. Methods
- * that change something return why they did not, or null.
+ * The replicated users, roles and authentication switch, with etcd's rules. Methods that change
+ * something return an error, or null on success.
  *
  * Invariants:
- * 1. The revision grows with each change except `enable`, so equal revisions mean equal rights.
- * 2. While users are on, somebody has the role `root`: the user `root`, or where users are keys,
- *    the user that made the last change. This user is the `keeper` of a change. Only a PBFT cluster
- *    file, or a change that Q replicas have signed, can leave the store without a root.
+ * 1. The revision grows with each change except `enable`, so equal revisions mean equal
+ *    permissions.
+ * 2. While authentication is enabled, some user has the role `root`. That `keeper` is the user
+ *    `root` or, where users are keys, the user that made the last change. Only a PBFT cluster file,
+ *    or a change that Q replicas have signed, can leave the store without a root.
  */
 import { Hasher } from '../hash.js'
 import type { KvError } from '../kv/errors.js'
@@ -25,7 +26,7 @@ import { type Rights, ROOT, rightsOf } from './rights.js'
 export const AUTH_BYTES_MAX = 16 * 1024 * 1024
 /** Counted for each user, role and permission in addition to its texts. */
 const RECORD_BYTES = 64
-/** Maximum number of intervals among the kept rights. Beyond it they are computed again. */
+/** Limit on the key intervals in the permission cache. Above it, the cache is cleared. */
 const RIGHTS_INTERVALS_MAX = 200_000
 const AUTH_SEED = 0x55
 
@@ -35,7 +36,7 @@ export class AuthStore {
   readonly #users = new Map<string, User>()
   readonly #roles = new Map<string, Role>()
   #bytes = 0
-  /** By user, since the last change. */
+  /** Caches each user's effective permissions until the next change. */
   readonly #rights = new Map<string, Rights>()
   #rightsIntervals = 0
   #sum: { readonly a: number; readonly b: number } | null = null
@@ -48,7 +49,7 @@ export class AuthStore {
     return this.#revision
   }
 
-  /** Whether there was never a user or role. Then nothing is written to snapshots and hashes. */
+  /** True if no user or role has ever existed. Snapshots and hashes then omit this store. */
   get untouched(): boolean {
     return this.#revision === 1
   }
@@ -93,7 +94,7 @@ export class AuthStore {
     }
   }
 
-  /** The same in any order, which is much faster. */
+  /** Like `capture`, but unsorted, which is much faster. */
   records(): AuthState {
     const [users, roles] = [[...this.#users.values()], [...this.#roles.values()]]
     return { enabled: this.#enabled, revision: this.#revision, users, roles }
@@ -111,7 +112,7 @@ export class AuthStore {
     this.#forget()
   }
 
-  /** Hash of everything, in two lanes. */
+  /** A hash of all users and roles, as two 32-bit halves. */
   get sum(): { readonly a: number; readonly b: number } {
     if (this.#sum !== null) return this.#sum
     const hasher = new Hasher().begin(AUTH_SEED)
@@ -131,7 +132,7 @@ export class AuthStore {
     return null
   }
 
-  /** Turns users on, with this key in hex as a user that has the role `root`. No limit prevents it. */
+  /** Enables authentication, with this hex key as a root user. The size limit does not apply. */
   installRoot(name: string): void {
     const roles = [...new Set([ROOT, ...(this.#users.get(name)?.roles ?? [])])].sort(compareNames)
     this.#setUser({ name, noPassword: true, passwordHash: '', roles })
@@ -148,7 +149,7 @@ export class AuthStore {
     return roots.map(({ name }) => name)
   }
 
-  /** Returns whether users were on. */
+  /** Returns whether authentication was enabled. */
   disable(): boolean {
     if (!this.#enabled) return false
     this.#enabled = false
@@ -170,7 +171,7 @@ export class AuthStore {
     return this.#changed()
   }
 
-  /** A user without password stays one. */
+  /** A user that was created without a password does not get one. */
   changePassword(name: string, passwordHash: string): KvError | null {
     const user = this.#users.get(name)
     if (user === undefined) return AUTH_ERRORS.userNotFound
@@ -200,7 +201,7 @@ export class AuthStore {
     return this.#changeRole({ name, permissions: [] })
   }
 
-  /** Also takes the role from all users, so that they do not get a later one of the same name. */
+  /** Also revokes the role from all users, so that they do not get a later one of that name. */
   deleteRole(name: string): KvError | null {
     if (this.#enabled && name === ROOT) return AUTH_ERRORS.invalidManagement
     const role = this.#roles.get(name)

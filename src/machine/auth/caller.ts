@@ -1,9 +1,9 @@
 /**
- * The sender of a command. While users are on, a server puts the caller before each command, and
- * every node checks its rights again when it applies the command. A client cannot choose its
- * caller: a server rejects commands that already have one.
+ * The sender of a command. With authentication enabled, a server prefixes each command with its
+ * caller, and every node checks the permissions again when it applies the command. A client cannot
+ * choose its caller: a server rejects commands that already have one.
  *
- * Over PBFT a member is not trusted to name callers. The key that signed a command is its user.
+ * With PBFT, a member is not trusted to name callers. The key that signed a command is its user.
  */
 import { toHex } from '../../base/bytes.js'
 import { utf8Decode } from '../../base/utf8.js'
@@ -13,11 +13,11 @@ import { CommandTag } from '../../gen/quorate/kv/v1/kv.js'
 export interface User {
   readonly type: 'User'
   readonly name: string
-  /** Revision of the users when the server identified it, or of the login if it `mustBeCurrent`. */
+  /** The auth revision when the server identified the user or, with `mustBeCurrent`, at login. */
   readonly revision: number
   /**
-   * Whether it has a JSON Web Token, which each change of users ends. Encoded once the feature
-   * `senders` is enabled.
+   * Set for a JSON Web Token, which every change of users or roles invalidates. Encoded once the
+   * feature `senders` is enabled.
    */
   readonly mustBeCurrent?: true
 }
@@ -27,7 +27,7 @@ export type Caller =
   /** A member's own work, such as automatic compaction. It may do everything. */
   | { readonly type: 'Cluster'; readonly revision: number }
 
-/** Returns the user that a client's key is: its name are the key's hex digits. */
+/** Returns the user for a client's public key. Its name is the key in hex. */
 export function callerOfKey(principal: Uint8Array, revision: number): User {
   return { type: 'User', name: toHex(principal), revision }
 }
@@ -52,14 +52,14 @@ export function encodeCall(caller: Caller, command: Uint8Array): Uint8Array {
   return out.raw(command).finish()
 }
 
-/** The command is a view. */
+/** Splits off the caller. The returned command is a view of `bytes`. */
 export function decodeCall(bytes: Uint8Array): Call {
   if (bytes[0] !== CommandTag.AS) return { caller: null, command: bytes }
   const reader = new Reader(bytes, 1)
   const kind = reader.byte()
   const revision = reader.varint()
   const name = kind === CLUSTER ? '' : utf8Decode(reader.chunk())
-  // The empty command that remains of a malformed one is rejected as unknown.
+  // A malformed call yields an empty command, which is then rejected as unknown.
   if (!reader.ok || kind > CURRENT_USER)
     return { caller: null, command: bytes.subarray(bytes.length) }
   return { caller: callerOf(kind, name, revision), command: bytes.subarray(reader.at) }

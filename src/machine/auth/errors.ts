@@ -27,14 +27,14 @@ export const AUTH_ERRORS = {
   roleNotFound: failed('role name not found'),
   roleNotGranted: failed('role is not granted to the user'),
   permissionNotGranted: failed('permission is not granted to the role'),
-  /** Also the answer to a request without a user. clientv3 logs in on it. */
+  /** Also the error for a request without a user. It makes clientv3 log in. */
   userEmpty: invalid('user name is empty'),
   roleEmpty: invalid('role name is empty'),
   permissionNotGiven: invalid('permission not given'),
   invalidManagement: invalid('invalid auth management'),
   /** The same for an unknown user and for a wrong password. */
   loginFailed: invalid('authentication failed, invalid user ID or password'),
-  /** clientv3 logs in again on it. */
+  /** This error makes clientv3 log in again. */
   oldRevision: invalid('revision of auth store is old'),
   invalidToken: { code: UNAUTHENTICATED, message: 'etcdserver: invalid auth token' },
   denied: { code: PERMISSION_DENIED, message: 'etcdserver: permission denied' },

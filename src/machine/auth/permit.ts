@@ -1,7 +1,6 @@
 /**
- * What each command needs. Servers check it when a request arrives, so that one without rights
- * costs no entry, and every node again when it applies the command, as rights may have changed in
- * between.
+ * The permissions that each command needs. Servers check them when a request arrives, so that a
+ * denied one costs no log entry. Every node checks again on apply, as they may have changed.
  */
 import { latin1Decode } from '../../base/latin1.js'
 import type { PutRequest, RequestOp, TxnRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
@@ -72,7 +71,7 @@ function permitAuth(
   if (isAuthQuery(request) && auth.actsAs(caller, BACKUP_ROLE)) return null
   switch (request.type) {
     case 'Authenticate':
-      // Only a member that has checked the password may log somebody in.
+      // Only a member that has checked the password may log a user in.
       return AUTH_ERRORS.denied
     case 'UserGet':
       return rights.isRoot || request.request.name === caller ? null : AUTH_ERRORS.denied
@@ -97,7 +96,7 @@ class Check {
     this.#rights = rights
   }
 
-  /** Whether it is allowed for a user without the role `root`. */
+  /** True if the command is allowed for this user, who does not have the role `root`. */
   command(command: Command): boolean {
     switch (command.type) {
       case 'Put':
@@ -121,7 +120,7 @@ class Check {
       case 'LeaseGrant':
       case 'Alarm':
         return true
-      // Answered with what is wrong, or decided before.
+      // An invalid command only returns its error. The last two cases are decided by `permit`.
       case 'Refused':
         return true
       case 'Auth':

@@ -1,6 +1,6 @@
 /**
- * Users and roles as they are stored, and their records in a snapshot. None is ever modified, only
- * replaced, so a snapshot keeps references.
+ * Users and roles as they are stored, and their records in a snapshot. They are immutable, so a
+ * snapshot only keeps references.
  */
 import { compareBytes } from '../../base/bytes.js'
 import { latin1Decode, latin1Encode } from '../../base/latin1.js'
@@ -22,19 +22,19 @@ export interface Permission {
   readonly type: Permission_Type
   /** Latin1. */
   readonly key: string
-  /** Latin1. As in etcd's requests: '' for the key alone, one zero byte for all from it on. */
+  /** Latin1. As in etcd: '' for the key alone, and one zero byte for all keys from it on. */
   readonly end: string
 }
 
 export interface Role {
   readonly name: string
-  /** By key, then by end. */
+  /** Sorted by key, then by end. */
   readonly permissions: readonly Permission[]
 }
 
 export interface AuthState {
   readonly enabled: boolean
-  /** 1 at first, and one more with each change except turning users on. */
+  /** Starts at 1, and increases with each change except enabling authentication. */
   readonly revision: number
   readonly users: readonly User[]
   readonly roles: readonly Role[]

@@ -1,4 +1,4 @@
-/** The requests about users and roles: how they are decoded, and checked whatever the state. */
+/** Decodes the requests about users and roles, and validates what does not depend on state. */
 import { latin1Decode } from '../../base/latin1.js'
 import { utf8Encode } from '../../base/utf8.js'
 import {
@@ -39,7 +39,7 @@ export type AuthRequest =
   | { readonly type: 'RoleGrantPermission'; readonly request: AuthRoleGrantPermissionRequest }
   | { readonly type: 'RoleRevokePermission'; readonly request: AuthRoleRevokePermissionRequest }
 
-/** Returns null if the tag is none of users and roles. Throws if a field is incomplete. */
+/** Returns null if the tag is not an auth command. Throws if a field is incomplete. */
 export function decodeAuth(tag: number, message: Uint8Array): AuthRequest | null {
   switch (tag) {
     case CommandTag.AUTH_ENABLE:

@@ -16,9 +16,9 @@ export const BUILT_IN_ROLES: readonly string[] = [BACKUP_ROLE, INCIDENTS_ROLE]
 export type Access = 'read' | 'write'
 
 export interface Rights {
-  /** It has the role `root`, and may do everything. */
+  /** True if the user has the role `root`, and may do everything. */
   readonly isRoot: boolean
-  /** Unions, so that [a, c) is allowed by [a, b) and [b, c). */
+  /** Merged intervals, so that permissions for [a, b) and [b, c) allow [a, c). */
   readonly read: readonly Interval[]
   readonly write: readonly Interval[]
 }

@@ -74,7 +74,7 @@ export function writeMeta(id: number, meta: Meta): Uint8Array {
   return out
 }
 
-/** `bytes` begins with a meta page. Returns a string that says what is wrong, if anything is. */
+/** Parses the meta page at the start of `bytes`. Returns an error message if it is invalid. */
 export function readMeta(bytes: Uint8Array): Meta | string {
   if (bytes.length < PAGE_HEAD_BYTES + META_BYTES) return 'it is too short for a bbolt file'
   const view = new DataView(bytes.buffer, bytes.byteOffset + PAGE_HEAD_BYTES, META_BYTES)

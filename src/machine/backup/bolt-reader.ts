@@ -49,7 +49,7 @@ export class BoltReader {
   readonly #meta: Meta
   readonly #buckets = new Map<string, Uint8Array>()
 
-  /** Throws BackupError if it is no bbolt file, or incomplete. */
+  /** Throws BackupError if the file is not a bbolt file, or is incomplete. */
   constructor(file: BackupFile) {
     this.#file = file
     this.#meta = newestMeta(file)
@@ -79,7 +79,7 @@ export class BoltReader {
     const bucket = this.#buckets.get(name)
     if (bucket === undefined) return
     const root = getNumber(viewOf(bucket), 0)
-    // Root 0: the bucket's only page follows its head.
+    // A root of 0 means an inline bucket, whose only page follows its header.
     const elements =
       root === 0 ? elementsOf(bucket.subarray(BUCKET_HEAD_BYTES), 0) : this.#tree(root)
     let before: Uint8Array = EMPTY

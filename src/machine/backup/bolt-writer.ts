@@ -16,7 +16,7 @@ import {
   writePageHead,
 } from './bolt-format.js'
 
-/** The entries of one bucket. `items` must give the same ones each time. */
+/** The entries of one bucket. `items` must return the same entries each time. */
 export interface Content<T> {
   readonly name: string
   /** Length of the longest key. */
@@ -31,7 +31,7 @@ export interface Content<T> {
 
 /** Maximum size of a blob. */
 export const BLOB_BYTES: number = 32 * 1_024
-/** Items in one step of the measuring. */
+/** The number of items that one step of `measure` handles. */
 const MEASURED_AT_ONCE = 1_024
 const META_PAGES = 2
 const FREELIST = 2
@@ -41,7 +41,7 @@ export interface Bucket {
   readonly name: string
   /** Pages of the whole bucket, once it is measured. */
   readonly pages: number
-  /** Pages of its root, which are its last ones. */
+  /** The number of pages of the bucket's root, which comes last. */
   readonly top: number
   measure(): Generator<null, void>
   /** `from`: the page of the file at which the bucket begins. */
@@ -153,7 +153,7 @@ export class BucketOf<T> implements Bucket {
     yield* blob.pieces()
     for (const pages of this.#levels) {
       const parents: Child[] = []
-      // Spread evenly: bbolt expects no branch with a single child.
+      // Distribute the children evenly, because bbolt expects no branch with a single child.
       for (let i = 0; i < pages; i++) {
         const first = Math.floor((i * children.length) / pages)
         const own = children.slice(first, Math.floor(((i + 1) * children.length) / pages))

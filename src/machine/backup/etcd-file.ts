@@ -51,7 +51,7 @@ export function writeNumber(out: Uint8Array, at: number, value: number): void {
   }
 }
 
-/** Returns null if it is no safe integer. */
+/** Returns null if the number is not a safe integer. */
 export function readNumber(bytes: Uint8Array, at: number): number | null {
   let value = 0
   for (let i = 0; i < 8; i++) value = value * 0x100 + (bytes[at + i] ?? 0)

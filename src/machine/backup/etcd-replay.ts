@@ -3,7 +3,7 @@
  * ten times a second, so after a crash it lacks writes that were acknowledged.
  *
  * Entries that are not known to be committed are executed too. etcd does not sync its commit index,
- * so clients may have received their answers; if not, they had to expect either outcome.
+ * so clients may have received their responses; if not, they had to expect either outcome.
  */
 import { base64Decode } from '@bufbuild/protobuf/wire'
 import { present } from '../../base/assert.js'
@@ -51,7 +51,7 @@ const TAGS: ReadonlyMap<number, CommandTag> = new Map([
   [1204, CommandTag.ROLE_REVOKE_PERMISSION],
 ])
 
-/** The header, the v2 API, reads, checkpoints of leases, logins, and what concerns etcd's members. */
+/** Ignored fields: the header, the v2 API, reads, lease checkpoints, logins and membership. */
 const WITHOUT_EFFECT: ReadonlySet<number> = new Set([
   ...[HEADER, 2, 3, 11, 1012, 1013, 1102, 1106, 1107, 1202],
   ...[1300, 1301, 1302, 9900],
@@ -68,7 +68,7 @@ export function appliedIndexOf(file: BoltReader): number {
   return 0
 }
 
-/** Invalid requests that reach etcd's log, and that every version rejects then. */
+/** Invalid requests that reach etcd's log, and that every version rejects on apply. */
 const REJECTED: readonly KvError[] = [
   KV_ERRORS.leaseTtlTooLarge,
   AUTH_ERRORS.userEmpty,
@@ -86,7 +86,7 @@ export class UnknownOutcome extends BackupError {
 export interface Replay {
   /** The file that the store was read from, with its users. */
   readonly file: Pick<BoltReader, 'entries'>
-  /** Its earlier entries include those for which `concernsAlarms` holds. */
+  /** `log.earlier` must include the entries for which `concernsAlarms` is true. */
   readonly log: Pick<EtcdLog, 'earlier' | 'entries'>
   /** Returns bcrypt's hash. The log of etcd 3.4 has passwords in clear text. */
   hash(password: string): string
@@ -102,7 +102,7 @@ function alarmChangeOf({ request }: EtcdEntry): AlarmRequest | null {
   return alarm === null || isAlarmQuery(alarm) ? null : alarm
 }
 
-/** Clears the alarms at the end, and returns them. Throws BackupError. */
+/** Replays the log, then clears and returns the active alarms. Throws BackupError. */
 export function replay(store: Store, { file, log, hash }: Replay): readonly Alarm[] {
   // The earlier alarms are repeated, since the file of etcd 3.4 can be ahead of its own index:
   // 1. A key is deleted during an alarm. The file gets the index of that entry.
@@ -132,7 +132,7 @@ export function replay(store: Store, { file, log, hash }: Replay): readonly Alar
   return active
 }
 
-/** A running etcd obeys only the type of alarm that was raised last, and none once a type is cleared. */
+/** A running etcd enforces only the last raised alarm type, and none once a type is cleared. */
 function changeAlarms(store: Store, request: AlarmRequest, obeyed: Alarms): void {
   const isActive = () => store.alarms.list(request.alarm).length > 0
   const was = isActive()
@@ -175,7 +175,7 @@ function execute(store: Store, logged: Command, execution: Execution): void {
     return result?.ok === true
   }
   if (run(command, verdict === 'executed' ? null : verdict.doubt) || command.type !== 'Txn') return
-  // Only the member that answers the client executes the ranges of a transaction.
+  // In etcd, only the member that responds to the client executes a transaction's ranges.
   const isWrite = ({ request }: RequestOp) => request?.$case !== 'requestRange'
   const { compare, success, failure } = command.request
   const request = { compare, success: success.filter(isWrite), failure: failure.filter(isWrite) }
@@ -204,7 +204,7 @@ function withHash(command: Command, hash: Replay['hash']): Command {
   return command
 }
 
-/** A client can put any text into the log. What is no base64 is no valid hash either. */
+/** A client can put any text into the log. Invalid base64 is treated as an invalid hash. */
 function decoded(base64: string): string {
   try {
     return latin1Decode(base64Decode(base64))

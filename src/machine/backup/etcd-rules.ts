@@ -1,7 +1,8 @@
 /**
- * Whether etcd has executed a request of its log. The log has rejected requests too, and names
- * neither their outcome nor etcd's patch version. The rules are those of `etcdserver/apply.go`,
- * `etcdserver/apply_auth.go` and `auth/store.go` in etcd 3.4.23, 3.5.16 and 3.5.30.
+ * Decides whether etcd executed a request in its log. The log also has rejected requests, and
+ * records neither their outcome nor etcd's patch version. The rules are those of
+ * `etcdserver/apply.go`, `etcdserver/apply_auth.go` and `auth/store.go` in etcd 3.4.23, 3.5.16 and
+ * 3.5.30.
  */
 import { latin1Decode } from '../../base/latin1.js'
 import type { RequestOp, TxnRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
@@ -18,7 +19,7 @@ export type Verdict = 'executed' | 'rejected' | { readonly doubt: string }
 interface Circumstances {
   /** The user in the request's header. */
   readonly caller: Caller | null
-  /** The alarms that etcd obeys if it has not restarted since they changed. */
+  /** The alarms that etcd enforces if it has not restarted since they changed. */
   readonly obeyed: Alarms
 }
 
@@ -31,7 +32,7 @@ export function verdictOf(
     command.type === 'Txn' ? { ...command, request: shallowTxn(command.request) } : command
   if (obeyed.refusal(shallow) !== null) return 'rejected'
   const isDenied = !isUnchecked(store, command) && permit(store, caller, command) !== null
-  // A new alarm also turns the checks of rights off, until it is cleared or etcd restarts.
+  // A new alarm also disables etcd's permission checks, until it is cleared or etcd restarts.
   if (isDenied && obeyed.size === 0 && isAlwaysDenied(store, shallow, caller)) return 'rejected'
   if (store.alarms.refusal(command) !== null || (isDenied && obeyed.size > 0))
     return { doubt: 'etcd does not always reject it during an alarm' }
@@ -42,7 +43,7 @@ export function verdictOf(
   return 'executed'
 }
 
-/** What all versions check of a transaction: no nested one, and of a put only the key. */
+/** Strips what some versions do not check: nested transactions, and a put's lease and prevKv. */
 function shallowTxn(txn: TxnRequest): TxnRequest {
   const shallow = ({ request }: RequestOp): RequestOp[] => {
     if (request?.$case === 'requestTxn') return []
@@ -52,7 +53,7 @@ function shallowTxn(txn: TxnRequest): TxnRequest {
   return { ...txn, success: txn.success.flatMap(shallow), failure: txn.failure.flatMap(shallow) }
 }
 
-/** etcd checks no rights for some requests once they are in its log. */
+/** True for requests whose permissions etcd does not check once they are in its log. */
 function isUnchecked({ leases }: Store, command: Command): boolean {
   if (command.type === 'LeaseRevoke') return leases.get(command.request.ID)?.keys.size === 0
   return ['Compact', 'Alarm', 'LeaseGrant'].includes(command.type)
@@ -71,13 +72,13 @@ function isAlwaysDenied(store: Store, shallow: Command, caller: Caller | null): 
 }
 
 function isDisputed({ auth }: Store, change: AuthRequest): boolean {
-  // In etcd 3.4 the empty password then logs in, and in 3.5 none does.
+  // An empty password then allows a login in etcd 3.4, but in 3.5 no password does.
   if (change.type === 'UserChangePassword')
     return change.request.password === '' && change.request.hashedPassword === ''
   if (change.type !== 'RoleGrantPermission' || change.request.perm === undefined) return false
   const { name, perm } = change.request
   const [key, end] = [latin1Decode(perm.key), latin1Decode(perm.rangeEnd)]
-  // Of the permissions that begin at one key etcd replaces only the first, and their order is open.
+  // etcd replaces only the first permission that starts at a key, and their order is undefined.
   const rivals = auth.role(name)?.permissions.filter((one) => one.key === key) ?? []
   return key === '' || (rivals.length > 1 && rivals.some((one) => one.end === end))
 }

@@ -1,4 +1,4 @@
-/** Users and roles in a file of etcd: authpb.User and authpb.Role under their names. */
+/** Users and roles in etcd's db file: authpb.User and authpb.Role, keyed by name. */
 import { BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire'
 import { latin1Decode, latin1Encode } from '../../base/latin1.js'
 import { utf8Decode, utf8Encode } from '../../base/utf8.js'
@@ -24,7 +24,7 @@ export function userValue({ name, passwordHash, noPassword, roles }: User): Uint
   const out = new BinaryWriter().uint32(0x0a).bytes(utf8Encode(name))
   if (passwordHash !== '') out.uint32(0x12).bytes(latin1Encode(passwordHash))
   for (const role of roles) out.uint32(0x1a).string(role)
-  // etcd reads the options of every user and requires that there are some.
+  // etcd requires every user to have options.
   return out.uint32(0x22).bytes(UserAddOptions.encode({ noPassword }).finish()).finish()
 }
 
@@ -49,7 +49,7 @@ export function readUsers(file: BoltReader): AuthState {
   if (revision < 1) throw new BackupError('the revision of its users is malformed')
   const users = [...file.entries(BUCKETS.authUsers)].map(({ value }) => readUser(value))
   const roles = [...file.entries(BUCKETS.authRoles)].map(({ value }) => readRole(value))
-  // A store whose revision is 1 counts as one that never had any.
+  // Revision 1 would mark the store as one that never had users or roles.
   if (users.length + roles.length > 0) revision = Math.max(2, revision)
   return { enabled, revision, users, roles }
 }
@@ -73,7 +73,7 @@ function readRole(value: Uint8Array): Role {
   return { name, permissions }
 }
 
-/** Returns the fields by number; all that are known here have a length. */
+/** Returns the length-delimited fields by number. All known fields are of that type. */
 function fieldsOf(
   value: Uint8Array,
   what: string,

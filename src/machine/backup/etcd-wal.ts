@@ -30,9 +30,9 @@ export interface EtcdEntry extends Position {
 export interface EtcdLog {
   /** The member that wrote it, in hex. */
   readonly memberId: string
-  /** Those after the index that was asked for, without a gap. */
+  /** The entries after the requested index, without a gap. */
   readonly entries: readonly EtcdEntry[]
-  /** The wanted ones between `wholeAfter` and those. */
+  /** The entries between `wholeAfter` and the requested index that `isWanted` selects. */
   readonly earlier: readonly EtcdEntry[]
   /** The files have every entry after this index. */
   readonly wholeAfter: number
@@ -47,7 +47,7 @@ export interface WalFiles {
   read(name: string): Uint8Array
 }
 
-/** Reads all files. Throws BackupError if the log is damaged, or lacks entries after this index. */
+/** Reads all files. Throws BackupError if the log is corrupted or has a gap after `after`. */
 export function readEtcdLog(
   files: WalFiles,
   after: number,
@@ -59,7 +59,7 @@ export function readEtcdLog(
   let committed = 0
   const snapshots: Position[] = []
   let kept: EtcdEntry[] = []
-  // A snapshot from the leader replaces the log. After a crash etcd may go on without it, so it
+  // A snapshot from the leader replaces the log. After a crash etcd may continue without it, so it
   // counts only once an entry follows it, or at the end.
   const installSnapshotBefore = (index: number): void => {
     const snapshot = snapshots.at(-1)
@@ -85,7 +85,7 @@ export function readEtcdLog(
       // A new leader's entry replaces the one at its index and all later ones.
       while ((kept.at(-1)?.index ?? -1) >= index) kept.pop()
       last = { term, index }
-      // A view would keep its whole file in memory.
+      // Copy the bytes, because a view would keep the whole file in memory.
       if (index > after || isWanted(entry))
         kept.push({ ...last, request: new Uint8Array(request), change: new Uint8Array(change) })
     }
@@ -130,7 +130,7 @@ function* recordsOf({ names, read }: WalFiles): Generator<WalRecord> {
 
 interface Place {
   readonly name: string
-  /** The checksum that the file before ends with, or null for the oldest. */
+  /** The last checksum of the previous file, or null for the oldest file. */
   readonly sumBefore: number | null
   readonly isLast: boolean
 }
@@ -167,7 +167,7 @@ function* recordsIn(
   return sum
 }
 
-/** The checksum does not cover the type of a record. */
+/** Sanity-checks a record's type, which the checksum does not cover. */
 function isPlausible({ type, fields }: WalRecord, place: number): boolean {
   if (place < 2) return type === (place === 0 ? RECORD.crc : RECORD.metadata)
   if (type === RECORD.entry) return fields.number(3) > 0n
@@ -210,9 +210,9 @@ function frameEnd(view: DataView, at: number): number | null {
 }
 
 /**
- * Whether only reserved space follows, or a torn write, of which etcd has acknowledged nothing. A
- * power loss can also leave whole records behind an empty sector. So does a sector that the disk has
- * lost later, and then they were acknowledged: that counts as damage.
+ * True if only preallocated space follows, or a torn write, of which etcd has acknowledged nothing.
+ * A power loss can also leave whole records after an empty sector. But so does a sector that the
+ * disk lost later, and then they were acknowledged, so that counts as corruption.
  */
 function isEnd(
   file: Uint8Array,

@@ -1,4 +1,4 @@
-/** Writes a frozen store as a file of etcd. */
+/** Writes a frozen store as an etcd db file. */
 import { latin1Encode } from '../../base/latin1.js'
 import { varintLength, writeVarint } from '../../base/varint.js'
 import type { FrozenLease, FrozenStore } from '../kv/frozen.js'
@@ -23,7 +23,7 @@ import { AUTH_KEYS, nameKey, roleValue, userValue } from './etcd-users.js'
 
 /** The cluster, and the position in its log. */
 export interface Origin {
-  /** Id of the cluster; a restored one gets another. */
+  /** The cluster's id. A cluster that is restored from the file gets a different one. */
   readonly clusterId: string
   readonly appliedIndex: number
   readonly term: number

@@ -1,6 +1,6 @@
 /**
- * Reads a store from a file of etcd. Versions that were compacted and are still in the file are
- * left out. Leases get their whole time to live again, as in etcd.
+ * Reads a store from an etcd db file. Compacted versions that are still in the file are left out.
+ * Leases get their full TTL again, as in etcd.
  */
 import { equalBytes } from '../../base/bytes.js'
 import { latin1Decode } from '../../base/latin1.js'
@@ -33,13 +33,11 @@ export interface ImportOptions {
    * twice.
    */
   readonly bumpRevision?: number
-  /**
-   * Compacts everything before that, so that a watch which continues from there has to start again.
-   */
+  /** Compacts all history, so that a watch that resumes at an old revision has to start again. */
   readonly markCompacted?: boolean
-  /** Restores users and roles too, which are on if they were. */
+  /** Also restores users and roles, and whether authentication is enabled. */
   readonly users?: boolean
-  /** The time of leases begins with the first entry instead of at 0. */
+  /** Starts the leases' TTLs at the first log entry instead of at time 0. */
   readonly leasesRest?: boolean
   /** Applies what has happened since the file was written. */
   readonly later?: (store: Store) => void
@@ -80,7 +78,7 @@ export function hasUsers(file: BoltReader): boolean {
   return file.entries(BUCKETS.authUsers).next().done !== true
 }
 
-/** Returns the id of the Quorate cluster that wrote the file, or null for a file of etcd. */
+/** Returns the id of the Quorate cluster that wrote the file, or null if etcd wrote it. */
 export function originOf(file: BoltReader): string | null {
   for (const { key, value } of file.entries(OWN_BUCKET))
     if (latin1Decode(key) === CLUSTER_ID) return latin1Decode(value)
@@ -91,16 +89,16 @@ const COLLECTED_AT_ONCE = 100_000
 
 /** What is known only after a first pass over the file, by key (latin1). */
 interface Survey {
-  /** Keys that were last changed before the compact revision, and were there at it. */
+  /** Keys that were last changed before the compact revision, and still existed at it. */
   readonly bases: ReadonlyMap<string, Revision>
-  /** Keys whose newest version names a lease that does not exist. For etcd they have none. */
+  /** Keys whose newest version names a missing lease. etcd treats them as having no lease. */
   readonly orphans: ReadonlyMap<string, Revision>
 }
 
 interface Change {
   readonly at: Revision
   readonly deleted: boolean
-  /** Latin1. Empty if the change only counts up the revision, as `etcdutl --bump-revision` writes it. */
+  /** Latin1. Empty for the marker that `etcdutl --bump-revision` writes. */
   readonly key: string
   readonly kv: KeyValue
 }

@@ -17,11 +17,10 @@ const ORDINAL_DIGITS = 11
 const ORDINAL_MIN = 2 ** 44
 
 /**
- * Returns the content of a snapshot at `index`. Session numbers continue from one that is derived
- * from the state:
+ * Returns the content of a snapshot at `index`. Session ids start from a hash of the state, or:
  * 1. A client of the old cluster has session 5.
  * 2. The restored cluster opens its own session 5 for another client.
- * 3. The first client repeats a request at the same endpoints, and gets the other client's answer.
+ * 3. The first client retries a request at the same endpoints, and gets the other client's result.
  */
 export function machineSnapshot(
   store: Store,
@@ -32,7 +31,7 @@ export function machineSnapshot(
   return withoutSessions(place, new SnapshotView(store, () => {}, features))
 }
 
-/** The same for an embedder's machine, whose time goes on. The old replicas' votes do not count. */
+/** The same for a custom state machine. Its time continues, but the old votes are dropped. */
 export function ownSnapshot(
   { clusterId, place, chunks }: MachineBackup,
   index: Index,

@@ -1,5 +1,5 @@
 /**
- * The backup of an embedder's state machine: a line that names the format, a line of JSON, and a
+ * The backup of a custom state machine: a line that names the format, a line of JSON, and a
  * snapshot of the replicated machine. In a file, their SHA-256 follows.
  */
 import { equalBytes } from '../../base/bytes.js'
@@ -20,7 +20,7 @@ const READ_BYTES = 1024 * 1024
 
 export interface MachineBackup {
   readonly clusterId: string
-  /** With the version that the cluster had reached. */
+  /** The machine's name, and the version that the cluster had reached. */
   readonly machine: MachineIdentity
   readonly place: SnapshotPosition
   /** As the state machine's `snapshot` returned them. */

@@ -1,6 +1,6 @@
 /**
- * A store that is restored from a checkpoint with unreadable pages. The log is applied to it as usual,
- * and it keeps track of the keys that may then differ from what clients saw.
+ * A store that is restored from a checkpoint with unreadable pages. It applies the log as usual,
+ * and tracks the keys that may then differ from what clients saw.
  */
 import { present } from '../../base/assert.js'
 import { equalBytes } from '../../base/bytes.js'
@@ -22,24 +22,24 @@ import type { ApplyContext } from '../state-machine.js'
 import type { ExportedStore } from './export.js'
 import { type PageSource, SalvagedPages } from './salvaged-pages.js'
 
-/** Stands for a lost value, so that its key keeps its place in revisions, comparisons and leases. */
+/** A placeholder for a lost value, so that its key still counts for revisions and leases. */
 const LOST_VALUE = latin1Encode('\0lost value 5c1f0e7a92d84b63\0')
 
 export interface Losses {
-  /** Number of keys with their values. */
+  /** The number of keys whose values were recovered. */
   readonly savedKeys: number
   /** Runs of neighbouring keys whose values are lost. Keys are latin1. */
   readonly lost: readonly { first: string; last: string; count: number }[]
-  /** Ranges in which keys may be missing, outdated, or back after their deletion. */
+  /** Ranges in which keys may be missing, outdated, or resurrected after their deletion. */
   readonly uncertain: readonly Interval[]
 }
 
 export class SalvagedStore extends KvMachine {
   unreadablePages = 0
-  /** The versions of the store that was made last. */
+  /** The version index of the most recently created store. */
   readonly #made: { versions?: PagedVersions }
   readonly #uncertain: Interval[] = []
-  /** A command may have had another outcome than it had, and revisions may differ since. */
+  /** True once a replayed command may have had a different outcome than it originally had. */
   #mayDiffer = false
 
   constructor() {
@@ -83,7 +83,7 @@ export class SalvagedStore extends KvMachine {
     return { savedKeys, lost, uncertain: union(this.#uncertain) }
   }
 
-  /** Returns the keys that have their values, as a store that is compacted at its revision. */
+  /** Returns the keys with recovered values, as a store that is compacted at its revision. */
   saved(): ExportedStore {
     const frozen = this.freeze()
     const all = present(this.#made.versions)
@@ -98,7 +98,7 @@ export class SalvagedStore extends KvMachine {
     return { compactRevision, users, versions, gather, leases }
   }
 
-  /** Passes on all chunks but those of the pages, whose versions it adds by itself. */
+  /** Passes on all chunks except those of the pages, whose versions it restores directly. */
   *#withoutPages(chunks: Iterable<Uint8Array>, source: PageSource): Generator<Uint8Array> {
     let pages: SalvagedPages | undefined
     for (const chunk of chunks) {
@@ -110,11 +110,11 @@ export class SalvagedStore extends KvMachine {
     for (const version of found.versions(LOST_VALUE)) this.#made.versions?.restore(version)
     this.unreadablePages = found.unreadablePages
     for (const range of found.unknown) this.#uncertain.push(range)
-    // Whether a deletion or the end of a lease makes a revision depends on these keys.
+    // Whether a deletion or a lease expiry creates a revision depends on the unknown keys.
     this.#mayDiffer = found.unknown.length > 0
   }
 
-  /** What a transaction writes is uncertain if it may take the other branch than it once took. */
+  /** Marks a transaction's writes as uncertain if it may now take the other branch. */
   #judge(request: TxnRequest): void {
     const all = withNested(request)
     const compares = all.flatMap((txn) => txn.compare)
@@ -154,7 +154,7 @@ function withNested(txn: TxnRequest): TxnRequest[] {
   return [txn, ...nested.flatMap(withNested)]
 }
 
-/** Whether a missing key or revision can make it fail, and its whole transaction with it. */
+/** True if a missing key or revision can make the operation, and its transaction, fail. */
 function mayFail({ $case, value }: Operation): boolean {
   if ($case === 'requestPut') return value.ignoreValue || value.ignoreLease
   return $case === 'requestRange' && value.revision > 0

@@ -1,6 +1,6 @@
 /**
- * Finds the newest version of each key in the readable pages of a checkpoint. Every version is in two
- * trees. The one by change has all of it. The one by key has no value, but tells which one is lost.
+ * Finds the newest version of each key in the readable pages of a checkpoint. Every version is in
+ * two trees. The revision tree has its value. The key tree does not, but shows which are lost.
  */
 import { concat } from '../../base/bytes.js'
 import { latin1Decode } from '../../base/latin1.js'
@@ -20,7 +20,7 @@ type Found = Position & Generation & Pick<Version, 'key'>
 
 export class SalvagedPages {
   unreadablePages = 0
-  /** Ranges that may have had more keys, or newer versions. Known once `versions` has ended. */
+  /** Ranges that may have had more keys, or newer versions. Set once `versions` has finished. */
   unknown: Interval[] = []
   readonly #source: PageSource
   readonly #files: readonly KeptFile[]
@@ -67,8 +67,8 @@ export class SalvagedPages {
   }
 
   /**
-   * Notes the versions in the tree by key, and returns the leaves of the tree by change in their
-   * order. A leaf's cells show its tree, so that no inner page is needed.
+   * Notes the versions in the key tree, and returns the leaves of the revision tree in order. A
+   * leaf's cells show which tree it belongs to, so no inner page is needed.
    */
   #survey(note: (found: Found) => void): { leaves: number[]; positions: Positions } {
     const leaves: (Position & { readonly part: number; readonly id: number })[] = []
@@ -128,12 +128,12 @@ export class SalvagedPages {
     if (open !== null) yield open
   }
 
-  /** Yields the ranges of the unreadable pages below one of the tree by key. */
+  /** Yields the key ranges of the unreadable pages below this page of the key tree. */
   *#holes(id: number, low: string, high: string): Generator<Interval> {
     const page = this.#read(id)
     if (page === null) return yield { low, high }
     for (let slot = 0; page.level > 0 && slot < page.count; slot++) {
-      // The versions of one key may be in two neighbours.
+      // The versions of one key may span two neighbouring pages.
       const end = slot + 1 < page.count ? `${page.keyOf(slot + 1)}\0` : high
       yield* this.#holes(page.childOf(slot), slot === 0 ? low : page.keyOf(slot), end)
     }
@@ -150,7 +150,7 @@ export class SalvagedPages {
   }
 }
 
-/** A set of positions. It is divided, since one Set holds only some million members. */
+/** A set of positions. It is sharded, since one Set holds only a few million members. */
 class Positions {
   size = 0
   readonly #sets = new Map<number, Set<number>>()

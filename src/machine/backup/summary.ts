@@ -1,6 +1,6 @@
 /**
- * Summarizes a file of etcd as `etcdutl snapshot status` does. It reads every entry, so it detects
- * damage.
+ * Summarizes an etcd db file as `etcdutl snapshot status` does. It reads every entry, so it detects
+ * corruption.
  */
 import { crc32c } from '../../base/crc32c.js'
 import { latin1Decode, latin1Encode } from '../../base/latin1.js'

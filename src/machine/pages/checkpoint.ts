@@ -1,6 +1,6 @@
 /**
- * The pages as of one moment, written while they go on changing. A page that is to be written is
- * copied before its first change.
+ * Writes a consistent image of the pages while they keep changing (copy-on-write): a page that has
+ * not been written yet is copied before its first change.
  */
 import { assert, present } from '../../base/assert.js'
 import { crc32c } from '../../base/crc32c.js'
@@ -12,13 +12,13 @@ import { HEAD_BYTES, type Place, type Places } from './places.js'
 import { Rows } from './rows.js'
 import type { Slabs } from './slabs.js'
 
-/** In the table: the number of a page's file plus 1, its offset, length and checksum. */
+/** The fields of a page table row: file number plus 1, offset, length and checksum. */
 const FIELDS = 4
 
 interface Setup {
   readonly slabs: Slabs
   readonly places: Places
-  /** The number of ids, and of checkpoints with this one. */
+  /** The number of page ids, and the number of checkpoints including this one. */
   readonly pages: number
   readonly checkpoints: number
   readonly kept: readonly KeptFile[]
@@ -54,7 +54,7 @@ export class Checkpoint implements PageWrite {
     return this.#next / this.#pages
   }
 
-  /** The page is about to change or to be freed, for the first time since this has begun. */
+  /** Called before a page is first changed or freed after the checkpoint began. */
   preserve(page: Page): void {
     if (this.#isOver || page.id < this.#next) return
     const { places, slabs } = this.#setup
@@ -63,7 +63,7 @@ export class Checkpoint implements PageWrite {
     else slabs.add(copyRowOf(page.id), page.size).fill(page.level, page.slots, page.cells)
   }
 
-  /** Yields the table in chunks that begin with `kind`, once the content has ended. */
+  /** Yields the page table in chunks that begin with `kind`. Call it after `content` has ended. */
   *table(kind: number): Generator<Uint8Array> {
     assert(this.#next === this.#pages, 'the table is written before its pages')
     const out = new Writer(this.#limits.snapshotChunkBytes + 1024)
@@ -108,7 +108,7 @@ export class Checkpoint implements PageWrite {
     yield out.subarray(0, filled)
   }
 
-  /** Returns the page as it was at the beginning. Null if there was none, or a kept file has it. */
+  /** Returns the page as of the checkpoint. Null if it did not exist, or a kept file has it. */
   #toWrite(id: number): Page | null {
     const { slabs, places, checkpoints } = this.#setup
     const old = slabs.pageAt(copyRowOf(id))

@@ -1,11 +1,11 @@
 /**
- * What pages need of a disk. A checkpoint writes the pages that have changed into one new file, and
- * a table of where each page is. No file is ever changed, so a crash cannot harm an earlier
+ * The disk interface of the page store. A checkpoint writes the changed pages into one new file,
+ * and a table of where each page is. No file is ever modified, so a crash cannot harm an earlier
  * checkpoint. The host writes, reads and deletes the files.
  */
 
 export interface PageFile {
-  /** The entry after which it was written. */
+  /** The log index of the checkpoint that wrote the file. */
   readonly index: number
   readonly digest: string
   readonly bytes: number
@@ -13,7 +13,7 @@ export interface PageFile {
 
 /** The pages of a checkpoint that is being written. */
 export interface PageWrite {
-  /** Earlier files that it still needs. In its table the new file comes after them. */
+  /** Earlier files that the checkpoint still needs. Its table numbers the new file after them. */
   readonly kept: readonly PageFile[]
   /** The content of the new file. Each chunk is valid until the next one is pulled. */
   content: Iterator<Uint8Array>
@@ -28,15 +28,15 @@ export interface StoredPages {
   readonly files: readonly PageFile[]
   /** Returns null after an error. The bytes are valid until the next call. */
   readNow(file: PageFile, at: number, length: number): Uint8Array | null
-  /** One at a time. Never calls back after an error. The bytes are valid until the next call. */
+  /** One read at a time. No callback follows an error. The bytes are valid until the next call. */
   read(file: PageFile, at: number, length: number, done: (bytes: Uint8Array) => void): void
-  /** The page at this offset is not what was written. */
+  /** Reports that the page at this offset is corrupted. */
   damaged(file: PageFile, at: number): void
-  /** Nothing more is read. */
+  /** Called when no more pages will be read. */
   close(): void
 }
 
-/** Thrown by every use of a store after one of its pages could not be read. The host knows why. */
+/** Thrown by every use of a store after a page read failed. The host reports the cause. */
 export class PageError extends Error {
   override readonly name = 'PageError'
 
@@ -45,7 +45,7 @@ export class PageError extends Error {
   }
 }
 
-/** Returns a task in the background that ends without an error of its own if a page cannot be read. */
+/** Wraps a background task so that it ends silently if a page cannot be read. */
 export function unlessUnreadable(task: () => void): () => void {
   return () => {
     try {
@@ -56,37 +56,37 @@ export function unlessUnreadable(task: () => void): () => void {
   }
 }
 
-/** A file, as its pages know it. */
+/** A page file, with the bookkeeping that decides whether to keep it. */
 export interface KeptFile {
-  /** Above 0, and that of no other file of the store since its start. */
+  /** A positive id that is unique among the store's files since startup. */
   readonly serial: number
-  /** Null while it is written, and for good if that has failed. */
+  /** Null while the file is being written, and permanently if that failed. */
   file: PageFile | null
   /** Bytes of its pages that have not changed since. */
   liveBytes: number
-  /** Its place in the table of the newest checkpoint, or -1 if that writes its pages again. */
+  /** Its number in the newest checkpoint's table, or -1 if that checkpoint rewrites its pages. */
   number: number
 }
 
-/** Changed pages may take this share of the others on disk. */
+/** The maximum ratio of dead bytes to live bytes on disk. */
 const DEAD_SHARE_MAX = 1 / 2
 const DEFRAGMENTED_SHARE_MAX = 1 / 16
-/** A file with this share of all pages is not joined with others, unless it is small. */
+/** Files with this share of all pages are not merged with others, unless they are small. */
 const JOINED_SHARE_MAX = 1 / 64
 
 interface Choice {
-  /** About as much is written in any case. */
+  /** The approximate number of bytes that the checkpoint has to write anyway. */
   readonly changedBytes: number
   readonly isDefragmenting?: boolean
   /** Files below this size are small. */
   readonly fileBytes: number
-  /** The oldest file is written again if it has no more live bytes. */
+  /** The oldest file is rewritten if its live bytes do not exceed this. */
   readonly renewedBytes: number
 }
 
 /**
- * Returns the files that a checkpoint keeps, oldest first. The pages of the others are written
- * again. So the files are few, mostly alive, and none is trusted for ever.
+ * Returns the files that a checkpoint keeps, oldest first. The pages of the others are rewritten.
+ * So there are few files, they are mostly live, and every file is eventually rewritten.
  */
 export function filesToKeep(files: readonly KeptFile[], choice: Choice): KeptFile[] {
   const bytesOf = ({ file }: KeptFile): number => file?.bytes ?? 0
@@ -105,7 +105,7 @@ export function filesToKeep(files: readonly KeptFile[], choice: Choice): KeptFil
     written += one.liveBytes
   }
   const joinedBytesMax = Math.max(choice.fileBytes, JOINED_SHARE_MAX * live)
-  // As in a binary counter: a page is written again only into a file of twice the size.
+  // Merge as in a binary counter: a page is rewritten only into a file of twice the size.
   for (const one of [...kept].sort((a, b) => a.liveBytes - b.liveBytes)) {
     if (one.liveBytes > written || one.liveBytes >= joinedBytesMax) break
     kept.delete(one)

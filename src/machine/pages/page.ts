@@ -1,8 +1,8 @@
 /**
- * A page of a B+ tree: cells in the order of their keys. A slot of four bytes for each cell grows
- * from the front, and the cells grow from the end, without gaps (docs/internals/wal-format.md).
+ * A slotted page of a B+ tree. A four-byte slot for each cell grows from the front, in key order,
+ * and the cells grow from the end, without gaps (docs/internals/wal-format.md).
  *
- * A cell is ordered by its key's bytes, then by revision, place in the revision and part.
+ * Cells are ordered by their key's bytes, then by revision, sub-revision and part.
  */
 import type { Span } from '../../base/bytes.js'
 import { latin1Decode } from '../../base/latin1.js'
@@ -15,17 +15,17 @@ const PART = 18
 export const CELL_HEAD_BYTES = 20
 export const SLOT_BYTES = 4
 
-/** The value of a cell in an inner page: a child's id, and how many of its cells count. */
+/** The size of an inner cell's value: a child's id, and the total weight below it (tree.ts). */
 export const CHILD_BYTES = 8
 
 const PROBE_BYTES = 256
 
-/** What is searched or inserted: the beginning of a cell. */
+/** A search key, encoded like the beginning of a cell. */
 export class Probe {
   bytes: Uint8Array = new Uint8Array(PROBE_BYTES)
   view: DataView = new DataView(this.bytes.buffer)
 
-  /** The key, as part of this probe. */
+  /** The key, as a view into this probe. */
   get key(): Span {
     return { bytes: this.bytes, from: CELL_HEAD_BYTES, to: this.length }
   }
@@ -34,7 +34,7 @@ export class Probe {
     return CELL_HEAD_BYTES + this.view.getUint32(0)
   }
 
-  /** Sets the key, which is latin1 if it is text. The position is set after it. */
+  /** Sets the key, which is latin1 if it is a string. Call `at` afterwards. */
   of(key: Span | string): this {
     const length = typeof key === 'string' ? key.length : key.to - key.from
     if (CELL_HEAD_BYTES + length > this.bytes.length) {
@@ -57,7 +57,7 @@ export class Probe {
 }
 
 export interface Memory {
-  /** Of its slab, or 0. */
+  /** The number of the slab, or 0 for memory outside the slabs. */
   readonly number: number
   readonly bytes: Uint8Array
   readonly view: DataView
@@ -70,7 +70,7 @@ export function memoryOf(size: number): Memory {
 
 const NO_MEMORY = memoryOf(0)
 
-/** The fields of a page's row. Rows are kept in parts. */
+/** The fields of a page's metadata row. Rows are allocated in arrays of 2^PART_BITS. */
 const SLAB = 0
 const BASE = 1
 const SIZE = 2
@@ -83,7 +83,7 @@ export const PART_BITS = 8
 
 const startOf = (row: number): number => ROW_FIELDS * (row & ((1 << PART_BITS) - 1))
 
-/** Each page has a row, and its copy for a checkpoint the next one. */
+/** Each page has a metadata row, and the next row is for its copy during a checkpoint. */
 export const rowOf = (id: number): number => 2 * id
 export const copyRowOf = (id: number): number => 2 * id + 1
 
@@ -99,8 +99,8 @@ export function loosePage(size: number): Page {
 }
 
 /**
- * A short-lived way to a page's row and memory. There may be several to one page. If one of them is
- * moved, the others become invalid.
+ * A short-lived handle to a page's metadata row and memory. A page may have several handles. Moving
+ * the page through one of them invalidates the others.
  */
 export class Page {
   readonly row: number
@@ -166,7 +166,7 @@ export class Page {
     return { bytes: this.bytes, from: to - this.cellBytes, to }
   }
 
-  /** Gives it other memory, without the content. */
+  /** Points the page at other memory, without copying its content. */
   place({ number, bytes, view }: Memory, base: number, size: number): void {
     this.bytes = bytes
     this.view = view
@@ -194,7 +194,9 @@ export class Page {
     copy(this.bytes, this.base + this.size - this.cellBytes, cells)
   }
 
-  /** A slot has twice the distance of its cell from the end, plus 1 if the cell counts. */
+  /**
+   * A slot holds twice its cell's distance from the page's end, plus the cell's weight (0 or 1).
+   */
   cellAt(slot: number): number {
     return this.base + this.size - (this.view.getInt32(this.base + SLOT_BYTES * slot) >> 1)
   }
@@ -236,7 +238,7 @@ export class Page {
     return this.view.getUint16(this.cellAt(slot) + PART)
   }
 
-  /** Returns the beginning of a cell, as a probe has it. */
+  /** Returns a cell's header and key, in the same form as a probe. */
   headOf(slot: number): Span {
     return { bytes: this.bytes, from: this.cellAt(slot), to: this.valueAt(slot) }
   }
@@ -263,13 +265,13 @@ export class Page {
     return order(this.view, at, probe.view, shared)
   }
 
-  /** Returns the first cell at or after the probe. In an inner page, the child that would have it. */
+  /** Returns the first slot at or after the probe, or in an inner page the child to descend to. */
   search(probe: Probe): number {
     const inner = this.level > 0 ? 1 : 0
     let low = inner
     let high = this.count
     const { view } = this
-    // Keys have long beginnings in common. What both ends share with the probe is not compared.
+    // Keys have long common prefixes, so skip the bytes that both bounds share with the probe.
     let sharedBelow = 0
     let sharedAbove = 0
     while (low < high) {
@@ -287,7 +289,7 @@ export class Page {
     return low - inner
   }
 
-  /** Inserts a cell that does not count. It must fit. Returns where its value is to be written. */
+  /** Inserts a cell of weight 0, which must fit. Returns the offset at which to write its value. */
   insert(slot: number, head: Span, valueBytes: number): number {
     const at = this.#open(slot, head.to - head.from + valueBytes, 0)
     copy(this.bytes, at, head)
@@ -340,7 +342,7 @@ export class Page {
   }
 }
 
-/** Returns how many bytes the keys of a cell and a probe begin with in common: at least `known`. */
+/** Returns the length of the common key prefix of a cell and a probe, at least `known`. */
 function sharedBytes(view: DataView, at: number, probe: DataView, known: number): number {
   const end = CELL_HEAD_BYTES + Math.min(view.getInt32(at), probe.getInt32(0))
   let i = CELL_HEAD_BYTES + known

@@ -1,6 +1,6 @@
 /**
- * The pages of a store by their ids: in memory, on disk, or both. After a start a page is read when
- * it is first needed, and the others are read in the background. None leaves the memory again.
+ * A store's pages by id: in memory, on disk, or both. After a restart, a page is read when it is
+ * first needed, and the rest are read in the background. Pages are never evicted.
  */
 import { assert, present } from '../../base/assert.js'
 import type { Steps } from '../../base/steps.js'
@@ -19,13 +19,13 @@ export interface PageLimits {
   readonly snapshotChunkKeys: number
 }
 
-/** So many pages are read at once in the background. */
+/** The size of one background read, in pages. */
 const READ_AHEAD_PAGES = 32
-/** So many pages that need no read are passed in one turn. */
+/** The background reader yields after skipping this many pages that are already loaded. */
 const PASSED_MAX = 1_024
 /** Rows of a checkpoint's table that are read in one step. */
 const STEP_ROWS = 256
-/** Share of the written bytes that renews the oldest file, so that its decay cannot go unnoticed. */
+/** The share of written bytes spent on rewriting the oldest file, so that bit rot is noticed. */
 const RENEWED_SHARE = 1 / 8
 
 export class Pages {
@@ -39,7 +39,7 @@ export class Pages {
   /** Oldest first. */
   #files: KeptFile[]
   readonly #stored: StoredPages | null
-  /** A page could not be read, so a tree may be half changed. */
+  /** Set after a page could not be read, which may have left a tree half changed. */
   #isBroken = false
   #copy = loosePage(0)
   #checkpoints = 0
@@ -64,7 +64,7 @@ export class Pages {
     return this.#slabs.shrinks
   }
 
-  /** The memory of the pages, also of those that are still to be read. */
+  /** The memory of the pages, including those that are not loaded yet. */
   get memoryBytes(): number {
     const pages = this.#ids - this.#freeIds.length
     return Math.max(this.#slabs.pageBytes, pages * this.limits.pageBytes)
@@ -75,7 +75,7 @@ export class Pages {
     this.#slabs.keptBytes = bytes
   }
 
-  /** Gives some free memory back. Every `Page` becomes invalid if that changes `shrinks`. */
+  /** Releases some free memory. Every `Page` handle becomes invalid if that changes `shrinks`. */
   shrink(): void {
     this.#slabs.shrink()
   }
@@ -110,13 +110,13 @@ export class Pages {
     this.#freeIds.push(page.id)
   }
 
-  /** Gives a changed page the usual size, or more if so many bytes need it. */
+  /** Gives a changed page the standard size, or more if `usedBytes` needs it. */
   resize(page: Page, usedBytes: number): void {
     const size = Math.max(this.limits.pageBytes, usedBytes)
     if (size !== page.size) this.#slabs.move(page, size)
   }
 
-  /** Returns a copy that is no part of a tree, and valid until the next one is made. */
+  /** Returns a scratch copy outside any tree, which is valid until the next call. */
   copyOf(page: Page): Page {
     if (this.#copy.size < page.size) this.#copy = loosePage(page.size)
     this.#copy.fill(page.level, page.slots, page.cells)
@@ -124,8 +124,8 @@ export class Pages {
   }
 
   /**
-   * Begins a checkpoint, after the one before has ended. `unreadable`: the digests of files whose
-   * pages have to be written again.
+   * Starts a checkpoint. The previous one must have ended. `unreadable` has the digests of files
+   * whose pages must be rewritten.
    */
   checkpoint(unreadable: ReadonlySet<string>): Checkpoint {
     if (this.#isBroken) throw new PageError()
@@ -158,14 +158,14 @@ export class Pages {
     }
   }
 
-  /** Reads the pages that nobody has needed yet, file by file, and then closes the files. */
+  /** Loads the remaining pages in the background, file by file, and then closes the files. */
   readAhead(): void {
     const stored = present(this.#stored)
     const runs = this.#runs()
     const next = (): void => {
       const { done, value: places } = runs.next()
       if (done === true) return stored.close()
-      // Any read lets other work run.
+      // Issue a dummy read to yield to other work.
       if (places.length === 0) return stored.read(present(stored.files[0]), 0, 1, next)
       const { file, at: from } = present(places[0])
       const last = present(places.at(-1))
@@ -180,7 +180,7 @@ export class Pages {
     next()
   }
 
-  /** Yields the places of unread pages that are close to each other in one file, or none to pause. */
+  /** Yields runs of unread pages that are adjacent in one file, or an empty run to pause. */
   *#runs(): Generator<Place[], undefined> {
     const spanBytes = READ_AHEAD_PAGES * this.limits.pageBytes
     let run: Place[] = []
@@ -202,7 +202,7 @@ export class Pages {
     if (run.length > 0) yield run
   }
 
-  /** Returns the place of a page that is still to be read, or null. */
+  /** Returns the location of a page that is not loaded yet, or null. */
   #unread(id: number): Place | null {
     return this.#isBroken || this.#slabs.pageAt(rowOf(id)) !== null ? null : this.#places.of(id)
   }

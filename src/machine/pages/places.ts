@@ -1,11 +1,11 @@
-/** Where each page is on disk, unless it has changed since. */
+/** Tracks where each unchanged page is on disk. */
 import { present } from '../../base/assert.js'
 import type { Reader } from '../../base/varint.js'
 import { demand } from '../state-machine.js'
 import type { KeptFile } from './files.js'
 import { Rows } from './rows.js'
 
-/** A page on disk: its level, its number of cells, the slots, and the cells. */
+/** The header of a page on disk: its level and cell count. The slots and cells follow. */
 export const HEAD_BYTES = 5
 
 export interface Place {
@@ -16,7 +16,7 @@ export interface Place {
   readonly checksum: number
 }
 
-/** The fields of a row. `NEXT` is the id of the next page in the same file at the start, or 0. */
+/** The fields of a row. `NEXT` links the pages of one file as read at startup; 0 ends the list. */
 const FILE = 0
 const AT = 1
 const BYTES = 2
@@ -28,7 +28,7 @@ export class Places {
   readonly #rows = new Rows(FIELDS)
   /** The files that have pages, by their serial numbers. */
   readonly #files = new Map<number, KeptFile>()
-  /** By the number of a file at the start, the ids of its first and last page. */
+  /** The ids of the first and last page of each file that was read at startup, by file number. */
   readonly #ends = new Map<number, { readonly first: number; last: number }>()
 
   of(id: number): Place | null {
@@ -59,7 +59,7 @@ export class Places {
     this.#rows.set(id, FILE, 0)
   }
 
-  /** Reads a row of a checkpoint's table. Returns false if no page has the id. Throws SnapshotError. */
+  /** Reads a row of a checkpoint's table. Returns false for an unused id. Throws SnapshotError. */
   read(reader: Reader, id: number, files: readonly KeptFile[]): boolean {
     const number = reader.varint() - 1
     if (number < 0) return false

@@ -1,4 +1,4 @@
-/** A table of numbers outside the JavaScript heap, whose memory is taken in small parts. */
+/** A table of numbers outside the JavaScript heap, allocated in small blocks. */
 
 const PART_BITS = 10
 const PART_ROWS = 1 << PART_BITS
@@ -14,7 +14,7 @@ export class Rows {
   /** Returns 0 unless it was set. */
   get(row: number, field: number): number {
     const part = this.#parts[row >> PART_BITS]
-    // `floor` gives a small integer where it can, which an object holds without a box.
+    // `floor` returns a small integer where possible, which V8 stores without boxing.
     return Math.floor(part?.[this.#fields * (row % PART_ROWS) + field] ?? 0)
   }
 

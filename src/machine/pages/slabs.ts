@@ -1,13 +1,13 @@
 /**
- * The memory of pages: slabs outside the JavaScript heap, each with frames of the same size. A page
- * that is larger, because of a very long key, has a slab of its own.
+ * Allocates page memory in slabs outside the JavaScript heap, each with frames of the same size. A
+ * page that is larger, because of a very long key, has a slab of its own.
  *
- * All but the first slabs are so large that the C library maps each by itself. A frame then takes no
- * memory before its first use, and a dropped slab returns to the system. Smaller ones would stay in
- * the library's heap.
+ * All but the first slabs are so large that the C library maps each separately. A frame then takes
+ * no memory before its first use, and a dropped slab returns to the system. Smaller slabs would
+ * stay in the library's heap.
  *
- * What is known of each page is outside the heap too, in a row of numbers. With an object for each of
- * half a million pages, the collector would stop the event loop for tens of milliseconds.
+ * Each page's metadata is outside the heap too, in a row of numbers. With an object for each of
+ * half a million pages, the garbage collector would pause for tens of milliseconds.
  */
 import { present } from '../../base/assert.js'
 import { type Memory, memoryOf, PART_BITS, Page, ROW_FIELDS, rowOf, slabIn } from './page.js'
@@ -15,14 +15,14 @@ import { type Memory, memoryOf, PART_BITS, Page, ROW_FIELDS, rowOf, slabIn } fro
 interface Slab extends Memory {
   /** For each frame that was ever used, the row of its page, or -1. Empty for a larger page. */
   readonly rows: number[]
-  /** Those of them that have no page now. */
+  /** The frames that were used before and are free now. */
   readonly free: number[]
 }
 
 const FRAMES_MIN = 4
 /** Up to this share of the largest slab, each new one doubles the memory. */
 const SMALL_SHARE = 1 / 8
-/** Free frames stay while they are fewer than these shares of all, or of the largest slab. */
+/** Free frames are kept while they are below these shares of all frames, or of a full slab. */
 const FREE_SHARE = 1 / 8
 const FREE_SLAB_SHARE = 1 / 16
 /** Pages that one call of `shrink` moves. */
@@ -31,27 +31,27 @@ const MOVED_MAX = 64
 export class Slabs {
   /** How often `shrink` has moved pages. */
   shrinks = 0
-  /** So much free memory is not given back. */
+  /** This much free memory is never released. */
   keptBytes = 0
   /** The memory of all pages, without their copies for a checkpoint. */
   pageBytes = 0
   readonly #frameBytes: number
   readonly #framesMax: number
-  /** The rows, in parts that are made when they are first needed. */
+  /** The pages' metadata rows, in arrays that are allocated on first use. */
   readonly #parts: (Int32Array | null)[] = []
-  /** 0 stands for no slab. */
+  /** The slabs by number. Number 0 means no slab. */
   readonly #byNumber: (Slab | null)[] = [null]
   readonly #freeNumbers: number[] = []
   /** Slabs with free frames. */
   readonly #spare: Slab[] = []
   /** The slab that has frames which were never used. */
   #fresh: Slab | null = null
-  /** The slab whose pages are being moved out. The numbers of frames leave it out. */
+  /** The slab that is being evacuated. The frame counts exclude it. */
   #leaving: Slab | null = null
   #frames = 0
   #freeFrames = 0
 
-  /** `framesMax`: of one slab. */
+  /** `framesMax` is the number of frames in the largest slab. */
   constructor(frameBytes: number, framesMax: number) {
     this.#frameBytes = frameBytes
     this.#framesMax = framesMax
@@ -95,7 +95,7 @@ export class Slabs {
     page.release()
   }
 
-  /** Moves some pages out of a needless slab, and drops it after the last. Every `Page` becomes invalid. */
+  /** Evacuates part of a surplus slab, and drops it when empty. Invalidates every `Page`. */
   shrink(): void {
     const slab = this.#leaving ?? this.#needless()
     if (slab === null) return
@@ -113,7 +113,7 @@ export class Slabs {
 
   /**
    * Returns the emptiest slab whose pages fit into the free frames of the others, or are very few.
-   * So shrinking needs next to no further memory.
+   * Shrinking thus needs almost no extra memory.
    */
   #needless(): Slab | null {
     const surplus = this.#freeFrames - this.keptBytes / this.#frameBytes

@@ -1,12 +1,12 @@
 /**
- * A B+ tree in pages. A cell of a leaf may count, and an inner page knows for each child how many
- * cells below it do. So the cells between two keys are counted without visiting them.
+ * A counted B+ tree. Each leaf cell has a weight of 0 or 1, and an inner page stores the total
+ * weight below each child. So the cells between two keys are counted without visiting them.
  *
  * Invariants:
  * 1. The key of a cell in an inner page is at most that of every cell below it, and greater than
  *    those below the cell before. So two neighbours are joined by appending one to the other.
- * 2. A page is only removed by joining it to its left neighbour, which keeps 1.
- * 3. Except for the root, a leaf has a cell, and an inner page two.
+ * 2. A page is only removed by joining it to its left neighbour, which preserves invariant 1.
+ * 3. Except for the root, a leaf has at least one cell, and an inner page at least two.
  */
 import { assert, present } from '../../base/assert.js'
 import type { Span } from '../../base/bytes.js'
@@ -22,7 +22,7 @@ const NOWHERE = loosePage(0)
 export interface Tree {
   readonly pages: Pages
   root: number
-  /** Number of cells that count. */
+  /** The total weight of all cells. */
   weight: number
   /** Bytes of the cells in its leaves, with their slots. */
   bytes: number
@@ -34,24 +34,24 @@ export function newTree(pages: Pages, fill: number): Tree {
   return { pages, root: pages.add(0).id, weight: 0, bytes: 0, fill }
 }
 
-/** A place in a tree. It is valid until another cursor changes the tree, or its pages shrink. */
+/** A position in a tree, valid until another cursor changes the tree or its pages shrink. */
 export class Cursor {
   /** After `seek` the slot may be the one after the leaf's last cell. */
   leaf: Page = NOWHERE
   slot = 0
   readonly #tree: Tree
-  /** The inner pages on the way to the leaf, and the child taken in each. The root is first. */
+  /** The inner pages from the root to the leaf, and the child taken in each. */
   readonly #path: Page[] = []
   readonly #slots: number[] = []
   #depth = 0
-  /** If the way is that of `seekEnd`, how often the pages had shrunk by then. Otherwise -1. */
+  /** The value of `pages.shrinks` at the last `seekEnd`, or -1 if the path has changed since. */
   #atEndAfter = -1
 
   constructor(tree: Tree) {
     this.#tree = tree
   }
 
-  /** Goes to where the probe is, or would be inserted. */
+  /** Moves to the probe's cell, or to where it would be inserted. */
   seek(probe: Probe): this {
     let page = this.#root()
     while (page.level > 0) page = this.#descend(page, page.search(probe))
@@ -60,14 +60,14 @@ export class Cursor {
     return this
   }
 
-  /** The same, faster if the probe belongs behind the last cell. For the tree's only writer. */
+  /** Like `seek`, but faster if the probe sorts last. Only for the tree's sole writer. */
   seekFromEnd(probe: Probe): this {
     const { leaf } = this.#atEndAfter === this.#tree.pages.shrinks ? this : this.seekEnd()
     this.slot = leaf.count
     return this.slot > 0 && leaf.compare(this.slot - 1, probe) < 0 ? this : this.seek(probe)
   }
 
-  /** Goes behind the last cell. */
+  /** Moves past the last cell. */
   seekEnd(): this {
     let page = this.#root()
     while (page.level > 0) page = this.#descend(page, page.count - 1)
@@ -77,7 +77,7 @@ export class Cursor {
     return this
   }
 
-  /** Goes to the counting cell with so many others before it, or behind the last cell. */
+  /** Moves to the weighted cell with this rank, or past the last cell. */
   seekRank(rank: number): this {
     if (rank >= this.#tree.weight) return this.seekEnd()
     let left = rank
@@ -93,14 +93,14 @@ export class Cursor {
     }
   }
 
-  /** Number of counting cells before this place. */
+  /** The total weight of the cells before this position. */
   get rank(): number {
     let rank = this.leaf.weightBefore(this.slot)
     for (let i = 0; i < this.#depth; i++) rank += this.#pageAt(i).weightBefore(this.#slotAt(i))
     return rank
   }
 
-  /** Goes to the first cell at or after this place. Returns false if there is none. */
+  /** Moves to the first cell at or after this position. Returns false if there is none. */
   here(): boolean {
     while (this.slot >= this.leaf.count) {
       if (!this.#toNeighbour(1)) return false
@@ -123,12 +123,12 @@ export class Cursor {
     return true
   }
 
-  /** Whether the probe is here, right after `seek`. */
+  /** True if the cursor is at the probe's cell. Call it right after `seek`. */
   isAt(probe: Probe): boolean {
     return this.slot < this.leaf.count && this.leaf.compare(this.slot, probe) === 0
   }
 
-  /** Makes the cell count (1), or not any more (-1). */
+  /** Changes the cell's weight by 1 or -1. */
   addWeight(by: number): void {
     const tree = this.#tree
     tree.pages.change(this.leaf).addWeight(this.slot, by)
@@ -143,8 +143,8 @@ export class Cursor {
   }
 
   /**
-   * Inserts a cell that does not count where `seek` has found the probe's place, and stays at it.
-   * Returns the offset of its value in the leaf.
+   * Inserts a cell of weight 0 at the position that `seek` found, and stays on it. Returns the
+   * offset of its value in the leaf.
    */
   insert(probe: Probe, valueBytes: number): number {
     const { pages } = this.#tree
@@ -161,7 +161,7 @@ export class Cursor {
     return this.leaf.insert(this.slot, head, valueBytes)
   }
 
-  /** Removes so many cells of the leaf, from this one backwards. The cursor has to seek again. */
+  /** Removes `count` cells of the leaf, from this one backwards. Seek again afterwards. */
   remove(count = 1): void {
     const tree = this.#tree
     const { pages } = tree
@@ -184,8 +184,8 @@ export class Cursor {
   }
 
   /**
-   * Fills the second leaf before this one from the leaf between. Cells that are inserted in order
-   * throughout a tree would otherwise leave its pages half empty. The cursor has to seek again.
+   * Moves cells from the previous leaf into the one before it. Inserting cells in order throughout
+   * a tree would otherwise leave its pages half empty. Seek again afterwards.
    */
   packBehind(): void {
     const slot = this.#depth === 0 ? 0 : this.#slotAt(this.#depth - 1) - 1
@@ -213,7 +213,7 @@ export class Cursor {
     this.#link(parent, slot, right.headOf(0), right)
   }
 
-  /** Lets go of its pages, which keep their slabs from being freed. */
+  /** Drops the cursor's page references, which would keep their slabs from being freed. */
   reset(): void {
     this.leaf = NOWHERE
     this.#path.length = 0
@@ -240,7 +240,7 @@ export class Cursor {
     return depth === this.#depth ? this.slot : present(this.#slots[depth])
   }
 
-  /** Returns how far down the way can still turn to this side, or -1 at the edge of the tree. */
+  /** Returns the deepest level at which the path has a sibling on this side, or -1. */
   #turnTo(side: 1 | -1): number {
     let depth = this.#depth - 1
     while (depth >= 0 && this.#slotAt(depth) === (side < 0 ? 0 : this.#pageAt(depth).count - 1))
@@ -261,15 +261,15 @@ export class Cursor {
     return true
   }
 
-  /** A page with too few cells for two grows instead. Only very long keys cause that. */
+  /** A page with too few cells to split grows instead. Only very long keys cause that. */
   #isFull({ usedBytes, count, level }: Page, bytes: number): boolean {
     if (usedBytes + bytes <= this.#tree.pages.limits.pageBytes) return false
     return count >= 2 * cellsMin(level)
   }
 
   /**
-   * Splits the page at this depth. If its parent is full it splits that one instead, and above the
-   * root it adds a new one. `inserted`: the beginning of the cell that needs the space.
+   * Splits the page at this depth. If its parent is full, splits the parent instead, and at the
+   * root adds a new root. `inserted` is the header and key of the cell that needs the space.
    */
   #split(depth: number, inserted: Span): void {
     const tree = this.#tree
@@ -294,7 +294,7 @@ export class Cursor {
     this.#link(parent, slot + 1, right.count > 0 ? right.headOf(0) : inserted, right)
   }
 
-  /** Half of the bytes, but most of them at the end of the tree, where no more cells will come. */
+  /** A split keeps half of the bytes, or `fill` of them when appending at the tree's end. */
   #cellsThatStay(page: Page): number {
     const isAtEnd = this.slot === this.leaf.count && this.#turnTo(1) < 0
     const share = isAtEnd ? this.#tree.fill : 0.5

@@ -5,7 +5,7 @@ import type { Version } from '../kv/version.js'
 import { lowerBound } from './ranges.js'
 import { isInRange, type WatchRange } from './watcher.js'
 
-/** Above this part of the keys, checking every event is faster than sorting those of the range. */
+/** Above this fraction of the keys, filtering all events is faster than sorting the matches. */
 const SHARE = 1 / 4
 
 export class Batch {

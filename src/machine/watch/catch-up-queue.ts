@@ -18,7 +18,7 @@ export class CatchUpQueue {
   readonly #turns = new RoundRobin<StreamQueue>()
   /** Watchers whose next events have to be fetched first. */
   readonly #waiting = new RoundRobin<Watcher>()
-  /** How many of them may find their events now. */
+  /** How many of the waiting watchers may find their events now. */
   #woken = 0
   #size = 0
 
@@ -62,7 +62,7 @@ export class CatchUpQueue {
     return true
   }
 
-  /** Returns the next watcher, which stays in the queue. After null it may be called again while `ready`. */
+  /** Returns the next watcher, which stays queued. After null, call it again while `ready`. */
   take(): Watcher | null {
     this.#wakeOne()
     const queue = this.#turns.next()
@@ -116,8 +116,8 @@ export class CatchUpQueue {
 }
 
 /**
- * A set whose members are returned in turn. It keeps one iterator: to look up the first member again
- * and again would step over the gaps of all that were removed before it.
+ * A set whose members are returned in turn. It keeps one iterator, because a new one would have to
+ * skip all previously deleted members each time.
  */
 class RoundRobin<T> {
   readonly #members = new Set<T>()

@@ -33,7 +33,7 @@ const DELETE = 1
 /** Limits of what is sent together. */
 export interface BatchLimits {
   readonly batchEvents: number
-  /** A batch becomes one response for each watch, which must fit through the stream soon. */
+  /** A batch becomes one response for each watch, so it must be small enough to send quickly. */
   readonly batchBytes: number
 }
 
@@ -81,13 +81,13 @@ export function eventOf(version: Version, withPrevious: boolean, compactRevision
   }
 }
 
-/** Without previous values, and with them. Watchers of the same keys get the same array of changes. */
+/** Caches events without and with previous values. Watchers of the same keys share an array. */
 const SHARED = [
   new WeakMap<readonly Version[], Event[]>(),
   new WeakMap<readonly Version[], Event[]>(),
 ] as const
 
-/** Returns the same array for the same changes, so that it is encoded once. It must not be changed. */
+/** Returns one shared array for the same changes, so it is encoded once. Do not modify it. */
 export function sharedEventsOf(
   versions: readonly Version[],
   withPrevious: boolean,
@@ -124,10 +124,7 @@ function previousOf(version: Version, compactRevision: number): Version | null {
   return version.before
 }
 
-/**
- * Returns the approximate size of an event. With its previous value, a deletion may be much larger
- * than it is.
- */
+/** Returns the approximate size of an event. The previous value can make a deletion large. */
 export function eventSize(
   version: Version,
   withPrevious: boolean,

@@ -1,9 +1,9 @@
 /**
- * Sends changes to all watchers of a node. A watcher that is in step is found through the key that
- * changed. One that asked for past events, or whose stream was full, catches up from the store's
- * history. So no events are queued for a watcher, and a slow one delays no other.
+ * Sends changes to all watchers of a node. A watcher that is "in step" (synced, in etcd's terms) is
+ * found through the key that changed. One that asked for past events, or whose stream was full,
+ * catches up from the store's history. So no events are queued, and a slow watcher delays no other.
  *
- * Watchers in step are served in rounds of some revisions each, and a round may take many slices.
+ * Watchers in step are served in rounds of a few revisions, and a round may take many time slices.
  * Each watcher that was in step when the round began gets its events once, whatever is added,
  * removed or compacted meanwhile. A watcher that is added during a round catches up until its end.
  */
@@ -107,13 +107,13 @@ export class WatchHub {
     return this.#catchingUp.size + this.#inStep.size === 0
   }
 
-  /** Runs after each slice of work. */
+  /** Registers a callback that runs after each slice of work. Returns a function to remove it. */
   onStep(callback: () => void): () => void {
     this.#onStep.add(callback)
     return () => this.#onStep.delete(callback)
   }
 
-  /** Has a slice run soon, for the callbacks of `onStep`. */
+  /** Schedules a slice, so that the callbacks of `onStep` run. */
   requestStep(): void {
     this.#schedule()
   }
@@ -134,7 +134,7 @@ export class WatchHub {
     this.#inStep.remove(watcher)
   }
 
-  /** Ends each watcher for whose range there is a reason. */
+  /** Cancels each watcher for whose range `refuses` returns a reason. */
   endRefused(refuses: (range: WatchRange) => string | null): void {
     for (const watcher of [...this.#inStep.all, ...this.#catchingUp.all]) {
       const reason = refuses(watcher.range)
@@ -146,7 +146,7 @@ export class WatchHub {
     }
   }
 
-  /** The store has changed, or pending events have arrived. `keys`: all that the last revision changes. */
+  /** Called when the store changed or pending events arrived. `keys` are the last revision's. */
   changed(keys: ChangedKeys | null = null): void {
     const hasWork = !this.#inStep.isEmpty || this.#catchingUp.size + this.#onStep.size > 0
     if (!hasWork || (keys !== null && this.#isUnwatched(keys))) return this.#skipToCurrent()
@@ -185,7 +185,7 @@ export class WatchHub {
     if (this.#catchingUp.ready) this.#schedule()
   }
 
-  /** Whether only the last revision is left to do, and nobody needs it read back from the store. */
+  /** True if only the last revision is unsent, and it changes no watched key. */
   #isUnwatched(keys: ChangedKeys): boolean {
     return (
       this.#round === null &&
@@ -212,8 +212,7 @@ export class WatchHub {
     const { sliceMs } = this.#limits
     const from = this.#now()
     const until = from + sliceMs
-    // The time is divided, so that neither watchers in step nor those catching up wait for the
-    // others.
+    // Split the slice, so that neither watchers in step nor those catching up starve the others.
     let more = this.#advance(this.#catchingUp.ready ? from + sliceMs / 2 : until)
     this.#catchUp(until)
     if (more && this.#now() < until) more = this.#advance(until)
@@ -245,7 +244,7 @@ export class WatchHub {
     return true
   }
 
-  /** No watcher in step needs the earlier events. */
+  /** Skips to the current revision, when no watcher in step needs the earlier events. */
   #skipToCurrent(): void {
     this.#round = null
     this.#saved = []
@@ -273,7 +272,7 @@ export class WatchHub {
     }
     const through = events[events.length - 1]?.mod
     if (through === undefined) return null
-    // The round may outlast a compaction.
+    // Keep the values, because the round may outlast a compaction.
     return { through, steps: this.#sendBatch(new Batch(keepValues(events)), through) }
   }
 
@@ -320,7 +319,7 @@ export class WatchHub {
     }
   }
 
-  /** Watchers in step receive a large revision like those that are catching up. */
+  /** Moves the watchers in step to the catch-up queue, which sends a large revision in parts. */
   *#leaveLarge(revision: number): Generator<void, void> {
     for (const watcher of this.#inStep.all) {
       // Some may be back in step already.
@@ -365,7 +364,7 @@ export class WatchHub {
     this.#caughtUp(watcher, own, events[events.length - 1]?.mod ?? null)
   }
 
-  /** `revision`: the last one that the watcher has received with its own events, if there was any. */
+  /** Sends a watcher its events, and advances it past `revision` unless that is null. */
   #caughtUp(watcher: Watcher, own: readonly Version[], revision: number | null): void {
     if (revision !== null) {
       watcher.next = revision + 1

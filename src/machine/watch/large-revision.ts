@@ -1,13 +1,13 @@
 /**
  * Sends revisions with very many changes, such as the deletion of a million keys. Each call handles
- * a part, so that the node can do other things in between. One watcher is served after the other,
- * as each part waits in memory for the last one.
+ * one part, so that the node can do other work in between. Watchers are served one at a time,
+ * because all parts stay in memory until the last one is ready.
  */
 import type { Version } from '../kv/version.js'
 import { type BatchLimits, eventSize, type WatchSource } from './events.js'
 import { type Watcher, wants } from './watcher.js'
 
-/** A large revision has more changes than so many batches. */
+/** A revision is large if it has more changes than this many batches. */
 const BATCHES = 4
 
 interface Delivery {
@@ -15,9 +15,9 @@ interface Delivery {
   readonly revision: number
   /** Number of changes that were checked. */
   checked: number
-  /** Whether its stream has taken some of them already. */
+  /** True once the watcher's stream has received a part. */
   isBegun: boolean
-  /** Changes for the watcher, if its stream takes no parts. */
+  /** The changes collected for the watcher, if its stream does not accept parts. */
   readonly own: Version[]
 }
 
@@ -39,8 +39,8 @@ export class LargeRevisions {
   }
 
   /**
-   * Handles the next part for this watcher, or for the one that is being served. Returns the latter
-   * with its last changes at the end of the revision, or null.
+   * Handles the next part for the watcher that is being served, or else for this one. At the end of
+   * the revision, returns that delivery with its last changes. Otherwise returns null.
    */
   goOn(watcher: Watcher): Omit<Delivery, 'checked'> | null {
     if (this.#delivery !== null && !this.has(this.#delivery.revision)) this.#delivery = null
@@ -60,7 +60,7 @@ export class LargeRevisions {
     return { ...delivery, own: [...delivery.own, ...own] }
   }
 
-  /** The watcher was removed, or the store was replaced (null). */
+  /** Cancels the delivery for a removed watcher. Pass null if the store was replaced. */
   forget(watcher: Watcher | null): void {
     if (watcher === null || this.#delivery?.watcher === watcher) this.#delivery = null
   }

@@ -1,7 +1,7 @@
 /**
- * Finds the ranges that contain some keys: a balanced tree of ranges by their begin, in which each
- * node knows the furthest end at or below it (an interval tree, as in etcd's pkg/adt). Nodes never
- * change, so that a search can pause and continue on the tree as it was at its begin.
+ * An interval tree, as in etcd's pkg/adt: a balanced tree of ranges sorted by start, in which each
+ * node knows the furthest end at or below it. Nodes are immutable, so a search can pause and then
+ * continue on the tree as it was when the search began.
  */
 import type { WatchRange } from './watcher.js'
 

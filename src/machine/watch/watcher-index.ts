@@ -106,7 +106,7 @@ export class WatcherIndex {
     const group = { range, watchers: new Set<Watcher>(), emptied: false }
     if (end === '') this.#keys.set(key, group)
     else {
-      // One is removed for each that is added, so the tree cannot grow by watchers that come and go.
+      // Remove one empty group for each new one, so that short-lived watchers cannot grow the tree.
       this.removeEmptied()
       this.#ranges = withRange(this.#ranges, group)
     }

@@ -17,24 +17,24 @@ export interface Watcher {
   readonly fragment: boolean
   readonly progressNotify: boolean
   readonly sink: WatchSink
-  /** The first revision that was not sent yet. For a watcher in step it may be lower than that. */
+  /** The first unsent revision. It is not advanced while the watcher is in step (hub.ts). */
   next: number
 }
 
 /** The stream of a watcher. */
 export interface WatchSink {
-  /** False while the stream is full. It notifies the hub when it is not any more. */
+  /** False while the stream is full. The stream notifies the hub when it has drained. */
   readonly writable: boolean
   /** Sends complete revisions, oldest first. With them the watcher is up to date at `revision`. */
   events(watcher: Watcher, events: readonly Version[], revision: number): void
   /**
-   * Takes a part of a revision with very many changes, to be sent when `events` is called with the
-   * rest. Absent if that gets them all.
+   * Buffers part of a very large revision, to be sent when `events` is called with the rest. If
+   * absent, `events` gets the whole revision.
    */
   part?(watcher: Watcher, events: readonly Version[], isFirst: boolean): void
   /** The requested changes are compacted. */
   compacted(watcher: Watcher, compactRevision: number): void
-  /** Its keys may no longer be read. Absent: `compacted` is called, as changes are lost. */
+  /** The watcher has lost permission to read its keys. If absent, `compacted` is called. */
   refused?(watcher: Watcher, reason: string): void
 }
 
