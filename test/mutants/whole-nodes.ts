@@ -121,7 +121,7 @@ export const BUGS: Bugs = {
   },
   'node-believes-a-strangers-user': {
     file: 'node/members/forwarded-changes.ts',
-    find: 'const standing = standingOf({ certificate, isSealed }, port, node.members.list)',
+    find: 'const standing = callerTrustOf({ certificate, isSealed }, port, node.members.list)',
     replace: "const standing = 'member'",
     why: 'The peer port believes the user that a request names, without a proof that a member sent it.',
     caughtBy: { mode: 'raft-nodes' },

@@ -128,7 +128,7 @@ function* recordsOf({ names, read }: WalFiles): Generator<WalRecord> {
   }
 }
 
-interface Place {
+interface FileContext {
   readonly name: string
   /** The last checksum of the previous file, or null for the oldest file. */
   readonly sumBefore: number | null
@@ -138,7 +138,7 @@ interface Place {
 /** Returns the last checksum. */
 function* recordsIn(
   file: Uint8Array,
-  { name, sumBefore, isLast }: Place,
+  { name, sumBefore, isLast }: FileContext,
 ): Generator<WalRecord, number> {
   const view = new DataView(file.buffer, file.byteOffset, file.length)
   let at = 0

@@ -11,8 +11,8 @@ import { entryOf } from '../kv/key-index.js'
 import { type Generation, GONE, type Position, type Version, versionOf } from '../kv/version.js'
 import { isIntact, readPage } from '../pages/checkpoint.js'
 import type { KeptFile, StoredPages } from '../pages/files.js'
+import { PageLocations } from '../pages/locations.js'
 import { loosePage, type Page } from '../pages/page.js'
-import { Places } from '../pages/places.js'
 
 export type PageSource = Pick<StoredPages, 'files' | 'readNow'>
 
@@ -24,7 +24,7 @@ export class SalvagedPages {
   unknown: Interval[] = []
   readonly #source: PageSource
   readonly #files: readonly KeptFile[]
-  readonly #places = new Places()
+  readonly #locations = new PageLocations()
   readonly #keysRoot: number
   readonly #versionCount: number
   #ids = 0
@@ -39,7 +39,7 @@ export class SalvagedPages {
   }
 
   readTable(reader: Reader): void {
-    while (reader.left > 0) this.#places.read(reader, this.#ids++, this.#files)
+    while (reader.left > 0) this.#locations.read(reader, this.#ids++, this.#files)
   }
 
   /** Yields the existing keys. Those whose value cannot be read have `lostValue`. */
@@ -73,7 +73,7 @@ export class SalvagedPages {
   #survey(note: (found: Found) => void): { leaves: number[]; positions: Positions } {
     const leaves: (Position & { readonly part: number; readonly id: number })[] = []
     const positions = new Positions()
-    for (const id of this.#places.idsRead()) {
+    for (const id of this.#locations.idsRead()) {
       const page = this.#read(id)
       if (page === null) this.unreadablePages++
       // The tree of leases has no revisions.
@@ -140,10 +140,10 @@ export class SalvagedPages {
   }
 
   #read(id: number): Page | null {
-    const place = this.#places.of(id)
-    if (place?.file.file == null) return null
-    const bytes = this.#source.readNow(place.file.file, place.at, place.bytes)
-    if (bytes === null || !isIntact(place, bytes)) return null
+    const location = this.#locations.of(id)
+    if (location?.file.file == null) return null
+    const bytes = this.#source.readNow(location.file.file, location.at, location.bytes)
+    if (bytes === null || !isIntact(location, bytes)) return null
     const page = loosePage(bytes.length)
     readPage(page, bytes)
     return page

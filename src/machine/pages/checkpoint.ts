@@ -6,9 +6,9 @@ import { assert, present } from '../../base/assert.js'
 import { crc32c } from '../../base/crc32c.js'
 import { Writer } from '../../base/varint.js'
 import type { KeptFile, PageFile, PageWrite } from './files.js'
+import { HEAD_BYTES, type PageLocation, type PageLocations } from './locations.js'
 import { copy, copyRowOf, type Page, rowOf, SLOT_BYTES } from './page.js'
 import type { PageLimits, Pages } from './pages.js'
-import { HEAD_BYTES, type Place, type Places } from './places.js'
 import { Rows } from './rows.js'
 import type { Slabs } from './slabs.js'
 
@@ -17,7 +17,7 @@ const FIELDS = 4
 
 interface Setup {
   readonly slabs: Slabs
-  readonly places: Places
+  readonly locations: PageLocations
   /** The number of page ids, and the number of checkpoints including this one. */
   readonly pages: number
   readonly checkpoints: number
@@ -57,9 +57,9 @@ export class Checkpoint implements PageWrite {
   /** Called before a page is first changed or freed after the checkpoint began. */
   preserve(page: Page): void {
     if (this.#isOver || page.id < this.#next) return
-    const { places, slabs } = this.#setup
-    const place = places.of(page.id)
-    if (place !== null && place.file.number >= 0) this.#enter(place)
+    const { locations, slabs } = this.#setup
+    const location = locations.of(page.id)
+    if (location !== null && location.file.number >= 0) this.#enter(location)
     else slabs.add(copyRowOf(page.id), page.size).fill(page.level, page.slots, page.cells)
   }
 
@@ -110,16 +110,16 @@ export class Checkpoint implements PageWrite {
 
   /** Returns the page as of the checkpoint. Null if it did not exist, or a kept file has it. */
   #toWrite(id: number): Page | null {
-    const { slabs, places, checkpoints } = this.#setup
+    const { slabs, locations, checkpoints } = this.#setup
     const old = slabs.pageAt(copyRowOf(id))
     if (old !== null) return old
-    const place = places.of(id)
-    if (place === null) {
+    const location = locations.of(id)
+    if (location === null) {
       const page = slabs.pageAt(rowOf(id))
       return page?.changedIn === checkpoints ? null : page
     }
-    if (place.file.number < 0) return this.#owner.get(id)
-    this.#enter(place)
+    if (location.file.number < 0) return this.#owner.get(id)
+    this.#enter(location)
     return null
   }
 
@@ -129,15 +129,15 @@ export class Checkpoint implements PageWrite {
     for (let i = 1; i < HEAD_BYTES; i++) out[i] = count >>> (8 * (HEAD_BYTES - 1 - i))
     copy(out, HEAD_BYTES, page.slots)
     copy(out, HEAD_BYTES + SLOT_BYTES * count, page.cells)
-    const { newFile: file, places, slabs } = this.#setup
-    const place = { id, file, at: this.#bytes, bytes: out.length, checksum: crc32c(out, id) | 0 }
+    const { newFile: file, locations, slabs } = this.#setup
+    const location = { id, file, at: this.#bytes, bytes: out.length, checksum: crc32c(out, id) | 0 }
     this.#bytes += out.length
-    this.#enter(place)
+    this.#enter(location)
     if (page.row === copyRowOf(id)) slabs.release(page)
-    else places.set(place)
+    else locations.set(location)
   }
 
-  #enter({ id, file, at, bytes, checksum }: Place): void {
+  #enter({ id, file, at, bytes, checksum }: PageLocation): void {
     this.#table.set(id, 0, file.number + 1)
     this.#table.set(id, 1, at)
     this.#table.set(id, 2, bytes)
@@ -152,8 +152,8 @@ function longer(bytes: Uint8Array, length: number): Uint8Array<ArrayBuffer> {
 }
 
 /** Whether these are the bytes that were written for the page. */
-export function isIntact(place: Place, bytes: Uint8Array): boolean {
-  return bytes.length === place.bytes && (crc32c(bytes, place.id) | 0) === place.checksum
+export function isIntact(location: PageLocation, bytes: Uint8Array): boolean {
+  return bytes.length === location.bytes && (crc32c(bytes, location.id) | 0) === location.checksum
 }
 
 /** Fills a page's memory from its bytes on disk. */

@@ -7,8 +7,8 @@ import type { Steps } from '../../base/steps.js'
 import type { Reader } from '../../base/varint.js'
 import { Checkpoint, isIntact, readPage } from './checkpoint.js'
 import { filesToKeep, type KeptFile, PageError, type PageFile, type StoredPages } from './files.js'
+import { HEAD_BYTES, type PageLocation, PageLocations } from './locations.js'
 import { loosePage, type Page, rowOf } from './page.js'
-import { HEAD_BYTES, type Place, Places } from './places.js'
 import { Slabs } from './slabs.js'
 
 export interface PageLimits {
@@ -33,7 +33,7 @@ export class Pages {
   /** Whether checkpoints replace even those files that have few changed pages. */
   isDefragmenting = false
   readonly #slabs: Slabs
-  readonly #places = new Places()
+  readonly #locations = new PageLocations()
   #ids = 0
   readonly #freeIds: number[] = []
   /** Oldest first. */
@@ -90,7 +90,7 @@ export class Pages {
   change(page: Page): Page {
     if (page.changedIn === this.#checkpoints) return page
     this.#checkpoint?.preserve(page)
-    this.#places.leave(page.id)
+    this.#locations.leave(page.id)
     page.changedIn = this.#checkpoints
     this.#changedBytes += page.usedBytes
     return page
@@ -142,8 +142,8 @@ export class Pages {
     for (const file of this.#files) file.number = kept.indexOf(file)
     const checkpoints = ++this.#checkpoints
     const newFile = keptFile((this.#stored?.files.length ?? 0) + checkpoints, null, kept.length)
-    const [slabs, places, pages] = [this.#slabs, this.#places, this.#ids]
-    this.#checkpoint = new Checkpoint(this, { slabs, places, pages, checkpoints, kept, newFile })
+    const [slabs, locations, pages] = [this.#slabs, this.#locations, this.#ids]
+    this.#checkpoint = new Checkpoint(this, { slabs, locations, pages, checkpoints, kept, newFile })
     this.#files = [...kept, newFile]
     this.#changedBytes = 0
     return this.#checkpoint
@@ -153,7 +153,7 @@ export class Pages {
   *readTable(reader: Reader): Steps<void> {
     while (reader.left > 0) {
       const id = this.#ids++
-      if (!this.#places.read(reader, id, this.#files)) this.#freeIds.push(id)
+      if (!this.#locations.read(reader, id, this.#files)) this.#freeIds.push(id)
       if (this.#ids % STEP_ROWS === 0) yield
     }
   }
@@ -163,16 +163,16 @@ export class Pages {
     const stored = present(this.#stored)
     const runs = this.#runs()
     const next = (): void => {
-      const { done, value: places } = runs.next()
+      const { done, value: locations } = runs.next()
       if (done === true) return stored.close()
       // Issue a dummy read to yield to other work.
-      if (places.length === 0) return stored.read(present(stored.files[0]), 0, 1, next)
-      const { file, at: from } = present(places[0])
-      const last = present(places.at(-1))
+      if (locations.length === 0) return stored.read(present(stored.files[0]), 0, 1, next)
+      const { file, at: from } = present(locations[0])
+      const last = present(locations.at(-1))
       stored.read(present(file.file), from, last.at + last.bytes - from, (bytes) => {
-        for (const place of places.filter(({ id }) => this.#unread(id) !== null)) {
-          const at = place.at - from
-          if (this.#install(place, bytes.subarray(at, at + place.bytes)) === null) return
+        for (const location of locations.filter(({ id }) => this.#unread(id) !== null)) {
+          const at = location.at - from
+          if (this.#install(location, bytes.subarray(at, at + location.bytes)) === null) return
         }
         next()
       })
@@ -181,50 +181,50 @@ export class Pages {
   }
 
   /** Yields runs of unread pages that are adjacent in one file, or an empty run to pause. */
-  *#runs(): Generator<Place[], undefined> {
+  *#runs(): Generator<PageLocation[], undefined> {
     const spanBytes = READ_AHEAD_PAGES * this.limits.pageBytes
-    let run: Place[] = []
+    let run: PageLocation[] = []
     let passed = 0
-    for (const id of this.#places.idsRead()) {
-      const place = this.#unread(id)
-      const [first = place] = run
+    for (const id of this.#locations.idsRead()) {
+      const location = this.#unread(id)
+      const [first = location] = run
       const isOver =
-        place === null || first === null
+        location === null || first === null
           ? ++passed > PASSED_MAX
-          : place.file !== first.file || place.at - first.at >= spanBytes
+          : location.file !== first.file || location.at - first.at >= spanBytes
       if (isOver) {
         yield run
         run = []
         passed = 0
       }
-      if (place !== null) run.push(place)
+      if (location !== null) run.push(location)
     }
     if (run.length > 0) yield run
   }
 
   /** Returns the location of a page that is not loaded yet, or null. */
-  #unread(id: number): Place | null {
-    return this.#isBroken || this.#slabs.pageAt(rowOf(id)) !== null ? null : this.#places.of(id)
+  #unread(id: number): PageLocation | null {
+    return this.#isBroken || this.#slabs.pageAt(rowOf(id)) !== null ? null : this.#locations.of(id)
   }
 
   #read(id: number): Page {
-    const place = present(this.#places.of(id), 'page')
-    const file = present(place.file.file, 'file of a page')
-    const bytes = present(this.#stored).readNow(file, place.at, place.bytes)
-    const page = bytes === null ? null : this.#install(place, bytes)
+    const location = present(this.#locations.of(id), 'page')
+    const file = present(location.file.file, 'file of a page')
+    const bytes = present(this.#stored).readNow(file, location.at, location.bytes)
+    const page = bytes === null ? null : this.#install(location, bytes)
     if (page !== null) return page
     this.#isBroken = true
     throw new PageError()
   }
 
   /** Returns null if the bytes are damaged. */
-  #install(place: Place, bytes: Uint8Array): Page | null {
-    if (!isIntact(place, bytes)) {
-      this.#stored?.damaged(present(place.file.file), place.at)
+  #install(location: PageLocation, bytes: Uint8Array): Page | null {
+    if (!isIntact(location, bytes)) {
+      this.#stored?.damaged(present(location.file.file), location.at)
       return null
     }
-    const size = Math.max(this.limits.pageBytes, place.bytes - HEAD_BYTES)
-    const page = this.#slabs.add(rowOf(place.id), size)
+    const size = Math.max(this.limits.pageBytes, location.bytes - HEAD_BYTES)
+    const page = this.#slabs.add(rowOf(location.id), size)
     page.changedIn = -1
     readPage(page, bytes)
     return page

@@ -8,7 +8,7 @@ import { peer } from '../../rpc/services.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import { type Route, unary } from '../../rpc/types.js'
 import type { NodeConfig } from '../config.js'
-import { CallProof, standingOf } from '../members/call-proof.js'
+import { CallProof, callerTrustOf } from '../members/call-proof.js'
 import { configuredPeers, plannedClusterId } from './inquiry.js'
 
 const PURPOSE = 'quorate: init'
@@ -73,7 +73,7 @@ export function initRoute(
   return unary(peer.init, (request, { certificate }) => {
     if (!proof.isGood(requestBytes(request), request.proof))
       throw new RpcError(Code.PERMISSION_DENIED, OTHER_SECRET)
-    if (standingOf({ certificate, isSealed: true }, config, peers) !== 'member')
+    if (callerTrustOf({ certificate, isSealed: true }, config, peers) !== 'member')
       throw new RpcError(Code.PERMISSION_DENIED, 'it needs the certificate of a member')
     const settings = { name, peers, plannedClusterId: plannedClusterId(config) }
     const response = { ...answer(request), ...settings, proof: EMPTY }

@@ -12,7 +12,7 @@ import { Code, RpcError } from '../../rpc/status.js'
 import { type CallContext, type Route, unary } from '../../rpc/types.js'
 import type { NodeConfig } from '../config.js'
 import { endpointsOf, type KnownMember, urlsOf } from '../directory/known.js'
-import { CallProof, standingOf } from '../members/call-proof.js'
+import { CallProof, callerTrustOf } from '../members/call-proof.js'
 
 const PURPOSE = 'quorate: a node joins by itself'
 const OTHER_SECRET = 'it has another --cluster-secret-file'
@@ -151,7 +151,7 @@ function isCertified(config: NodeConfig, name: string, { certificate }: CallCont
   if (claimOf(certificate?.subjectAltName, holder) === 'foreign') return false
   const named = { id: name, name, peerUrls: [], isLearner: false, hasJoined: false }
   const members = [...configuredPeers(config), named]
-  return standingOf({ certificate, isSealed: true }, config, members) === 'member'
+  return callerTrustOf({ certificate, isSealed: true }, config, members) === 'member'
 }
 
 function requestBytes(request: InquireRequest): Uint8Array {

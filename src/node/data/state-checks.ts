@@ -26,7 +26,7 @@ import { Code, RpcError } from '../../rpc/status.js'
 import { type Route, unary } from '../../rpc/types.js'
 import { STATE_CHECK_MS } from '../config.js'
 import { endpointsOf } from '../directory/known.js'
-import { CallProof, type PeerPort, standingOf } from '../members/call-proof.js'
+import { CallProof, callerTrustOf, type PeerPort } from '../members/call-proof.js'
 import { etcdMembers } from '../members/etcd-ids.js'
 import { locate } from '../members/relocation/locate.js'
 import type { Node } from '../node.js'
@@ -184,7 +184,7 @@ export function stateHashesRoute(node: Node, port: PeerPort): Route {
   const proof = new CallProof(port.peerAuth.secret, PURPOSE)
   return unary(peer.stateHashes, (request, { certificate }) => {
     const isSealed = proof.isGood(requestBytes(request), request.proof)
-    const standing = standingOf({ certificate, isSealed }, port, node.members.list)
+    const standing = callerTrustOf({ certificate, isSealed }, port, node.members.list)
     if (standing === 'stranger' || request.clusterId !== node.members.clusterId)
       throw new RpcError(Code.PERMISSION_DENIED, 'only for members of this cluster')
     const hashes = [...(node.data.checks?.hashes() ?? [])]

@@ -11,8 +11,8 @@ import type { CommandOutcome } from '../../server/etcd/backend.js'
 import type { Node } from '../node.js'
 import { SessionClient } from '../requests/session-client.js'
 import { type QuorateNode, SubmitError } from './api.js'
+import { CommandQueue } from './command-queue.js'
 import { withFailure } from './failure.js'
-import { Turns } from './turns.js'
 
 /** Pause between learning of a new leader and the next attempt. */
 const AGAIN_MS = 5
@@ -25,9 +25,9 @@ export function commandsOf(
 ): Pick<QuorateNode, 'submit' | 'query' | 'leaderKnown' | 'finishUpgrade'> {
   const forward = forwards || node.requests.signed !== null
   const client = new SessionClient(node, { ...node.protocol.submitting, forward })
-  const turns = new Turns()
-  const inTurn: Turns['run'] = (bytes, timeoutMs, send) =>
-    turns.run(bytes, timeoutMs, (leftMs) => onceLed(node, leftMs, send))
+  const queue = new CommandQueue()
+  const enqueue: CommandQueue['run'] = (bytes, timeoutMs, send) =>
+    queue.run(bytes, timeoutMs, (leftMs) => retryWithLeader(node, leftMs, send))
   const settled = (outcome: CommandOutcome, isRead = false): Uint8Array => {
     if (outcome.type !== 'Result') throw failed(node, outcome, isRead)
     return resultOf(outcome)
@@ -50,8 +50,10 @@ export function commandsOf(
         return client.submit(node.requests.ownCommand(copy), leftMs)
       }
       return settled(
-        await inTurn(copy.length, timeoutMs, (leftMs) =>
-          node.members.machines.holdsFirstCommand ? onceRaised(node, leftMs, send) : send(leftMs),
+        await enqueue(copy.length, timeoutMs, (leftMs) =>
+          node.members.machines.holdsFirstCommand
+            ? afterVersionRaise(node, leftMs, send)
+            : send(leftMs),
         ),
       )
     },
@@ -70,7 +72,7 @@ export function commandsOf(
       if (node.requests.signed !== null) {
         // A single replica is not trusted, so the query is ordered like a command.
         const ask = (leftMs: number) => client.submit(copy, leftMs, true)
-        return settled(await inTurn(copy.length, timeoutMs, ask), true)
+        return settled(await enqueue(copy.length, timeoutMs, ask), true)
       }
       const ask = async (leftMs: number): Promise<CommandOutcome> => {
         const read = await client.read(leftMs)
@@ -82,7 +84,7 @@ export function commandsOf(
           result: await node.requests.query(node.requests.ownCommand(copy)),
         }
       }
-      return settled(await onceLed(node, timeoutMs, ask), true)
+      return settled(await retryWithLeader(node, timeoutMs, ask), true)
     },
     async leaderKnown({ timeoutMs = Number.POSITIVE_INFINITY } = {}) {
       requireOpen()
@@ -96,7 +98,7 @@ export function commandsOf(
       requireTime(timeoutMs)
       const end = performance.now() + timeoutMs
       const order = async (ask: (leftMs: number) => Promise<CommandOutcome>) =>
-        settled(await onceLed(node, end - performance.now(), ask))
+        settled(await retryWithLeader(node, end - performance.now(), ask))
       const { machines } = node.members
       const { version } = machines.own()
       const isRaised = node.config.holdsMachineVersion === true && version > machines.version
@@ -126,7 +128,7 @@ export async function untilCaughtUp(node: Node, timeoutMs: number): Promise<void
 }
 
 /** Raises the machine version, so that the first command is checked by the one that runs it. */
-async function onceRaised(
+async function afterVersionRaise(
   node: Node,
   timeoutMs: number,
   send: (leftMs: number) => Promise<CommandOutcome>,
@@ -142,7 +144,7 @@ async function onceRaised(
 }
 
 /** Retries a request that was rejected for lack of a leader, as soon as one is known. */
-async function onceLed(
+async function retryWithLeader(
   node: Node,
   timeoutMs: number,
   ask: (leftMs: number) => Promise<CommandOutcome>,

@@ -20,7 +20,7 @@ import { type AuditTrail, addressOf, isRefusal, namesIn } from '../../server/etc
 import type { PeerAuth } from '../config.js'
 import { endpointsOf } from '../directory/known.js'
 import type { RaftNode } from '../protocols/raft-membership.js'
-import { CallProof, type PeerPort, standingOf } from './call-proof.js'
+import { CallProof, callerTrustOf, type PeerPort } from './call-proof.js'
 
 const NONCE_BYTES = 16
 const PURPOSE = 'quorate: a change of the members'
@@ -104,7 +104,7 @@ export function forwardedChangesRoute(
   const admit = async (sent: ChangeMembersRequest, context: CallContext): Promise<string> => {
     const { certificate } = context
     const isSealed = proof.isGood(requestBytes(sent), sent.proof)
-    const standing = standingOf({ certificate, isSealed }, port, node.members.list)
+    const standing = callerTrustOf({ certificate, isSealed }, port, node.members.list)
     if (standing === 'stranger' || sent.clusterId !== node.members.clusterId)
       throw new RpcError(Code.PERMISSION_DENIED, 'only for members of this cluster')
     // Make the follower retry until it has applied the latest configuration, and until a new

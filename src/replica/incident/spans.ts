@@ -45,7 +45,7 @@ export function gapsIn(within: readonly Span[], spans: readonly Span[], gapMs: n
 }
 
 /** Collects timestamps into spans, and starts a new span after each gap. */
-export class Moments {
+export class SpanCollector {
   readonly spans: { fromMs: number; toMs: number }[] = []
   readonly #gapMs: number
 

@@ -6,7 +6,7 @@ import type { Header, Observation } from './format.js'
 import { hashOf, Playback, type Played } from './playback.js'
 import type { Replayable } from './recordable.js'
 import type { Recording } from './recording.js'
-import { Moments, type Span } from './spans.js'
+import { type Span, SpanCollector } from './spans.js'
 
 export interface Observed {
   readonly atMs: number
@@ -36,8 +36,8 @@ export class Survey<M extends { readonly type: string }, C> {
   /** The intervals that have records. */
   readonly covered: Span[] = []
   /** When the core received any input, and when it received messages from each peer. */
-  readonly running: Moments
-  readonly heard = new Map<NodeId, Moments>()
+  readonly running: SpanCollector
+  readonly heard = new Map<NodeId, SpanCollector>()
   readonly observed: Observed[] = []
   readonly comparisons: Comparison[] = []
   readonly exchange = new Exchange()
@@ -68,7 +68,7 @@ export class Survey<M extends { readonly type: string }, C> {
     this.isReplayed = replays
     this.#protocol = protocol
     this.#applied = applied
-    this.running = new Moments(tickGapMs(recording.header))
+    this.running = new SpanCollector(tickGapMs(recording.header))
     const playback = new Playback(recording, protocol, replays)
     let span: { fromMs: number; toMs: number } | null = null
     for (let played = playback.next(); played !== null; played = playback.next()) {
@@ -116,7 +116,7 @@ export class Survey<M extends { readonly type: string }, C> {
   }
 
   #received(from: NodeId, message: M, atMs: number): void {
-    const heard = this.heard.get(from) ?? new Moments(usualGapMs(this.recording.header))
+    const heard = this.heard.get(from) ?? new SpanCollector(usualGapMs(this.recording.header))
     this.heard.set(from, heard)
     heard.add(atMs)
     this.exchange.received(from, this.#keyOf(message), atMs)

@@ -3,7 +3,7 @@ import { beforeAll, describe, expect, it } from 'vitest'
 import type { Holder } from '../../../src/crypto/certificate-names.js'
 import { certify, generateTlsKey, makeAuthority } from '../../../src/crypto/certificates.js'
 import type { PeerTlsConfig } from '../../../src/node/config.js'
-import { type PeerPort, standingOf } from '../../../src/node/members/call-proof.js'
+import { callerTrustOf, type PeerPort } from '../../../src/node/members/call-proof.js'
 import { Authority } from '../../support/certificates.js'
 
 const SECRET = new Uint8Array(32)
@@ -40,7 +40,7 @@ function standing(
 ) {
   const port = { peerAuth: { secret, mode }, clusterToken: 'token' }
   const tls = { peerTls: peerTls as PeerTlsConfig }
-  return standingOf({ certificate, isSealed }, { ...port, ...tls }, MEMBERS)
+  return callerTrustOf({ certificate, isSealed }, { ...port, ...tls }, MEMBERS)
 }
 
 describe('the caller of a peer port', () => {

@@ -3,7 +3,7 @@ import type { X509Certificate } from 'node:crypto'
 import { expect, it, onTestFinished } from 'vitest'
 import { uriOf } from '../../../src/crypto/certificate-names.js'
 import type { PeerAuth } from '../../../src/node/config.js'
-import { CallProof, standingOf } from '../../../src/node/members/call-proof.js'
+import { CallProof, callerTrustOf } from '../../../src/node/members/call-proof.js'
 import {
   forwardedChangesRoute,
   forwardToLeader,
@@ -107,5 +107,5 @@ it('a certificate that names a member proves it, whichever hosts it lists', () =
   const subjectAltName = `URI:${uriOf({ role: 'member', cluster: 'token', name: 'n1' })}`
   const caller = { certificate: { subjectAltName } as X509Certificate, isSealed: false }
   const port = { peerAuth: NONE, clusterToken: 'token' }
-  expect(standingOf(caller, port, [{ ...PLACE, peerUrls: [] }])).toBe('member')
+  expect(callerTrustOf(caller, port, [{ ...PLACE, peerUrls: [] }])).toBe('member')
 })

@@ -8,7 +8,7 @@ import { Rows } from './rows.js'
 /** The header of a page on disk: its level and cell count. The slots and cells follow. */
 export const HEAD_BYTES = 5
 
-export interface Place {
+export interface PageLocation {
   readonly id: number
   readonly file: KeptFile
   readonly at: number
@@ -24,14 +24,14 @@ const CHECKSUM = 3
 const NEXT = 4
 const FIELDS = 5
 
-export class Places {
+export class PageLocations {
   readonly #rows = new Rows(FIELDS)
   /** The files that have pages, by their serial numbers. */
   readonly #files = new Map<number, KeptFile>()
   /** The ids of the first and last page of each file that was read at startup, by file number. */
   readonly #ends = new Map<number, { readonly first: number; last: number }>()
 
-  of(id: number): Place | null {
+  of(id: number): PageLocation | null {
     const rows = this.#rows
     const serial = rows.get(id, FILE)
     if (serial === 0) return null
@@ -40,7 +40,7 @@ export class Places {
     return { id, file, at: rows.get(id, AT), bytes: rows.get(id, BYTES), checksum }
   }
 
-  set({ id, file, at, bytes, checksum }: Place): void {
+  set({ id, file, at, bytes, checksum }: PageLocation): void {
     this.leave(id)
     if (file.liveBytes === 0) this.#files.set(file.serial, file)
     file.liveBytes += bytes
@@ -51,10 +51,10 @@ export class Places {
   }
 
   leave(id: number): void {
-    const place = this.of(id)
-    if (place === null) return
-    const { file } = place
-    file.liveBytes -= place.bytes
+    const location = this.of(id)
+    if (location === null) return
+    const { file } = location
+    file.liveBytes -= location.bytes
     if (file.liveBytes === 0) this.#files.delete(file.serial)
     this.#rows.set(id, FILE, 0)
   }

@@ -7,7 +7,7 @@ const RUNNING_BYTES_MAX = 4 * 1024 * 1024
 const WAITING_MAX = 65_536
 const WAITING_BYTES_MAX = 256 * 1024 * 1024
 
-export class Turns {
+export class CommandQueue {
   readonly #running = { count: 0, bytes: 0 }
   /** A callback for each queued command, which sends it. */
   readonly #waiting = new Set<() => void>()
@@ -19,7 +19,7 @@ export class Turns {
     timeoutMs: number,
     send: (leftMs: number) => Promise<CommandOutcome>,
   ): Promise<CommandOutcome> {
-    if (this.#hasRoom) return this.#count(bytes, send(timeoutMs))
+    if (this.#hasCapacity) return this.#count(bytes, send(timeoutMs))
     if (this.#waiting.size >= WAITING_MAX || this.#waitingBytes >= WAITING_BYTES_MAX) {
       const reason = `${this.#waiting.size} commands with ${this.#waitingBytes} bytes are already queued`
       return Promise.resolve({ type: 'Overloaded', reason })
@@ -45,7 +45,7 @@ export class Turns {
     })
   }
 
-  get #hasRoom(): boolean {
+  get #hasCapacity(): boolean {
     return this.#running.count < INFLIGHT_MAX && this.#running.bytes < RUNNING_BYTES_MAX
   }
 
@@ -56,7 +56,7 @@ export class Turns {
       this.#running.count--
       this.#running.bytes -= bytes
       for (const begin of this.#waiting) {
-        if (!this.#hasRoom) break
+        if (!this.#hasCapacity) break
         begin()
       }
     })
