@@ -194,9 +194,7 @@ export class Page {
     copy(this.bytes, this.base + this.size - this.cellBytes, cells)
   }
 
-  /**
-   * A slot holds twice its cell's distance from the page's end, plus the cell's weight (0 or 1).
-   */
+  /** A slot holds twice its cell's distance from the page's end, plus the cell's weight. */
   cellAt(slot: number): number {
     return this.base + this.size - (this.view.getInt32(this.base + SLOT_BYTES * slot) >> 1)
   }

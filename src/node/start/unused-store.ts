@@ -1,6 +1,6 @@
 /**
- * A build or a script that only reads can create a store before the application first starts. Such an unused
- * store must not prevent a restore. Anything that cannot be shown to be unused counts as application data.
+ * A build or a read-only script can create a store before the application first starts. Such an
+ * unused store must not prevent a restore. A store counts as used unless proven otherwise.
  */
 import { join } from 'node:path'
 import { latin1Decode } from '../../base/latin1.js'
@@ -27,7 +27,7 @@ import { nativeHasher } from '../directory/storage.js'
 import type { Disk } from '../host/disk.js'
 import { namesIn } from '../host/small-file.js'
 
-/** What tables write when they open. Under another prefix, such a key cannot be told from a row. */
+/** Keys that tables write when they open. Under a custom prefix they look like rows. */
 const METADATA_KEY = /^\/tables\/~(format$|compact$|indexes[/~]|writers\/|turns\/)/
 
 /** Throws NodeError if the directory is in use. */
@@ -35,7 +35,7 @@ export function isUnusedStore(dataDir: string, disk: Disk): Promise<boolean> {
   return whileLocked(dataDir, disk, () => isUnused(dataDir, disk))
 }
 
-/** Returns the folder that has its files now. Throws NodeError. */
+/** Moves the store's files to a subdirectory, and returns its path. Throws NodeError. */
 export function setUnusedStoreAside(dataDir: string, disk: Disk): Promise<string> {
   return whileLocked(dataDir, disk, async () => {
     const { identity } = readContents(dataDir, disk)
@@ -43,7 +43,8 @@ export function setUnusedStoreAside(dataDir: string, disk: Disk): Promise<string
       throw dataRefused(
         `another process wrote to ${dataDir} during the restore; nothing was restored`,
       )
-    // After a crash during the move, the next start finds a failed first start, and moves the rest.
+    // If the move crashes, the next startup sees a failed first start, and moves the remaining
+    // files.
     await markUnformed(disk, dataDir, identity)
     return setAside(dataDir, identity.uid, STATE_FILES, disk)
   })
@@ -108,7 +109,7 @@ function mayWriteData({ enables, session, command }: Request): boolean {
     case 'Txn':
       return txnWritesData(decoded.request)
     case 'LeaseGrant':
-      // Tables mark the lease of their receipts. Any other lease belongs to the application.
+      // Tables mark the lease that holds their receipts. Any other lease is the application's.
       return !isReserveLease(decoded.request.ID)
     case 'Range':
     case 'Compact':
