@@ -43,8 +43,8 @@ export const BUGS: Bugs = {
   },
   'page-not-verified': {
     file: 'machine/pages/pages.ts',
-    find: 'if (!isIntact(place, bytes)) {',
-    replace: 'if (bytes.length === 0 && !isIntact(place, bytes)) {',
+    find: 'if (!isIntact(location, bytes)) {',
+    replace: 'if (bytes.length === 0 && !isIntact(location, bytes)) {',
     why: 'A damaged page is used, so the node answers with data that nobody wrote.',
     caughtBy: { test: { file: 'machine/pages.test.ts', title: 'after a damaged page' } },
   },
