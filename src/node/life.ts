@@ -1,17 +1,17 @@
-/** How a node ends, and the timers that end with it. Each part registers what it needs when it is made. */
+/** A node's shutdown sequence and timers. Each part registers its cleanup when it is created. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Log } from '../base/log.js'
 import type { NodeError } from '../replica/errors.js'
 import type { Clock } from '../replica/surroundings.js'
 
-/** Time for calls to end when the node has failed, and for the log to be marked as complete. */
+/** After a failure, the time for calls to finish and for the log to be marked as complete. */
 export const CLOSE_GRACE_MS = 300
 
-/** In this order. The tasks of one stage run side by side. */
+/** The stages of a shutdown, in order. The tasks of one stage run concurrently. */
 type Stage =
-  /** Only if the node has not failed: it hands over, and lets calls in progress end. */
+  /** Skipped after a failure. Transfers leadership, and lets calls in flight finish. */
   | 'leave'
-  /** At once: nothing is sent or served any more. */
+  /** Runs immediately. Afterwards nothing is sent or served. */
   | 'replica'
   | 'ports'
   | 'files'
@@ -24,7 +24,7 @@ export class Life {
   readonly clock: Clock
   /** Why the node had to stop. It is known before `closed` rejects. */
   failure: NodeError | null = null
-  /** As that of the host. */
+  /** Whether the node's timers keep the process alive. Copied from the host. */
   holdsProcess = true
   /** After `closed`: resolves once the directory is unlocked, which a slow disk delays. */
   released: Promise<unknown> = Promise.resolve()
@@ -37,7 +37,7 @@ export class Life {
   #isLeaving = false
   #hasEnded = false
 
-  /** `filesMsMax`: how long the end waits for a slow disk. */
+  /** `filesMsMax` is how long a shutdown waits for a slow disk. */
   constructor(log: Log, filesMsMax: number = 2 * CLOSE_GRACE_MS) {
     this.#log = log
     this.#filesMsMax = filesMsMax
@@ -46,7 +46,7 @@ export class Life {
     })
     // A failure is logged as well, so a caller need not wait for `closed`.
     this.closed.catch(() => {})
-    // The node outlives the tests of its program, which may replace these by fake ones meanwhile.
+    // Capture these, because an application's tests may install fake timers while the node runs.
     const { performance, setTimeout, setImmediate, queueMicrotask } = globalThis
     this.clock = {
       now: () => performance.now(),
@@ -73,7 +73,7 @@ export class Life {
     return this.#hasEnded
   }
 
-  /** For a start: code is slow when it runs for the first time, so its parts get turns of their own. */
+  /** Yields to the event loop. Startup does this between its parts, as cold code is slow. */
   nextTurn(): Promise<void> {
     return new Promise((resolve) => this.clock.soon(resolve))
   }
@@ -82,13 +82,13 @@ export class Life {
     this.#tasks.push({ stage, task })
   }
 
-  /** The end waits for this. Otherwise files that are opened later, above all the lock, would stay open. */
+  /** Makes a shutdown wait for `opening`, or files opened later, like the lock, would leak. */
   opens<T>(opening: Promise<T>): Promise<T> {
     this.#opening = opening.catch(() => {})
     return opening
   }
 
-  /** Resolves when the node has stopped, also if it fails meanwhile. */
+  /** Resolves when the node has stopped, even if it fails meanwhile. */
   async close(): Promise<void> {
     if (!this.#isLeaving && !this.#hasEnded) {
       this.#isLeaving = true
@@ -99,8 +99,8 @@ export class Life {
   }
 
   /**
-   * Stops sending at once and ends the node with this error. `noted` resolves when the reason is in
-   * the data directory.
+   * Stops sending at once, and shuts the node down with this error. `noted` resolves when the
+   * reason is stored in the data directory.
    */
   readonly fail = (error: NodeError, noted: Promise<void> = Promise.resolve()): void => {
     if (this.#hasEnded) return

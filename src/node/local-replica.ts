@@ -1,4 +1,4 @@
-/** The replica of a node, which runs from the forming of the cluster until the node stops. */
+/** A node's replica, which runs from the cluster's bootstrap until the node stops. */
 
 import type { CoreStatus } from '../consensus/contract.js'
 import { type Features, NO_FEATURES } from '../consensus/features.js'
@@ -20,14 +20,14 @@ export type Running = Omit<Replica<never, never>, 'driver' | 'recorder'> & {
 
 export class LocalReplica {
   readonly machine: SessionMachine
-  /** Null if the state machine is an embedder's. */
+  /** Null for a custom state machine. */
   readonly kv: KvMachine | null
   /** Null while the node starts or stops. */
   running: Running | null = null
   hasRun = false
-  /** Whether the node stops, or has failed. */
+  /** True once the node is stopping or has failed. */
   hasStopped = false
-  /** Why it is not running. */
+  /** Why the replica is not running. */
   why = 'the node is starting'
   readonly #name: NodeId
 

@@ -1,6 +1,6 @@
 /**
- * A node is requests, members, status and data around its replica, for any machine and either
- * protocol. etcd's API, the dashboard and `createNode` are ways into these four parts.
+ * A node: a replica with four parts around it (requests, members, status and data), for any state
+ * machine and either protocol. etcd's API, the dashboard and `createNode` all use these parts.
  */
 import { randomInt } from 'node:crypto'
 import type { Log } from '../base/log.js'
@@ -35,7 +35,7 @@ export class Node implements ServedNode {
   readonly life: Life
   readonly tls: NodeTls
   readonly dataDir: DataDir
-  /** This start of the node. */
+  /** This incarnation of the node. */
   readonly self: Self
   readonly replica: LocalReplica
   readonly communicator: Communicator
@@ -45,7 +45,7 @@ export class Node implements ServedNode {
   readonly status: Status
   readonly data: Data
 
-  /** The parts refer to each other. While one is made, it may use only those before it. */
+  /** The parts refer to each other. During construction, each may use only those before it. */
   constructor(given: Surroundings, machine: StateMachine) {
     this.name = given.config.name
     this.config = given.config

@@ -37,7 +37,7 @@ export interface Opened<M extends Typed, R extends Typed> {
   readonly peerEndpoint: string
 }
 
-/** Throws NodeError. `life` closes what is open by then. */
+/** Throws NodeError. In that case `life` closes whatever is already open. */
 export async function open<M extends Typed, R extends Typed>(
   given: NodeConfig,
   consensus: NodeProtocol<M, R>,
@@ -54,7 +54,7 @@ export async function open<M extends Typed, R extends Typed>(
   const { newCluster, restoredFrom, formed: hasFormed } = dataDir.identity
   if (newCluster?.isComplete === false)
     throw dataRefused('--force-new-cluster was interrupted: start this node with it once more')
-  // A PBFT replica that was added or replaced has a name like an initial one.
+  // An added or replaced PBFT replica cannot be told from an initial one by its name.
   if (!hasFormed && (given.pbft?.changes ?? []).length > 0) await dataDir.clearFormedBy()
   const config = { ...given, restoredFrom, hasFormed }
   await life.nextTurn()
@@ -67,14 +67,14 @@ export async function open<M extends Typed, R extends Typed>(
     forming.stop()
     communicator.close()
   })
-  // A port or file that cannot be opened: no peer has seen this start, so it does not count.
+  // If a port or file cannot be opened, no peer has seen this start, so it is not counted.
   const uncount = async (error: unknown): Promise<never> => {
     await dataDir.uncount().catch(() => {})
     throw error
   }
 
   await life.nextTurn()
-  // Health checks and `status` are answered while the log is read, which may take long.
+  // Listen first, to serve health checks and `status` while a long log is read.
   const clients = await listenToClients(node).catch(uncount)
   if (clients === null) readMetrics(node, new CallTally([]))
   else life.atEnd('ports', () => clients.close(CLOSE_GRACE_MS))

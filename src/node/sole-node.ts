@@ -1,10 +1,10 @@
-/** A first program needs only a data directory. */
+/** The options of a single-node cluster, which needs only a data directory. */
 import type { NodeConfig } from './config.js'
 import { type NodeOptions, toConfig } from './node-options.js'
 
 /**
- * A cluster of one member, which opens no peer port. To let it grow, start it with its name, a
- * `listenPeer`, and itself in `peers`.
+ * The options for a cluster of one member, which opens no peer port. To grow it, restart the node
+ * with its `name`, a `listenPeer`, and itself in `peers`.
  */
 export interface SoleNodeOptions extends Omit<NodeOptions, 'name' | 'listenPeer' | 'peers'> {
   /** Default: n1. */
@@ -15,7 +15,7 @@ export interface SoleNodeOptions extends Omit<NodeOptions, 'name' | 'listenPeer'
   readonly peers?: undefined
 }
 
-/** A member has an address, even if nobody connects to it. */
+/** A placeholder, because every member needs an address even if nothing connects to it. */
 const ADDRESS = '127.0.0.1:2380'
 
 export function isSole(options: NodeOptions | SoleNodeOptions): options is SoleNodeOptions {

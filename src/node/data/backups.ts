@@ -1,4 +1,4 @@
-/** A node's backups: the key-value store as a file of etcd, and any other machine as its snapshot. */
+/** A node's backups: an etcd db file for the key-value store, or a custom machine's snapshot. */
 
 import { exportMachine } from '../../machine/backup/own-machine.js'
 import { ConfirmedBackups } from '../../server/confirmed-backups.js'
@@ -19,7 +19,7 @@ export function backupsOf({ replica, members, communicator }: Node): Backups {
   return backups
 }
 
-/** Returns null unless the node is a PBFT replica of the store. An injected fault makes its backups false. */
+/** Returns null unless this is a PBFT key-value replica. An injected fault corrupts backups. */
 export function confirmedBackupsOf(node: Node, backups: Backups): ConfirmedBackups | null {
   const { voice, byzantine } = node.protocol
   const { kv } = node.replica

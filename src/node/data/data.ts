@@ -1,4 +1,4 @@
-/** What a node does for its data by itself, with or without a client port. */
+/** A node's automatic maintenance of its data, with or without a client port. */
 
 import { releaseOf, unreadable } from '../../consensus/features.js'
 import type { ConfirmedBackups } from '../../server/confirmed-backups.js'
@@ -23,11 +23,11 @@ export class Data {
   readonly missing: MissingFiles
   readonly backups: Backups
   readonly confirmedBackups: ConfirmedBackups | null
-  /** Null if the state machine is an embedder's. */
+  /** Null for a custom state machine. */
   readonly store: StoreMaintenance | null
   /** Null until the log is open. */
   wal: Pick<Wal, 'counters'> | null = null
-  /** Null if the protocol compares the states. */
+  /** Null if the protocol itself compares the states, as PBFT does. */
   readonly checks: StateChecks | null
   /** Null without an archive, and until the replica runs. */
   archiver: Archiver | null = null
@@ -76,7 +76,7 @@ export class Data {
   recordFeatures(): void {
     const { dataDir, communicator, replica, log, life } = this.#node
     const { features } = replica.machine
-    // After a restart the log is replayed from the last snapshot, and enables fewer at first.
+    // After a restart, the machine has fewer features until the log is replayed.
     if (unreadable(features, dataDir.identity.features).size === 0) return
     const { starts, features: before } = dataDir.identity
     const has = starts === 1 && before.size === 0 ? 'uses the features of' : 'was upgraded to'

@@ -1,6 +1,6 @@
 /**
- * Gives the memory and the disk space that compactions have freed back to the system: on request, and
- * by itself once the store has shrunk and does not grow again.
+ * Returns the memory and disk space that compactions have freed to the system: on request, and
+ * automatically once the store has shrunk and is not growing again.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -18,22 +18,22 @@ import type { Node } from '../node.js'
 import type { DiskGuard } from './disk-guard.js'
 
 const POLL_MS = 10
-/** A member without a majority waits so long for it, and then does what it can alone. */
+/** A member waits this long for a majority, and then does what it can alone. */
 const ORDER_MS_MAX = 2_000
-/** Time for the other replicas to learn that a snapshot is wanted, before its index comes. */
+/** Time for the other replicas to learn of a snapshot request before its index is reached. */
 const NOTICE_MS = 150
-/** Empty commands that may be under way. */
+/** Maximum number of no-op commands in flight. */
 const UNANSWERED_MAX = 64
-/** Reads that began before the compaction are awaited so long. What they hold then is freed later. */
+/** The longest wait for reads that began before the compaction. Their data is freed later. */
 const READERS_MS_MAX = 30_000
 const WORK_MS_MAX = 30 * 60_000
-/** A store has shrunk if it has lost this share, and so many bytes. */
+/** A store has shrunk if it has lost at least this fraction, and this many bytes. */
 const SHRUNK_SHARE = 1 / 4
 const SHRUNK_BYTES_MIN = 4 * 1024 * 1024
-/** It is quiet if it grows by less than this share of what it lost, in so much time. */
+/** A store is quiet if it changes by less than this fraction of its loss within QUIET_MS. */
 const QUIET_SHARE = 1 / 64
 const QUIET_MS = 10_000
-/** Lists the alarms. */
+/** A no-op command, which only lists the alarms. */
 const NO_CHANGE = Uint8Array.of(CommandTag.ALARM)
 
 export interface DefragmenterParts {
@@ -49,9 +49,9 @@ export interface DefragmenterParts {
 export class Defragmenter {
   readonly #parts: DefragmenterParts
   #current: Promise<void> | null = null
-  /** Shared by all who ask meanwhile, as the current run may have begun before their compaction. */
+  /** The next run, shared by all new callers, as the current one may predate their compaction. */
   #next: Promise<void> | null = null
-  /** The largest size of the store since the last run, or -1 before the first look. */
+  /** The store's largest size since the last run, or -1 before the first check. */
   #peakBytes = -1
   #quiet = { since: 0, bytesHeld: 0 }
   /** The compact revision when the last run began. */
@@ -62,7 +62,7 @@ export class Defragmenter {
     this.#parts = parts
   }
 
-  /** Resolves when the space is back. Throws RpcError. */
+  /** Resolves when the space has been released. Throws RpcError. */
   defragment(): Promise<void> {
     if (this.#current === null) {
       this.#current = this.#run().finally(() => {
@@ -78,7 +78,7 @@ export class Defragmenter {
     return this.#next
   }
 
-  /** Waits for the work of a compaction. A small one is not worth a snapshot. Throws RpcError. */
+  /** Waits for a compaction's cleanup, and defragments if it freed much. Throws RpcError. */
   async finishCompaction(): Promise<void> {
     const { kv, disk } = this.#parts
     await this.#collect()
@@ -104,7 +104,7 @@ export class Defragmenter {
   /** To be called before each compaction, as the store may have grown since the last tick. */
   notePeak(): void {
     const { kv, disk } = this.#parts
-    // After a start, the files tell how large the store was. They take up to twice its size.
+    // After a restart, estimate the peak from the files, which take up to twice the store's size.
     if (this.#peakBytes < 0) this.#peakBytes = disk.usedBytes.snapshots / 2
     this.#peakBytes = Math.max(this.#peakBytes, kv.bytesHeld)
   }
@@ -122,7 +122,7 @@ export class Defragmenter {
     } = this.#parts
     const began = performance.now()
     try {
-      // The compaction may have come through another member.
+      // Catch up first, since the compaction may have been sent to another member.
       await this.#order(NO_CHANGE)
       this.#compactRevision = kv.compactRevision
       await this.#collect()
@@ -145,14 +145,14 @@ export class Defragmenter {
     await this.#until(() => !kv.collectable)
   }
 
-  /** Has a snapshot written, and deletes the older ones and the log before it. */
+  /** Requests a snapshot, then deletes the older ones and the log before it. */
   async #replaceFiles(): Promise<void> {
     const { kv, disk } = this.#parts
     const { snapshots } = this.#running
     const { certifiesState } = this.#parts.node.protocol
     const { pages } = kv.space
     if (disk.isFull) await this.#removeOlder()
-    // Old and new files exist side by side for a moment.
+    // Rewrite page files only if there is space, since old and new files briefly coexist.
     if (pages !== null) pages.isDefragmenting = disk.spareBytes > pages.memoryBytes
     try {
       const wanted = await (certifiesState ? this.#askReplicas() : this.#nextIndex())
@@ -173,7 +173,7 @@ export class Defragmenter {
     await this.#removeOlder()
   }
 
-  /** An index has one snapshot, and that of the last one may still contain the garbage. */
+  /** Advances the log, since an index has only one snapshot, which may still contain garbage. */
   async #nextIndex(): Promise<Index> {
     await this.#order(NO_CHANGE)
     return this.#running.machine.appliedIndex
@@ -196,13 +196,13 @@ export class Defragmenter {
       }
       await sleep(NOTICE_MS)
     }
-    // A replica that may not ask all, and that too few agree with, writes it alone.
+    // If this replica cannot ask all, and too few vote with it, it writes the snapshot alone.
     return asked() ?? this.#running.machine.appliedIndex
   }
 
   /**
-   * Certified snapshots are written at checkpoints only, and an idle cluster would not reach the next. This does
-   * not wait for the answer, as slow commands may lie between the empty ones.
+   * Submits no-ops to reach the next checkpoint, since certified snapshots are written only there.
+   * It does not wait for the replies, as slow commands may be ordered between the no-ops.
    */
   #advance(wanted: Index): void {
     const { backend, node } = this.#parts

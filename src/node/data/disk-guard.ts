@@ -11,7 +11,7 @@ import type { Node } from '../node.js'
 const MEASURE_EVERY_MS = 5_000
 
 export class DiskGuard {
-  /** Set while this node is defragmented. */
+  /** The index of the snapshot that a running defragmentation needs, or 0. */
   snapshotWanted: Index = 0
   /** The sizes of the files when they were last measured. */
   usedBytes: { readonly log: number; readonly snapshots: number } = { log: 0, snapshots: 0 }
@@ -69,8 +69,8 @@ export class DiskGuard {
   }
 
   /**
-   * Returns why the request must not enter the log, or null. A node that another leads refuses none:
-   * 1. The disk of n1 is full, and n1 has handed leadership over to n2.
+   * Returns why the request must not enter the log, or null. A follower rejects none, or else:
+   * 1. The disk of n1 is full, and n1 has transferred leadership to n2.
    * 2. A client sends a request to n1, is told to back off, and retries on n1.
    * 3. It never learns that n2 leads and has space.
    */
@@ -86,7 +86,7 @@ export class DiskGuard {
       protocol,
       replica: { kv },
     } = this.#node
-    // Replicas that certify each other's snapshots all write the one that is asked for.
+    // With certified snapshots, all replicas write the one that was requested through the log.
     const asked = protocol.certifiesState ? (kv?.space.snapshotAsked?.index ?? 0) : 0
     const snapshotWanted = asked > snapshotIndex ? asked : this.snapshotWanted
     const lacksSnapshot = this.#lacksSnapshot
@@ -105,7 +105,7 @@ export class DiskGuard {
     this.problem = isLow ? problem : null
     log.warn({ freeBytes }, isLow ? 'the disk is nearly full' : 'the disk has space again')
     if (isLow !== wasLow) communicator.announce()
-    // A successor with a full disk would hand the lead back, and so on without end.
+    // A successor with a full disk would transfer leadership back, in an endless loop.
     if (isLow && protocol.electsLeader)
       replica.running?.handOver('full-disk', (id) => !communicator.hasFullDisk(id))
   }
@@ -115,7 +115,7 @@ export class DiskGuard {
       config,
       replica: { kv },
     } = this.#node
-    // No command of an embedder's machine is known to free space.
+    // No command of a custom state machine is known to free space.
     if (kv === null) return false
     if (request.session === 0 || isBackupCommand(request.command)) return true
     const command = decodeCommand(decodeCall(request.command).command)
@@ -129,7 +129,7 @@ export class DiskGuard {
       case 'Refused':
         return false
       default:
-        // Renewals of leases never end, so they must not take the log's last segment.
+        // Lease renewals never stop, so they must not use up the space for the last log segment.
         if (this.#space.freeBytes < config.limits.segmentBytes) return false
         return !needsSpace(command) || kv.space.needsWrite
     }

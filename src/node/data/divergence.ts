@@ -1,13 +1,13 @@
-/** Finds out from the members' hashes whose state differs, and since when. */
+/** Determines from the members' hashes whose state has diverged, and since when. */
 import type { Index, NodeId } from '../../consensus/ids.js'
 import type { StateHash } from '../../gen/quorate/peer/v1/peer.js'
 
 export interface Divergence {
-  /** Those that differ from the majority. Empty: no majority is known to agree. */
+  /** The members that differ from the majority. Empty if no majority is known to agree. */
   readonly members: readonly NodeId[]
   /** The last index at which the states are known to have been equal, or 0. */
   readonly equalAt: Index
-  /** The first at which they, or the results of commands, are known to differ. */
+  /** The first index at which the states, or the results of commands, are known to differ. */
   readonly differsAt: Index
 }
 
@@ -41,7 +41,7 @@ export function findDivergence(known: Known, membersCount: number): Divergence |
   return { members, equalAt: equal?.index ?? 0, differsAt }
 }
 
-/** Whether each suspect has left, or agrees again. Silence, or no index in common, proves nothing. */
+/** True if each suspect has left or agrees again. Silence or no common index proves nothing. */
 export function hasEnded(found: Divergence, known: Known, members: readonly NodeId[]): boolean {
   const later = comparisonsOf(known).filter(({ index }) => index >= found.differsAt)
   const suspects = members.filter((id) => found.members.length === 0 || found.members.includes(id))

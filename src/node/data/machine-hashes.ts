@@ -1,7 +1,7 @@
 /**
- * The hashes by which members compare an embedder's machines. Its `hash()` may read the whole state,
- * so that is called rarely, at indices on which members agree without a message. The results of all
- * commands are hashed besides, which costs little and often shows the very entry.
+ * The hashes by which members compare custom state machines. `hash()` may read the whole state, so
+ * it is called rarely, at indices on which members agree without a message. The results of all
+ * commands are also hashed, which is cheap and often identifies the exact entry.
  */
 import { toHex } from '../../base/bytes.js'
 import { messageOf } from '../../base/error-code.js'
@@ -13,13 +13,13 @@ import type { StateHash } from '../../gen/quorate/peer/v1/peer.js'
 import { Hasher } from '../../machine/hash.js'
 import type { SessionMachine } from '../../machine/machine.js'
 
-/** The same on all members. */
+/** The number of entries whose results are hashed together. It must be equal on all members. */
 const SPAN_ENTRIES = 1_024
-/** Of each kind of hash, at least so many are kept and at most twice as many. */
+/** For each kind of hash, the history keeps between this many and twice as many. */
 const KEPT = 256
-/** The time between two regular calls of `hash()` is at least so many times that of one. */
+/** The pause between regular calls of `hash()` is at least this multiple of one call's time. */
 const REST_FACTOR = 200
-/** Calls in a row that each block a heartbeat may take so long in all. Then there are no more. */
+/** `hash()` is no longer called once consecutive calls of SLOW_MS or more add up to the max. */
 const SLOW_MS = 100
 const SLOW_MS_MAX = 500
 
@@ -34,7 +34,7 @@ export class MachineHashes {
   #span: Hasher | null = null
   #kept = noHashes()
   #index: Index = 0
-  /** A power of two of spans, so that a slow member's indices are among those of a fast one. */
+  /** Entries between state hashes. It doubles, so slow and fast members still share indices. */
   #stride = SPAN_ENTRIES
   #strideBeganAt: number
   #slowMs = 0
@@ -67,7 +67,7 @@ export class MachineHashes {
     this.#strideBeganAt = this.#now()
   }
 
-  /** Includes the present state, which idle members have in common. */
+  /** Returns all hashes, including that of the current state, which idle members share. */
   all(): StateHash[] {
     this.#follow(this.#machine.appliedIndex)
     if (this.#machine.isBetweenEntries) this.#hashState()
@@ -90,7 +90,7 @@ export class MachineHashes {
     return hash
   }
 
-  /** After a snapshot from another member, the hashes are of a state that no longer exists. */
+  /** Drops the hashes after a jump in the index, as when a peer's snapshot replaced the state. */
   #follow(index: Index): void {
     if (index === this.#index) return
     this.#index = index

@@ -1,6 +1,6 @@
 /**
- * Of the memory that compactions free, a store keeps as much as it has grown lately. It will need
- * that again, and new memory costs page faults and full collections.
+ * A store keeps as much of the memory that compactions free as it has recently grown. It will need
+ * that again, and new memory costs page faults and full garbage collections.
  */
 import type { KvMachine } from '../../machine/kv/kv-machine.js'
 
@@ -21,7 +21,7 @@ export class PageReserve {
     this.#store = store
   }
 
-  /** Keeps nothing for what the store has grown so far. */
+  /** Resets the reserve, and forgets the growth so far. */
   clear(): void {
     this.#held = this.#store.bytesHeld
     this.#grown = 0

@@ -9,7 +9,7 @@ interface SliceClock {
 
 /** Length of one slice. With a pause of V8's garbage collector in it, it still stays below 5 ms. */
 const SLICE_MS = 1
-/** Revisions freed between two readings of the clock. After a start each may read two pages. */
+/** Revisions freed between two clock readings. After a restart, each may read two pages. */
 const EVENTS_PER_CLOCK_READ = 16
 
 /** Receives the durations for the metrics. */
@@ -19,7 +19,7 @@ export interface CompactionTimes {
   compacted(ms: number): void
 }
 
-/** Also logs each compaction, in etcd's words. Those that overlap end in one line. */
+/** Also logs each compaction with etcd's messages. Overlapping ones share one final line. */
 export function loggedCompactions(
   times: CompactionTimes,
   log: Log,

@@ -1,8 +1,8 @@
 /**
- * Compares the states of the members. All apply the same log, so two states after the same entry
- * can only differ if a member has not executed what the log says, through an error in the program
- * or the machine. That is reported. Where etcd's API is served, the alarm CORRUPT is raised as well,
- * and no member accepts writes until an operator has replaced the member and cleared the alarm.
+ * Compares the members' states. All apply the same log, so their states after the same entry can
+ * differ only through a software or hardware fault. That is reported. If etcd's API is served, the
+ * CORRUPT alarm is also raised, and no member accepts writes until an operator has replaced the
+ * faulty member and cleared the alarm.
  */
 
 import { randomBytes } from 'node:crypto'
@@ -34,7 +34,7 @@ import { findDivergence, hasEnded } from './divergence.js'
 import { MachineHashes } from './machine-hashes.js'
 
 const TIMEOUT_MS = 5_000
-/** While states differ, so that a repair is seen soon. */
+/** The shorter check interval while states differ, so that a repair is noticed soon. */
 const AGAIN_MS = 10_000
 const NONCE_BYTES = 16
 const PURPOSE = 'quorate: hashes of the state'
@@ -75,7 +75,7 @@ export class StateChecks {
     if (this.#isChecking || !node.status.leaderKnown) return
     if (node.status.catchingUp() !== null) return
     this.#checkedAt = now
-    // Without an alarm in the log, each member has to find out for itself.
+    // With alarms, the leader's check suffices. Without them, each member must check for itself.
     if (node.data.isStrict && !isFirst && !differs && !node.replica.leads) return
     this.#isChecking = true
     this.check()
@@ -90,7 +90,7 @@ export class StateChecks {
       this.#hashes.applied(index, answers)
   }
 
-  /** Returns the hash at the last index, which idle members have in common, and regular ones for busy members. */
+  /** Returns the current hash, which idle members share, and periodic ones for busy members. */
   hashes(): Hashes {
     const { replica, status } = this.#node
     if (status.catchingUp() !== null) return []
@@ -124,13 +124,13 @@ export class StateChecks {
       await this.#raise(
         corrupt.length === 0 ? [UNKNOWN_MEMBER] : corrupt.map(etcdMembers(node.config).memberOf),
       )
-    // New members receive the leader's state, so a faulty leader hands over.
+    // New members receive the leader's state, so a diverged leader transfers its leadership.
     const next = corrupt.includes(node.name) ? [...known.keys()] : []
     const good = next.find((id) => !corrupt.includes(id) && node.members.isConnected(id))
     if (good !== undefined) node.members.transferLeadership(good)
   }
 
-  /** Returns null if the member does not answer. */
+  /** Returns null if the member does not respond. */
   async #ask(id: NodeId, endpoint: string): Promise<Hashes | null> {
     const { clusterId, toPeers } = this.#node.members
     const unsigned = {

@@ -26,7 +26,7 @@ export class StoreMaintenance {
   readonly #node: Node
   readonly #compaction: AutoCompaction
   readonly #reserve: PageReserve
-  /** Frees what no compaction is at work on. */
+  /** Frees garbage that no running compaction is collecting. */
   readonly #surplus: RevisionCollector
   /** The size above which a store without a quota is reported. */
   readonly reportedBytes: number
@@ -79,7 +79,7 @@ export class StoreMaintenance {
     unlessUnreadable(() => this.#check(now))()
   }
 
-  /** Signed commands pass no check of the quota, and until the next tick they could add much. */
+  /** Enforces the quota now: signed commands bypass its check, and could add much before a tick. */
   #grown(): void {
     const { requests, status, life } = this.#node
     if (this.#isEnforcing || !requests.votes.areEnabled) return
@@ -95,9 +95,9 @@ export class StoreMaintenance {
   #check(now: number): void {
     const { host, status, requests } = this.#node
     const { kv } = this
-    // A start may have to apply the deletion of all keys.
+    // Skip maintenance during replay, which may have yet to apply the deletion of all keys.
     if (status.catchingUp() !== null) return host.memory.look()
-    // A snapshot or a backup may have held the garbage until now.
+    // Collection may have stalled because a snapshot or a backup held the garbage.
     const isLeft = kv.collectable && kv.counts.collected === this.#collected
     this.#collected = kv.counts.collected
     if (this.#reserve.adjust(now, host.memory.isTight) || isLeft) this.#surplus.start()
@@ -124,7 +124,7 @@ function autoCompactionOf(
     leads: () => replica.leads,
     compacted,
     isWanted,
-    // A retention that is configured has etcd's rhythm.
+    // Only the default retention also compacts by volume. A configured one has etcd's schedule.
     ...(config.limits.autoCompaction === null && { writtenBytes: () => store.counts.putBytes }),
   }
   return new AutoCompaction(compactor, autoCompaction, performance.now())

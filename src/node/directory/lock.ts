@@ -17,8 +17,8 @@ import { LOCKED_FILE } from './files.js'
 import { HolderFile, REFRESH_INTERVAL_MS } from './holder-file.js'
 
 /**
- * `look`: a command has the lock for a moment when it looks whether the directory is free. `release`: one
- * that was recalled removes its offer before it lets go.
+ * `look`: a command briefly takes the lock to check that the directory is free. `release`: a
+ * recalled command removes its offer before it releases the lock.
  */
 const WAIT_MS = { pause: 25, look: 100, release: 2_000, max: 30_000 }
 
@@ -51,7 +51,7 @@ export class DirectoryLock implements Lock {
     }, REFRESH_INTERVAL_MS).unref()
   }
 
-  /** False once the directory was removed, moved or replaced. Another process could then lock that path. */
+  /** False once the directory was removed, moved or replaced, so that others can lock its path. */
   get isInPlace(): boolean {
     return lockIdOf(this.path) === this.#id
   }
@@ -93,8 +93,8 @@ export class DirectoryLock implements Lock {
   }
 
   /**
-   * Creates and locks the file again after it was deleted. Returns false if the directory is another
-   * one, or has such a file: then another process may have used it meanwhile.
+   * Recreates and locks the lock file after it was deleted. Returns false if the directory was
+   * replaced or has a new lock file, since another process may then have used it.
    */
   renew(): boolean {
     if (this.#released || idOf(this.path) !== this.#directoryId) return false
@@ -115,7 +115,7 @@ export class DirectoryLock implements Lock {
   }
 
   isTakenOver(): boolean {
-    // A directory that has replaced this one may have a holder of its own, which shares no file with it.
+    // A directory that replaced this one may have its own holder, which shares no files with us.
     if (this.#released || !this.#holderFile.isTakenOver() || !this.isInPlace) return false
     queueMicrotask(this.#takeoverListener)
     return true
@@ -138,14 +138,14 @@ export class DirectoryLock implements Lock {
     try {
       if (fstatSync(this.#fd).size > 0) ftruncateSync(this.#fd)
     } catch {
-      // The mark of `flock` only costs the next process a second lock.
+      // A leftover `flock` mark only makes the next process take a second lock.
     }
     closeSync(this.#fd)
     await closed(this.#socket)
   }
 }
 
-/** Asks a command that has borrowed the directory to let go of it. Returns false if none has. */
+/** Asks a command that has borrowed the directory to release it. Returns false if none has. */
 export function recall(path: string): boolean {
   try {
     if (readHolder(path)?.offer?.isBorrowed !== true) return false
@@ -157,7 +157,7 @@ export function recall(path: string): boolean {
   }
 }
 
-/** Returns what tells the locked file from a later one at its path, or null if there is none. */
+/** Returns an id that distinguishes the lock file from a later one at its path, or null. */
 export function lockIdOf(path: string, disk?: Disk): string | null {
   return disk?.lockIdOf?.(path) ?? idOf(join(path, LOCKED_FILE))
 }
@@ -190,7 +190,7 @@ export async function requireUnlocked(path: string): Promise<void> {
   }
 }
 
-/** As `requireUnlocked`. */
+/** Like `requireUnlocked`, but returns false instead of throwing. */
 export const isUnlocked = (path: string): Promise<boolean> =>
   requireUnlocked(path).then(
     () => true,

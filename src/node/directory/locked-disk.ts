@@ -1,7 +1,7 @@
 /**
- * The disk as a node uses it while it has the lock of its data directory. It creates a deleted folder
- * again, and keeps the texts of small files for the same purpose. It changes no names in a directory
- * that was removed, moved or replaced, since that path may have the data of somebody else by now.
+ * The disk as a node uses it while it holds its data directory's lock. It recreates a deleted
+ * subdirectory, and caches small files so that they can be rewritten. It changes no names in a
+ * directory that was removed, moved or replaced, since that path may now hold another node's data.
  */
 import { basename, dirname, join } from 'node:path'
 import { messageOf, systemCode } from '../../base/error-code.js'
@@ -11,11 +11,11 @@ import { readIfExists } from '../host/small-file.js'
 import { lockIdOf } from './lock.js'
 
 const DIRECTORY_LOST = 'DIRECTORY_LOST'
-/** Far below the 2 s for which a newcomer probes before it takes over (holder-file.ts). */
+/** How long a takeover check stays valid. Far below the 2 s probe of holder-file.ts. */
 const CHECK_VALID_MS = 100
 
 export class LockedDisk {
-  /** Why nothing is written once the directory is not in place. */
+  /** The error message once the directory is no longer in place. */
   readonly whyLost: string
   readonly whyTakenOver: string
   readonly files: FileSystem
@@ -24,7 +24,7 @@ export class LockedDisk {
   readonly #lock: Lock
   #lockId: string | null
   #checkValidUntil = 0
-  /** The small files by name, except for one that is being replaced. */
+  /** The contents of the small files by name, except for one that is being replaced. */
   readonly #texts = new Map<string, string>()
 
   constructor(disk: Disk, path: string, lock: Lock) {
@@ -37,7 +37,7 @@ export class LockedDisk {
     this.#lockId = lockIdOf(path, disk)
   }
 
-  /** Returns whether the path still leads to the locked directory. It renews a deleted lock if it can. */
+  /** True if the path still leads to the locked directory. Renews a deleted lock if possible. */
   confirmLock(): boolean {
     if (this.#lock.isTakenOver?.() === true) return false
     if (lockIdOf(this.#path, this.#disk) === this.#lockId) return true
@@ -46,7 +46,7 @@ export class LockedDisk {
     return true
   }
 
-  /** Keeps the texts of those small files that exist. Throws NodeError. */
+  /** Caches the contents of those of the small files that exist. Throws NodeError. */
   keep(names: readonly string[]): void {
     for (const name of names) {
       const text = this.#texts.get(name) ?? readIfExists(join(this.#path, name), this)
@@ -59,7 +59,7 @@ export class LockedDisk {
     return [...this.#texts.keys()]
   }
 
-  /** Synchronous, so that it cannot overtake a newer text. */
+  /** Rewrites a cached file. It is synchronous, so that it cannot overwrite newer content. */
   writeAgain(name: string): void {
     const text = this.#texts.get(name)
     if (text !== undefined) this.replaceNow(join(this.#path, name), text)
@@ -92,7 +92,7 @@ export class LockedDisk {
     this.#texts.delete(name)
     try {
       await this.#disk.replace(file, text).catch((error: unknown) => {
-        // The temporary file was deleted before it got its name.
+        // The temporary file was deleted before its rename, so retry once.
         if (systemCode(error) !== 'ENOENT' || !this.confirmLock()) throw error
         return this.#disk.replace(file, text)
       })
@@ -114,7 +114,7 @@ export class LockedDisk {
     await this.#disk.remove(file)
   }
 
-  /** Calls with a path need the directory to be in place. Open files only need to be this node's. */
+  /** Path operations require the directory to be in place. Open files only check for a takeover. */
   #guard(fs: FileSystem): FileSystem {
     return {
       mkdir: (path, done) => this.#ifLocked(done, () => fs.mkdir(path, done)),

@@ -1,6 +1,6 @@
 /**
- * The way back in when the password of `root` is lost: anyone with write access to a member's data
- * directory puts a password there, which logs `root` in once.
+ * Recovers from a lost `root` password: anyone with write access to a member's data directory can
+ * put a password there, which logs `root` in once.
  */
 import { timingSafeEqual } from 'node:crypto'
 import { join } from 'node:path'
@@ -10,10 +10,10 @@ import { utf8Encode } from '../../base/utf8.js'
 import { digest } from '../../crypto/hashing.js'
 import { type Disk, realDisk } from '../host/disk.js'
 
-/** Its first line is the password. */
+/** The file's first line is the password. */
 export const ROOT_PASSWORD_FILE = 'root-password'
 
-/** Whether the file has this password. Then the file is removed. */
+/** Returns true, and removes the file, if it contains this password. */
 export async function takeRootPassword(
   dataDir: string,
   password: string,

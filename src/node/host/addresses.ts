@@ -37,7 +37,7 @@ export async function bind(
   return endpointOf({ ...first, ...server.address, ...named })
 }
 
-/** `::` stands for all addresses of both versions, also where the kernel has no IPv6. */
+/** Falls back from `::` to `0.0.0.0` if the kernel has no IPv6. */
 function orIPv4<T>(error: unknown, host: string, listen: (host: string) => Promise<T>): Promise<T> {
   if (host !== '::' || !messageOf(error).includes('EAFNOSUPPORT')) throw error
   return listen('0.0.0.0')
@@ -60,7 +60,7 @@ export function endpointOf(address: ListenAddress): string {
   return `${address.secure === true ? 'https://' : ''}${hostPort(address)}`
 }
 
-/** Of a Unix socket, its path. */
+/** Returns `host:port`, or the path of a Unix socket. */
 export function hostPort(address: ListenAddress): string {
   if ('path' in address) return address.path
   const { host, port } = address

@@ -1,4 +1,4 @@
-/** CRC-32C by the processor's instruction, which takes a third of the time that JavaScript needs. */
+/** Loads a hardware-accelerated CRC-32C, which is three times as fast as the JavaScript one. */
 import type { Crc32c } from '../../base/crc32c.js'
 import { requireInstalled } from '../../crypto/package-files.js'
 

@@ -1,14 +1,14 @@
 /** Watches whether the free space of the log's disk is below the reserve. */
 
 const LOOK_MS = 1_000
-/** With fewer than so many reserves left it looks more often, as fast writers use one in a second. */
+/** Poll faster below this many reserves of free space, as fast writers use one per second. */
 const NEAR_RESERVES = 4
 const NEAR_LOOK_MS = 100
 /** How often the callback is repeated while there is too little space. */
 const LOW_AGAIN_MS = 10_000
 
 export class DiskSpace {
-  /** At the last look. */
+  /** The free space at the last poll. */
   freeBytes: number = Number.POSITIVE_INFINITY
   readonly #freeBytes: () => Promise<number | null>
   readonly #reserveBytes: number
@@ -21,7 +21,7 @@ export class DiskSpace {
   #toldLeading = false
   #stopped = false
 
-  /** `isShort`: whether space is lacking even if the reserve is free. */
+  /** `isShort` returns true if space is lacking even though the reserve is free. */
   constructor(
     freeBytes: () => Promise<number | null>,
     reserveBytes: number,
@@ -40,7 +40,7 @@ export class DiskSpace {
     return this.#low
   }
 
-  /** Looks now, and from then on at intervals. */
+  /** Polls now, and from then on at intervals. */
   async start(): Promise<void> {
     await this.#look()
     if (this.#stopped) return

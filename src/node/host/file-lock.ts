@@ -16,9 +16,9 @@ export const IN_USE = 'EADDRINUSE'
 const LOCKED: ReadonlySet<unknown> = new Set(['EAGAIN', 'EACCES', 'EBUSY'])
 
 /**
- * A bundled program may lack the addon, and Linux does not let its lock and that of `flock` exclude
- * each other. So a process with `flock` marks the file and then looks for the addon's lock, and one with
- * the addon locks first and then looks for the mark. At least one of the two sees the other.
+ * Locks with the native addon, or with `flock` if a bundled application lacks it. On Linux the two
+ * kinds do not exclude each other. So a `flock` user marks the file and then looks for the addon's
+ * lock, and an addon user locks and then looks for the mark. At least one sees the other.
  */
 export function tryLock(path: string, fd: number, isKept: boolean): boolean {
   try {
@@ -45,7 +45,7 @@ function causeOf(error: unknown): string {
   return `its file system does not support locks (${hasNoLocks ? 'ENOLCK' : systemCode(error)}); ${USE_LOCAL_DISK}`
 }
 
-/** For a file that this process has locked with `flock`. Linux lists the addon's locks in every container. */
+/** True if the addon also locks this file. Linux lists such locks in every container. */
 function isLockedByAddon(fd: number): boolean {
   try {
     const [file] = / \w+:\w+:\d+ /.exec(readFileSync(`/proc/self/fdinfo/${fd}`, 'utf8')) ?? []
@@ -70,7 +70,7 @@ interface NativeLocks {
  * the compiled part works there.
  */
 function nativeLocks(): NativeLocks | null {
-  // It needs a function of libuv that Deno lacks, and Deno would end without an error to catch.
+  // The addon needs a libuv function that Deno lacks, and Deno would exit without an exception.
   if ('Deno' in globalThis) return null
   const main = resolveInstalled('fs-native-extensions')
   if (main === null) return null
@@ -106,7 +106,7 @@ export async function takeSocket(path: string): Promise<Server | null | typeof I
   const server = createServer((socket) => socket.destroy())
   const outcome = await new Promise<string | undefined>((resolve) => {
     server.once('error', (error: NodeJS.ErrnoException) => resolve(error.code))
-    // In a worker of node:cluster, the primary would own the socket otherwise.
+    // Without `exclusive`, the primary of node:cluster would own a worker's socket.
     server.listen({ path: `\0quorate-${dev}-${ino}`, exclusive: true }, () => resolve('held'))
   })
   if (outcome === IN_USE) return IN_USE

@@ -1,6 +1,6 @@
 /**
  * The machine that a node runs on: its network, its disk, its limits, and work on other threads. A
- * process has the real one, and a run of whole nodes passes in a simulated one.
+ * process uses the real one, and the whole-node simulator passes in a simulated one.
  */
 import { useCompiledCrc32c } from '../../base/crc32c.js'
 import type { Network } from '../../rpc/byte-stream.js'
@@ -16,9 +16,9 @@ import { type Disk, realDisk } from './disk.js'
 import { MemoryWatch, memoryMax } from './memory.js'
 
 export interface Host {
-  /** Whether the figures of this process, such as its CPU time, say anything about the node. */
+  /** True if this process's statistics, such as its CPU time, describe the node. */
   readonly isProcess: boolean
-  /** Whether the node's timers keep the process from ending. Default: they do. */
+  /** Whether the node's timers keep the process alive. Default: true. */
   readonly holdsProcess?: boolean
   readonly network: Network
   readonly disk: Disk
@@ -28,7 +28,7 @@ export interface Host {
   /** How many files and sockets the process may have open. */
   readonly descriptorsMax: number
   readonly memory: MemoryWatch
-  /** Runs work that ends outside the event loop, such as loading a module. */
+  /** Runs work that completes outside the simulated event loop, such as loading a module. */
   outside<T>(work: () => Promise<T>): Promise<T>
 }
 

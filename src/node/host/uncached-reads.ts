@@ -7,7 +7,7 @@ import { read } from 'node:fs'
 /** Offset, length and address of such a read are multiples of this. */
 const BLOCK_BYTES = 4_096
 
-/** Node has it since version 20. V8 maps its memory by pages, so that its address is aligned. */
+/** A resizable ArrayBuffer (Node 20). V8 maps its memory by pages, so its address is aligned. */
 const Resizable = ArrayBuffer as unknown as new (
   bytes: number,
   options: { readonly maxByteLength: number },

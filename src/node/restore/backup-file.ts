@@ -8,7 +8,7 @@ import { dataRefused, diskFailed, type NodeError } from '../../replica/errors.js
 import { isDiskFault } from '../host/small-file.js'
 
 const SUM_BYTES = 32
-/** The pages are a multiple of this: 32 bytes more are a checksum. */
+/** A db file's size is a multiple of this, so 32 extra bytes indicate a checksum. */
 const SECTOR_BYTES = 512
 const READ_BYTES = 1024 * 1024
 
@@ -16,7 +16,7 @@ type Read = (at: number, length: number) => Buffer
 
 export interface OpenBackup {
   readonly file: BackupFile
-  /** Otherwise it has the state of an embedder's machine. */
+  /** True for a backup of the key-value store, false for one of a custom state machine. */
   readonly isOfStore: boolean
   close(): void
 }
@@ -57,7 +57,7 @@ export function openBackup(path: string, { skipHashCheck, sumNeeded }: OpenOptio
       readRange(at, Math.min(length, bytes - at))
     const file = { bytes, read }
     if (!skipHashCheck) {
-      // First, since it names the cause if this is another file, or a part of one.
+      // Parse the header first, since that gives a better error for a foreign or truncated file.
       if (isOfStore) new BoltReader(file)
       if (hasSum) compareSum(readRange, bytes)
       else if (sumNeeded)
@@ -77,7 +77,7 @@ export function refused(path: string, error: unknown): unknown {
   return error instanceof BackupError ? dataRefused(`${path}: ${error.message}`) : error
 }
 
-/** Returns the error for a source that cannot be read. A disk fault says nothing about its content. */
+/** Returns the error for an unreadable source. A disk fault does not imply bad content. */
 export function unreadable(path: string, error: unknown): NodeError {
   const message = `${path} cannot be read: ${messageOf(error)}`
   return isDiskFault(error) ? diskFailed(message) : dataRefused(message)

@@ -12,11 +12,11 @@ import { openBackup, refused, statOfSource } from './backup-file.js'
 import { type Pieces, writeBackup } from './write-backup.js'
 
 const NAME = /^quorate-(\d{4}-\d\d-\d\dT\d\d)(\d\d)(\d\d\.\d{3}Z)\.db$/
-/** A partial file that has not grown for so long has no writer any more. */
+/** A partial file that has not been modified for this long is deleted as abandoned. */
 const ABANDONED_MS = 3_600_000
 
 interface SaveOptions {
-  /** The number of backups that stay, the new one among them. Default: all. */
+  /** How many backups to keep, including the new one. Default: all. */
   readonly keep?: number | undefined
   warn(text: string): void
 }
@@ -36,7 +36,7 @@ export function backupAt(path: string): string {
   return join(path, newest)
 }
 
-/** Returns the new file. Older backups are deleted only after it has been read back. Throws NodeError. */
+/** Returns the new file. Verifies it before deleting older backups. Throws NodeError. */
 export async function saveInFolder(
   folder: string,
   source: string,
@@ -84,7 +84,7 @@ export function verifiedPosition(path: string): number {
   }
 }
 
-/** The new name comes last even if a clock is wrong, since a restore takes the last one. */
+/** Returns a name that sorts last even if a clock is wrong, since a restore takes the last. */
 export function nameAfter(newest: string | undefined, warn: SaveOptions['warn']): string {
   const now = Date.now()
   const last = newest === undefined ? 0 : timeOf(newest)
@@ -93,7 +93,7 @@ export function nameAfter(newest: string | undefined, warn: SaveOptions['warn'])
   return `quorate-${new Date(Math.max(now, last + 1)).toISOString().replaceAll(':', '')}.db`
 }
 
-/** NaN for the name of another file. */
+/** Returns NaN if the name is not a backup's. */
 function timeOf(name: string): number {
   return NAME.test(name) ? Date.parse(name.replace(NAME, '$1:$2:$3')) : Number.NaN
 }
@@ -102,12 +102,12 @@ export function isBackup(name: string): boolean {
   return !Number.isNaN(timeOf(name))
 }
 
-/** The oldest comes first. */
+/** Returns the backups' names, oldest first. */
 function backupsIn(folder: string): string[] {
   return inFolder(folder, () => readdirSync(folder).filter(isBackup).sort())
 }
 
-/** Each killed run leaves a file of another name, and they would fill the disk. */
+/** Deletes partial files, since each killed run leaves one and they would fill the disk. */
 function removeAbandoned(folder: string): void {
   inFolder(folder, () => {
     for (const name of readdirSync(folder)) {

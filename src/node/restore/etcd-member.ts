@@ -25,7 +25,7 @@ import { concernsMembers, type EtcdMember, membersOf } from './etcd-membership.j
 const DB = 'member/snap/db'
 const INSTEAD =
   'Take the directory of another member; or start etcd, run `quorate snapshot save FILE`, and restore that file (docs/backups.md)'
-/** The write makes etcd 3.4 record in its db file how far it has come. */
+/** The extra write makes etcd 3.4 record its applied index in its db file. */
 const LET_ETCD_EXECUTE =
   'Start etcd again, write or delete a key, stop all members with SIGTERM, and repeat this command'
 
@@ -33,7 +33,7 @@ export interface EtcdData {
   readonly store: Store
   /** By id. */
   readonly members: ReadonlyMap<string, EtcdMember>
-  /** Those that were active. The store has none. */
+  /** The alarms that were active in etcd. They are cleared in `store`. */
   readonly alarms: readonly Alarm[]
   readonly log: EtcdLog
 }

@@ -62,7 +62,7 @@ interface Sources {
   readonly db: Pick<BoltReader, 'entries'>
   /** The last entry that the db contains. */
   readonly appliedIndex: number
-  /** Its earlier entries include those for which `concernsMembers` holds. */
+  /** `log.earlier` must include the entries for which `concernsMembers` is true. */
   readonly log: EtcdLog
   /** The folder `member/snap`. */
   readonly snap: WalFiles

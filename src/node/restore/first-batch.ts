@@ -1,4 +1,4 @@
-/** The first records of a restored member's log: the members, and the snapshot that the cluster begins with. */
+/** The first records of a restored member's log: the members and the initial snapshot. */
 import type { Configuration, Core } from '../../consensus/contract.js'
 import { DEFAULT_OPTIONS as PBFT_OPTIONS } from '../../consensus/pbft/index.js'
 import { protocols } from '../../consensus/protocols.js'
@@ -21,7 +21,7 @@ export interface FirstBatch {
   readonly about: BatchInfo
 }
 
-/** `time`: from where Raft's agreed time goes on. That of PBFT follows the clocks. */
+/** `time` is where Raft's agreed time continues. PBFT's time follows the clocks. */
 export function firstBatch(
   { nodeId, protocol }: Owner,
   configuration: Configuration,

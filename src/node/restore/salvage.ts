@@ -27,7 +27,7 @@ export interface Salvaged extends Losses {
   readonly index: number
 }
 
-/** Errors of a file that is lost. Others, such as missing rights, are for the operator to mend. */
+/** Error codes of a lost file. Others, such as missing permissions, are for the operator. */
 const LOST: ReadonlySet<unknown> = new Set(['ENOENT', 'EIO'])
 
 /**
@@ -52,7 +52,7 @@ export function isWhole({ lost, uncertain }: Losses): boolean {
   return lost.length + uncertain.length === 0
 }
 
-/** Returns the entries up to the first missing one. A member without peers would commit them all. */
+/** Returns the entries up to the first missing one. A single node would commit them all. */
 function entriesAfter(index: number, records: readonly WalRecord[]): readonly Entry[] {
   const self = { id: '', seed: 1, incarnation: 1 }
   try {
@@ -81,12 +81,12 @@ function salvageFrom(folder: string, index: number, entries: readonly Entry[]): 
   return { store, index: machine.appliedIndex, ...store.losses() }
 }
 
-/** Header and table of the files may be damaged: the content and each page have their own checksums. */
+/** Ignores a file's header and table, since the content and each page have their own checksums. */
 function restore(machine: SessionMachine, folder: string, index: number): void {
   const rest = readFileSync(join(folder, snapshotName(index))).subarray(SNAPSHOT_HEADER_BYTES)
   const content = rest.subarray(0, rest.length - 4 * Math.ceil(rest.length / (PIECE_BYTES + 4)))
   const { files = [], length = 0 } = decodePageList(content) ?? {}
-  // The checksum comes last, and nothing before it may be believed.
+  // Read to the end first: the checksum comes last, and nothing before it can be trusted.
   for (const frames = new FrameReader([content.subarray(length)]); frames.next() !== null; );
   const stored = files.length === 0 ? undefined : openPages(folder, files)
   try {
@@ -114,7 +114,7 @@ function openPages(folder: string, files: readonly PageFile[]): StoredPages {
   const close = (): void => {
     for (const fd of open.values()) closeSync(fd)
   }
-  // A salvaged store reads nothing ahead, and counts damaged pages by itself.
+  // A salvaged store reads nothing ahead, and counts corrupted pages itself.
   return { files, readNow, close, read: () => {}, damaged: () => {} }
 }
 

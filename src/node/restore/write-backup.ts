@@ -13,8 +13,8 @@ const SUM_BYTES = 32
 export type Pieces = AsyncIterable<Uint8Array> | Iterable<Uint8Array>
 
 /**
- * The file gets its final name when it is complete and on disk. An older one is kept until then.
- * `verify` gets the complete file before that, and throws to refuse it.
+ * Renames the file into place once it is complete and synced, and keeps any older one until then.
+ * `verify` gets the complete file before the rename, and throws to reject it.
  */
 export async function writeBackup(
   path: string,

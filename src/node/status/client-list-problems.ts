@@ -1,4 +1,4 @@
-/** PBFT replicas that accept other client keys than their peers, or than their cluster file lists. */
+/** Reports PBFT replicas whose client keys differ from their peers' or their cluster file's. */
 import { equalBytes } from '../../base/bytes.js'
 import { faultsMax } from '../../consensus/pbft/quorum.js'
 import type { ClientListSummary } from '../../gen/quorate/peer/v1/peer.js'

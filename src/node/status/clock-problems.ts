@@ -1,4 +1,4 @@
-/** Wrong clocks of PBFT replicas, by the time that each peer reports when it answers a probe. */
+/** Reports wrong clocks of PBFT replicas, from the times in their responses to probes. */
 import { faultsMax } from '../../consensus/pbft/quorum.js'
 import { CLOCKS_APART_MS_MAX, EARLY_MS_MAX } from '../../consensus/time-bounds.js'
 import type { Problem } from '../../gen/quorate/v1/quorate.js'
@@ -6,7 +6,7 @@ import { problem } from '../../replica/problems.js'
 import type { ClockOffset } from '../../rpc/communicator/types.js'
 import type { Node } from '../node.js'
 
-/** With correct clocks, the agreed time is never further ahead of any of them. */
+/** With correct clocks, the agreed time is never more than this ahead of any of them. */
 const AHEAD_MS_MAX = EARLY_MS_MAX + CLOCKS_APART_MS_MAX
 
 export function clockProblems(node: Node): Problem[] {

@@ -1,4 +1,4 @@
-/** Problems of the data: alarms, space, states that differ, damaged files and backups. */
+/** Reports data problems: alarms, space, diverged states, corrupted files and backups. */
 
 import { bytesText } from '../../base/bytes-text.js'
 import { featuresUpTo } from '../../consensus/features.js'
@@ -11,13 +11,13 @@ import type { StoreMaintenance } from '../data/store-maintenance.js'
 import { etcdMembers } from '../members/etcd-ids.js'
 import type { Node } from '../node.js'
 
-/** Of the quota. */
+/** A fraction of the quota. */
 const ALMOST_FULL = 0.8
 const MAKE_SPACE =
   'delete keys and run `quorate compaction REVISION`, or raise --quota-backend-bytes on all members'
 
 export function dataProblems(node: Node): Problem[] {
-  // A start replays old states of the store, with their alarms and sizes.
+  // Skip these during replay, which passes through old states with their alarms and sizes.
   const ofStore =
     node.status.catchingUp() === null
       ? [...corrupt(node), ...fullStore(node), ...unfinishedUpgrade(node)]
@@ -110,14 +110,14 @@ function voters({ protocol, replica }: Node): string[] {
 
 function outvoted(node: Node): Problem[] {
   const { data, members, name } = node
-  // A full disk is a problem of its own.
+  // A full disk is reported as a separate problem.
   if (data.disk.isFull || data.store?.space.lack() === null) return []
   const member = members.nameOf(name)
   const what = `${member} is out of space, but writes continue until f+1 replicas are`
   return [problem('store-almost-full', { member, what, ...whyNoSpace(node, [name]) })]
 }
 
-/** The features of one release are enabled together, so the votes stand for all of them. */
+/** A release's features are enabled together, so checking `maintenanceVotes` covers them all. */
 function unfinishedUpgrade({ requests, data, protocol, dataDir }: Node): Problem[] {
   if (data.store === null || protocol.voice === undefined || requests.votes.areEnabled) return []
   // With client keys, a new cluster enables them at its first use.

@@ -27,7 +27,7 @@ import { rename, unlinkIfExists } from '../host/file-names.js'
 export const FILE_EVERY_MS = 10 * 60_000
 export const FOLDER_BYTES_MAX = 256 * 1024 * 1024
 const FILES_MAX = 500
-/** What a file must leave free beyond the node's reserve, so that it never makes the node reject writes. */
+/** Space to leave beyond the node's reserve, so that a recording never causes rejected writes. */
 const SPARE_BYTES = 64 * 1024 * 1024
 const UNFINISHED = 'unfinished.tmp'
 const NAME = /^(\d{4}-\d\d-\d\dT\d\d)(\d\d)(\d\d)Z-([a-z]+)-[\w.-]+\.incident$/
@@ -84,7 +84,7 @@ export class IncidentFolder {
     }
   }
 
-  /** The thread pool writes it, a frame at a time. `take` is called only if it is not too soon. */
+  /** Writes a file frame by frame in the thread pool. Calls `take` only if a write is allowed. */
   async write(name: string, take: () => readonly Frame[]): Promise<Written> {
     const [stored, space] = [await this.list(), await statfs(this.#dataDir)]
     if (isTooSoon(stored)) return 'too-soon'
@@ -109,7 +109,7 @@ export class IncidentFolder {
     return 'written'
   }
 
-  /** For a process that is ending, whose event loop runs no more. */
+  /** A synchronous `write`, for an exiting process whose event loop has stopped. */
   writeNow(name: string, frames: readonly Frame[]): Written {
     const names = existsSync(this.#path) ? readdirSync(this.#path).filter(isIncidentName) : []
     const stored = newestFirst(names.map((one) => storedOf(one, statSync(join(this.#path, one)))))
@@ -130,12 +130,12 @@ export class IncidentFolder {
   }
 }
 
-/** A clock that was set far back does not stop the files until it has caught up. */
+/** Uses the absolute difference, so that a clock set far back does not block new files. */
 function isTooSoon(stored: readonly Stored[]): boolean {
   return stored.some(({ writtenAtMs }) => Math.abs(Date.now() - writtenAtMs) < FILE_EVERY_MS)
 }
 
-/** Returns the oldest files, as many as have to go for a new one. */
+/** Returns the oldest files that must be deleted to make space for a new one. */
 function displaced(stored: readonly Stored[], newBytes: number): Stored[] {
   let bytes = newBytes
   return stored.filter((one, newer) => {

@@ -18,9 +18,9 @@ import type { Host } from '../host/host.js'
 import type { Life } from '../life.js'
 import { fileNameOf, IncidentFolder } from './incident-folder.js'
 
-/** A file also has what followed its incident for so many election timeouts. */
+/** A file also covers this many election timeouts after its incident. */
 const AFTERMATH_TIMEOUTS = 5
-/** Between two attempts to write a file. */
+/** The delay between two attempts to write a file. */
 const AGAIN_MS = 10_000
 
 type Recorded = Pick<
@@ -33,7 +33,7 @@ interface Unwritten {
   readonly name: string
   readonly atMs: number
   dueMs: number
-  /** Taken after the aftermath, as the recorder may have dropped it when a file can be written. */
+  /** Captured after the aftermath, as the recorder may drop it before a file can be written. */
   kept: Frame[] | null
 }
 
@@ -41,7 +41,7 @@ export interface IncidentParts {
   readonly config: Pick<NodeConfig, 'name' | 'dataDir' | 'limits' | 'timing'>
   readonly log: Log
   readonly life: Pick<Life, 'atEnd'> & { readonly clock: Pick<Clock, 'now' | 'wall'> }
-  /** Null for an embedder's state machine, which has no alarms. */
+  /** Null for a custom state machine, which has no alarms. */
   readonly kv: Pick<KvMachine, 'alarms'> | null
   readonly host: Pick<Host, 'isProcess'>
 }
@@ -57,7 +57,7 @@ export class Incidents implements IncidentSource {
   #writing: Promise<void> | null = null
   #wasCorrupt = false
   #hasFailed = false
-  /** A leader that stops hands its leadership over. That is no incident. */
+  /** Set during a clean shutdown, whose leadership transfer is not an incident. */
   #isLeaving = false
 
   constructor(parts: IncidentParts) {
@@ -91,7 +91,7 @@ export class Incidents implements IncidentSource {
       this.#isLeaving = true
     })
     life.atEnd('files', async () => {
-      // Only a node that has failed ends without leaving.
+      // Only a node that has failed skips the `leave` stage.
       if (!this.#isLeaving) recorder.alarm('error')
       await this.#writing
       await this.#write(recorder)
@@ -103,7 +103,7 @@ export class Incidents implements IncidentSource {
     this.#recorder?.applied(index, ms)
   }
 
-  /** Returns the write that is under way, if any. It never rejects. */
+  /** Returns the write in progress, if any. It never rejects. */
   tick(nowMs: number): Promise<void> | null {
     const recorder = this.#recorder
     if (recorder === null) return null
@@ -150,7 +150,7 @@ export class Incidents implements IncidentSource {
   }
 
   #triggered(reason: Reason): void {
-    // An error is the last that happens, and must be in the file.
+    // A fatal error replaces a pending incident, because it must appear in the file.
     if (this.#isLeaving || (this.#unwritten !== null && reason !== 'error')) return
     const atMs = this.#parts.life.clock.now()
     const name = this.#nameOf(reason)

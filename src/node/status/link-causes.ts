@@ -1,4 +1,4 @@
-/** Tells from the last error of a connection to a peer what has gone wrong, and what helps. */
+/** Derives a cause and advice from the last error of a connection to a peer. */
 import { type LinkFailure, NOT_AT_ADDRESS } from '../../rpc/communicator/types.js'
 import {
   AT_LAST_ADDRESS,
@@ -15,16 +15,16 @@ export const OPEN_OWN_PORT =
 interface LinkCause {
   /** A few words, without an address or anything that the peer has said. */
   readonly summary: string
-  /** Absent: it is not known. */
+  /** Absent if the cause is unknown. */
   readonly cause?: string
   readonly next: string
-  /** Whether the peer may have ended. Otherwise starting it does not help. */
+  /** True if the peer may have exited. Otherwise starting it does not help. */
   readonly mayBeDown: boolean
 }
 
 interface Peer {
   readonly member: string
-  /** Whether its own connection to this node is open. */
+  /** True if the peer's own connection to this node is open. */
   readonly isRunning: boolean
 }
 

@@ -1,9 +1,9 @@
-/** The problem of a PBFT replica that has left a view in which the others go on. */
+/** Reports a PBFT replica that has left a view in which the others continue. */
 import type { Problem } from '../../gen/quorate/v1/quorate.js'
 import { problem } from '../../replica/problems.js'
 import type { Node } from '../node.js'
 
-/** In election timeouts. A replica that only enters a view later than the others has no problem. */
+/** In election timeouts, so that entering a view slightly late is not reported. */
 const GRACE = 2
 
 export class LoneView {
@@ -32,7 +32,7 @@ export class LoneView {
   }
 }
 
-/** A replica that is in no view knows a primary only if a quorum follows one without it. */
+/** Returns the view that this replica awaits while a quorum follows a primary, or null. */
 function loneViewOf({ protocol, replica: { core } }: Node): number | null {
   if (core?.leader == null) return null
   const details = protocol.details()

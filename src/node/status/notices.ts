@@ -11,9 +11,9 @@ import { DEFAULT_SLOW, type NodeConfig, type SlowWork } from '../config.js'
 
 /** As in etcd. */
 const SLOW_SYNC_MS = 1_000
-/** Of each message about slow work. More would slow an overloaded node down further. */
+/** Rate limit for each slow-work message. More lines would slow an overloaded node further. */
 const LINES_PER_SECOND_MAX = 10
-/** A disk delays no heartbeat here, but operators of servers match etcd's whole line. */
+/** etcd's wording, which operators match, although a slow disk delays no heartbeat here. */
 const ETCD_GUESS = 'took too long, leader is overloaded likely from slow disk'
 
 export class Notices {
@@ -23,7 +23,7 @@ export class Notices {
   readonly #log: Log
   readonly #memberOf: (id: NodeId) => string
   readonly #now: () => number
-  /** For each message: when its current second began (ms), its lines since then, and those left out. */
+  /** For each message: the start of its current second, and the lines logged and dropped. */
   readonly #rates = new Map<string, { since: number; lines: number; dropped: number }>()
   #leader: NodeId | null = null
 
@@ -44,7 +44,7 @@ export class Notices {
     return hex(this.#memberOf(id))
   }
 
-  /** `blockedMs`: for so long the event loop could not have seen the end of the sync. */
+  /** `blockedMs` is how long the event loop was blocked, and so could not see the sync finish. */
   synced(ms: number, blockedMs: number): void {
     if (ms - blockedMs > SLOW_SYNC_MS) this.#warn(took(ms, SLOW_SYNC_MS), 'slow fdatasync')
   }
@@ -53,7 +53,7 @@ export class Notices {
     this.#warn(took(ms, SLOW_SYNC_MS), 'fdatasync has not returned')
   }
 
-  /** The node may go on with a last address, but could not after a restart. */
+  /** Logs DNS timeouts. The node can keep using a cached address, but not after a restart. */
   readonly silentName: OnSilence = (host, isSilent) => {
     if (isSilent) this.#warn({ host }, 'DNS does not answer in time for a name')
     else this.#log.info({ host }, 'DNS answers again for a name')
@@ -71,7 +71,7 @@ export class Notices {
     this.#warn({ ...fields, 'response type': path }, 'request stats')
   }
 
-  /** The event loop was late by so much. */
+  /** Logs that the event loop was blocked for `ms`. */
   blocked(ms: number): void {
     const limitMs = this.#config.timing.electionTimeoutMs / 2
     if (ms > limitMs)
@@ -81,7 +81,7 @@ export class Notices {
       )
   }
 
-  /** This leader sent no heartbeat for so long. */
+  /** Logs that this leader sent no heartbeat for `ms`. */
   heartbeatLate(ms: number): void {
     const { heartbeatMs } = this.#config.timing
     this.#warn(
@@ -94,7 +94,7 @@ export class Notices {
     )
   }
 
-  /** To be called at each tick. */
+  /** Logs leader changes. Called at each tick. */
   follows(leader: NodeId | null, term: number, nameOf?: (id: NodeId) => string): void {
     const before = this.#leader
     if (leader === before) return

@@ -1,4 +1,4 @@
-/** Notes at each tick how far the node has got since its start, for those who wait for it. */
+/** Tracks a node's startup progress at each tick, for callers that wait for it. */
 import { TIMER_MS_MAX } from '../../base/timers.js'
 import type { NodeId } from '../../consensus/ids.js'
 
@@ -18,7 +18,7 @@ interface Progress {
 export class Readiness {
   /** Resolves when the node serves its own state for the first time. */
   readonly caughtUp: Promise<void>
-  /** Resolves when it is ready for the first time. */
+  /** Resolves when the node is ready for the first time. */
   readonly started: Promise<void>
   /**
    * Resolves when clients may connect: when requests can be ordered, or the node has caught up and
@@ -70,7 +70,7 @@ export class Readiness {
     if (orders || this.leaderlessMs(now) >= LEADERLESS_MS) this.#isConnectable()
   }
 
-  /** Resolves with the next leader that is noted, and with null after the timeout or if too many wait already. */
+  /** Resolves with the next known leader, or with null on a timeout or with too many waiters. */
   nextLeader(timeoutMs: number): Promise<NodeId | null> {
     if (this.#waiting.size >= WAITING_MAX) return Promise.resolve(null)
     return new Promise((resolve) => {

@@ -1,4 +1,4 @@
-/** The traces that are open at this node. They share one recorder of steps, and without them there is none. */
+/** A node's open traces. They share one step recorder, which exists only while a trace is open. */
 import { randomUUID } from 'node:crypto'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { NodeId } from '../../consensus/ids.js'
@@ -14,11 +14,11 @@ import { incidents } from '../../rpc/services.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import { type Route, unary } from '../../rpc/types.js'
 
-/** A further one ends the oldest. */
+/** Opening another trace closes the oldest. */
 const TRACES_MAX = 16
 const TTL_MS_MAX = 10 * 60_000
 const FILTERS_MAX = 2
-/** So many events are filtered in one turn of the event loop. */
+/** The number of events that are filtered in one turn of the event loop. */
 const SLICE_EVENTS = 4_096
 
 type Recorder = StepRecorder<unknown, unknown>
@@ -26,7 +26,7 @@ type Recorder = StepRecorder<unknown, unknown>
 interface Followed<M, R> {
   readonly core: Traceable<M, R>
   voters(): readonly NodeId[]
-  /** From now on the steps go to this recorder, or to none. */
+  /** Sends the steps to this recorder from now on, or to none. */
   attach(recorder: StepRecorder<M, R> | null): void
 }
 
@@ -66,7 +66,7 @@ export class Traces {
     if (this.#followed === null)
       throw new RpcError(Code.FAILED_PRECONDITION, 'it has not joined its cluster yet')
     const { core, voters } = this.#followed
-    // Only one full recorder stays beside the new one.
+    // Bound the memory: at most one full recorder is kept beside the new one.
     for (const [name, { recorder }] of this.#open)
       if (this.#open.size >= TRACES_MAX || (this.recorder?.isFull && recorder !== this.recorder))
         this.#end(name)
@@ -101,7 +101,7 @@ export class Traces {
     if (end) this.#end(name)
     const readers = filters.map((filter) => new StepFilter(filter))
     for (let at = 0; at < length; at += SLICE_EVENTS) {
-      // Also before the first slice: the communicator decides only then which messages it drops.
+      // Yield before the first slice too, as the communicator decides only then what it drops.
       await nextTurn()
       for (const event of events.slice(at, Math.min(length, at + SLICE_EVENTS)))
         if (event.atMs >= trace.fromMs) for (const reader of readers) reader.take(event)
