@@ -1,9 +1,9 @@
 /** Finds and reads the source of a restore: an archive, or a backup in a bucket. */
-import { mkdir, mkdtemp, open, rm } from 'node:fs/promises'
+import { mkdtemp, open, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { dataRefused, NodeError } from '../../replica/errors.js'
 import type { Wanted } from '../config.js'
-import { onDisk } from '../host/small-file.js'
+import { makeDirectory, onDisk } from '../host/small-file.js'
 import { isBackup } from '../restore/backup-folder.js'
 import { type Location, parentOf } from '../rules/location.js'
 import { BACKUPS, BRANCHES } from './names.js'
@@ -145,7 +145,7 @@ export async function withFile<T>(
     return use(objects.pathOf(object.name))
   }
   const folder = await onDisk(scratch, async () => {
-    await mkdir(scratch, { recursive: true, mode: 0o700 })
+    await makeDirectory(scratch)
     return mkdtemp(join(scratch, 'quorate-'))
   })
   try {

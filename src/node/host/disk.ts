@@ -106,5 +106,3 @@ async function usedBytes(directory: string): Promise<number> {
     bytes += (await stat(join(directory, name)).catch(() => null))?.size ?? 0
   return bytes
 }
-
-export { makeDirectory }
