@@ -411,15 +411,16 @@ export class Client {
   /**
    * Lets only the holder of a token start a new member, once and within an hour. The token is 32 random bytes, and
    * `tokenHash` their SHA-256. Returns the SHA-256 of the certificate of the authority of the members' certificates, empty
-   * if there is none.
+   * if there is none. `name` lets commands refer to the member before it has started.
    */
   async setJoinToken(
     peerUrl: string,
     tokenHash: Uint8Array,
-    options: CallTimeout = {},
+    options: CallTimeout & { readonly name?: string | undefined } = {},
   ): Promise<Uint8Array> {
-    checkOptions('setJoinToken', options)
-    return (await this.#askLeader(SET_JOIN_TOKEN, { peerUrl, tokenHash }, options)).authority
+    const { name, ...call } = options
+    checkOptions('setJoinToken', call)
+    return (await this.#askLeader(SET_JOIN_TOKEN, { peerUrl, tokenHash, name }, call)).authority
   }
 
   /**

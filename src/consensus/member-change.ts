@@ -28,7 +28,13 @@ export type MemberChange =
       readonly replaces: NodeId | null
     }
   /** From now on only the holder of a token can join as this member. Replaces an earlier token. */
-  | { readonly type: 'SetJoinToken'; readonly id: NodeId; readonly tokenHash: string }
+  | {
+      readonly type: 'SetJoinToken'
+      readonly id: NodeId
+      readonly tokenHash: string
+      /** Identifies the member until it joins with a name of its own. */
+      readonly name?: string | undefined
+    }
   /** The first start of an added member. It is bound to this data directory from now on. */
   | {
       readonly type: 'Join'
@@ -134,8 +140,9 @@ export function changed(
   switch (change.type) {
     case 'SetJoinToken': {
       if (member.uid !== '') return 'joined-before'
+      const { name = detailsOf(member).name } = change
       const joinToken = { hash: change.tokenHash, expiresAt: context.now + JOIN_TOKEN_MS }
-      return withMember(c, described(member, { joinToken }))
+      return withMember(c, described(member, { joinToken, name }))
     }
     case 'Join': {
       const { uid, name } = change
@@ -229,6 +236,11 @@ export function afterJoint(c: Configuration): Configuration {
     ...c,
     ...{ votersOutgoing: [], learners, learnersNext: [], autoLeave: false },
   })
+}
+
+/** Whether the member has a join token that no node has used yet. */
+export function isInvited(c: Configuration | undefined, id: NodeId): boolean {
+  return c?.members.find((one) => one.id === id)?.details?.joinToken !== undefined
 }
 
 /** Whether this status shows that the cluster has removed the member permanently. */

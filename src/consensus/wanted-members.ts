@@ -19,7 +19,9 @@ export function nameOf({ id, details }: Member): string {
 /** Returns the members of the applicant's name, and one that an operator has added for its address. */
 export function predecessorsOf(c: Configuration, { name, peerUrls }: Applicant): Member[] {
   const isReserved = ({ uid, details }: Member) =>
-    uid === '' && details?.name === '' && details.peerUrls.some((url) => peerUrls.includes(url))
+    uid === '' &&
+    (details?.name === '' || details?.joinToken !== undefined) &&
+    details.peerUrls.some((url) => peerUrls.includes(url))
   return c.members.filter((member) => nameOf(member) === name || isReserved(member))
 }
 

@@ -202,3 +202,29 @@ it('a slow disk delays `close` and `removed` until the directory is unlocked', a
   spy.mockRestore()
   await write(await start('n2'), 'b')
 })
+
+it('an added member is known by its name before it has started', async () => {
+  const { start, address } = await embedded(1, 'raft', true)
+  const n1 = await start('n1', { listenClient: '127.0.0.1:0' })
+  const member = async (line: string) => {
+    const ran = await quorate(['member', ...line.split(' '), `--endpoints=${n1.clientEndpoint}`])
+    return ran.stdout + ran.stderr
+  }
+  await n1.leaderKnown()
+  await member(`add n4 --learner --peer-urls http://${address('n4')}`)
+  await n1.members.add('n2', address('n2'))
+  expect(states(n1)()).toBe(' unstarted, unstarted,n1 voter')
+  expect(await member('list')).toContain(`unstarted, , http://${address('n4')}`)
+  expect(await member('remove n5')).toContain('no member has this name')
+  expect(await member('promote n4')).toContain('in sync with leader')
+  await member(`token http://${address('n4')}`)
+  expect(await member('remove n4')).toContain('removed from cluster')
+  expect(
+    n1.members
+      .list()
+      .map((one) => one.address)
+      .sort(),
+  ).toEqual([address('n1'), address('n2')])
+  await n1.members.remove('n2')
+  expect(states(n1)()).toBe('n1 voter')
+})

@@ -6,6 +6,7 @@ import { ClientError } from '../../client/errors.js'
 import type { EtcdClient } from '../../client/etcd/client.js'
 import { FEATURES } from '../../consensus/features.js'
 import { formatJoinToken, newJoinSecret } from '../../crypto/join-token.js'
+import type { Member } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import type { StatusResponse } from '../../gen/quorate/v1/quorate.js'
 import { Code } from '../../rpc/status.js'
 import { UNREADABLE_CHANGE } from '../../server/etcd/member-changes.js'
@@ -42,26 +43,30 @@ export async function add(
     print('')
     await printStart(client, { name, peerURLs })
   })
-  await tokenIfNeeded(peerURLs, flags)
+  await tokenIfNeeded(peerURLs, flags, name)
 }
 
 /**
  * Prints a new join token for a member that has not started, if the earlier one has expired or is
- * lost.
+ * lost. `name`: that of a member that has just been added.
  */
-export async function token(peerUrl: string, flags: ClientFlags): Promise<void> {
+export async function token(peerUrl: string, flags: ClientFlags, name?: string): Promise<void> {
   const secret = newJoinSecret()
   const hash = createHash('sha256').update(secret).digest()
   const authority = await withClient(await withMembers(flags), (client) =>
-    client.setJoinToken(peerUrl, hash),
+    client.setJoinToken(peerUrl, hash, { name }),
   )
   const text = formatJoinToken({ secret, authority: authority.length === 0 ? null : authority })
   print(`QUORATE_JOIN_TOKEN="${text}"`)
 }
 
 /** etcd has no join tokens, and a member that has started needs none. */
-async function tokenIfNeeded([peerUrl = '']: readonly string[], flags: ClientFlags): Promise<void> {
-  await token(peerUrl, flags).catch((error: unknown) => {
+async function tokenIfNeeded(
+  [peerUrl = '']: readonly string[],
+  flags: ClientFlags,
+  name?: string,
+): Promise<void> {
+  await token(peerUrl, flags, name).catch((error: unknown) => {
     const { UNIMPLEMENTED, FAILED_PRECONDITION } = Code
     const code = error instanceof ClientError ? error.code : null
     if (code !== UNIMPLEMENTED && code !== FAILED_PRECONDITION) throw error
@@ -86,8 +91,8 @@ async function printStart(
 
 /** `member`: its id in hex, or its name. */
 export async function remove(member: string, flags: ClientFlags): Promise<void> {
-  await changing(flags, async (client) => {
-    const ID = await idOf(client, member)
+  await changing(flags, async (client, known) => {
+    const ID = await idOf(client, member, known)
     const { header } = await client.memberRemove(ID)
     print(`Member ${hexId(ID)} removed from cluster ${hexId(header?.clusterId ?? '0')}`)
   })
@@ -95,39 +100,56 @@ export async function remove(member: string, flags: ClientFlags): Promise<void> 
 
 export async function update(member: string, flags: ClientFlags & PeerUrlsFlag): Promise<void> {
   const peerURLs = urlsOf(flags)
-  await changing(flags, async (client) => {
-    const ID = await idOf(client, member)
+  await changing(flags, async (client, known) => {
+    const ID = await idOf(client, member, known)
     const { header } = await client.memberUpdate(ID, peerURLs)
     print(`Member ${hexId(ID)} updated in cluster ${hexId(header?.clusterId ?? '0')}`)
   })
 }
 
 export async function promote(member: string, flags: ClientFlags): Promise<void> {
-  await changing(flags, async (client) => {
-    const ID = await idOf(client, member)
+  await changing(flags, async (client, known) => {
+    const ID = await idOf(client, member, known)
     const { header } = await client.memberPromote(ID)
     print(`Member ${hexId(ID)} promoted in cluster ${hexId(header?.clusterId ?? '0')}`)
   })
 }
 
 /** Finds a member by its name, or by its id in hex. Throws CliError. */
-async function idOf(client: EtcdClient, text: string): Promise<string> {
+async function idOf(client: EtcdClient, text: string, flags: ClientFlags): Promise<string> {
   const { members } = await client.memberList()
-  const known = members.find(({ ID }) => hexId(ID) === text.toLowerCase())
-  const [named, ...others] = members.filter(({ name }) => name === text && name !== '')
-  if (known === undefined && named !== undefined && others.length === 0) return named.ID
+  if (members.some(({ ID }) => hexId(ID) === text.toLowerCase())) return memberIdOf(text)
+  const started = members.filter(({ name }) => name === text && name !== '')
+  const [named, ...others] = started.length > 0 ? started : await addedAs(text, members, flags)
+  if (named !== undefined && others.length === 0) return named.ID
   // The cluster reports an id that no member has.
   if (/^[0-9a-fA-F]{1,16}$/.test(text)) return memberIdOf(text)
   const why = named === undefined ? 'no member has this name' : 'several members have this name'
   throw usageError(`${text}: ${why}; find its id with quorate member list`)
 }
 
+/** Returns the unstarted members of this name. etcd's list has no names for them, but a status has. */
+async function addedAs(
+  name: string,
+  members: readonly Member[],
+  flags: ClientFlags,
+): Promise<Member[]> {
+  const unstarted = members.filter((one) => one.name === '')
+  if (unstarted.length === 0) return []
+  const seen = await withClient(flags, (client) => lookAround(client, flags))
+  const peers = answered(seen).flatMap(({ status }) => status.peers)
+  const addresses = peers.filter(({ label }) => label === name).map(({ address }) => address)
+  return unstarted.filter(({ peerURLs }) =>
+    peerURLs.some((url) => addresses.includes(url.replace(/^https?:\/\//, ''))),
+  )
+}
+
 async function changing(
   flags: ClientFlags,
-  change: (client: EtcdClient) => Promise<void>,
+  change: (client: EtcdClient, withLogin: ClientFlags) => Promise<void>,
 ): Promise<void> {
   const known = await withPassword(flags)
-  await onceReadable(known, () => withMember(known, change))
+  await onceReadable(known, () => withMember(known, (client) => change(client, known)))
 }
 
 /**

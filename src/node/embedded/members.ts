@@ -6,6 +6,7 @@ import { formatEndpoint, parseEndpoint } from '../../client/endpoints.js'
 import { scaleRequest } from '../../client/methods.js'
 import { isNodeId } from '../../consensus/ids.js'
 import { NO_ENDPOINT, URL_BYTES_MAX } from '../../consensus/key-change.js'
+import { isInvited } from '../../consensus/member-change.js'
 import { dataRefused } from '../../replica/errors.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import { type KnownMember, urlOf } from '../directory/known.js'
@@ -121,7 +122,7 @@ function shown({ config, members, replica }: Node, member: KnownMember): Member 
   const started = isLearner ? 'learner' : lacksVote ? 'joining' : 'voter'
   return {
     id: BigInt(etcdMembers(config).memberOf(id)).toString(16),
-    name,
+    name: isInvited(replica.core?.configuration, id) ? '' : name,
     address: withoutScheme(peerUrls[0] ?? ''),
     clientEndpoint: members.clientEndpointOf(id) || null,
     state: hasJoined ? started : 'unstarted',
@@ -130,10 +131,14 @@ function shown({ config, members, replica }: Node, member: KnownMember): Member 
 }
 
 function find(node: Node, text: string): KnownMember {
-  const [found, other] = node.members.list.filter((member) => {
+  const { list } = node.members
+  const matching = list.filter((member) => {
     const { id, name, address } = shown(node, member)
     return text !== '' && [id, name, address].includes(text)
   })
+  // An unstarted member is shown without the name that it was added under.
+  const [found, other] =
+    matching.length > 0 ? matching : list.filter(({ name }) => name === text && text !== '')
   if (found === undefined) throw refused(`${text} is not a member`)
   if (other !== undefined) throw refused(`several members match ${text}: name one by its id`)
   return found

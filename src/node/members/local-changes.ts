@@ -1,6 +1,7 @@
 /** Membership changes that the node's own process requests, on the leader or on a follower. */
 
 import { setTimeout as sleep } from 'node:timers/promises'
+import { isInvited } from '../../consensus/member-change.js'
 import { digest } from '../../crypto/hashing.js'
 import { formatJoinToken, newJoinSecret } from '../../crypto/join-token.js'
 import type { ScaleRequest } from '../../gen/quorate/v1/quorate.js'
@@ -28,13 +29,14 @@ export class LocalMemberChange {
   /** Returns the join token. Until the member has started, a repeat only renews the token. */
   async add(name: string, url: string, isLearner: boolean): Promise<string> {
     const { list } = this.#node.members
-    if (list.some((one) => one.name === name))
+    const configuration = this.#node.replica.core?.configuration
+    if (list.some((one) => one.name === name && !isInvited(configuration, one.id)))
       throw new RpcError(Code.ALREADY_EXISTS, `${name} is already a member`)
     const isAdded = list.some(
       (one) => !one.hasJoined && one.peerUrls.includes(url) && one.isLearner === isLearner,
     )
     if (!isAdded) await this.#ask(this.#calls.add, { peerURLs: [url], isLearner })
-    return await this.#newToken(url)
+    return await this.#newToken(url, name)
   }
 
   /** Returns the join token, and can be repeated like `add`. */
@@ -68,9 +70,9 @@ export class LocalMemberChange {
     await this.#ask(this.#calls.update, { ID: this.#idOf(member), peerURLs: [url] })
   }
 
-  async #newToken(peerUrl: string): Promise<string> {
+  async #newToken(peerUrl: string, name?: string): Promise<string> {
     const secret = newJoinSecret()
-    const request = { peerUrl, tokenHash: digest(secret) }
+    const request = { peerUrl, tokenHash: digest(secret), name }
     const { authority } = await this.#ask(this.#calls.setJoinToken, request)
     return formatJoinToken({ secret, authority: authority.length === 0 ? null : authority })
   }

@@ -657,6 +657,11 @@ export interface SetJoinTokenRequest {
   peerUrl: string;
   /** SHA-256 of the token, which the cluster does not learn before the member joins. */
   tokenHash: Uint8Array;
+  /**
+   * The name that the member is added under. Until it has joined, `PeerStatus.label` has this name. Ignored if it is
+   * invalid, if a member that has joined has it, and before 0.8.0.
+   */
+  name?: string | undefined;
 }
 
 export interface SetJoinTokenResponse {
@@ -4691,7 +4696,7 @@ export const ScaleResponse: MessageFns<ScaleResponse> = {
 };
 
 function createBaseSetJoinTokenRequest(): SetJoinTokenRequest {
-  return { peerUrl: "", tokenHash: new Uint8Array(0) };
+  return { peerUrl: "", tokenHash: new Uint8Array(0), name: undefined };
 }
 
 export const SetJoinTokenRequest: MessageFns<SetJoinTokenRequest> = {
@@ -4701,6 +4706,9 @@ export const SetJoinTokenRequest: MessageFns<SetJoinTokenRequest> = {
     }
     if (message.tokenHash.length !== 0) {
       writer.uint32(18).bytes(message.tokenHash);
+    }
+    if (message.name !== undefined) {
+      writer.uint32(26).string(message.name);
     }
     return writer;
   },
@@ -4732,6 +4740,14 @@ export const SetJoinTokenRequest: MessageFns<SetJoinTokenRequest> = {
             }
 
             message.tokenHash = reader.bytes();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.name = reader.string();
             continue;
           }
         }
