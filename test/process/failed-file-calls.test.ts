@@ -13,6 +13,8 @@ import { freePorts } from '../support/ports.js'
 import { runHere } from '../unit/cli/run.js'
 
 const STRIDE = process.env.QUORATE_TESTS === 'all' ? 1 : 29
+/** A scenario has up to some hundred calls, and each trial starts several nodes. */
+const OPTIONS = { timeout: 1_800_000 }
 const PATIENT = { timeoutMs: 30_000 }
 const POLL = { timeout: 30_000, interval: 10 }
 const COMMON = { log: { info() {}, warn() {}, error() {} }, limits: { segmentBytes: 65_536 } }
@@ -96,7 +98,7 @@ function saved(root: string): () => void {
   return () => cpSync(copy, root, { recursive: true })
 }
 
-it('a first start survives each failed call', async () => {
+it('a first start survives each failed call', OPTIONS, async () => {
   const root = folderWith()
   const node = { dataDir: join(root, 'data') }
   await failEachCall(root, {
@@ -106,7 +108,7 @@ it('a first start survives each failed call', async () => {
   })
 })
 
-it('a restart survives each failed call, and continues its archive', async () => {
+it('a restart survives each failed call, and continues its archive', OPTIONS, async () => {
   const root = folderWith()
   const archive = join(root, 'archive')
   const node = { dataDir: join(root, 'data'), archive, restoreFrom: archive }
@@ -124,50 +126,56 @@ it('a restart survives each failed call, and continues its archive', async () =>
   await failEachCall(root, scenario, /^readFile data.node.branches/)
 })
 
-it.each(['an invitation', 'auto-join'])('a join by %s survives each failed call', async (way) => {
-  const root = folderWith()
-  const [first, second] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`) as [
-    string,
-    string,
-  ]
-  const clusterSecretFile = join(folderWith(), 'secret')
-  writeFileSync(clusterSecretFile, generateSecret(), { mode: 0o600 })
-  const n1 = {
-    name: 'n1',
-    dataDir: join(root, 'n1'),
-    listenPeer: first,
-    peers: { n1: first },
-    clusterSecretFile,
-  }
-  const n2 = { name: 'n2', dataDir: join(root, 'data'), listenPeer: second, clusterSecretFile }
-  const autoJoin = way === 'auto-join' ? { autoJoin: true, peers: { n1: first, n2: second } } : null
-  await withNode(n1, put('a'))
-  const restore = saved(root)
-  let leader: EmbeddedNode
-  let joining = {}
-  await failEachCall(root, {
-    async prepare() {
-      restore()
-      leader = await createNode({ ...COMMON, ...n1, ...autoJoin })
-      running.push(leader)
-      await leader.leaderKnown(PATIENT)
-      joining = autoJoin ?? (await leader.members.add('n2', second, { learner: true }))
-    },
-    attempt: () => withNode({ ...n2, ...joining }, keysOf),
-    async check() {
-      expect(await withNode({ ...n2, ...joining }, keysOf)).toBe('a')
-      expect(
-        leader.members
-          .list()
-          .map(({ name }) => name)
-          .sort(),
-      ).toEqual(['n1', 'n2'])
-    },
-  })
-})
+it.each(['an invitation', 'auto-join'])(
+  'a join by %s survives each failed call',
+  { ...OPTIONS, tags: 'long' },
+  async (way) => {
+    const root = folderWith()
+    const [first, second] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`) as [
+      string,
+      string,
+    ]
+    const clusterSecretFile = join(folderWith(), 'secret')
+    writeFileSync(clusterSecretFile, generateSecret(), { mode: 0o600 })
+    const n1 = {
+      name: 'n1',
+      dataDir: join(root, 'n1'),
+      listenPeer: first,
+      peers: { n1: first },
+      clusterSecretFile,
+    }
+    const n2 = { name: 'n2', dataDir: join(root, 'data'), listenPeer: second, clusterSecretFile }
+    const autoJoin =
+      way === 'auto-join' ? { autoJoin: true, peers: { n1: first, n2: second } } : null
+    await withNode(n1, put('a'))
+    const restore = saved(root)
+    let leader: EmbeddedNode
+    let joining = {}
+    await failEachCall(root, {
+      async prepare() {
+        restore()
+        leader = await createNode({ ...COMMON, ...n1, ...autoJoin })
+        running.push(leader)
+        await leader.leaderKnown(PATIENT)
+        joining = autoJoin ?? (await leader.members.add('n2', second, { learner: true }))
+      },
+      attempt: () => withNode({ ...n2, ...joining }, keysOf),
+      async check() {
+        expect(await withNode({ ...n2, ...joining }, keysOf)).toBe('a')
+        expect(
+          leader.members
+            .list()
+            .map(({ name }) => name)
+            .sort(),
+        ).toEqual(['n1', 'n2'])
+      },
+    })
+  },
+)
 
 it.each(['restoreFrom', 'the command'])(
   'a restore by %s survives each failed call',
+  OPTIONS,
   async (way) => {
     const root = folderWith()
     const [dataDir, backups] = [join(root, 'data'), join(root, 'backups')]
