@@ -14,6 +14,7 @@ import { check } from '../checkers/violation.js'
 import { programBytes } from '../program-bytes.js'
 import type { World } from '../world.js'
 import type { Checks, Draw, SimulatedOperation } from './options.js'
+import { checkSnapshots } from './snapshot-check.js'
 
 /** Maximum number of steps of the check for one run. */
 const STEPS_MAX = 1_000_000
@@ -21,6 +22,7 @@ const STEPS_MAX = 1_000_000
 interface Record {
   readonly client: number
   readonly operation: SimulatedOperation
+  readonly bytes: Uint8Array
   readonly invokedAt: number
   completedAt: number
   readonly invokedMs: number
@@ -33,12 +35,19 @@ export class UserLoad<T extends StateMachine> implements Load {
   readonly #world: World
   readonly #workload: (draw: Draw) => SimulatedOperation
   readonly #checks: Checks<T>
+  readonly #newMachine: () => StateMachine
   readonly #records: Record[] = []
   readonly #counts = { ok: 0, failed: 0, unknown: 0 }
   #clock = 0
   #unique = 0
 
-  constructor(world: World, workload: (draw: Draw) => SimulatedOperation, checks: Checks<T>) {
+  constructor(
+    world: World,
+    workload: (draw: Draw) => SimulatedOperation,
+    checks: Checks<T>,
+    newMachine: () => StateMachine,
+  ) {
+    this.#newMachine = newMachine
     this.#world = world
     this.#workload = workload
     this.#checks = checks
@@ -67,6 +76,18 @@ export class UserLoad<T extends StateMachine> implements Load {
   }
 
   judge(): number {
+    const undecided = this.judgeHistory()
+    const executed = this.#records.filter(
+      ({ operation, outcome }) => operation.type === 'command' && outcome === 'ok',
+    )
+    checkSnapshots(
+      this.#newMachine,
+      executed.map(({ bytes, invokedMs }) => ({ bytes, time: Math.floor(invokedMs) })),
+    )
+    return undecided
+  }
+
+  judgeHistory(): number {
     const { model } = this.#checks
     if (model === undefined) return 0
     const operations = this.#records.map(asOperation)
@@ -78,14 +99,11 @@ export class UserLoad<T extends StateMachine> implements Load {
     return result.undecided.length
   }
 
-  judgeHistory(): number {
-    return this.judge()
-  }
-
   #ask(client: number, operation: SimulatedOperation, bytes: Uint8Array): Asked {
     const record: Record = {
       client,
       operation,
+      bytes,
       invokedAt: this.#clock++,
       completedAt: Number.POSITIVE_INFINITY,
       invokedMs: this.#world.now,

@@ -83,30 +83,31 @@ function applicationOf<T extends StateMachine>(options: SimulateOptions<T>): App
   }
   /** The machines created here, and the first violation by a command. */
   const made = new WeakMap<StateMachine, { readonly one: T; found: ReturnType<typeof broken> }>()
+  const newMachine = (): StateMachine => {
+    const one = machine()
+    const seen = { one, found: null as ReturnType<typeof broken> }
+    // As in a new cluster.
+    const { version } = identityOf(one)
+    const watched: StateMachine = {
+      advance: (context) => one.advance?.({ ...context, version }),
+      // An entry has many commands, and a later one could hide a violation.
+      apply: (command, context) => {
+        const result = one.apply(command, { ...context, version })
+        seen.found ??= broken(one)
+        return result
+      },
+      query: (query, signer) => one.query(query, signer),
+      snapshot: () => one.snapshot(),
+      restore: (chunks) => one.restore(chunks),
+      hash: () => one.hash(),
+      nextDeadline: () => one.nextDeadline?.() ?? null,
+    }
+    made.set(watched, seen)
+    return watched
+  }
   return {
-    newMachine: () => {
-      const one = machine()
-      const seen = { one, found: null as ReturnType<typeof broken> }
-      // As in a new cluster.
-      const { version } = identityOf(one)
-      const watched: StateMachine = {
-        advance: (context) => one.advance?.({ ...context, version }),
-        // An entry has many commands, and a later one could hide a violation.
-        apply: (command, context) => {
-          const result = one.apply(command, { ...context, version })
-          seen.found ??= broken(one)
-          return result
-        },
-        query: (query, signer) => one.query(query, signer),
-        snapshot: () => one.snapshot(),
-        restore: (chunks) => one.restore(chunks),
-        hash: () => one.hash(),
-        nextDeadline: () => one.nextDeadline?.() ?? null,
-      }
-      made.set(watched, seen)
-      return watched
-    },
-    newLoad: (world) => new UserLoad(world, workload, check),
+    newMachine,
+    newLoad: (world) => new UserLoad(world, workload, check, newMachine),
     inspect: (node, changed) => {
       const seen = made.get(changed)
       if (seen === undefined) return
