@@ -11,13 +11,21 @@ export const ENTRY_POINTS = Object.keys(exports)
   .map((path) => ({
     name: path === '.' ? 'index' : posix.basename(path),
     specifier: posix.join('quorate', path),
-    module: posix.join(path, 'index'),
+    module: posix.relative('dist/types', exports[path].require.types).replace('.d.ts', ''),
   }))
 
 /** The compiled file of each name, as the bundler takes them. */
 export const LIBRARY = Object.fromEntries(
   ENTRY_POINTS.map(({ name, module }) => [name, join(root, 'dist', `${module}.js`)]),
 )
+
+/**
+ * `quorate/machine` is bundled alone. A shared chunk would either make its callers load server code, or add files to
+ * the startup of every node. It shares no public class with the other entry points.
+ */
+const { machine, ...others } = LIBRARY
+export const STANDALONE = { machine }
+export const SHARING = others
 
 const IMPORT = /(?:from |import\(|import )['"](\.[^'"]+)\.js['"]/g
 

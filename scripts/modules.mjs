@@ -3,7 +3,7 @@
 import { isBuiltin } from 'node:module'
 import { resolve } from 'node:path'
 import { bundle, replaceFolder } from './bundles.mjs'
-import { ENTRY_POINTS, LIBRARY } from './entry-points.mjs'
+import { ENTRY_POINTS, SHARING, STANDALONE } from './entry-points.mjs'
 import { licensesOf } from './licenses.mjs'
 
 const BUILT_IN = '\0built-in:'
@@ -19,7 +19,10 @@ const builtInsWithoutRequire = {
 }
 
 const names = { format: 'es', strict: false, chunkFileNames: 'shared-[name].js' }
-const chunks = await bundle(LIBRARY, names, [builtInsWithoutRequire])
+const chunks = [
+  ...(await bundle(SHARING, names, [builtInsWithoutRequire])),
+  ...(await bundle(STANDALONE, names)),
+]
 for (const { fileName, code } of chunks)
   if (code.includes('createRequire(import.meta.url)'))
     throw new Error(`${fileName} needs import.meta.url, and would fail in a CommonJS bundle`)

@@ -16,7 +16,7 @@ import { join, resolve } from 'node:path'
 import { bundle } from './bundles.mjs'
 import { splitByStart } from './chunks.mjs'
 import { withConstants } from './constants.mjs'
-import { LIBRARY } from './entry-points.mjs'
+import { SHARING, STANDALONE } from './entry-points.mjs'
 import { licensesOf } from './licenses.mjs'
 
 /** What runs may yet read files of the build that it was started from. */
@@ -34,7 +34,10 @@ const program = {
   etcd: join(root, 'dist/cli/etcd.js'),
   worker: join(root, 'dist/cli/sim/worker.js'),
 }
-const chunks = await bundle({ ...program, ...LIBRARY }, { ...NAMES, codeSplitting: splitByStart() })
+const chunks = [
+  ...(await bundle({ ...program, ...SHARING }, { ...NAMES, codeSplitting: splitByStart() })),
+  ...(await bundle(STANDALONE, NAMES)),
+]
 const [loader] = await bundle({ load: join(root, 'dist/cli/load.js') }, NAMES)
 const entries = chunks.filter((chunk) => chunk.isEntry)
 

@@ -11,6 +11,7 @@ const FLOORS = [
   'rpc',
   'client',
   'tables',
+  'define',
   'server',
   'node',
   'node-sim',

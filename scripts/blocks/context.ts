@@ -16,6 +16,7 @@ export {
 } from 'quorate'
 export { casRegister, checkLinearizable, readHistory, stepModel } from 'quorate/check'
 export { Client, type ClientEvents, compare, EtcdClient, op, readPbftTrust } from 'quorate/client'
+export { defineMachine, MachineError, stateMap } from 'quorate/machine'
 export { simulate } from 'quorate/sim'
 export {
   DuplicateError,

@@ -25,6 +25,13 @@ export const PAGES = {
     first: ['openTables', 'table', 'queue'],
     isForTools: () => false,
   },
+  machine: {
+    file: 'machine.md',
+    about:
+      'Typed state machines. The guide is [Defining a state machine](../../library/define-machine.md).',
+    first: ['defineMachine', 'stateMap'],
+    isForTools: () => false,
+  },
   check: {
     file: 'check.md',
     about: 'The checker of histories. The guide is [The checker](../../library/checker.md).',

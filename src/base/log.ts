@@ -9,3 +9,11 @@ export interface Log {
 }
 
 export const SILENT: Log = { info() {}, warn() {}, error() {} }
+
+/** A registered symbol, because an application may load two copies of the package. */
+export const MACHINE_LOG: unique symbol = Symbol.for('quorate.machine.log')
+
+/** A state machine that logs the errors it catches. `createNode` sets the property to its own log. */
+export interface LoggingMachine {
+  [MACHINE_LOG]: Log | undefined
+}

@@ -1,6 +1,7 @@
 import { setMaxListeners } from 'node:events'
 import { inspect, types } from 'node:util'
 import { isQuorateError, withKind } from '../base/error-kind.js'
+import { MACHINE_LOG } from '../base/log.js'
 import type { EtcdClient } from '../client/etcd/client.js'
 import { identityOf, identityProblem } from '../machine/identity.js'
 import type { StateMachine } from '../machine/state-machine.js'
@@ -114,6 +115,7 @@ export async function startForProgram(
   const { machine, log } = options
   const { host, signal = options.signal } = more
   if (machine !== undefined) take(machine)
+  if (machine !== undefined && MACHINE_LOG in machine) machine[MACHINE_LOG] = log
   const parts = {
     signal,
     filesMsMax: FILES_MS_MAX,
@@ -178,6 +180,8 @@ const METHODS = ['apply', 'query', 'snapshot', 'restore', 'hash'] as const
  */
 function take(machine: StateMachine): void {
   const missing = METHODS.filter((name) => typeof machine[name] !== 'function')
+  if (missing.length > 0 && 'create' in machine && 'connect' in machine)
+    throw new NodeError(2, 'machine: pass the result of create(), not the definition itself')
   if (missing.length > 0) throw new NodeError(2, `machine: it has no method ${missing.join(', ')}`)
   const problem = types.isAsyncFunction(machine.check)
     ? 'check cannot be async: it has to throw before the command is sent'

@@ -38,6 +38,7 @@ const COMMONJS = `${REQUIRE}${untyped(USE_CLIENT + USE_NODE)}`
 const withStep = (step) => TYPESCRIPT.replace('  console.log', `${step}\n  console.log`)
 /** Uses the other entry points. Each expected error shows that its types were found. */
 const ALL_ENTRY_POINTS = `import { checkLinearizable, register } from 'quorate/check'
+import { defineMachine, stateMap } from 'quorate/machine'
 import { raftSim, runSeed } from 'quorate/sim'
 import { openTables, table } from 'quorate/tables'
 ${withStep(`
@@ -47,10 +48,18 @@ ${withStep(`
   await db.close()
   if (count !== 1) throw new Error('tables: ' + count)
   if (!(node.client instanceof EtcdClient)) throw new Error('two copies of EtcdClient')
+  const votes = defineMachine({
+    name: 'votes',
+    state: { counts: stateMap<number>() },
+    commands: { set: ({ counts }, id: string, count: number) => counts.set(id, count) },
+  })
+  const instance = votes.create()
+  instance.apply(votes.operation('set', 'tea', 2).bytes, { index: 1, time: 0 })
+  if (instance.state.counts.get('tea') !== 2) throw new Error('machine')
   if (checkLinearizable([], register()).verdict !== 'ok') throw new Error('check')
   if (runSeed({ sim: raftSim, seed: 1, forMs: 100 }).failure !== null) throw new Error('sim')`)}
 export function wrong(): void {
-${['createNode', 'new EtcdClient', 'openTables', 'checkLinearizable', 'runSeed'].map((name) => `  // @ts-expect-error\n  ${name}(1)`).join('\n')}
+${['createNode', 'new EtcdClient', 'openTables', 'defineMachine', 'checkLinearizable', 'runSeed'].map((name) => `  // @ts-expect-error\n  ${name}(1)`).join('\n')}
 }
 `
 const USING = `

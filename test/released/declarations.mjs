@@ -2,6 +2,9 @@
 import { readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 
+/** Entry points whose folder has another name. */
+const FOLDERS = { './machine': 'define' }
+
 /**
  * The entries of package.json, and every declaration to which they lead by path, without comments and private
  * parts.
@@ -10,7 +13,7 @@ export function declarations(root) {
   const { exports } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
   const entries = Object.keys(exports)
     .filter((path) => exports[path].types !== undefined)
-    .map((path) => join(path, 'index.d.ts'))
+    .map((path) => join(FOLDERS[path] ?? path, 'index.d.ts'))
   const files = {}
   const follow = (file) => {
     if (files[file] !== undefined) return

@@ -1,11 +1,12 @@
 import { describe, expect, it } from 'vitest'
-import { Bank, bankModel, simulateBank, workload } from '../../../examples/simulate/bank.js'
+import { simulateBank } from '../../../examples/simulate/bank.js'
 import { simulate } from '../../../src/sim/index.js'
 import { searchSeeds } from '../../support/seeds.js'
+import { Bank, bankModel, simulateHandwritten, workload } from './handwritten-bank.js'
 
 describe('examples/simulate: a bank under all kinds of faults', () => {
   it('passes every seed when it is correct', { tags: 'slow' }, () => {
-    const report = simulateBank('none', 4)
+    const report = simulateBank({ seeds: 4 })
     expect(report.failures).toEqual([])
     expect(report.ok).toBe(true)
     expect(report.passed + report.skipped).toBe(4)
@@ -14,28 +15,28 @@ describe('examples/simulate: a bank under all kinds of faults', () => {
   })
 
   it('fails by its own invariant when an account is overdrawn', { tags: 'slow' }, () => {
-    const { ok, failures } = simulateBank('overdraws', 1)
+    const { ok, failures } = simulateBank({ overdraws: true, seeds: 1 })
     expect(ok).toBe(false)
     expect(failures[0]).toMatchObject({ seed: 1, invariant: 'no-debts' })
     expect(failures[0]?.replay).toContain('seeds: [1], duration: 3000')
-  })
-
-  it('fails when its snapshots lack an account, and the same seed fails again', {
-    tags: 'slow',
-  }, () => {
-    const { failures } = searchSeeds(
-      (seed) => simulateBank('forgets-an-account-in-snapshots', [seed]),
-      (report) => report.failures.length > 0,
-    )
-    const [first] = failures
-    expect(['state-hash', 'linearizable']).toContain(first?.invariant)
-    const again = simulateBank('forgets-an-account-in-snapshots', [first?.seed ?? 0])
-    expect(again.failures).toEqual([first])
   })
 })
 
 describe('simulate', () => {
   const quiet = { machine: () => new Bank(), workload, duration: 1_000, faults: [] }
+
+  it('fails when snapshots lack an account, and the same seed fails again', {
+    tags: 'slow',
+  }, () => {
+    const { failures } = searchSeeds(
+      (seed) => simulateHandwritten('forgets-an-account-in-snapshots', [seed]),
+      (report) => report.failures.length > 0,
+    )
+    const [first] = failures
+    expect(['state-hash', 'linearizable']).toContain(first?.invariant)
+    const again = simulateHandwritten('forgets-an-account-in-snapshots', [first?.seed ?? 0])
+    expect(again.failures).toEqual([first])
+  })
 
   it('reports wrong answers of a machine whose state is correct', { tags: 'slow' }, () => {
     class Liar extends Bank {

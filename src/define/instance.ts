@@ -1,0 +1,131 @@
+/** Runs a definition as a `StateMachine`. No input and no exception of the definition makes it throw. */
+import { inspect, types } from 'node:util'
+import { toHex } from '../base/bytes.js'
+import { type LoggingMachine, MACHINE_LOG } from '../base/log.js'
+import { FIRST_VERSION } from '../consensus/machine-version.js'
+import type { ApplyContext, MachineIdentity } from '../machine/state-machine.js'
+import { outputOf } from '../tables/format/values.js'
+import type { CommandContext, CommandDefinition, MachineInstance } from './api.js'
+import { decodeCall, encodeResult, encodeValue } from './encoding.js'
+import { UsageError } from './errors.js'
+import { Maps } from './maps.js'
+
+/** The messages of these errors come from the engine, and differ between versions of Node. */
+const ENGINE_ERROR = /^(Aggregate|Eval|Range|Reference|Syntax|Type|URI)Error$/
+const MESSAGE_LENGTH_MAX = 1024
+/** A caller can trigger a bug with every call. Further errors are not logged. */
+const LOGGED_PER_SECOND_MAX = 10
+
+export type Functions = ReadonlyMap<string, CommandDefinition<object>>
+
+/** A validated definition. */
+export interface Definition {
+  readonly identity: MachineIdentity
+  readonly mapNames: readonly string[]
+  readonly commands: Functions
+  readonly queries: Functions
+  readonly advance: ((state: object) => unknown) | undefined
+  readonly nextDeadline: ((state: object) => unknown) | undefined
+}
+
+export function createInstance(
+  definition: Definition,
+): MachineInstance<Record<string, unknown>> & LoggingMachine {
+  const { identity, commands, queries, advance, nextDeadline } = definition
+  const maps = new Maps()
+  const state = Object.fromEntries(definition.mapNames.map((name) => [name, maps.view(name)]))
+  const logged = { second: 0, count: 0 }
+
+  function report(name: string, error: unknown): void {
+    const second = Math.floor(performance.now() / 1000)
+    if (second !== logged.second) Object.assign(logged, { second, count: 0 })
+    if (++logged.count > LOGGED_PER_SECOND_MAX) return
+    const text = `${name} of the state machine ${identity.name} has failed, and has changed nothing`
+    const log = instance[MACHINE_LOG]
+    if (log !== undefined) log.error({ err: error }, text)
+    else process.emitWarning(text, { type: 'QuorateWarning', detail: inspect(error) })
+  }
+
+  function execute(functions: Functions, bytes: Uint8Array, context: Partial<CommandContext>) {
+    const call = decodeCall(bytes)
+    if (call === null) return encodeResult('invalid')
+    const { name } = call
+    const called = functions.get(name)
+    // Older code lacks the command, and must record the same bytes.
+    if (called === undefined || (called.since ?? 0) > (context.version ?? 0))
+      return encodeResult('unknown')
+    const args = called.args === undefined ? call.args : outputOf(call.args, called.args)
+    if (!Array.isArray(args)) return encodeResult('invalid')
+    const run = (): Uint8Array => {
+      const result = synchronous(called.run({ ...state, context }, ...args))
+      if (result === undefined) return encodeResult('ok')
+      return encodeResult('ok', encodeValue(result, { table: 'the result' }))
+    }
+    try {
+      return functions === commands ? maps.transact(run) : run()
+    } catch (error) {
+      if (isRejection(error)) return encodeResult('rejected', detailsOf(error))
+      report(name, error)
+      return encodeResult('failed', error instanceof UsageError ? detailsOf(error) : undefined)
+    }
+  }
+
+  const instance: ReturnType<typeof createInstance> = {
+    [MACHINE_LOG]: undefined,
+    identity,
+    state,
+    apply: (command, context) => execute(commands, command, contextOf(context)),
+    query: (query, signer) => execute(queries, query, { principal: hexOf(signer?.principal) }),
+    advance(context) {
+      if (advance === undefined) return
+      try {
+        maps.transact(() => synchronous(advance({ ...state, context: contextOf(context) })))
+      } catch (error) {
+        report('advance', error)
+      }
+    },
+    nextDeadline() {
+      try {
+        const time = synchronous(nextDeadline?.(state))
+        return typeof time === 'number' && Number.isFinite(time) ? time : null
+      } catch (error) {
+        report('nextDeadline', error)
+        return null
+      }
+    },
+    snapshot: () => maps.snapshot(),
+    restore: (chunks) => maps.restore(chunks),
+    hash: () => maps.hash(),
+  }
+  return instance
+}
+
+function contextOf(context: ApplyContext): CommandContext {
+  const { index, time, version = FIRST_VERSION, principal } = context
+  return { index, time, version, principal: hexOf(principal) }
+}
+
+const hexOf = (key: Uint8Array | undefined): string | undefined => key && toHex(key)
+
+function synchronous(result: unknown): unknown {
+  if (!types.isPromise(result)) return result
+  // An unhandled rejection would stop the process.
+  result.catch(() => {})
+  throw new UsageError('it returned a promise, but must be synchronous')
+}
+
+/** Whether the application wrote the error's message. Node's own errors have an `errno` or an `ERR_` code. */
+function isRejection(error: unknown): error is Error {
+  if (!types.isNativeError(error) || error instanceof UsageError) return false
+  if (error instanceof DOMException) return false
+  const { name, message, code, errno } = Object(error)
+  const isOfNode = errno !== undefined || (typeof code === 'string' && code.startsWith('ERR_'))
+  return typeof message === 'string' && !ENGINE_ERROR.test(name) && !isOfNode
+}
+
+function detailsOf({ message, code }: Error & { readonly code?: unknown }): string {
+  return JSON.stringify({
+    message: message.slice(0, MESSAGE_LENGTH_MAX),
+    code: typeof code === 'string' ? code.slice(0, MESSAGE_LENGTH_MAX) : undefined,
+  })
+}

@@ -1,0 +1,174 @@
+/**
+ * The state of a defined machine: copy-on-write trees of encoded values. A value is a string, so
+ * nothing can change it in place, and a snapshot only has to clone the roots.
+ */
+import sortedBtree from 'sorted-btree'
+import { Hasher } from '../machine/hash.js'
+import { demand } from '../machine/state-machine.js'
+import type { KeyRange, StateMap } from './api.js'
+import { decodeValue, encodeValue, FORMAT, textOf } from './encoding.js'
+import { UsageError } from './errors.js'
+
+const BTree = sortedBtree.default
+type Tree = InstanceType<typeof BTree<string, string>>
+type Undo = readonly [name: string, key: string, text: string | undefined]
+
+const HEADER = `state maps ${FORMAT}`
+/** A chunk ends once it has this many UTF-16 code units. */
+const CHUNK_LENGTH = 64 * 1024
+const KEY_LENGTH_MAX = 1024
+
+export class Maps {
+  readonly #hasher = new Hasher()
+  /** Includes restored maps that this code does not declare. */
+  #trees = new Map<string, Tree>()
+  /** The sum of the hashes of all entries, in two 32-bit lanes. */
+  #sumA = 0
+  #sumB = 0
+  /** Null outside a transaction. */
+  #undo: Undo[] | null = null
+
+  /** Lets `work` write to the maps, and undoes its writes if it throws. */
+  transact<T>(work: () => T): T {
+    const undo: Undo[] = []
+    this.#undo = undo
+    try {
+      return work()
+    } catch (error) {
+      for (const [name, key, text] of undo.reverse()) this.#put(name, key, text)
+      throw error
+    } finally {
+      this.#undo = null
+    }
+  }
+
+  view(name: string): StateMap<unknown> {
+    const tree = (): Tree => this.#tree(name)
+    const checked = (key: string): string => {
+      if (typeof key === 'string') return key
+      throw new UsageError(`${name}: a key must be a string, but its type is ${typeof key}`)
+    }
+    const write = (key: string, text: string | undefined): boolean => {
+      if (this.#undo === null) throw new UsageError(`${name}: only a command can change the state`)
+      const old = this.#put(name, key, text)
+      this.#undo.push([name, key, old])
+      return old !== undefined
+    }
+    return {
+      get size() {
+        return tree().size
+      },
+      get(key) {
+        const text = tree().get(checked(key))
+        return text === undefined ? undefined : frozenValue(text)
+      },
+      has: (key) => tree().has(checked(key)),
+      set(key, value) {
+        if (checked(key).length > KEY_LENGTH_MAX)
+          throw new UsageError(`${name}: a key can have at most ${KEY_LENGTH_MAX} characters`)
+        write(key, encodeValue(value, { table: name, key }))
+      },
+      delete: (key) => write(checked(key), undefined),
+      keys: (range) => select(tree(), range).map(([key]) => key),
+      values: (range) => select(tree(), range).map(([, text]) => frozenValue(text)),
+      entries: (range) => select(tree(), range).map(([key, text]) => [key, frozenValue(text)]),
+      *[Symbol.iterator]() {
+        // The loop's body may change the map.
+        for (const [key, text] of tree().clone().entries()) yield [key, frozenValue(text)]
+      },
+    }
+  }
+
+  hash(): string {
+    return this.#hasher.begin(0).pair(this.#sumA, this.#sumB).finish().hex()
+  }
+
+  snapshot(): Iterable<Uint8Array> {
+    const names = [...this.#trees.keys()].sort()
+    return chunksOf(names.map((name) => [name, this.#tree(name).clone()]))
+  }
+
+  restore(chunks: Iterable<Uint8Array>): void {
+    const restored = new Maps()
+    let header: string | undefined
+    for (const chunk of chunks) {
+      const [name = '', ...lines] = textOf(chunk).split('\n')
+      header ??= name
+      demand(header === HEADER, 'a handwritten state machine or a later release wrote the snapshot')
+      demand(lines.length % 2 === 0, `the map ${name} has a key without a value`)
+      for (let at = 0; at < lines.length; at += 2)
+        restored.#put(name, JSON.parse(lines[at] ?? ''), lines[at + 1])
+    }
+    demand(header !== undefined, 'the snapshot is empty')
+    this.#trees = restored.#trees
+    this.#sumA = restored.#sumA
+    this.#sumB = restored.#sumB
+  }
+
+  #tree(name: string): Tree {
+    let tree = this.#trees.get(name)
+    if (tree === undefined) {
+      tree = new BTree<string, string>(undefined, compare)
+      this.#trees.set(name, tree)
+    }
+    return tree
+  }
+
+  /** Sets or deletes a key, and returns its previous value. */
+  #put(name: string, key: string, text: string | undefined): string | undefined {
+    const tree = this.#tree(name)
+    const old = tree.get(key)
+    if (old !== undefined) this.#count(-1, name, key, old)
+    if (text !== undefined) this.#count(1, name, key, text)
+    if (text === undefined) tree.delete(key)
+    else tree.set(key, text)
+    return old
+  }
+
+  #count(sign: 1 | -1, name: string, key: string, text: string): void {
+    const bytes = Buffer.from(name + linesOf(key, text))
+    const { a, b } = this.#hasher.begin(0).bytes(bytes).finish()
+    this.#sumA = (this.#sumA + sign * a) | 0
+    this.#sumB = (this.#sumB + sign * b) | 0
+  }
+}
+
+const compare = (a: string, b: string): number => (a < b ? -1 : a === b ? 0 : 1)
+
+const linesOf = (key: string, text: string): string => `\n${JSON.stringify(key)}\n${text}`
+
+function* chunksOf(trees: readonly (readonly [string, Tree])[]): Iterable<Uint8Array> {
+  yield Buffer.from(HEADER)
+  for (const [name, tree] of trees) {
+    let lines = ''
+    for (const [key, text] of tree.entries()) {
+      lines += linesOf(key, text)
+      if (lines.length < CHUNK_LENGTH) continue
+      yield Buffer.from(name + lines)
+      lines = ''
+    }
+    if (lines !== '') yield Buffer.from(name + lines)
+  }
+}
+
+function select(tree: Tree, range: KeyRange = {}): [string, string][] {
+  const { prefix = '', start = '', limit = Number.MAX_SAFE_INTEGER, ...unknown } = range
+  const hasKeys = typeof prefix === 'string' && typeof start === 'string'
+  if (!hasKeys || !Number.isInteger(limit) || limit < 0 || Object.keys(unknown).length > 0)
+    throw new UsageError('a range can have the strings prefix and start, and a whole number limit')
+  const selected: [string, string][] = []
+  for (const [key, text] of tree.entries(start > prefix ? start : prefix)) {
+    if (selected.length === limit || !key.startsWith(prefix)) break
+    selected.push([key, text])
+  }
+  return selected
+}
+
+/** A change to the copy would be lost, so freezing turns that mistake into an error. */
+const frozenValue = (text: string): unknown => freeze(decodeValue(text))
+
+function freeze(value: unknown): unknown {
+  if (typeof value === 'object' && value !== null)
+    for (const one of Object.values(value)) freeze(one)
+  return Object.freeze(value)
+}

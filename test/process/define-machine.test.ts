@@ -1,0 +1,128 @@
+/** One definition on real clusters of both protocols, with a caller in another process. */
+import { execFile } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { expect, it } from 'vitest'
+import { SILENT } from '../../src/base/log.js'
+import { createNode, type EmbeddedNode, type NodeOptions } from '../../src/index.js'
+import { freePorts } from '../support/ports.js'
+import { embedded, PATIENT, POLL } from './support/embedded-nodes.js'
+import { shopOf } from './support/shop.mjs'
+
+const ROOT = join(import.meta.dirname, '../..')
+const run = (script: string, ...args: string[]) =>
+  promisify(execFile)(process.execPath, ['-e', script, ...args], { cwd: ROOT })
+
+const CALLER = `
+  const { Client, readPbftTrust } = require('quorate/client')
+  const [endpoints, files] = JSON.parse(process.argv[1])
+  import('./test/process/support/shop.mjs').then(async ({ shopOf }) => {
+    const client = new Client({ endpoints, ...(files && { pbft: await readPbftTrust(files) }) })
+    const { sell, left } = shopOf(1).connect(client, { timeoutMs: 30000 })
+    const results = [await sell('tea', 2), await sell('tea', 99).catch(String), await left('tea')]
+    console.log(JSON.stringify(results))
+    client.close()
+  })`
+
+async function clusterOf(protocol: 'raft' | 'pbft') {
+  const names = ['n1', 'n2', 'n3', 'n4'].slice(0, protocol === 'raft' ? 3 : 4)
+  const { root, keysOf, start } = await embedded(names.length, protocol)
+  const endpoints = (await freePorts(names.length)).map((port) => `127.0.0.1:${port}`)
+  const nodes: EmbeddedNode[] = []
+  const errors: string[] = []
+  const log = { ...SILENT, error: (_: object, text: string) => void errors.push(text) }
+  const startOne = async (at: number, version: number, more: Partial<NodeOptions> = {}) => {
+    const options = { listenClient: endpoints[at], limits: { snapshotEntries: 10 }, log, ...more }
+    nodes[at] = await start(names[at], { machine: shopOf(version).create(), ...options })
+  }
+  const ready = () => expect.poll(() => nodes.every((node) => node.status().ready), POLL).toBe(true)
+  const startAll = async (version: number, more?: Partial<NodeOptions>) => {
+    await Promise.all(names.map((_, at) => startOne(at, version, more)))
+    await ready()
+  }
+  const { clusterFile, clientKeyFile: keyFile } = keysOf('n2')
+  const access = JSON.stringify([endpoints, protocol === 'pbft' && { clusterFile, keyFile }])
+  return { root, nodes, errors, access, startOne, startAll, ready }
+}
+
+it.each(['raft', 'pbft'] as const)(
+  'over %s, a definition survives a restart, a rolling deploy and a restore',
+  async (protocol) => {
+    const { root, nodes, errors, access, startOne, startAll, ready } = await clusterOf(protocol)
+    const shop = (node = nodes[0]) => shopOf(2).connect(node, PATIENT)
+    await startAll(1)
+    await shop().stock('tea', 200, new Date(5))
+    for (let sold = 0; sold < 150; sold++) await shop().sell('tea', 1)
+    expect(JSON.parse((await run(CALLER, access)).stdout)).toEqual([
+      48,
+      'MachineError: sold out',
+      48,
+    ])
+    await expect(shop().crash()).rejects.toMatchObject({ reason: 'failed' })
+    await expect.poll(() => errors.length, POLL).toBe(nodes.length)
+
+    await Promise.all(nodes.map((node) => node.close()))
+    await startAll(1)
+    expect(await shop().item('tea')).toEqual({ left: 48, since: new Date(5) })
+
+    for (const at of nodes.keys()) {
+      await expect(shop().discontinue('tea')).rejects.toMatchObject({ reason: 'unknown' })
+      await nodes[at].close()
+      await startOne(at, 2)
+      await ready()
+    }
+    await expect.poll(() => nodes[0].status().machineVersion, POLL).toBe(2)
+    await shop().stock('coffee', 1, new Date(6))
+    expect(await shop().discontinue('coffee')).toBe(true)
+    const stateHashes = () => new Set(nodes.map((node) => node.status().stateHash)).size
+    await expect.poll(stateHashes, POLL).toBe(1)
+
+    const restoreFrom = join(root, 'backup')
+    await nodes[0].backup(restoreFrom, PATIENT)
+    await Promise.all(nodes.map((node) => node.close()))
+    const next = await clusterOf(protocol)
+    await next.startAll(2, { restoreFrom })
+    expect(JSON.parse((await run(CALLER, next.access)).stdout)).toEqual([
+      46,
+      'MachineError: sold out',
+      46,
+    ])
+    expect(await shop(next.nodes[1]).discontinue('tea')).toBe(true)
+    expect([...errors, ...next.errors].filter((text) => !text.startsWith('crash of'))).toEqual([])
+  },
+)
+
+it('a node reports a restored state that differs from the saved one, and keeps running', async () => {
+  const [old, next] = [await embedded(1), await embedded(1)]
+  const first = await old.start('n1', { machine: shopOf(1).create() })
+  await shopOf(1).connect(first, PATIENT).stock('tea', 1, new Date(0))
+  const restoreFrom = join(old.root, 'backup')
+  await expect
+    .poll(() => first.backup(restoreFrom).then(() => readFileSync(restoreFrom, 'latin1')), POLL)
+    .toContain('snapshotHashes')
+  const machine = {
+    ...shopOf(1).create(),
+    restore: (chunks: Iterable<unknown>) => void [...chunks],
+  }
+  const node = await next.start('n1', { machine, restoreFrom, log: SILENT })
+  expect(await shopOf(1).connect(node, PATIENT).left('tea')).toBe(0)
+  expect(node.status().warnings).toEqual([expect.stringContaining('snapshot() or restore()')])
+})
+
+it('createNode names the mistake of passing a definition', async () => {
+  const dataDir = join((await embedded(1)).root, 'n1')
+  await expect(createNode({ dataDir, machine: shopOf(1) })).rejects.toThrow(
+    'the result of create()',
+  )
+})
+
+it('quorate/machine loads no server code', async () => {
+  const { stdout } = await run(
+    `require('quorate/machine'); console.log(JSON.stringify(Object.keys(require.cache)))`,
+  )
+  const files = [...JSON.parse(stdout), join(ROOT, 'dist/modules/machine.js')]
+  const code = files.map((file) => readFileSync(file, 'utf8')).join('\n')
+  expect(code).toContain('function defineMachine')
+  expect(code).not.toMatch(/class SessionMachine|SessionMachine = class|node:(net|fs|tls)|from "\./)
+})
