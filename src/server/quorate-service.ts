@@ -31,6 +31,7 @@ import type { CommandAudit } from './etcd/users/command-audit.js'
 import type { Identity } from './etcd/users/identity.js'
 import { addressOf } from './etcd/users/trail.js'
 import type { ServedNode } from './served-node.js'
+import { SignedIntake } from './signed-intake.js'
 import type { Hear } from './signed-submissions.js'
 import { displaced, type SubmitHooks, serveSubmitStream } from './submit-stream.js'
 
@@ -49,12 +50,16 @@ export function quorateRoutes(
     }
     return hooks
   }
+  const intake = new SignedIntake()
   return [
-    unary(quorate.submitCommand, (request, context) =>
-      submitCommand(node, request, context, hooksOf(quorate.submitCommand, context)),
-    ),
+    unary(quorate.submitCommand, (request, context) => {
+      const submit = () =>
+        submitCommand(node, request, context, hooksOf(quorate.submitCommand, context))
+      if (node.requests.signed == null) return submit()
+      return new Promise<void>((resolve) => intake.run(resolve)).then(submit)
+    }),
     streaming(quorate.submitCommands, (stream, context) =>
-      serveSubmitStream(stream, node, hooksOf(quorate.submitCommands, context)),
+      serveSubmitStream(stream, node, hooksOf(quorate.submitCommands, context), intake),
     ),
     unary(quorate.query, (request, context) =>
       query(node, request, context, async (bytes) => {

@@ -15,11 +15,12 @@ import type {
   SubmitCommandsResponse,
 } from '../gen/quorate/v1/quorate.js'
 import type { SubmitOutcome } from '../replica/driver/outcomes.js'
-import { RpcError } from '../rpc/status.js'
+import { Code, RpcError } from '../rpc/status.js'
 import type { ServerStream } from '../rpc/types.js'
 import { refusal, toRequest } from './commands.js'
 import { invalid, unavailable } from './errors.js'
 import type { ServedNode } from './served-node.js'
+import { SignedIntake } from './signed-intake.js'
 import type {
   Hear,
   Listening,
@@ -62,9 +63,10 @@ export function serveSubmitStream(
   stream: SubmitCall,
   node: ServedNode,
   hooks: SubmitHooks = NO_HOOKS,
+  intake: SignedIntake = new SignedIntake(),
 ): void {
-  const session = new SubmitStream(stream, node, hooks)
-  stream.onMessage((message) => session.take(message))
+  const session = new SubmitStream(stream, node, hooks, intake)
+  stream.onMessage((message) => session.receive(message))
   stream.onEnd(() => session.end())
   stream.onDrain(() => session.drained())
   stream.onClose(() => session.closed())
@@ -74,6 +76,9 @@ class SubmitStream {
   readonly #stream: SubmitCall
   readonly #node: ServedNode
   readonly #hooks: SubmitHooks
+  readonly #intake: SignedIntake
+  /** Messages that wait for the intake. The stream is paused meanwhile. */
+  readonly #held: SubmitCommandsRequest[] = []
   #inflight = 0
   #results: Result[] = []
   #vouched: Vouched[] = []
@@ -111,13 +116,36 @@ class SubmitStream {
     this.#finish()
   }
 
-  constructor(stream: SubmitCall, node: ServedNode, hooks: SubmitHooks) {
+  constructor(stream: SubmitCall, node: ServedNode, hooks: SubmitHooks, intake: SignedIntake) {
     this.#stream = stream
     this.#node = node
     this.#hooks = hooks
+    this.#intake = intake
   }
 
-  take({ listen, commands }: SubmitCommandsRequest): void {
+  receive(message: SubmitCommandsRequest): void {
+    const isCheap = this.#node.requests.signed == null || message.commands.every(isUnordered)
+    if (isCheap && this.#held.length === 0) return this.#take(message)
+    if (this.#held.push(message) === 1) this.#intake.run(this.#takeHeld)
+    this.#regulate()
+  }
+
+  readonly #takeHeld = (): void => {
+    const message = this.#held.shift()
+    if (message === undefined) return
+    try {
+      this.#take(message)
+    } catch (error) {
+      // Outside the stream's own callback, an exception would end the process.
+      this.#stream.fail(
+        error instanceof RpcError ? error : new RpcError(Code.INTERNAL, 'internal error'),
+      )
+    }
+    if (this.#held.length > 0) this.#intake.run(this.#takeHeld)
+    this.#finish()
+  }
+
+  #take({ listen, commands }: SubmitCommandsRequest): void {
     const why = this.#node.replica.unavailable()
     if (why !== null) {
       this.#stream.fail(unavailable(why))
@@ -208,6 +236,7 @@ class SubmitStream {
 
   closed(): void {
     this.#closed = true
+    this.#held.length = 0
     this.#results = []
     this.#vouched = []
     for (const listening of this.#listening.values()) listening.end()
@@ -306,18 +335,20 @@ class SubmitStream {
   }
 
   #regulate(): void {
-    const full = this.#clogged || this.#inflight > INFLIGHT_MAX
+    const isBlocked = this.#clogged || this.#held.length > 0
+    const full = isBlocked || this.#inflight > INFLIGHT_MAX
     if (full && !this.#paused) {
       this.#paused = true
       this.#stream.pause()
-    } else if (this.#paused && !this.#clogged && this.#inflight <= INFLIGHT_MAX / 2) {
+    } else if (this.#paused && !isBlocked && this.#inflight <= INFLIGHT_MAX / 2) {
       this.#paused = false
       this.#stream.resume()
     }
   }
 
   #finish(): void {
-    if (this.#ended && !this.#closed && this.#inflight + this.#unsent === 0) this.#stream.end()
+    const open = this.#held.length + this.#inflight + this.#unsent
+    if (this.#ended && !this.#closed && open === 0) this.#stream.end()
   }
 }
 

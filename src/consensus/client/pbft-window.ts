@@ -15,6 +15,11 @@ import {
 const QUEUE_MS = 1_000
 /** A command needs this multiple of the expected latency before its deadline. */
 const LATENCY_MARGIN = 1.25
+/**
+ * A command counts as at least so many bytes, for its signature. The smallest window would otherwise
+ * hold a thousand small commands, which is several request timeouts on a slow CPU.
+ */
+const COMMAND_BYTES_MIN = 4 * 1024
 
 export interface CommandWindow extends SendWindow {
   inFlightBytes: number
@@ -33,7 +38,7 @@ export function isFull(w: CommandWindow): boolean {
 export function commandSent(w: CommandWindow, bytes: number, now: number): SendMark {
   if (now - w.acknowledgedAt >= QUEUE_MS) w.latencyMs = 0
   const mark = markSent(w, now, w.inFlightBytes)
-  w.inFlightBytes += bytes
+  w.inFlightBytes += Math.max(bytes, COMMAND_BYTES_MIN)
   return mark
 }
 
@@ -44,10 +49,11 @@ export function commandEnded(
   bytes: number,
   succeededAt: number | null,
 ): void {
-  w.inFlightBytes -= bytes
+  const counted = Math.max(bytes, COMMAND_BYTES_MIN)
+  w.inFlightBytes -= counted
   if (succeededAt === null) return
   w.latencyMs = succeededAt - mark.sentAt
-  acknowledge(w, mark, bytes, succeededAt, QUEUE_MS)
+  acknowledge(w, mark, counted, succeededAt, QUEUE_MS)
 }
 
 /**

@@ -80,6 +80,22 @@ it('sends large answers in order, in messages of limited size', async () => {
   )
 })
 
+it('verifies a few signed messages in each turn, in order, and ends after the last', async () => {
+  const verified: number[] = []
+  const refusal = ({ seq }: { seq: number }) => {
+    verified.push(seq)
+    return 'not good'
+  }
+  const caller = new Caller({ signed: { refusal } as unknown as SignedSubmissions })
+  const commands = commandsOf(10)
+  for (const command of commands) caller.ask({ commands: [command], listen: [] })
+  caller.end()
+  expect(verified).toEqual([1, 2, 3, 4])
+  await caller.over
+  expect(verified).toEqual(commands.map(({ seq }) => seq))
+  expect(caller.written.flatMap(({ results }) => results)).toHaveLength(10)
+})
+
 it('rejects a message with too many signatures', () => {
   let verified = 0
   const caller = new Caller({

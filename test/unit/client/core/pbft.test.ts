@@ -482,6 +482,8 @@ describe('a request in a queue', () => {
   /** Completes one of 40 requests every 200 ms. Returns when the request `seq` is first broadcast. */
   function broadcastAfterMs(seq: number, firstCompleted: number, view = 0): number | null {
     const b = new Bench(4, { session: SESSIONS }).opened()
+    // As after a fast period, so that all are sent at once.
+    b.client.window.bytes = 1024 * 1024
     for (let id = 2; id <= 40; id++) b.command(id)
     for (let step = 0; step < 30; step++) {
       b.later(200)
@@ -492,6 +494,12 @@ describe('a request in a queue', () => {
     }
     return null
   }
+
+  it('waits in the client behind 16 others at first, however small they are', () => {
+    const b = new Bench(4, { session: SESSIONS }).opened()
+    for (let id = 2; id <= 40; id++) b.command(id)
+    expect(b.last.request.seq).toBe(16)
+  })
 
   it('is not broadcast while earlier requests complete', () => {
     expect(broadcastAfterMs(20, 1)).toBeNull()
