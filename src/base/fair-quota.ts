@@ -12,13 +12,18 @@ export interface Usage {
 
 /**
  * Whether another piece of so many bytes is accepted. `own` returns what its sender holds already,
- * or null if the sender is unknown. It is called only if it matters.
+ * or null if the sender is unknown. It is called only if it matters. `shares` replaces the 16.
  */
 export function fitsFairQuota(
   bytes: number,
-  of: { readonly max: Usage; readonly all: Usage; readonly own: () => Usage | null },
+  of: {
+    readonly max: Usage
+    readonly all: Usage
+    readonly own: () => Usage | null
+    readonly shares?: number
+  },
 ): boolean {
-  const { max, all } = of
+  const { max, all, shares = SHARES } = of
   if (all.pieces >= max.pieces) return false
   // A piece larger than the capacity is accepted if there is nothing else. Otherwise it would never
   // be.
@@ -27,7 +32,7 @@ export function fitsFairQuota(
   if (!isHalfFull) return true
   const own = of.own()
   if (own === null) return true
-  return SHARES * own.pieces < max.pieces && SHARES * own.bytes < max.bytes
+  return shares * own.pieces < max.pieces && shares * own.bytes < max.bytes
 }
 
 export const NO_USAGE: Readonly<Usage> = { pieces: 0, bytes: 0 }

@@ -68,6 +68,7 @@ const LOGGED_NOTES: ReadonlySet<string> = new Set([
   'repair-hopeless',
   // PBFT
   'request-timed-out',
+  'request-starved',
   'tenure-over',
   'primary-lost',
   'view-change-started',

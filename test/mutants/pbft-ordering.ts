@@ -81,7 +81,7 @@ export const BUGS: Bugs = {
   },
   'epochs-snapshot-blames-primary': {
     file: 'consensus/pbft/view-change.ts',
-    find: 'if (isWaitingForSnapshot(s)) return 0',
+    find: ' && !isWaitingForSnapshot(s)',
     replace: '',
     why: 'Replicas replace a correct primary while a change waits for their own snapshots.',
     caughtBy: {
@@ -132,8 +132,8 @@ export const BUGS: Bugs = {
   },
   'pbft-answered-takes-the-clients-room': {
     file: 'consensus/pbft/requests/quota.ts',
-    find: '  return client !== null && isAnswered(s, request) ? ANSWERED : client\n',
-    replace: '  return client\n',
+    find: 'isAnswered(s, request) ? ANSWERED : client + from',
+    replace: 'client + from',
     why: "Repeated old requests count towards a client's quota, so anybody who recorded them can block the client.",
     caughtBy: {
       test: {
@@ -232,8 +232,8 @@ export const BUGS: Bugs = {
   },
   'pbft-clients-not-served-in-turns': {
     file: 'consensus/pbft/requests/queue.ts',
-    find: 'of roundRobin(queue.slice(first), bounds)',
-    replace: 'of queue.slice(first)',
+    find: 'Math.floor(a.start / turnBytes) - Math.floor(b.start / turnBytes)',
+    replace: '0',
     why: 'The primary proposes requests in the order of arrival instead of taking turns among clients, so all wait behind a client that floods.',
     caughtBy: {
       test: {

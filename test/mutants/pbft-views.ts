@@ -173,8 +173,8 @@ export function countOwn`,
   },
   'pbft-patience-before-it-has-met': {
     file: 'consensus/pbft/view-change.ts',
-    find: 'hasQuorumContact(s) ? longestWait(s) : 0',
-    replace: 'longestWait(s)',
+    find: 'hasQuorumContact(s) && isTiming(s)',
+    replace: 'isTiming(s)',
     why: 'View-change timers run without contact to a quorum, so a replica that starts early or is cut off leaves the view alone.',
     caughtBy: {
       test: {
@@ -225,7 +225,7 @@ export function countOwn`,
   },
   'pbft-primary-for-ever': {
     file: 'consensus/pbft/tenure.ts',
-    find: 'tenure.isOver = isSlow || tenure.elapsed >= tenureTicks || s.view < replicas.length',
+    find: 'tenure.isOver = isSlow || isLate || isUncompared || tenure.elapsed >= tenureTicks',
     replace: 'tenure.isOver = isSlow && tenureTicks < 0',
     why: 'A slow primary that never causes a timeout is never replaced, so it can slow the cluster down forever (Aardvark).',
     caughtBy: {
@@ -254,8 +254,8 @@ export function countOwn`,
   },
   'pbft-lone-replica-stays-out': {
     file: 'consensus/pbft/tenure.ts',
-    find: 'if (tickAlone(s)) tenure.isOver = true',
-    replace: 'tickAlone(s)',
+    find: 'if (tickAlone(s) ||',
+    replace: 'if (',
     why: 'A replica that has left its view alone never votes again in an idle cluster.',
     caughtBy: {
       test: {

@@ -34,6 +34,7 @@ import { lead } from './new-view.js'
 import { type Rules, stableProblem } from './proofs.js'
 import { epochOf, firstView, weakQuorum } from './quorum.js'
 import { forwardToPrimary } from './requests/forwarding.js'
+import { restartTimers } from './requests/timers.js'
 import { enterView, forgetRest } from './slot.js'
 import { agreeing, voteForSnapshot } from './snapshot.js'
 import { isPrimary, isReplica, type PbftOut, type State, setMembers } from './state.js'
@@ -233,7 +234,7 @@ export function enterEpoch(s: State, proof: EpochProof): void {
   for (const one of [s.activeIn, s.unfit, s.rates]) one.clear()
   if (!s.replicas.includes(change.replica)) s.heard.delete(change.replica)
   s.reports?.of.delete(change.replica)
-  for (const waiting of s.waiting.values()) waiting.elapsed = 0
+  restartTimers(s)
   s.newView = null
   s.viewChange = null
   s.viewChangeElapsed = null

@@ -53,6 +53,8 @@ export function tickLostPrimary(
 export function withdrawIfHeard(s: State, from: NodeId, out: PbftOut): void {
   if (s.lostPrimary?.views.get(s.id) !== s.view || from !== primary(s)) return
   s.lostPrimary.views.delete(s.id)
+  // Forwarded requests may have been lost with the connection. Timers would repeat only their front.
+  for (const waiting of s.waiting.values()) waiting.handedIn = null
   out.note({ rule: 'decision 30', event: 'primary-reconnected', peer: from, term: s.view })
   broadcastStatus(s, out)
 }

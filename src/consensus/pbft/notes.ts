@@ -24,6 +24,7 @@ export type NoteEvent =
   | 'state-fetched'
   | 'fetch-failed'
   | 'request-timed-out'
+  | 'request-starved'
   | 'tenure-over'
   | 'primary-disconnected'
   | 'primary-reconnected'

@@ -8,8 +8,10 @@
  * 3. `committed` never changes.
  */
 import type { Index, NodeId } from '../ids.js'
-import { decodeBatch, encodeBatch } from './encoding.js'
+import { bytesOfEncoded, decodeBatch, encodeBatch } from './encoding.js'
 import type { Batch, Commit, Digest, Prepare, PreparedCertificate, Proposed } from './messages.js'
+import { bytesOf } from './requests/size.js'
+import type { RetiredSlot } from './retired.js'
 
 /**
  * The encoded bytes of an executed batch, kept in case another replica requests it. As objects its
@@ -18,7 +20,7 @@ import type { Batch, Commit, Digest, Prepare, PreparedCertificate, Proposed } fr
  */
 type PackedBatch = Uint8Array
 
-export interface Slot {
+export interface Slot extends RetiredSlot {
   readonly index: Index
   /** The proposal that was accepted last, with its view. */
   proposed: Proposed | null
@@ -38,12 +40,8 @@ export interface Slot {
   /** Q commits of one view and digest. */
   committed: readonly Commit[] | null
   executed: boolean
-  /**
-   * Ticks since it was proposed in this view without being executed, and the state's `largeBytes`
-   * at that time.
-   */
+  /** Ticks since it was proposed in this view without being executed. */
   elapsed: number
-  since: number
   /** Ticks since its batch was requested; null if it was not. */
   fetchElapsed: number | null
 }
@@ -123,6 +121,13 @@ export function batchAt(
 /** Returns the committed batch, or undefined if there is none or it is not known here. */
 export function committedBatch(slot: Slot): Batch | null | undefined {
   return batchAt(slot, slot.committed?.[0]?.digest)
+}
+
+/** Returns the size of the committed batch without decoding it, or undefined if it is not known here. */
+export function committedBytes(slot: Slot): number | undefined {
+  const batch = slot.batches.get(slot.committed?.[0]?.digest ?? '')
+  if (batch instanceof Uint8Array) return bytesOfEncoded(batch)
+  return batch === undefined ? undefined : bytesOf(batch)
 }
 
 export function addBatch(slot: Slot, digest: Digest, batch: Batch | null): void {

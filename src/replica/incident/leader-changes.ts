@@ -124,6 +124,12 @@ function byPlan(c: Cluster, leader: History, tenure: Span): Ending | null {
   }
   const { name } = leader
   const over = first('tenure-over')
+  if (over !== undefined && first('request-starved', leader.id) !== undefined)
+    return planned(
+      over.atMs,
+      `${name} delayed requests`,
+      `The replicas ended the tenure of ${name}, because it let requests wait while it ordered others.`,
+    )
   if (over !== undefined)
     return planned(over.atMs, 'end of a tenure', `The tenure of ${name} was over, as planned.`)
   const removed = leader.noted('stepped-down-removed', tenure)

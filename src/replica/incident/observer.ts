@@ -23,6 +23,7 @@ const RECORDED_NOTES: ReadonlySet<string> = new Set([
   ...['timeout-now', 'log-truncated', 'peer-restarted', 'configuration-appended'],
   ...['snapshot-failed', 'snapshot-installed', 'log-damaged', 'log-healed', 'repair-hopeless'],
   ...['request-timed-out', 'tenure-over', 'view-change-started', 'view-change-joined'],
+  'request-starved',
   ...['view-change-timed-out', 'new-view-sent', 'new-view-accepted', 'equivocation-seen'],
   ...['fetching-state', 'state-fetched', 'state-diverged', 'mute', 'epoch-begun', 'primary-lost'],
 ])

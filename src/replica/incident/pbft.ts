@@ -56,7 +56,7 @@ export function recordablePbft({ state: s }: Pbft): Recordable<Message> {
           return digest
         },
       }),
-    isRotating: () => s.tenure.isOver,
+    isRotating: () => s.tenure.isOver && s.tenure.isStarved !== true,
   }
 }
 
@@ -65,7 +65,7 @@ export const replayablePbft: Replayable<Message, Pbft> = {
   restore: (d) => {
     const rest = d.plain<State>()
     const slots = new Map(d.list(() => readSlot(d)).map((slot) => [slot.index, slot]))
-    const core = new Pbft({ ...withLockstep(rest), slots })
+    const core = new Pbft({ ...withFlows(withLockstep(rest)), slots })
     let due: string[] = []
     const computed = () => present(due.shift(), 'the digest of this step in the recording')
     setCrypto(core.state, { digest: () => NO_HASH, sign: () => EMPTY, computed })
@@ -97,6 +97,14 @@ function withLockstep(s: State): State {
     options: { ...s.options, lockstepClientsMin: Number.POSITIVE_INFINITY },
     primary: s.primary === null ? null : { ...s.primary, lockstep: newLockstep() },
   }
+}
+
+/** Releases up to 0.7.0 recorded no flows. */
+function withFlows(s: State): State {
+  for (const [key, waiting] of s.waiting)
+    s.waiting.set(key, { ...waiting, flows: waiting.flows ?? [waiting.payer ?? s.id] })
+  const { primary: p } = s
+  return { ...s, primary: p === null ? null : { ...p, leads: p.leads ?? new Map() } }
 }
 
 /** The options may be shared with other cores, so this one gets a copy. */

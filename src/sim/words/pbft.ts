@@ -27,6 +27,7 @@ const SENTENCES: { readonly [K in NoteEvent]: string } = {
   'primary-disconnected': 'has lost its connection from the primary',
   'primary-reconnected': 'hears the primary again',
   'primary-lost': 'leaves view TERM, whose primary a quorum has lost',
+  'request-starved': 'votes against PEER, which lets a request wait',
   'tenure-over': 'ends view TERM, which lasted long enough',
   'proposal-refused': 'rejects a request',
   'timed-batch': 'proposes an empty batch INDEX for the time in it',

@@ -95,17 +95,17 @@ describe('clients that flood', () => {
     cluster.tamper = () => []
     n1.step({ type: 'Propose', requests: by(1, flood(1_000)) })
     expect(state.waiting.size).toBe(33)
-    // Requests that other replicas forward count towards the same quota.
+    // What another replica forwards of the same key is a flow of its own.
     n1.step({
       type: 'Receive',
       from: 'n4',
       message: { type: 'Forward', requests: by(1, flood(50)) },
     })
-    expect(state.waiting.size).toBe(33)
+    expect(state.waiting.size).toBe(33 + 2)
     for (let client = 2; client < 9; client++)
       n1.step({ type: 'Propose', requests: by(client, flood(10)) })
-    expect(state.waiting.size).toBe(33 + 7 * 4)
-    expect(state.waitingOf.size).toBe(8)
+    expect(state.waiting.size).toBe(33 + 8 * 2)
+    expect(state.waitingOf.size).toBe(9)
     cluster.tamper = (flight) => [flight]
     cluster.pass(60)
     expect([state.waiting.size, state.waitingBytes, state.waitingOf.size]).toEqual([0, 0, 0])

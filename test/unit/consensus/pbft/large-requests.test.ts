@@ -153,11 +153,23 @@ describe('forwarded requests', () => {
         cluster.replica(id).step({ type: 'Propose', requests: [lost[at]!], forward: true })
       cluster.flights = []
       cluster.replica('n1').step({ type: 'Propose', requests: [other!] })
-      cluster.pass(250)
+      // Those of one flow are repeated one after the other.
+      cluster.pass(350)
       for (const request of lost) expect(cluster.timesExecuted(request)).toBe(1)
       for (const id of cluster.ids) expect(cluster.replica(id).core.state.view).toBe(0)
     },
   )
+
+  it('are all forwarded again once a closed connection from the primary is back', () => {
+    const cluster = new PbftCluster(4, DEFAULT_OPTIONS)
+    cluster.meet()
+    const [n3, lost] = [cluster.replica('n3'), requests(4, 130 * 1024)]
+    n3.step({ type: 'Propose', requests: lost, forward: true })
+    cluster.flights = []
+    n3.step({ type: 'Tick', now: n3.now, nextDeadline: null, disconnected: ['n1'] })
+    cluster.pass(15)
+    for (const request of lost) expect(cluster.timesExecuted(request)).toBe(1)
+  })
 
   it('reach a busy primary after a loss, although the other backups hold older ones', {
     tags: 'slow',
@@ -195,10 +207,10 @@ describe('forwarded requests', () => {
     expect(sum(bytes)).toBeLessThan(6 * COPY * MORE)
   })
 
-  it('that a client sent to all replicas go to no other, and may take longer while there is progress', {
+  it('that a client sent to all replicas go to no other, and may take three timeouts while there is progress', {
     tags: 'slow',
   }, () => {
-    const patient = { requestTicks: 20, viewChangeTicksMax: 400 }
+    const patient = { requestTicks: 41, viewChangeTicksMax: 400 }
     const cluster = new PbftCluster(4, { ...WIDE, ...patient })
     let committed = 0
     const bytes = forwarded(
@@ -269,7 +281,7 @@ describe('forwarded requests', () => {
     const cluster = new PbftCluster(4, WIDE)
     const asked = requests(10, 1.2 * MIB)
     cluster.replica('n3').step({ type: 'Propose', requests: asked })
-    cluster.pass(60)
+    cluster.pass(10 * 13)
     for (const request of asked) expect(cluster.timesExecuted(request)).toBe(1)
     expect(cluster.replica('n3').core.state.view).toBe(0)
   })

@@ -2,7 +2,8 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { Request } from '../../../../src/consensus/contract.js'
-import { cutBatch } from '../../../../src/consensus/pbft/requests/queue.js'
+import { cutBatch, type Flows } from '../../../../src/consensus/pbft/requests/queue.js'
+import { bytesOf } from '../../../../src/consensus/pbft/requests/size.js'
 
 const bounds = { batchRequestsMax: 32, batchBytesMax: 32_000 }
 
@@ -11,65 +12,92 @@ function asked(client: number, seq: number, length = 1): Request {
   return { session: client, seq, ackedThrough: 0, command: new Uint8Array(length), auth }
 }
 
+const many = (client: number, count: number, length = 1) =>
+  Array.from({ length: count }, (_, i) => asked(client, i + 1, length))
+
 const of = (client: number, requests: readonly Request[]) =>
   requests.filter(({ session }) => session === client).map(({ seq }) => seq)
+
+const byClient = (): Flows => ({ leads: new Map(), of: ({ session }) => [`${session}`] })
+
+/** Returns the first batches. */
+function batchesOf(queue: Request[], count: number, flows = byClient()): (readonly Request[])[] {
+  const batches: (readonly Request[])[] = []
+  for (let rest = queue; rest.length > 0 && batches.length < count; ) {
+    const cut = cutBatch(rest, bounds, flows)
+    batches.push(cut.batch)
+    rest = cut.rest
+  }
+  return batches
+}
 
 describe('a batch', () => {
   it('has all waiting requests in order if they fit', () => {
     const queue = [asked(1, 1), asked(2, 1), asked(1, 2), asked(3, 1)]
-    expect(cutBatch(queue, bounds)).toEqual({ batch: queue, rest: [] })
+    expect(cutBatch(queue, bounds, byClient())).toEqual({ batch: queue, rest: [] })
   })
 
   it('28: has some requests of each client, be they many or large', () => {
     for (const length of [1, 10_000]) {
-      const flood = Array.from({ length: 100 }, (_, i) => asked(1, i + 1, length))
-      const { batch, rest } = cutBatch([...flood, asked(2, 1), asked(3, 1)], bounds)
+      const queue = [...many(1, 100, length), asked(2, 1), asked(3, 1)]
+      const { batch, rest } = cutBatch(queue, bounds, byClient())
       expect([of(2, batch), of(3, batch)]).toEqual([[1], [1]])
       expect(of(1, batch).length).toBe(length === 1 ? 30 : 3)
       expect(of(1, rest)[0]).toBe(of(1, batch).length + 1)
     }
   })
 
-  it('has the oldest requests first, so that a busy client is answered before any timeout', () => {
-    let queue = Array.from({ length: 96 }, (_, i) => asked(1, i + 1))
-    let batches = 0
-    while (of(1, queue).length > 0) {
-      // The requests of other clients alone would fill every batch.
-      const others = Array.from({ length: 32 }, (_, i) => asked(2 + i, batches))
-      queue = cutBatch([...queue, ...others], bounds).rest
-      batches++
-    }
-    expect(batches).toBe(4)
+  it('gives flows equal bytes over several batches, whatever the size of their requests', () => {
+    const taken = batchesOf([...many(1, 50, 30_000), ...many(2, 500, 3_000)], 20).flat()
+    expect(of(1, taken).length).toBe(10)
+    expect(Math.abs(of(2, taken).length - 100)).toBeLessThan(10)
   })
 
-  it('has smaller requests instead of one that does not fit, but no later ones of the same client', () => {
-    const queue = [asked(1, 1, 20_000), asked(1, 2, 20_000), asked(1, 3), asked(2, 1)]
-    const { batch, rest } = cutBatch(queue, bounds)
-    expect([of(1, batch), of(2, batch)]).toEqual([[1], [1]])
-    expect(of(1, rest)).toEqual([2, 3])
+  it('takes a large request of a new flow next, although small ones keep waiting', () => {
+    const large = asked(2, 1, 100_000)
+    expect(batchesOf([...many(1, 500), large], 2)[1]).toEqual([large])
+  })
+
+  it('takes a request in several flows at its earliest turn', () => {
+    const backlog = many(1, 500)
+    const relayed = backlog.at(-1)
+    const flows = { ...byClient(), of: (one: Request) => (one === relayed ? ['a', 'b'] : ['a']) }
+    expect(cutBatch(backlog, bounds, flows).batch).toContain(relayed)
+  })
+
+  it('does not charge a flow for the requests that another one brings forward', () => {
+    const queue = [...many(1, 400, 1_000), ...many(2, 400, 1_000)]
+    const isCopied = ({ session, seq }: Request) => session === 1 && seq > 200
+    const flows = {
+      ...byClient(),
+      of: (one: Request) => [`${one.session}`, ...(isCopied(one) ? ['faulty'] : [])],
+    }
+    const taken = batchesOf(queue, 10, flows).flat()
+    const front = of(1, taken).filter((seq) => seq <= 200)
+    expect(Math.abs(front.length - of(2, taken).length)).toBeLessThan(3)
   })
 
   it('has at least one request, however large', () => {
     const queue = [asked(1, 1, 100_000), asked(2, 1)]
-    expect(cutBatch(queue, bounds).batch).toEqual([queue[0]])
+    expect(cutBatch(queue, bounds, byClient()).batch).toEqual([queue[0]])
   })
 
-  it('always has the oldest request, and keeps the order of each client', () => {
+  it('stays within its bounds with manifests, and keeps the order of each flow', () => {
+    const manifests = Array.from({ length: 6 }, () => new Uint8Array(4_000))
     const request = fc.record({ client: fc.nat(5), length: fc.nat(20_000) })
     fc.assert(
       fc.property(fc.array(request, { minLength: 1, maxLength: 200 }), (asks) => {
-        const queue = asks.map(({ client, length }, i) => asked(client, i, length))
-        let rest = queue
-        const batches: Request[] = []
-        while (rest.length > 0) {
-          const cut = cutBatch(rest, bounds)
-          expect(cut.batch).toContain(rest[0])
-          batches.push(...cut.batch)
-          rest = cut.rest
-        }
-        expect(batches.length).toBe(queue.length)
+        const queue = asks.map(({ client, length }, i) => ({
+          ...asked(client, i, length),
+          manifest: manifests[client]!,
+        }))
+        const flows = byClient()
+        const batches = batchesOf(queue, queue.length, flows)
+        for (const requests of batches)
+          expect(bytesOf({ time: 0, requests })).toBeLessThanOrEqual(bounds.batchBytesMax)
         for (let client = 0; client <= 5; client++)
-          expect(of(client, batches)).toEqual(of(client, queue))
+          expect(of(client, batches.flat())).toEqual(of(client, queue))
+        expect(flows.leads.size).toBe(0)
       }),
     )
   })

@@ -67,21 +67,34 @@ describe('a primary', () => {
     tags: 'slow',
   }, () => {
     const busy = new Busy()
-    busy.run(48 + 250)
-    for (const ticks of tenures(busy)) expect(Math.abs(ticks - 72)).toBeLessThan(12)
+    // The first two have one trial each, since there is nothing to compare them with.
+    busy.run(24 + 250)
+    const expected = [72, 72, 60, 60]
+    for (const [i, ticks] of tenures(busy).entries())
+      expect(Math.abs(ticks - expected[i]!)).toBeLessThan(12)
     const { view } = busy.cluster.replica('n1').core.state
     busy.clients = 0
     busy.run(100)
     expect(busy.cluster.replica('n1').core.state.view).toBe(view)
   })
 
+  it('has one trial only after restarts have erased the rates, whatever the view', () => {
+    const busy = new Busy()
+    busy.run(30)
+    for (const { core } of busy.cluster.replicas) core.state.rates.clear()
+    const { state } = busy.cluster.replica('n1').core
+    expect(state.view).toBe(2)
+    busy.run(12)
+    expect(state.view).toBe(3)
+  })
+
   it('is followed by a reachable replica without a timeout', { tags: 'slow' }, () => {
     const busy = new Busy()
     busy.cluster.replica('n2').crash()
     busy.run(70)
-    expect(busy.cluster.replica('n1').core.state.view).toBe(4)
-    busy.run(130)
-    expect(busy.cluster.replica('n1').core.state.view).toBe(7)
+    expect(busy.cluster.replica('n1').core.state.view).toBe(3)
+    busy.run(100)
+    expect(busy.cluster.replica('n1').core.state.view).toBe(6)
     expect(busy.cluster.replica('n1').notes.join()).not.toContain('timed-out')
   })
 
@@ -90,10 +103,11 @@ describe('a primary', () => {
   }, () => {
     const busy = new Busy()
     busy.run(298)
+    const before = busy.cluster.replica('n1').core.state.view
     busy.clients = 2
     busy.run(90)
     const { view } = busy.cluster.replica('n1').core.state
-    expect(view).toBeGreaterThan(9)
+    expect(view).toBeGreaterThan(before + 2)
     busy.run(120)
     expect(busy.cluster.replica('n1').core.state.view).toBeLessThanOrEqual(view + 2)
   })

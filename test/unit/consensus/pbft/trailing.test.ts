@@ -23,13 +23,17 @@ function returning(ticksPerBatch: number, unheard?: string) {
   cluster.ask(['n4'])
   for (; ticks < 4 * MISSED; ticks++) cluster.pass(1)
   const { notes, core } = cluster.replica('n4')
-  return { hasTimedOut: notes.includes('request-timed-out'), executed: core.state.lastExecuted }
+  return {
+    hasTimedOut: notes.includes('request-timed-out'),
+    hasVoted: notes.includes('request-starved'),
+    executed: core.state.lastExecuted,
+  }
 }
 
 describe('a replica far behind the others', { tags: 'slow' }, () => {
-  it('stays in the view although it needs two timeouts to catch up', () => {
-    const { hasTimedOut, executed } = returning(2)
-    expect(hasTimedOut).toBe(false)
+  it('stays in the view although it needs four timeouts to catch up', () => {
+    const { hasTimedOut, hasVoted, executed } = returning(3.5)
+    expect([hasTimedOut, hasVoted]).toEqual([false, false])
     expect(executed).toBeGreaterThan(MISSED)
   })
 
@@ -37,7 +41,7 @@ describe('a replica far behind the others', { tags: 'slow' }, () => {
     expect(returning(Number.POSITIVE_INFINITY).hasTimedOut).toBe(true)
   })
 
-  it('times out if fewer than Q report that they are ahead', () => {
-    expect(returning(2, 'n3').hasTimedOut).toBe(true)
+  it('votes against the primary if fewer than Q report that they are ahead', () => {
+    expect(returning(3.5, 'n3').hasVoted).toBe(true)
   })
 })

@@ -1,0 +1,86 @@
+/**
+ * Which requests a replica times, and how long the primary may take for them (PROTOCOL 19). No limit
+ * depends on what the primary orders, since a replica cannot tell junk from work.
+ */
+import { sizeOf } from '../../request-size.js'
+import { batchAt } from '../slot.js'
+import { type State, unexecuted, type Waiting } from '../state.js'
+import { flowRequestsMin, unanswered } from './quota.js'
+import { isLarge } from './size.js'
+
+const FRONT_BYTES = 128 * 1024
+/** Request timeouts for which a request may wait while the primary orders others. */
+export const WORKING_TIMEOUTS = 3
+/** How often that limit can double. A faulty primary may inherit the doubled limit. */
+export const STARVED_DOUBLINGS_MAX = 1
+
+/** Returns the factor by which all waits are longer while the primary orders anything. */
+export function workingFactor(s: State): number {
+  return WORKING_TIMEOUTS * 2 ** (s.starvedViews ?? 0)
+}
+
+/** Returns the wait after which this replica votes to end the tenure of a working primary. */
+export function starvedTicks(s: State): number {
+  return Math.max(workingFactor(s) * s.options.requestTicks, s.requestTicks)
+}
+
+/**
+ * Returns the requests that are proposed, or at the front of a flow. The front is no more than a
+ * correct primary accepts and proposes promptly. Otherwise:
+ * 1. A faulty backup forwards a backlog to one peer.
+ * 2. That peer times all of it, although the primary needs longer than any timeout for it.
+ * 3. It suspects each correct primary in turn.
+ */
+export function timedRequests(s: State): Waiting[] {
+  if (s.waiting.size === 0) return []
+  const bytesMin = FRONT_BYTES / flowRequestsMin(s)
+  const ahead = new Map<string, number>()
+  return [...s.waiting.values()].filter((waiting) => {
+    if (isProposed(s, waiting)) return true
+    let isInFront = false
+    for (const flow of waiting.flows) {
+      const bytes = ahead.get(flow) ?? 0
+      ahead.set(flow, bytes + Math.max(sizeOf(waiting.request), bytesMin))
+      isInFront ||= bytes < FRONT_BYTES
+    }
+    return isInFront
+  })
+}
+
+export function isProposed(s: State, waiting: Waiting): boolean {
+  return s.active && waiting.proposedIn === s.view
+}
+
+/**
+ * Returns the longest part of any wait in which the primary has shown no work. A large request may be in
+ * transit for one timeout (docs/sizing.md#network), unless the primary is silent.
+ */
+export function stalledTicks(s: State): (waitedTicks: number) => number {
+  if (s.primaryElapsed >= s.requestTicks) return (ticks) => ticks
+  const hasLarge =
+    unanswered(s).some(({ request }) => isLarge(request, s.options)) ||
+    unexecuted(s).some((slot) =>
+      batchAt(slot, slot.proposed?.digest)?.requests.some((one) => isLarge(one, s.options)),
+    )
+  return (ticks) => Math.min(ticks, s.movedElapsed + 1) - (hasLarge ? s.requestTicks : 0)
+}
+
+/** Starts the timers of all requests again, for a new primary. */
+export function restartTimers(s: State): void {
+  s.primaryElapsed = 0
+  for (const waiting of s.waiting.values()) waiting.elapsed = 0
+  resendAll(s)
+}
+
+/**
+ * Forwards all waiting requests again, from the first step on. After an interruption they may have
+ * reached no other replica, and this one would leave a primary that never received them. Their
+ * timers continue, or an unstable network could renew them indefinitely.
+ */
+export function resendAll(s: State): void {
+  for (const waiting of s.waiting.values()) {
+    waiting.handedIn = null
+    waiting.told = 0
+    waiting.toldElapsed = 0
+  }
+}
