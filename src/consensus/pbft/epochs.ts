@@ -235,6 +235,7 @@ export function enterEpoch(s: State, proof: EpochProof): void {
   if (!s.replicas.includes(change.replica)) s.heard.delete(change.replica)
   s.reports?.of.delete(change.replica)
   restartTimers(s)
+  s.resendBudgets?.delete(change.replica)
   s.newView = null
   s.viewChange = null
   s.viewChangeElapsed = null

@@ -22,7 +22,8 @@ import { advance, prepare, slotAt, votesOf } from './ordering.js'
 import { commitsProblem } from './proofs.js'
 import { epochOf } from './quorum.js'
 import { bytesOf, isCheapToCopy } from './requests/size.js'
-import { addBatch, batchAt, committedBatch } from './slot.js'
+import { chargeResend, mayResend, tickResendBudgets } from './resend-budget.js'
+import { addBatch, batchAt, committedBatch, committedBytes } from './slot.js'
 import { repeatVote } from './snapshot.js'
 import { highWatermark, isPrimary, others, type PbftOut, type State, unexecuted } from './state.js'
 import { digestOf } from './statements.js'
@@ -39,6 +40,7 @@ const STATEMENT_BYTES = 128
 export function tickStatus(s: State, out: PbftOut): void {
   s.served.clear()
   s.servedBytes.clear()
+  tickResendBudgets(s)
   tickBatchSource(s)
   for (const slot of unexecuted(s)) {
     if (slot.fetchElapsed === null) continue
@@ -113,6 +115,17 @@ function mayServeBytes(s: State, to: NodeId, bytes: number): boolean {
 export function onStatus(s: State, from: NodeId, m: Status, out: PbftOut): void {
   if (!mayServe(s, from, s.options.catchUpBatchesMax))
     return out.note({ rule: '5.2', event: 'asks-too-much', peer: from })
+  if (mayResend(s, from)) repeatProofs(s, from, m, out)
+  if (m.executed < s.lastExecuted) return sendCommitted(s, from, m, out)
+  s.servedFrom.delete(from)
+  // A mute replica may lack some of its votes, so it repeats none.
+  if (s.mute) return
+  if (m.view === s.view && m.active && s.active) repeatVotes(s, from, m.executed, out)
+}
+
+/** Sends what the other replica lacks of views, snapshots and checkpoints. */
+function repeatProofs(s: State, from: NodeId, m: Status, out: PbftOut): void {
+  chargeResend(s, from, 0)
   helpIntoView(s, from, m, out)
   repeatVote(s, from, out)
   helpToEnd(s, from, m.executed, out)
@@ -122,11 +135,6 @@ export function onStatus(s: State, from: NodeId, m: Status, out: PbftOut): void 
     const own = ofIndex.get(s.id)
     if (own !== undefined && own.index > m.stable) out.send(from, own)
   }
-  if (m.executed < s.lastExecuted) return sendCommitted(s, from, m, out)
-  s.servedFrom.delete(from)
-  // A mute replica may lack some of its votes, so it repeats none.
-  if (s.mute) return
-  if (m.view === s.view && m.active && s.active) repeatVotes(s, from, m.executed, out)
 }
 
 /**
@@ -138,7 +146,9 @@ function helpIntoView(s: State, from: NodeId, m: Status, out: PbftOut): void {
   if (m.view > s.view || (m.view === s.view && m.active)) return
   const proof = s.active ? s.newView : s.viewChange
   if (proof === null || (!s.active && proof.view !== s.view)) return
-  if (mayServeBytes(s, from, STATEMENT_BYTES * statementsOf(proof).length)) out.send(from, proof)
+  const bytes = STATEMENT_BYTES * statementsOf(proof).length
+  chargeResend(s, from, bytes)
+  if (mayServeBytes(s, from, bytes)) out.send(from, proof)
 }
 
 /**
@@ -177,13 +187,13 @@ function sendCommitted(s: State, to: NodeId, m: Status, out: PbftOut): void {
   const through = Math.min(executed + s.options.catchUpBatchesMax, s.lastExecuted)
   let bytes = 0
   for (let index = executed + 1; index <= through && bytes < s.options.catchUpBytesMax; index++) {
+    if (!mayResend(s, to, index)) continue
     const slot = s.slots.get(index)
-    const batch = slot === undefined ? undefined : committedBatch(slot)
+    const size = slot === undefined ? undefined : committedBytes(slot)
     // Deleted below a checkpoint. The other replica fetches a snapshot if it knows a certified one.
-    if (slot?.committed == null || batch === undefined) return offerSnapshot(s, to, executed, out)
+    if (slot?.committed == null || size === undefined) return offerSnapshot(s, to, executed, out)
     // Over many answers, even small batches are too expensive for every replica to send.
     if (isMany && m.wantsNoBatches === true) return
-    const size = bytesOf(batch)
     // A single commit does not count beside a later one of its sender, or in a later epoch.
     const isOld = slot.committed[0]?.view !== s.view
     const isNear = !isFar && !isOld
@@ -191,11 +201,14 @@ function sendCommitted(s: State, to: NodeId, m: Status, out: PbftOut): void {
     // that is far behind turns from the primary to a backup as soon as it knows that.
     const mayNotNeed = again === 0 && (isNear || (isFar && isPrimary(s)))
     if (!isCheapToCopy(size, s.options) && (m.wantsNoBatches === true || mayNotNeed)) {
-      if (!isNear || s.mute) return
+      if (!isNear || s.mute || !mayResend(s, to)) return
+      chargeResend(s, to, 0)
       for (const commit of slot.committed) out.send(to, commit)
       continue
     }
     if (!mayServeBytes(s, to, size)) return
+    chargeResend(s, to, size, index)
+    const batch = committedBatch(slot) ?? null
     out.send(to, { type: 'CommittedBatch', commits: slot.committed, batch })
     bytes += size
     // The Status was counted as a whole answer of batches.
@@ -217,15 +230,17 @@ function offerSnapshot(s: State, to: NodeId, executed: Index, out: PbftOut): voi
 function repeatVotes(s: State, to: NodeId, executed: Index, out: PbftOut): void {
   const through = Math.min(executed + s.options.catchUpBatchesMax, highWatermark(s))
   let bytes = 0
-  for (let index = executed + 1; index <= through; index++) {
+  for (let index = executed + 1; index <= through && mayResend(s, to); index++) {
     const slot = s.slots.get(index)
     if (slot === undefined) continue
+    chargeResend(s, to, 0)
     const { proposed } = slot
     const mayLack = isPrimary(s) && slot.prepares.get(to)?.view !== s.view
     const batch = mayLack ? batchAt(slot, proposed?.digest) : null
     if (proposed !== null && batch != null && bytes < s.options.repeatBytesMax) {
       const size = bytesOf(batch)
       if (mayServeBytes(s, to, size)) out.send(to, { type: 'PrePrepare', proposed, batch })
+      chargeResend(s, to, size)
       bytes += size
     }
     for (const vote of votesOf(slot, s.id)) if (vote.view === s.view) out.send(to, vote)
@@ -267,9 +282,12 @@ export function onFetchBatch(s: State, from: NodeId, m: FetchBatch, out: PbftOut
   const slot = s.slots.get(m.index)
   if (slot?.batches.has(m.digest) !== true) return
   // Checked before the batch is decoded, since each answer decodes it again.
-  const batch = mayServe(s, from, 1) ? batchAt(slot, m.digest) : undefined
+  const mayAsk = mayResend(s, from, m.index) && mayServe(s, from, 1)
+  const batch = mayAsk ? batchAt(slot, m.digest) : undefined
   if (batch === null) return
-  if (batch === undefined || !mayServeBytes(s, from, bytesOf(batch)))
+  const bytes = bytesOf(batch)
+  if (batch !== undefined) chargeResend(s, from, bytes, m.index)
+  if (batch === undefined || !mayServeBytes(s, from, bytes))
     return out.note({ rule: '5.2', event: 'asks-too-much', peer: from })
   out.send(from, { type: 'FetchedBatch', index: m.index, batch })
 }

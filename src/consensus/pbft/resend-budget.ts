@@ -1,0 +1,40 @@
+/**
+ * One budget for everything that a peer can make this replica send again. A Status is a few bytes and
+ * cannot be verified, so a faulty peer could otherwise request the same batches indefinitely.
+ *
+ * The first copy of a batch is free. A correct replica requests ascending indices, so the budget does not
+ * slow it down when it catches up.
+ */
+import type { Index, NodeId } from '../ids.js'
+import type { State } from './state.js'
+
+/** What a peer may use at once, and what it regains in each tick: 13 MB or 800 messages a second. */
+const BURST_BYTES = 8 * 1024 * 1024
+const BYTES_PER_TICK = 256 * 1024
+const MESSAGE_BYTES_MIN = 16 * 1024
+
+export interface ResendBudget {
+  usedBytes: number
+  /** The highest index whose batch was sent to this peer. */
+  sentThrough: Index
+}
+
+/** `index`: of the batch that is requested, if any. */
+export function mayResend(s: State, to: NodeId, index: Index = 0): boolean {
+  const budget = s.resendBudgets?.get(to)
+  return budget === undefined || budget.usedBytes < BURST_BYTES || index > budget.sentThrough
+}
+
+export function chargeResend(s: State, to: NodeId, bytes: number, index: Index = 0): void {
+  s.resendBudgets ??= new Map()
+  const budget = s.resendBudgets.get(to) ?? { usedBytes: 0, sentThrough: 0 }
+  s.resendBudgets.set(to, budget)
+  if (index > budget.sentThrough) budget.sentThrough = index
+  else budget.usedBytes += Math.max(bytes, MESSAGE_BYTES_MIN)
+}
+
+export function tickResendBudgets({ resendBudgets }: State): void {
+  if (resendBudgets === undefined) return
+  for (const budget of resendBudgets.values())
+    budget.usedBytes = Math.max(0, budget.usedBytes - BYTES_PER_TICK)
+}
