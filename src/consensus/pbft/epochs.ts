@@ -37,9 +37,10 @@ import { forwardToPrimary } from './requests/forwarding.js'
 import { restartTimers } from './requests/timers.js'
 import { enterView, forgetRest } from './slot.js'
 import { agreeing, voteForSnapshot } from './snapshot.js'
-import { isPrimary, isReplica, type PbftOut, type State, setMembers } from './state.js'
+import { isPrimary, isReplica, type PbftOut, primary, type State, setMembers } from './state.js'
 import { digestOfBytes } from './statements.js'
 import { newTenure } from './tenure.js'
+import { startViewChange } from './view-change.js'
 
 /** Maximum number of changes of a cluster. Each log segment contains their proofs. */
 const EPOCHS_MAX = 256
@@ -195,7 +196,9 @@ function begin(s: State, proof: EpochProof, out: PbftOut): void {
   // Other replicas do not count votes of the old epoch.
   voteForSnapshot(s, out)
   if (s.lastExecuted === s.stable.index) takeSnapshot(s, out)
-  if (isPrimary(s)) lead(s, null, out)
+  // A replica with a new key or name has to start and fetch the state before it could propose.
+  if (primary(s) === proof.change.replica) startViewChange(s, s.view + 1, out)
+  else if (isPrimary(s)) lead(s, null, out)
   else forwardToPrimary(s, out)
   executeCommitted(s, out)
 }

@@ -58,6 +58,21 @@ describe('an epoch that ends with the index that changes a key', () => {
     expect(c.indicesOf(next!)).toEqual([3])
   })
 
+  it('leaves the first view of the next one at once if the new key is its primary', () => {
+    const c = new PbftCluster(4)
+    c.meet()
+    propose(c, [c.keyChange('n1', 1)])
+    c.settle()
+    c.replica('n1').crash()
+    const [next] = c.ask(['n3'])
+    c.settle()
+    expect(c.timesExecuted(next!)).toBe(1)
+    for (const { core, notes } of c.up) {
+      expect(core.state).toMatchObject({ view: 1_000_001, active: true })
+      expect(notes).not.toContain('request-timed-out')
+    }
+  })
+
   it('executes nothing after that index, even if it was committed', () => {
     const later = { session: 7, seq: 1, ackedThrough: 0, command: new Uint8Array(1) }
     const { c } = ending([later])
