@@ -17,6 +17,7 @@ import { type Runtime, SimProcess } from './runtime.js'
 
 /** A fixed, small memory limit. It keeps the log at its minimum of 4 MiB on every host. */
 const MEMORY_BYTES = 64 * 1024 * 1024
+const VIEW_TIMEOUTS: readonly unknown[] = ['request-timed-out', 'view-change-timed-out']
 /** The documented maximum time from SIGTERM to the exit. */
 const STOP_MS_MAX = 10_000
 const HASH_MS = 60
@@ -66,6 +67,8 @@ export class Member {
   powerLosses = 0
   /** The number of leadership transfers that its slow syncs have caused. */
   slowDiskTransfers = 0
+  /** PBFT: how often a timeout has made it leave a view. */
+  viewTimeouts = 0
   /** The error with which the last process exited. */
   error: NodeError | null = null
   #stopping = new AbortController()
@@ -205,6 +208,7 @@ export class Member {
       info: (fields, message) => {
         tell(fields, message)
         if ('detail' in fields && fields.detail === 'slow-disk') this.slowDiskTransfers++
+        if ('event' in fields && VIEW_TIMEOUTS.includes(fields.event)) this.viewTimeouts++
         const isNameless = 'subject' in fields && 'user' in fields && fields.user === ''
         if (isNameless && this.config.users?.rootPassword !== undefined)
           fail(new Violation('audit', `${this.label} names no user: ${JSON.stringify(fields)}`))

@@ -78,7 +78,11 @@ export class Overload {
     const [sentBytes, committed] = [this.#sentBytes() - bytesBefore, this.#revision() - revision]
     const afterMs = await this.#smallWriteMs(writers)
 
-    this.#check('keeps-leader', this.#terms() === terms, `terms ${terms}, then ${this.#terms()}`)
+    this.#check(
+      'keeps-leader',
+      this.#terms() === terms,
+      `terms or timeouts ${terms}, then ${this.#terms()}`,
+    )
     this.#checkThroughput(writes, settledMs, loadMs)
     this.#checkBytes(writes, committed, sentBytes)
     const latencies = `a small write took ${normalMs} ms before the load, and ${afterMs} ms after it`
@@ -180,9 +184,13 @@ export class Overload {
     return Math.max(...this.#cluster.members.map(({ node }) => node?.replica.kv?.revision ?? 0))
   }
 
-  /** Returns the terms, less the transfers from a leader whose saturated disk made it slow. */
+  /**
+   * Returns the terms, less the transfers from a leader whose saturated disk made it slow. PBFT's
+   * replicas may agree to replace a primary on a saturated link, so there it returns their timeouts.
+   */
   #terms(): string {
-    const { members } = this.#cluster
+    const { members, plan } = this.#cluster
+    if (plan.protocol === 'pbft') return members.map((one) => one.viewTimeouts).join()
     const transfers = members.reduce((sum, one) => sum + one.slowDiskTransfers, 0)
     return members.map(({ node }) => (node?.replica.term ?? 0) - transfers).join()
   }

@@ -122,7 +122,8 @@ describe('after a silent loss', { tags: ['slow'] }, () => {
       const [before, beganAt] = [terms(), cluster.world.now]
       follower.communicator.setPartition([leader.id], 300)
       await follower.client.put('key', new Uint8Array(20_000))
-      expect(cluster.world.now - beganAt).toBeLessThan(1_200)
+      // A PBFT backup first allows one timeout for the transfer of a large request.
+      expect(cluster.world.now - beganAt).toBeLessThan(protocol === 'raft' ? 1_200 : 1_700)
       expect(terms()).toEqual(before)
     }),
   )
