@@ -17,6 +17,8 @@ import { drawScene, intervalMsOf, type Scene } from './scene.js'
 const THROUGHPUT_SHARE_MIN = { raft: 0.85, pbft: 0.7 }
 /** Bytes between the members, relative to one copy for each receiver. */
 const AMPLIFICATION_MAX = { raft: 1.2, pbft: 1.5 }
+/** The digest and signature in a PREPARE or COMMIT. */
+const VOTE_BYTES = 32 + 64
 /** Throughput is measured after this warm-up, when the first requests have timed out. */
 const SETTLED_MS = 6_000
 /** Detecting an overload takes two round trips, each with up to two values from every writer. */
@@ -70,12 +72,14 @@ export class Overload {
     const writers = await this.#connect()
     const normalMs = await this.#smallWriteMs(writers)
     const [terms, bytesBefore, revision] = [this.#terms(), this.#sentBytes(), this.#revision()]
+    const voteBytesBefore = this.#voteBytes()
 
     const settledMs = Math.max(SETTLED_MS, SETTLED_VALUES * writers.length * this.#valueMs)
     const loadMs = forMs + settledMs - SETTLED_MS
     const writes = await this.#offer(writers, loadMs)
     await cluster.sleep(RECOVERY_MS)
     const [sentBytes, committed] = [this.#sentBytes() - bytesBefore, this.#revision() - revision]
+    const voteBytes = this.#voteBytes() - voteBytesBefore
     const afterMs = await this.#smallWriteMs(writers)
 
     this.#check(
@@ -84,7 +88,7 @@ export class Overload {
       `terms or timeouts ${terms}, then ${this.#terms()}`,
     )
     this.#checkThroughput(writes, settledMs, loadMs)
-    this.#checkBytes(writes, committed, sentBytes)
+    this.#checkBytes(writes, committed, sentBytes - voteBytes)
     const latencies = `a small write took ${normalMs} ms before the load, and ${afterMs} ms after it`
     this.#check('drains', afterMs <= 2 * normalMs + 200, latencies)
   }
@@ -178,6 +182,15 @@ export class Overload {
       Promise.all(writers.map(({ put }) => put(Uint8Array.of(0)))),
     )
     return Math.round(cluster.world.now - beganAt)
+  }
+
+  /** Returns the votes that PBFT needs for its indices. With small values they are a third of all bytes. */
+  #voteBytes(): number {
+    const { members, plan } = this.#cluster
+    if (plan.protocol !== 'pbft') return 0
+    const indices = Math.max(...members.map(({ node }) => node?.replica.core?.commitIndex ?? 0))
+    const n = members.length
+    return indices * ((n - 1) ** 2 + n * (n - 1)) * VOTE_BYTES
   }
 
   #revision(): number {
