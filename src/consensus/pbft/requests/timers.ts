@@ -52,17 +52,18 @@ export function isProposed(s: State, waiting: Waiting): boolean {
 }
 
 /**
- * Returns the longest part of any wait in which the primary has shown no work. A large request may be in
- * transit for one timeout (docs/sizing.md#network), unless the primary is silent.
+ * Returns a function that gives the last part of a wait in which the primary has shown no work. A large
+ * request may be in transit for one timeout (docs/sizing.md#network), unless the primary is silent.
  */
-export function stalledTicks(s: State): (waitedTicks: number) => number {
+export function stalledTicks(s: State): (waitedTicks: number, transitTimeouts?: number) => number {
   if (s.primaryElapsed >= s.requestTicks) return (ticks) => ticks
   const hasLarge =
     unanswered(s).some(({ request }) => isLarge(request, s.options)) ||
     unexecuted(s).some((slot) =>
       batchAt(slot, slot.proposed?.digest)?.requests.some((one) => isLarge(one, s.options)),
     )
-  return (ticks) => Math.min(ticks, s.movedElapsed + 1) - (hasLarge ? s.requestTicks : 0)
+  return (ticks, transitTimeouts = 1) =>
+    Math.min(ticks, s.movedElapsed + 1) - (hasLarge ? transitTimeouts * s.requestTicks : 0)
 }
 
 /** Starts the timers of all requests again, for a new primary. */

@@ -200,6 +200,22 @@ describe('a faulty backup', () => {
     expect(scene.state.waiting.size).toBe(0)
   })
 
+  it('causes no timeout with a large request that takes one timeout to be ordered', () => {
+    const scene = new Scene()
+    scene.forward('n4', 'n2', scene.signed(FAULTY_KEY, 1, 5_000))
+    const relayed: typeof scene.cluster.flights = []
+    scene.cluster.tamper = (flight) => {
+      if (flight.message.type !== 'Forward') return [flight]
+      relayed.push(flight)
+      return []
+    }
+    while (relayed.length === 0) scene.cluster.pass(1)
+    scene.cluster.pass(T)
+    scene.cluster.flights.push(...relayed)
+    scene.cluster.settle()
+    expect([scene.state.lastExecuted, scene.noted('request-timed-out')]).toEqual([1, []])
+  })
+
   it('cannot end a tenure together with one correct backup', () => {
     const scene = new Scene()
     scene.cluster.replica('n4').crash()
