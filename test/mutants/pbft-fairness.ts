@@ -35,11 +35,18 @@ export const BUGS: Bugs = {
     caughtBy: { test: { file: FAIRNESS, title: 'causes none if the primary gets the backlog' } },
   },
   'pbft-limit-doubles-without-cap': {
-    file: 'consensus/pbft/view-change.ts',
-    find: 'Math.min((s.starvedViews ?? 0) + 1, STARVED_DOUBLINGS_MAX)',
-    replace: '(s.starvedViews ?? 0) + 1',
+    file: TIMERS,
+    find: 'Math.min(doublings, STARVED_DOUBLINGS_MAX)',
+    replace: 'doublings',
     why: 'A faulty primary inherits a limit of many seconds.',
-    caughtBy: { test: { file: FAIRNESS, title: 'passes on a doubled limit' } },
+    caughtBy: { test: { file: FAIRNESS, title: 'doubles the limit only' } },
+  },
+  'pbft-faulty-primaries-double-the-limit': {
+    file: TIMERS,
+    find: 'starvedViews - faultsMax(replicas.length)',
+    replace: 'starvedViews',
+    why: 'The second of two faulty primaries delays each write beyond its timeout, for a whole trial.',
+    caughtBy: { test: { file: FAIRNESS, title: 'doubles the limit only' } },
   },
   'pbft-starved-view-waits-for-checkpoint': {
     file: TENURE,

@@ -3,6 +3,7 @@
  * depends on what the primary orders, since a replica cannot tell junk from work.
  */
 import { sizeOf } from '../../request-size.js'
+import { faultsMax } from '../quorum.js'
 import { batchAt } from '../slot.js'
 import { type State, unexecuted, type Waiting } from '../state.js'
 import { flowRequestsMin, unanswered } from './quota.js'
@@ -11,12 +12,16 @@ import { isLarge } from './size.js'
 const FRONT_BYTES = 128 * 1024
 /** Request timeouts for which a request may wait while the primary orders others. */
 export const WORKING_TIMEOUTS = 3
-/** How often that limit can double. A faulty primary may inherit the doubled limit. */
+/** How often that limit can double. Twice would let a faulty primary stop all writes for 12 timeouts. */
 export const STARVED_DOUBLINGS_MAX = 1
 
-/** Returns the factor by which all waits are longer while the primary orders anything. */
-export function workingFactor(s: State): number {
-  return WORKING_TIMEOUTS * 2 ** (s.starvedViews ?? 0)
+/**
+ * Returns the factor by which all waits are longer while the primary orders anything. It doubles once
+ * f+1 primaries have starved a request: one of them is correct, so the links are saturated.
+ */
+export function workingFactor({ starvedViews = 0, replicas }: State): number {
+  const doublings = Math.max(0, starvedViews - faultsMax(replicas.length))
+  return WORKING_TIMEOUTS * 2 ** Math.min(doublings, STARVED_DOUBLINGS_MAX)
 }
 
 /** Returns the wait after which this replica votes to end the tenure of a working primary. */

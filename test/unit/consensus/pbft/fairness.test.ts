@@ -3,7 +3,6 @@ import { describe, expect, it } from 'vitest'
 import type { Request } from '../../../../src/consensus/contract.js'
 import type { NodeId } from '../../../../src/consensus/ids.js'
 import type { Message } from '../../../../src/consensus/pbft/messages.js'
-import { STARVED_DOUBLINGS_MAX } from '../../../../src/consensus/pbft/requests/timers.js'
 import { primary } from '../../../../src/consensus/pbft/state.js'
 import { PbftCluster, type PbftTestOptions } from '../../../support/pbft-cluster.js'
 import { status } from '../../../support/pbft-statements.js'
@@ -94,10 +93,11 @@ describe('a primary that orders junk and ignores a request', () => {
     expect(scene.starve()).toBe(3 * T)
   })
 
-  it('passes on a doubled limit, up to a cap, until a trial is complete', { tags: 'slow' }, () => {
+  it('doubles the limit only after f others, once, and until a trial ends', {
+    tags: 'slow',
+  }, () => {
     const scene = new Scene({ trialTicks: 10 * T })
-    const cap = 3 * T * 2 ** STARVED_DOUBLINGS_MAX
-    expect([scene.starve(), scene.starve(), scene.starve()]).toEqual([3 * T, 6 * T, cap])
+    expect([1, 2, 3, 4].map(() => scene.starve() / T)).toEqual([3, 3, 6, 6])
     scene.cluster.tamper = (flight) => [flight]
     scene.orderJunk(11 * T)
     expect(scene.starve()).toBe(3 * T)
