@@ -124,6 +124,13 @@ export const BUGS: Bugs = {
     why: "A client's smallest window holds more small commands than a slow CPU verifies in time.",
     caughtBy: { test: { file: 'client/core/pbft.test.ts', title: 'behind 16 others at first' } },
   },
+  'pbft-queued-commands-signed-singly': {
+    file: 'consensus/client/pbft-window.ts',
+    find: 'return isQueueing && ',
+    replace: 'return false && ',
+    why: 'A window that grew with shared signatures fills with single ones, and stalls a slow CPU.',
+    caughtBy: { test: { file: 'client/core/pbft.test.ts', title: 'to share a signature' } },
+  },
   'epochs-wait-for-the-new-replica': {
     file: 'consensus/pbft/epochs.ts',
     find: 'primary(s) === proof.change.replica',

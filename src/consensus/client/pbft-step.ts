@@ -155,7 +155,7 @@ function placeInQueue(c: PbftClientState, operation: PbftOperation): number {
   if (operation.isPaced) return -1
   if (isUrgent(operation) && c.underWay.size >= c.options.inflightMax)
     return c.queue.findIndex((one) => !isUrgent(one))
-  return isFull(c.window) ? c.queue.findIndex(({ isPaced }) => isPaced) : -1
+  return isFull(c.window, c.now) ? c.queue.findIndex(({ isPaced }) => isPaced) : -1
 }
 
 function isUrgent({ kind, isPaced }: PbftOperation): boolean {
@@ -197,7 +197,7 @@ function advance(c: PbftClientState, out: PbftClientEffect[]): void {
     }
     if (c.underWay.size >= c.options.inflightMax) break
     if (operation.isPaced) {
-      if (isFull(c.window)) break
+      if (isFull(c.window, c.now)) break
       operation.mark = commandSent(c.window, operation.payload.length, c.now)
     }
     started++

@@ -9,10 +9,13 @@ import {
   newSendWindow,
   type SendMark,
   type SendWindow,
+  WINDOW_BYTES_MIN,
 } from '../send-window.js'
 
 /** The queueing delay that the window aims at. A replica admits as much. */
 const QUEUE_MS = 1_000
+/** From this queueing delay on, commands are gathered until the next response. */
+const GATHERING_DELAY_MS = QUEUE_MS / 4
 /** A command needs this multiple of the expected latency before its deadline. */
 const LATENCY_MARGIN = 1.25
 /**
@@ -31,8 +34,18 @@ export function newCommandWindow(): CommandWindow {
   return { inFlightBytes: 0, latencyMs: 0, ...newSendWindow() }
 }
 
-export function isFull(w: CommandWindow): boolean {
-  return w.inFlightBytes >= w.bytes
+/**
+ * Whether a command has to wait. While commands queue at the primary, more are sent only after a
+ * response, so that they share a signature. Otherwise:
+ * 1. Commands that have waited are signed together, which is cheap to verify. The window grows.
+ * 2. It is no longer full, so each command gets its own signature.
+ * 3. A window of those takes a slow CPU several seconds.
+ */
+export function isFull(w: CommandWindow, now: number): boolean {
+  if (w.inFlightBytes >= w.bytes) return true
+  const isQueueing =
+    w.inFlightBytes >= WINDOW_BYTES_MIN && w.latencyMs > (w.baseMs ?? 0) + GATHERING_DELAY_MS
+  return isQueueing && now > w.acknowledgedAt && now - w.acknowledgedAt < QUEUE_MS
 }
 
 export function commandSent(w: CommandWindow, bytes: number, now: number): SendMark {

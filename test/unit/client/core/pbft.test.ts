@@ -501,6 +501,22 @@ describe('a request in a queue', () => {
     expect(b.last.request.seq).toBe(16)
   })
 
+  it('waits for the next response while the primary is slow, to share a signature', () => {
+    const b = new Bench(4, { session: SESSIONS }).opened()
+    Object.assign(b.client.window, { bytes: 1024 * 1024, baseMs: 10 })
+    const complete = (seq: number) => {
+      for (const replica of ['n1', 'n2']) b.ok(replica, { session: 5, seq }, '')
+    }
+    for (let id = 2; id <= 20; id++) b.command(id)
+    b.later(300)
+    complete(1)
+    b.later(25)
+    for (let id = 21; id <= 25; id++) b.command(id)
+    expect(b.last.request.seq).toBe(20)
+    complete(2)
+    expect(b.last.request.seq).toBe(25)
+  })
+
   it('is not broadcast while earlier requests complete', () => {
     expect(broadcastAfterMs(20, 1)).toBeNull()
   })
