@@ -131,6 +131,8 @@ export async function removeFile(file: string): Promise<void> {
 }
 
 export function removeIfExistsSync(file: string): void {
+  // Its directory may be missing too, and could not be synced.
+  if (!pathExists(file)) return
   unlinkIfExists(file)
   syncDirectorySync(dirname(file))
 }

@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest'
 import { Store } from '../../../src/machine/kv/store.js'
 import { Folder } from '../../../src/node/archive/folder.js'
 import { realDisk } from '../../../src/node/host/disk.js'
+import { removeIfExistsSync } from '../../../src/node/host/small-file.js'
 import { writeRestored } from '../../../src/node/restore/data-dir.js'
 import { writeWhole } from '../../../src/node/restore/write-backup.js'
 import { folderWith, observe, stepsOf } from '../../support/disk-steps.js'
@@ -59,6 +60,13 @@ describe.skipIf(lacks('directory syncs'))('against a power loss', () => {
       'remove restoring',
       'sync .',
     ])
+  })
+
+  it('a removal is synced, and that of a missing file needs no directory', async () => {
+    const root = folderWith('a')
+    const remove = (path: string) => stepsOf(root, () => removeIfExistsSync(join(root, path)))
+    expect(await remove('a')).toEqual(['sync .'])
+    expect(await remove('missing/a')).toEqual([])
   })
 
   it('a backup is synced, and then its name', async () => {
