@@ -2,7 +2,7 @@
 
 export const EMPTY: Uint8Array = new Uint8Array(0)
 
-/** A part of a byte array. Unlike a view it costs next to nothing. */
+/** A range of a byte array. It is much cheaper to create than a `subarray` view. */
 export interface Span {
   readonly bytes: Uint8Array
   readonly from: number
@@ -16,7 +16,7 @@ export function spanOf(bytes: Uint8Array): Span {
 const { set } = Uint8Array.prototype
 
 /**
- * `out.set(bytes, at)` for the hot path. Node 20 looks a method of a typed array up at each call,
+ * `out.set(bytes, at)` for the hot path. Node 20 looks up a typed array's method on every call,
  * even in optimized code.
  */
 export function setBytes(out: Uint8Array, at: number, bytes: Uint8Array): void {
@@ -48,7 +48,7 @@ export function concat(parts: readonly Uint8Array[]): Uint8Array {
 /** V8 keeps arrays up to this length inside its heap. */
 export const IN_HEAP_BYTES_MAX = 64
 
-/** Returns the bytes from an offset on, not to be changed. Of a short array a copy costs less than a view. */
+/** Returns a read-only suffix. A short array is copied, which is cheaper than a view. */
 export function restOf(bytes: Uint8Array, from: number): Uint8Array {
   if (bytes.length > IN_HEAP_BYTES_MAX || bytes.constructor !== Uint8Array)
     return bytes.subarray(from)
@@ -65,8 +65,8 @@ export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
 }
 
 /**
- * Returns bytes that can be kept. They are copied if they are less than half of their buffer, which
- * a view would keep as a whole.
+ * Returns bytes that are safe to retain. They are copied if they are less than half of their
+ * buffer, because a view would keep the whole buffer alive.
  */
 export function copyBytes(bytes: Uint8Array): Uint8Array {
   return 2 * bytes.length < bytes.buffer.byteLength ? new Uint8Array(bytes) : bytes
@@ -93,7 +93,7 @@ export function toHex(bytes: Uint8Array): string {
 export function toHexBetween(bytes: Uint8Array, from: number, to: number): string {
   let out = ''
   let at = from
-  // Four at a time, as longer concatenations would be kept as a chain of their parts.
+  // Append four bytes at a time, since V8 keeps long concatenations as ropes.
   for (; at + 4 <= to; at += 4) out += hexOf(bytes, at) + hexOf(bytes, at + 2)
   for (; at < to; at++) out += HEX[bytes[at] ?? 0]
   return out
@@ -117,18 +117,15 @@ export function setNumber(view: DataView, at: number, value: number): void {
 }
 
 /**
- * Does not multiply if it need not. V8 would take the result for a fraction, and so every index that
- * is computed from it, and compile all code again that has one.
+ * Reads 64 bits, little-endian. It avoids the multiplication if possible: V8 would make the result
+ * and every derived index a double, and deoptimize all code that uses one.
  */
 export function getNumber(view: DataView, at: number): number {
   const [low, high] = [view.getUint32(at, true), view.getUint32(at + 4, true)]
   return high === 0 ? low : low + high * 0x1_0000_0000
 }
 
-/**
- * Writes the bytes at `at`, where there must be enough space. Returns false if the text is not hex
- * of whole bytes.
- */
+/** Decodes hex into `out`, which must have space at `at`. Returns false for invalid hex. */
 export function writeHex(out: Uint8Array, at: number, text: string): boolean {
   const { length } = text
   if (length % 2 !== 0) return false
@@ -140,7 +137,7 @@ export function writeHex(out: Uint8Array, at: number, text: string): boolean {
   return true
 }
 
-/** Returns -1 if it is no digit. */
+/** Returns the value of a hex digit, or -1. */
 function nibble(code: number): number {
   if (code >= 0x30 && code <= 0x39) return code - 0x30
   const letter = code | 0x20

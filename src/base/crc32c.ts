@@ -8,7 +8,7 @@ const WORDS_MIN = 64
 const LITTLE_ENDIAN = new Uint8Array(new Uint32Array([1]).buffer)[0] === 1
 
 type Table = Int32Array
-/** The table at k has the effect of a byte that is followed by k others. */
+/** Table k gives the CRC contribution of a byte that is followed by k more bytes. */
 const TABLES: readonly Table[] = makeTables()
 
 function makeTables(): Table[] {
@@ -45,11 +45,11 @@ const [
 
 export type Crc32c = (bytes: Uint8Array, seed: number) => number
 
-/** Minimum length for which a call of compiled code pays. */
+/** The minimum length at which calling native code is faster. */
 const COMPILED_MIN = 1_024
 const compiled: { crc32c: Crc32c | null } = { crc32c: null }
 
-/** Has long inputs summed by code that gives the same results sooner, or by this code again. */
+/** Installs a faster native implementation for long inputs. Null removes it. */
 export function useCompiledCrc32c(crc32c: Crc32c | null): void {
   compiled.crc32c = crc32c
 }

@@ -1,4 +1,4 @@
-/** Reads every duration that is given as text: in Go's spelling, as etcd's flags have it, or as people write it. */
+/** Parses durations, in Go's syntax as in etcd's flags, or with spelled-out units. */
 
 const UNITS_MS: readonly (readonly [RegExp, number])[] = [
   [/^ns$/, 1e-6],

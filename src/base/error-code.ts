@@ -1,8 +1,8 @@
-/** What a thrown value says. */
+/** Extracts the code and the message of a thrown value. */
 
 /**
- * Returns the code of a system error, such as `ENOENT`, or null. Not `instanceof Error`: Jest runs
- * tests in a context of its own, where errors of Node's modules are no instances of it.
+ * Returns the code of a system error, such as `ENOENT`, or null. It avoids `instanceof Error`,
+ * which is false for errors of Node's modules inside Jest's test context.
  */
 export function systemCode(error: unknown): string | null {
   const has = typeof error === 'object' && error !== null && 'code' in error

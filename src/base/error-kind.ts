@@ -1,30 +1,28 @@
 /** What all errors of nodes, clients and tables have in common (docs/reference/errors.md). */
 
-/**
- * The kinds of all errors. Each class of error uses some of these. A later release may add kinds.
- */
+/** All error kinds. Each error class uses a subset. A later release may add kinds. */
 export type ErrorKind =
-  /** No result came in time, or no node could be reached. Try again later. */
+  /** The call timed out, or no node could be reached. Retry later. */
   | 'Unavailable'
-  /** No leader was known in time. Try again later. */
+  /** No leader was elected before the timeout. Retry later. */
   | 'NoLeader'
-  /** Another node leads, and this one does not forward commands. */
+  /** Another node is the leader, and this one does not forward commands. */
   | 'NotLeader'
-  /** A limit of load or space was reached. Try again later. */
+  /** A load or space limit was reached. Retry later. */
   | 'Overloaded'
   /** The call may have been executed, or may still be. */
   | 'Indeterminate'
-  /** An argument or option of a node or of tables is wrong. */
+  /** An argument or option of a node or of the tables is invalid. */
   | 'Invalid'
-  /** A request or option of a client is wrong. */
+  /** A request or option of a client is invalid. */
   | 'InvalidRequest'
-  /** A command, key, row or transaction is over a limit. */
+  /** A command, key, row or transaction exceeds a limit. */
   | 'TooLarge'
   /** Two rows would have the same values under a unique index. */
   | 'Duplicate'
-  /** The user may not do this, or the node does not offer it. */
+  /** The user lacks a permission, or the node does not support the operation. */
   | 'NotPermitted'
-  /** The cluster does not do this in its present state. */
+  /** The cluster rejects the operation in its current state. */
   | 'Refused'
   /** The revisions that a watch or read needs are compacted. */
   | 'Compacted'
@@ -32,13 +30,13 @@ export type ErrorKind =
   | 'LeaseLost'
   /** The job was finished, cancelled, replaced or taken over. */
   | 'ClaimLost'
-  /** An attempt of a job has failed, and another follows. */
+  /** An attempt of a job has failed, and the job will be retried. */
   | 'JobFailed'
   /** The last attempt of a job has failed. */
   | 'JobDead'
   /** The node, the client or the tables are closed. */
   | 'Closed'
-  /** The data directory or a backup is damaged, locked, or not this member's. */
+  /** The data directory or a backup is corrupt, is locked, or belongs to another member. */
   | 'DataRefused'
   /** The disk has failed or is full. */
   | 'DiskFailed'
@@ -53,7 +51,7 @@ export type ErrorKind =
  *     if (isQuorateError(error) && !error.mayHaveEffect) await again()
  */
 export interface QuorateError extends Error {
-  /** What has gone wrong. Branch on this and not on the message. docs/reference/errors.md lists the kinds. */
+  /** The kind of failure (docs/reference/errors.md). Branch on this, not on the message. */
   readonly kind: ErrorKind
   /** True if the call may have changed something, or may still do so. False if it certainly has not. */
   readonly mayHaveEffect: boolean
@@ -61,14 +59,14 @@ export interface QuorateError extends Error {
 
 /**
  * Returns whether the error comes from Quorate, and so has `kind` and `mayHaveEffect`. Unlike
- * `instanceof`, this also knows the errors of another copy of the package.
+ * `instanceof`, this also recognizes errors from another copy of the package.
  */
 export function isQuorateError(error: unknown): error is QuorateError {
   if (typeof error !== 'object' || error === null) return false
   return 'kind' in error && 'mayHaveEffect' in error && typeof error.mayHaveEffect === 'boolean'
 }
 
-/** For a TypeError and the like, whose class programs may test for. The call has had no effect. */
+/** Tags a built-in error, such as a TypeError, with a kind while keeping its class. */
 export function withKind<E extends Error>(kind: ErrorKind, error: E): E & QuorateError {
   return Object.assign(error, { kind, mayHaveEffect: false })
 }

@@ -7,18 +7,14 @@ const make = String.fromCharCode
 
 /** Length of a digest and of a key. */
 const DIGEST_BYTES = 32
-/**
- * From this length on the text is created in one call with an array, which takes twice the time but
- * never makes a chain.
- */
+/** From this length on, use one `apply` call. It takes twice as long, but creates no rope. */
 const WHOLE_MIN = 32
 /** Maximum number of arguments in one call. */
 const SLICE = 4096
 
 /**
- * Returns the bytes from `from` to `to` as code units. A string joined byte by byte would be kept
- * as a chain with a link for each byte, which takes ten times the memory and slows down the garbage
- * collector.
+ * Returns the bytes from `from` to `to` as code units. V8 would keep a string joined byte by byte
+ * as a rope, which takes ten times the memory and slows down the garbage collector.
  */
 export function latin1Decode(bytes: Uint8Array, from = 0, to = bytes.length): string {
   if (to - from === DIGEST_BYTES) return digestText(bytes, from)
@@ -34,7 +30,7 @@ export function latin1Decode(bytes: Uint8Array, from = 0, to = bytes.length): st
     at += 8
   }
   if (at === to) return out
-  // Too short to be kept as a chain.
+  // Too short for V8 to keep as a rope.
   let rest = ''
   for (; at < to; at++) rest += make(bytes[at] as number)
   return out + rest

@@ -1,10 +1,10 @@
 /**
- * Drops the oldest entries of a limited Map or Set. JavaScript engines leave a gap for each deleted
- * entry and search for the oldest after all gaps. So dropping one per insertion costs as much as
- * going through the whole map (22 µs with 65,536 entries), and many are dropped at once.
+ * Evicts the oldest entries of a bounded Map or Set. Engines leave a hole for each deleted entry,
+ * and must skip all holes to find the oldest one. Evicting one entry per insertion would thus cost
+ * a scan of the map (22 µs with 65,536 entries), so entries are evicted in bulk.
  */
 
-/** The part that is dropped when the limit is exceeded. */
+/** One in this many entries is evicted when the limit is exceeded. */
 const SHARE = 8
 /** Below this limit only one entry is dropped, as there are few gaps. */
 const LARGE = 1_024

@@ -1,15 +1,15 @@
 /**
- * A map by whole numbers, for objects that stay only for a moment, such as open calls. A `Map` would
- * keep them alive:
+ * A map with integer keys for short-lived objects, such as pending calls. A `Map` would keep them
+ * alive for too long:
  * 1. Its table is in V8's old generation, and is replaced after every few deletions.
- * 2. The replaced table still refers to what was in the map then.
- * 3. That, and all that it refers to, is copied twice and stays until the next full collection.
+ * 2. The replaced table still references the entries that it had.
+ * 3. Those objects, and all that they reference, are promoted and stay until the next full GC.
  *
- * This is a hash table with chains. Values are in the order of their insertion, as in a `Map`.
+ * This is a chained hash table. Like a `Map`, it iterates in insertion order.
  */
 
 const BUCKETS_MIN = 4
-/** An empty map gives back more buckets than these. */
+/** A map with more buckets than this shrinks when it becomes empty. */
 const KEPT_BUCKETS_MAX = 256
 
 interface Item<V> {
@@ -75,7 +75,7 @@ export class PassingMap<V extends object> {
     while (this.#oldest !== null) this.delete(this.#oldest.key)
   }
 
-  /** Leaves out what is added or deleted meanwhile. */
+  /** Skips entries that are added or deleted during the iteration. */
   *[Symbol.iterator](): Generator<[number, V], undefined> {
     const items: Item<V>[] = []
     for (let item = this.#oldest; item !== null; item = item.newer) items.push(item)

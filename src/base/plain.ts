@@ -12,7 +12,7 @@ export function clonePlain<T>(value: T, shared: Shared): T {
   return copy(value, shared, null) as T
 }
 
-/** Returns a copy in which all strings that are names are replaced, including keys of maps. */
+/** Returns a copy with every string, including map keys, replaced according to `names`. */
 export function renamePlain<T>(value: T, shared: Shared, names: Names): T {
   return copy(value, shared, names) as T
 }
@@ -35,8 +35,8 @@ function copy(value: unknown, shared: Shared, names: Names | null): unknown {
 }
 
 /**
- * Returns the same text for the same data, and another one for any other. Keys, maps and sets are
- * sorted, as the order of insertion does not matter. Shared objects have a short sign.
+ * Returns a canonical encoding: equal for equal data, and different otherwise. Keys, maps and sets
+ * are sorted, since insertion order does not matter. Shared objects are encoded as `*`.
  */
 export function encodePlain(value: unknown, shared: Shared): string {
   if (typeof value === 'number' || typeof value === 'boolean') return String(value)
@@ -66,7 +66,7 @@ export function encodePlain(value: unknown, shared: Shared): string {
   return `{${items.join()}}`
 }
 
-/** Rejects objects with behaviour, which would be shared by independent states. */
+/** Rejects class instances, which cannot be copied and would be shared between states. */
 function mustBePlain(value: object): void {
   const prototype: unknown = Object.getPrototypeOf(value)
   if (prototype !== Object.prototype && prototype !== null)

@@ -1,7 +1,7 @@
 /**
- * The bytes that a program gets from a node. Inside a node, bytes are a Buffer if they came from a
- * socket, and otherwise a plain Uint8Array. The `toString` of only the first decodes, and the `slice`
- * of only the second copies. Programs rely on each, so they get a class that does both.
+ * The byte arrays that a node returns to applications. Internally, bytes are a Buffer if they came
+ * from a socket, and otherwise a Uint8Array. Only Buffer's `toString` decodes text, and only
+ * Uint8Array's `slice` copies. Applications rely on both, so they get a class that does both.
  */
 import { utf8Decode } from './utf8.js'
 
@@ -17,7 +17,7 @@ class TextBytes extends Uint8Array {
   }
 }
 
-/** Returns the function that copies bytes for a program. `base` is the host's Buffer. */
+/** Returns a function that copies bytes for an application. `base` is the host's Buffer. */
 export function programBytesOf(base: { readonly prototype: object } = TextBytes): CopyBytes {
   // Buffer cannot be extended, as its constructor returns another object.
   class ProgramBytes extends Uint8Array {

@@ -9,7 +9,7 @@ export interface RandomState {
   counter: number
 }
 
-/** From any safe integer. Seeds that differ in one bit give unrelated numbers. */
+/** Accepts any safe integer. Seeds that differ in one bit produce unrelated sequences. */
 export function seededRandom(seed: number): RandomState {
   const state: RandomState = {
     a: (seed % 0x1_0000_0000) | 0,
@@ -32,9 +32,7 @@ export function nextUint32(state: RandomState): number {
   return sum >>> 0
 }
 
-/**
- * Returns an integer in [min, max]. The distribution is uniform up to 2^-20 for ranges below 2^12.
- */
+/** Returns an integer in [min, max]. The bias is at most 2^-20 for ranges below 2^12. */
 export function nextInt(state: RandomState, min: number, max: number): number {
   return min + Math.floor((nextUint32(state) / 0x1_0000_0000) * (max - min + 1))
 }

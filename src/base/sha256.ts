@@ -66,7 +66,7 @@ export function stateAfter(block: Uint8Array): Int32Array {
   return state
 }
 
-/** Returns the HMAC of less than a block, given the states after the two blocks with the key. */
+/** Returns the HMAC of a message shorter than a block, from the precomputed key states. */
 export function macFrom(inner: Int32Array, outer: Int32Array, bytes: Uint8Array): Uint8Array {
   finish(inner, BLOCK_BYTES, bytes)
   for (let i = 0; i < 8; i++) {
@@ -80,7 +80,7 @@ export function macFrom(inner: Int32Array, outer: Int32Array, bytes: Uint8Array)
   return endingBytes()
 }
 
-/** Leaves in ENDING the hash of the blocks that led to `state`, followed by less than a block. */
+/** Finishes a hash from `state` and a final partial block. The result is left in ENDING. */
 function finish(state: Int32Array, bytesBefore: number, rest: Uint8Array): void {
   const w = SCHEDULE
   for (let i = 0; i < 8; i++) ENDING[i] = state[i] as number

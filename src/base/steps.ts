@@ -1,10 +1,10 @@
 /**
- * Long work in steps of a millisecond or less, so that a host can do other things in between. A
- * generator yields after each step and returns the result.
+ * Long-running work as a generator that yields at least every millisecond, so that the caller can
+ * run other tasks in between. The generator returns the result.
  */
 export type Steps<T> = Generator<void, T, void>
 
-/** Does all steps at once. */
+/** Runs all steps synchronously. */
 export function finish<T>(steps: Steps<T>): T {
   for (;;) {
     const { done, value } = steps.next()
@@ -12,7 +12,7 @@ export function finish<T>(steps: Steps<T>): T {
   }
 }
 
-/** Does the first step at once, and has `soon` run each further one. */
+/** Runs the first step synchronously, and schedules each further one with `soon`. */
 export function inTurns<T>(
   steps: Steps<T>,
   soon: (task: () => void) => void,
@@ -23,10 +23,10 @@ export function inTurns<T>(
   else soon(() => inTurns(steps, soon, done))
 }
 
-/** Copies at once, which takes milliseconds if the memory is new. More takes a step for each part. */
+/** The bytes copied per step. Copying this much into fresh memory takes milliseconds. */
 const COPY_BYTES = 2 * 1024 * 1024
 
-/** Copies bytes to a place in a longer array. */
+/** Copies bytes into `out` at an offset, in steps. */
 export function* copyInto(out: Uint8Array, at: number, bytes: Uint8Array): Steps<void> {
   for (let from = 0; from < bytes.length; from += COPY_BYTES) {
     if (from > 0) yield

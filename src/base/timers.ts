@@ -1,2 +1,2 @@
-/** Longest time of a timer (ms). Node and browsers let longer ones expire at once. */
+/** The longest timer delay. Node and browsers fire timers with longer delays immediately. */
 export const TIMER_MS_MAX: number = 2 ** 31 - 1

@@ -1,11 +1,11 @@
-/** Warns of options that a call does not know. Programs have run with them, so they are not refused. */
+/** Warns about unknown options. Rejecting them would break existing applications. */
 
 const WARNINGS_MAX = 100
 
 /** `shown`: the call's name in a warning, if several calls share their options. */
 export type OptionCheck<Call> = (call: Call, options: unknown, shown?: string) => void
 
-/** Returns a check that warns once of each name. `all` has the options of each call. */
+/** Returns a check that warns once per unknown option. `all` has each call's valid options. */
 export function unknownOptions<Call extends string>(
   all: Readonly<Record<Call, readonly string[]>>,
   warn: (text: string) => void,
@@ -15,7 +15,7 @@ export function unknownOptions<Call extends string>(
   return (call, options, shown = call) => {
     if (options === undefined || options === null) return
     const known = all[call]
-    // A call without options may be a callback, as in `keys.map(rows.get)`.
+    // A method without options may be passed as a callback, as in `keys.map(rows.get)`.
     if (known.length === 0 && options.constructor?.name !== 'Object') return
     for (const name of typeof options === 'object' ? Object.keys(options) : [null]) {
       if (name !== null && (known.includes(name) || isExempt(name, options))) continue

@@ -31,7 +31,7 @@ export function writeVarint(out: Uint8Array, at: number, value: number): number 
   return at
 }
 
-/** Reads bytes from outside. Every read is checked and none throws: see `ok`. */
+/** Reads untrusted bytes. Reads never throw; check `ok` afterwards. */
 export class Reader {
   readonly bytes: Uint8Array
   at: number
@@ -81,13 +81,13 @@ export class Reader {
     return view
   }
 
-  /** Returns a copy, which keeps no other memory. */
+  /** Returns a copy, which does not keep the source buffer alive. */
   copy(length: number): Uint8Array {
     if (!this.ok || length > this.left) {
       this.fail()
       return new Uint8Array(0)
     }
-    // Without `slice`, which returns a view if the bytes are a Buffer.
+    // Avoid `slice`, which returns a view if the bytes are a Buffer.
     const own = new Uint8Array(length)
     for (let i = 0; i < length; i++) own[i] = this.bytes[this.at++] ?? 0
     return own
@@ -105,7 +105,7 @@ export class Reader {
   }
 }
 
-/** Writers share buffers, as most of them write less than a buffer of their own would cost. */
+/** Small writers share slabs, since allocating a buffer costs more than most of them write. */
 const SLAB_BYTES = 8_192
 const SLAB_SHARE_MAX = 1_024
 const slab = { bytes: new Uint8Array(0), used: 0 }
@@ -113,7 +113,7 @@ const slab = { bytes: new Uint8Array(0), used: 0 }
 /** Writes bytes into a growing buffer. `finish` returns exactly the written ones. */
 export class Writer {
   #bytes: Uint8Array
-  /** Written bytes begin here, and there is space up to `#end`. */
+  /** The offset at which the written bytes begin. There is space up to `#end`. */
   #from = 0
   #at = 0
   #end: number
@@ -151,7 +151,7 @@ export class Writer {
     return this
   }
 
-  /** Writes the bytes only. */
+  /** Writes the bytes without a length prefix. */
   raw(bytes: Uint8Array): this {
     this.#reserve(bytes.length)
     setBytes(this.#bytes, this.#at, bytes)
@@ -203,7 +203,7 @@ export class Writer {
     return this.#bytes.subarray(this.#from, this.#at)
   }
 
-  /** Begins again with the same memory, which overwrites the result of `finish`. */
+  /** Resets the writer. Further writes overwrite the array that `finish` returned. */
   restart(): this {
     this.#at = this.#from
     return this

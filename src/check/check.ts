@@ -17,11 +17,11 @@ export interface CheckOptions {
    * because this code does not read a clock.
    */
   readonly shouldStop?: () => boolean
-  /** The same for the search for a small counterexample. The verdict is already certain by then. */
+  /** Like `shouldStop`, for minimizing a counterexample. The verdict is already certain by then. */
   readonly shouldStopShrinking?: () => boolean
 }
 
-/** What `checkLinearizable` has found. */
+/** The result of `checkLinearizable`. */
 export interface CheckResult {
   /** `unknown` means that the limit was reached. It does not mean that the history is correct. */
   readonly verdict: 'ok' | 'violation' | 'unknown'

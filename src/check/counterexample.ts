@@ -1,7 +1,4 @@
-/**
- * Reduces a history that is not linearizable to a small part that still is not, and determines how
- * far an explanation gets.
- */
+/** Minimizes a history that is not linearizable, and finds its longest linearizable prefix. */
 import { present } from '../base/assert.js'
 import type { Operation } from './history.js'
 import type { Contradiction, Model, Precedence, Space } from './model.js'
@@ -10,7 +7,7 @@ import { encodeValue, isList, type Value } from './value.js'
 
 /** A small part of a history that is not linearizable, and why. */
 export interface Counterexample {
-  /** The name of the partition, such as the key, in which the violation is. */
+  /** The name of the partition, such as the key, that contains the violation. */
   readonly partition: string
   /** Operations that no order explains. Each one was tested for whether it can be omitted. */
   readonly operations: readonly Operation[]
@@ -23,12 +20,9 @@ export interface Counterexample {
   readonly state: string | null
   /** The operations that could follow according to their times, and why each is impossible. */
   readonly next: readonly { readonly id: number; readonly why: string }[]
-  /**
-   * For each value that one of these operations saw: the last operation that wrote it, as far as
-   * the inputs tell.
-   */
+  /** For each value that these operations saw, the last operation that requested to write it. */
   readonly sources: readonly { readonly value: Value; readonly operation: Operation }[]
-  /** If each of the operations must come before the next, and the last before the first. */
+  /** Set for a dependency cycle: each operation precedes the next, and the last the first. */
   readonly cycle?: readonly Precedence[]
   /** The name of such a cycle in the literature. */
   readonly anomaly?: string
@@ -128,9 +122,9 @@ function shortestPrefix(
 }
 
 /**
- * Omits as many operations as possible, first in large groups. An omitted operation is not removed
- * but gets an unknown outcome, so what remains fails for a reason that applies to the whole history
- * too.
+ * Omits as many operations as possible, large groups first. An omitted operation gets an unknown
+ * outcome instead of being removed, so that the remaining violation also holds for the whole
+ * history.
  */
 function withoutTheRest(
   first: readonly Operation[],
@@ -187,10 +181,7 @@ function howFar(
   }
 }
 
-/**
- * Returns a space in which the search goes as far as possible instead of ending early at a state
- * without a solution.
- */
+/** Disables pruning, so that the search finds the longest order instead of stopping early. */
 function withoutForesight(space: Space): Space {
   return {
     operations: space.operations,

@@ -37,7 +37,7 @@ export const MODEL_OPERATIONS = {
 
 export type AnyModelName = keyof typeof MODEL_OPERATIONS
 
-/** As `detectModel`, for all models. */
+/** Like `detectModel`, but also considers transactions, queues and sets. */
 export function detectAnyModel(events: readonly HistoryEvent[]): AnyModelName | null {
   if (hasOnlyAppends(events)) return 'list-append'
   if (hasOnlyTransactions(events)) return 'multi-register'

@@ -13,7 +13,7 @@ export type EventType = 'invoke' | 'ok' | 'fail' | 'info'
 /** Names a client in a history. */
 export type ProcessId = number | string
 
-/** The start or the end of an operation, as one line of a history has it. */
+/** The invocation or completion of an operation: one line of a history. */
 export interface HistoryEvent {
   /** The client that runs the operation. It runs one at a time. */
   readonly process: ProcessId
@@ -32,11 +32,11 @@ export interface HistoryEvent {
   readonly time?: number
   /** Why the operation failed or its outcome is unknown. */
   readonly error?: Value
-  /** Further fields of the answer, such as `revision`. */
+  /** Additional fields of the request or response, such as `revision`. */
   readonly more?: { readonly [name: string]: Value }
   /** Line number in the input, starting at 1. */
   readonly line?: number
-  /** Position in the input, starting at 0 and including what the nemesis did, as in Jepsen. */
+  /** Position in the input, starting at 0. As in Jepsen, it counts the nemesis's events too. */
   readonly index?: number
 }
 
@@ -50,11 +50,11 @@ export interface HistoryEvent {
 export interface Operation {
   /** Position in the history. */
   readonly id: number
-  /** The client that has run it. */
+  /** The client that ran the operation. */
   readonly process: ProcessId
-  /** Its name in the model, such as `read` or `write`. */
+  /** The operation's name in the model, such as `read` or `write`. */
   readonly f: string
-  /** The key that it is about, or null. */
+  /** The operation's key, or null. */
   readonly key: Value
   /** The `value` of the invocation, or null. */
   readonly input: Value
@@ -70,7 +70,7 @@ export interface Operation {
   readonly answer: { readonly [name: string]: Value }
   /** The index or the time of the invocation. A history uses only one of the two. */
   readonly invokedAt: number
-  /** The same for the completion. Infinity if the outcome is `info`. */
+  /** The index or the time of the completion. Infinity if the outcome is `info`. */
   readonly completedAt: number
   /** The `time` of both events, or null. It is only displayed. */
   readonly time: { readonly invoked: number | null; readonly completed: number | null }
@@ -80,12 +80,12 @@ export interface Operation {
  * An error in the history itself, with its line. This is a mistake of the caller, not a violation.
  */
 export class HistoryError extends Error {
-  /** The name of the class, as a stack trace shows it. */
+  /** The class name, as shown in a stack trace. */
   override readonly name = 'HistoryError'
   /** The line of the input that is wrong, counted from 1, or null if the error has none. */
   readonly line: number | null
 
-  /** A model of your own throws one for an operation that it does not know. */
+  /** A custom model should throw this error for an operation that it does not support. */
   constructor(message: string, line: number | null = null) {
     super(line === null ? message : `line ${line}: ${message}`)
     this.line = line

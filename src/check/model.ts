@@ -1,20 +1,19 @@
 /**
- * The interface between the models and the search. A model defines how a correct system answers. It
- * creates a space for the operations of a partition, in which states and operations are small
- * integers.
+ * The interface between the models and the search. A model defines how a correct system responds.
+ * For each partition it creates a search space, in which states and operations are small integers.
  */
 import type { Operation } from './history.js'
 
 /** Result of a step that the model does not allow. */
 export const IMPOSSIBLE = -1
 
-/** Operations that cannot all be right, as a model finds them without a search. */
+/** A set of mutually inconsistent operations, which a model found without a search. */
 export interface Contradiction {
   /** The operations that contradict each other. */
   readonly operations: readonly Operation[]
   /** Why the last of them is impossible after the others. */
   readonly why: string
-  /** If each of them must come before the next, and the last before the first. */
+  /** Set for a dependency cycle: each operation precedes the next, and the last the first. */
   readonly cycle?: readonly Precedence[]
   /** The name of the contradiction in the literature. */
   readonly anomaly?: string
@@ -26,14 +25,11 @@ export interface Precedence {
   readonly before: number
   /** The id of the operation that must follow it. */
   readonly after: number
-  /** In words that call the first operation `it` and the second one `the other`. */
+  /** The reason, as a clause that calls the first operation `it` and the second `the other`. */
   readonly why: string
 }
 
-/**
- * What a correct system answers. Functions such as `register` return one, and `stepModel` makes
- * your own.
- */
+/** The specification of a correct system. Use a built-in one such as `register`, or `stepModel`. */
 export interface Model {
   /** The name by which results refer to the model. */
   readonly name: string
@@ -42,10 +38,7 @@ export interface Model {
    * each other.
    */
   partitionOf(operation: Operation): string
-  /**
-   * Returns a few operations that contradict each other obviously, without a search. Returns null
-   * if there are none.
-   */
+  /** Returns an obvious contradiction that needs no search, or null if it finds none. */
   contradictionIn?(operations: readonly Operation[]): Contradiction | null
   /**
    * Prepares operations for the search. Throws a HistoryError for an unknown operation. With
@@ -61,14 +54,11 @@ export interface Model {
  *    nothing are omitted.
  * 2. `step` depends only on its arguments.
  * 3. Operations of the same class are possible in the same states and lead to the same states.
- * 4. An operation without an answer is only possible where it changes the state; elsewhere it can
- *    as well be omitted.
+ * 4. An operation with an unknown outcome is possible only where it changes the state. Elsewhere it
+ *    could be omitted.
  */
 export interface Space {
-  /**
-   * The relevant operations. Failed ones, unknown reads and writes that nobody can have seen are
-   * omitted.
-   */
+  /** The relevant operations, without failed ones, unanswered reads and unobservable writes. */
   readonly operations: readonly Operation[]
   /** The state before any operation. The model represents each state as a number. */
   readonly initial: number
@@ -98,17 +88,11 @@ export interface Space {
    * it to recognize states that it has already visited.
    */
   alike(state: number): number
-  /**
-   * Returns the state that an operation with an answer requires, or null if it requires no
-   * particular one.
-   */
+  /** Returns the state that a completed operation requires, or null if it has no such need. */
   needOf(op: number): number | null
-  /**
-   * Whether only overwriting the state leads to one that a remaining operation can see. The search
-   * tries such states last.
-   */
+  /** True if no remaining operation can observe this state or its extensions. It is tried last. */
   isLost(state: number): boolean
-  /** Whether the state is the one that an operation needs, or on the way to it. */
+  /** Whether the state is the needed one, or can grow into it. */
   serves(state: number, need: number): boolean
   /**
    * Returns operations that can be placed immediately in this order without missing a solution, or
@@ -120,8 +104,8 @@ export interface Space {
    * `op` hides their effect.
    */
   hiddenBy(op: number, pending: readonly number[]): readonly number[]
-  /** Describes the state to people. */
+  /** Returns a human-readable description of the state. */
   describe(state: number): string
-  /** Explains to people why `op` is impossible in `state`. */
+  /** Returns a human-readable reason why `op` is impossible in `state`. */
   why(state: number, op: number): string
 }

@@ -7,7 +7,7 @@ import { escapeHtml } from './html.js'
 import { wordsOf } from './report.js'
 
 export interface Marks {
-  /** Ids in the order of the explanation. */
+  /** Operation ids in the order of the longest linearization. */
   readonly order: readonly number[]
   /** Operations that cannot follow, by id, with the reason. */
   readonly wrong: ReadonlyMap<number, string>
@@ -65,7 +65,7 @@ function stepOf(
   { dim }: Marks,
   columns: { readonly count: number; of(at: number): number },
 ): number {
-  // With surroundings, the picture has to fit on a page.
+  // When concurrent operations are shown too, the picture must fit on a page.
   if (dim.size > 0) return Math.max(4, (PAGE - LEFT - RIGHT) / Math.max(1, columns.count))
   let step = operations.length > 60 ? 7 : operations.length > 25 ? 16 : 30
   for (const operation of operations) {
@@ -96,7 +96,7 @@ function bar(
 }
 
 /**
- * Draws the explanation: a dot for each operation at a moment within its bar, never before the
+ * Draws the linearization: a dot for each operation at a moment within its bar, never before the
  * previous dot. The earliest such moment is the latest invocation so far.
  */
 function way(

@@ -1,6 +1,6 @@
 /**
  * Draws a violation as an HTML page without scripts. Each process has a row and each operation a
- * bar. A line through the bars shows the longest explanation, and red shows where it ends.
+ * bar. A line through the bars shows the longest linearization, and red shows where it ends.
  */
 import type { Counterexample } from './counterexample.js'
 import type { Operation } from './history.js'

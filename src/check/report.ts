@@ -5,7 +5,7 @@ import { shorten, showValue } from './value.js'
 
 const WITHOUT_VALUE: ReadonlySet<string> = new Set(['delete', 'acquire', 'release'])
 
-/** Returns what an operation requested and what was answered. */
+/** Formats an operation's request and response. */
 export function wordsOf(operation: Operation): { asked: string; answered: string } {
   const { f, key, input, output, outcome, error, asked, answer } = operation
   const reads = f === 'read' || f === 'get' || f === 'range' || f === 'txn'

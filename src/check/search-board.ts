@@ -36,7 +36,7 @@ function byUrgencyLatest(a: Choice, b: Choice): number {
 /** The placed and the remaining operations. */
 export class Board {
   readonly order: number[] = []
-  /** Number of operations with an answer that are not placed; `done` counts those that are. */
+  /** The number of required operations that are not placed yet. `done` counts the placed ones. */
   remaining: number
   done = 0
   /** A bit for each optional operation that is placed. */

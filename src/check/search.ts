@@ -1,7 +1,7 @@
 /**
  * Implements the algorithm of Wing and Gong with the memoization of Lowe, without recursion. It
  * places one operation after the other, never one that was invoked after a remaining one completed,
- * and goes back if nothing fits.
+ * and backtracks if nothing fits.
  *
  * These rules shorten the search without missing a solution:
  * - An operation that does not change the state is placed as soon as it is possible, because it
@@ -13,7 +13,7 @@
  *   everything that the other does, because these operations never have to be placed. (They have no
  *   completion, except for those that a counterexample has made optional: these took effect in
  *   their time or never.)
- * - The model tells which configurations cannot lead to a solution and which operations can be
+ * - The model determines which configurations cannot lead to a solution and which operations can be
  *   placed immediately.
  */
 import { present } from '../base/assert.js'

@@ -36,7 +36,7 @@ export function isRecord(value: Value | undefined): value is { readonly [name: s
   return typeof value === 'object' && value !== null && !isList(value)
 }
 
-/** Returns a short text for people. */
+/** Formats a value for display, shortened to `max` characters. */
 export function showValue(value: Value | undefined, max = 40): string {
   if (value === undefined) return '?'
   return value === null ? 'nil' : shorten(encodeValue(value), max)

@@ -20,15 +20,15 @@ export interface WatchEvent {
   readonly create: number | null
 }
 
-/** What all lines of one watch have. */
+/** The fields that all lines of a watch share. */
 interface OfWatch {
-  /** The name that tells this watch from the others. */
+  /** The watch's unique name. */
   readonly watch: string
   /** The line of the input, counted from 1. */
   readonly line: number
 }
 
-/** One line of a history of watches: a start, a response, a notice of progress, or a write. */
+/** One line of a watch history: a start, a response, a progress notification, or a write. */
 export type WatchLine =
   /**
    * `revision`: the first requested revision, or null for changes from now on. `end`: null for a
@@ -47,7 +47,7 @@ export type WatchLine =
       readonly fragment: boolean
     })
   | (OfWatch & { readonly type: 'progress'; readonly revision: number })
-  /** Events that are known to have happened from the answers to writers. */
+  /** Events that are known to have happened, from the responses to writers. */
   | { readonly type: 'write'; readonly line: number; readonly events: readonly WatchEvent[] }
 
 /** Reads the events for `checkWatches`. Throws a HistoryError that names the line. */

@@ -14,7 +14,7 @@
 import { isInRange } from './key-order.js'
 import type { WatchEvent, WatchLine } from './watch-lines.js'
 
-/** The promises of a watch. docs/library/checker.md explains each. */
+/** The guarantees of a watch. docs/library/checker.md explains each. */
 export type WatchRule =
   | 'ordered'
   | 'unique'
@@ -26,25 +26,25 @@ export type WatchRule =
   | 'consistent'
   | 'versioned'
 
-/** A promise that a watch has broken. */
+/** A violation of a watch's guarantee. */
 export interface WatchViolation {
-  /** Which promise it is. */
+  /** The guarantee that was violated. */
   readonly rule: WatchRule
   /** The name of the watch, as the history gives it. */
   readonly watch: string
   /** The line that shows the violation, starting at 1, or null if something is missing. */
   readonly line: number | null
-  /** What is wrong, for people. */
+  /** A human-readable description. */
   readonly message: string
 }
 
-/** What `checkWatches` has found. */
+/** The result of `checkWatches`. */
 export interface WatchResult {
   /** `violation` if any rule is broken. */
   readonly verdict: 'ok' | 'violation'
   /** The number of watches in the history. */
   readonly watches: number
-  /** The number of events that they have received together. */
+  /** The total number of events that the watches received. */
   readonly events: number
   /** The broken rules, each with its watch. */
   readonly violations: readonly WatchViolation[]
@@ -66,10 +66,7 @@ interface Watch {
     readonly fragment: boolean
   }[]
   readonly notices: { readonly line: number; readonly revision: number; readonly after: number }[]
-  /**
-   * For each response and progress notice, in order, the revision up to which the watch is
-   * complete.
-   */
+  /** The highest revision of any event or progress notification that the watch received. */
   covered: number
 }
 
@@ -130,9 +127,7 @@ function gather(lines: readonly WatchLine[]): Watch[] {
   return [...byName.values()]
 }
 
-/**
- * Returns all known events by revision and key, from the answers to writers and from all watchers.
- */
+/** Returns all events that writers or watchers have seen, sorted by revision. */
 function knownEvents(
   lines: readonly WatchLine[],
   watches: readonly Watch[],
@@ -216,10 +211,7 @@ function bookmarks(watch: Watch, violations: WatchViolation[]): void {
   }
 }
 
-/**
- * Nothing is missing between the start and the last message. A watch that starts now begins with
- * its first event.
- */
+/** Checks for missing events. A watch without a start revision is checked from its first event. */
 function complete(watch: Watch, known: readonly WatchEvent[], violations: WatchViolation[]): void {
   const told = new Set(watch.delivered.map(nameOf))
   const firstTold = watch.delivered[0]?.revision

@@ -1,6 +1,6 @@
 /**
- * The suite in pure JavaScript, about ten times slower, with identical results. No program uses it:
- * tests and the benchmark compare the others with it.
+ * The crypto suite in pure JavaScript: about ten times slower, with identical results. Only tests
+ * and the benchmark use it, as a reference for the other implementations.
  */
 import { ed25519, x25519 } from '@noble/curves/ed25519.js'
 import { hmac } from '@noble/hashes/hmac.js'

@@ -1,7 +1,7 @@
 /**
- * The holder of a certificate of `quorate pki`, as a URI among its names. The URI has no host,
- * since Go rejects a whole certificate if the host in a URI is no domain name, and a cluster's
- * token may not be one.
+ * Encodes the holder of a `quorate pki` certificate as a URI among its subject alternative names.
+ * The URI has no host: Go rejects a certificate whose URI host is not a domain name, and a
+ * cluster's token need not be one.
  */
 
 /** Members and clients have certificates of the same authority. The role distinguishes them. */
@@ -27,7 +27,7 @@ export type Claim =
   | 'own'
   /** It belongs to another member, cluster or client. */
   | 'foreign'
-  /** It names no holder, as it was made by another tool. */
+  /** It names no holder, because another tool created it. */
   | 'none'
 
 /** `subjectAltName`: the names in the certificate, as Node formats them. */
@@ -46,7 +46,7 @@ export function clusterOfAuthority(subjectAltName: string | undefined): string |
 
 /** Returns the URIs that name a holder. */
 export function holdersIn(subjectAltName: string | undefined): string[] {
-  // Node quotes a name that contains a comma, so that no name can pass for two.
+  // Node quotes a name that contains a comma, so that no name can be mistaken for two.
   return (subjectAltName ?? '')
     .split(', ')
     .filter((name) => name.startsWith(`URI:${SCHEME}`))

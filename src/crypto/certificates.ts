@@ -21,12 +21,12 @@ const BACKDATED_MS = 60 * 60 * 1_000
 const AUTHORITY_DAYS = 3_650
 const DAYS = 365
 
-/** Every TLS library knows this curve. */
+/** Every TLS library supports this curve. */
 const CURVE = 'P-256'
 const KEY = { name: 'ECDSA', namedCurve: CURVE }
 const SIGNING = { name: 'ECDSA', hash: 'SHA-256' }
 const SERIAL_BYTES = 16
-/** X.520. */
+/** The limit that X.520 sets. */
 const COMMON_NAME_CHARS_MAX = 64
 
 /** Certificate and private key of an authority, in PEM. */
@@ -61,8 +61,8 @@ export async function makeAuthority(cluster: string): Promise<Authority> {
 }
 
 /**
- * Makes a key and a certificate that no authority has signed, for a server and its own connections
- * to others. A client can name it as its authority, so it has to be one.
+ * Creates a key and a self-signed certificate for both server and client use. It is a CA
+ * certificate, so that clients can trust it directly.
  */
 export async function makeSelfSigned(hosts: readonly string[], days: number): Promise<Authority> {
   const key = generateTlsKey()
@@ -73,8 +73,8 @@ export async function makeSelfSigned(hosts: readonly string[], days: number): Pr
 }
 
 /**
- * Returns a new certificate with the same key and subject. What the authority has signed stays
- * valid under both.
+ * Returns a new certificate with the same key and subject. Certificates that the authority has
+ * issued are valid under both the old and the new one.
  */
 export async function renewAuthority({ certificate, key }: Authority): Promise<Authority> {
   const { subjectName, extensions } = parse(certificate)
@@ -112,12 +112,12 @@ async function selfSigned(
   return pemOf(certificate)
 }
 
-/** PEM. */
+/** Issues a certificate, and returns it as PEM. */
 export async function certify(authority: Authority, request: CertificateRequest): Promise<string> {
   const { holder, hosts, key, days } = request
-  // Members connect to each other, so theirs is a server's and a client's.
+  // Members connect to each other, so their certificates serve as both server and client.
   const usages = [x509.ExtendedKeyUsage.clientAuth]
-  // A client with hosts of its own serves others, as a gateway does.
+  // A client with its own host names is also a server, such as a gateway.
   const isServer = holder.role === 'member' || hosts.length > 0
   if (isServer) usages.unshift(x509.ExtendedKeyUsage.serverAuth)
   const publicKey = publicKeyOf(key)

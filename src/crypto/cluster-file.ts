@@ -19,7 +19,7 @@ import { checkPublicKey } from './strict.js'
 import { readTextFile } from './text-file.js'
 
 const CLUSTER_FILE_VERSION = 1
-/** Releases up to 0.6.0 reject it. They would ignore `authEnabled`, and run without authentication. */
+/** Releases up to 0.6.0 reject this version. Otherwise they would ignore `authEnabled`. */
 const VERSION_WITHOUT_ROOT = 2
 /**
  * Maximum number of replicas, with f = 33. Each index costs n² messages, and the window shrinks
@@ -55,7 +55,7 @@ const ClusterFile = z.looseObject({
   keyChanges: z.array(KeyChangeJson).default([]),
 })
 
-/** What a replica or a client takes from it. */
+/** The parsed cluster file, as replicas and clients use it. */
 export interface ClusterKeys {
   readonly clusterId: string
   readonly token: string
@@ -65,9 +65,9 @@ export interface ClusterKeys {
   readonly allowAnonymousClients: boolean
   /** Changes of the replicas and their keys, oldest first. `replicas` are the newest. */
   readonly changes?: readonly KeyChange[]
-  /** The features and the user that the cluster begins with. Files up to 0.5.0 name none. */
+  /** The cluster's initial features and root user. Files from 0.5.0 or earlier have none. */
   readonly genesis?: Genesis | undefined
-  /** `host:port` by name, as far as the file has them. */
+  /** The `host:port` of each replica that has an endpoint in the file. */
   readonly endpoints: ReadonlyMap<string, string>
 }
 
@@ -106,10 +106,7 @@ export function addClients(text: string, clients: readonly NamedKey[]): string {
   return `${JSON.stringify({ ...content, clients: [...content.clients, ...added] }, null, 2)}\n`
 }
 
-/**
- * Throws KeyFileError if the file is missing, is no PBFT cluster's, or has an invalid key or
- * duplicates.
- */
+/** Throws KeyFileError if the file is missing or malformed, or has invalid or duplicate keys. */
 export function readClusterFile(path: string): ClusterKeys {
   let text: string
   try {
@@ -171,7 +168,7 @@ function genesisOf(file: z.output<typeof ClusterFile>): Genesis | undefined {
   return authEnabled ? { features, authEnabled } : { features, root }
 }
 
-/** Returns the file after a change of a replica. Everything else in it stays. It must be valid. */
+/** Returns the file with a replica change applied, keeping other fields. It must be valid. */
 export function withKeyChange(text: string, change: KeyChange): string {
   const content = ClusterFile.parse(JSON.parse(text))
   const { replica: name, addresses } = change

@@ -1,4 +1,4 @@
-/** The name that a cluster has in handshakes and signatures. */
+/** Derives the id that identifies a cluster in handshakes and signatures. */
 import { createHash } from 'node:crypto'
 
 /** Returns the first 16 hex digits of a hash over the token and the initial members' names. */

@@ -26,7 +26,7 @@ export function privateKeyObject(curve: Curve, raw: Uint8Array): KeyObject {
 }
 
 export function publicKeyObject(curve: Curve, raw: Uint8Array): KeyObject {
-  // This format is read in a tenth of the time of others.
+  // Node imports a JWK in a tenth of the time of other formats.
   if (curve === 'Ed25519') {
     const x = Buffer.from(raw).toString('base64url')
     return createPublicKey({ key: { kty: 'OKP', crv: curve, x }, format: 'jwk' })

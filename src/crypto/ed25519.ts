@@ -1,5 +1,5 @@
 /**
- * Ed25519 for servers: by libsodium if its binding can be loaded, otherwise by OpenSSL, which takes
+ * Ed25519 for servers: uses libsodium if its binding loads, and otherwise OpenSSL, which takes
  * nearly twice as long. After the checks of strict.ts both compare the encoded R with S·B - k·A, so
  * replicas with different implementations agree (decision 17).
  */
@@ -33,7 +33,7 @@ export const openSsl: Ed25519 = {
   library: 'OpenSSL',
   signing: (key) => (bytes) => {
     const { buffer, byteOffset, length } = sign(null, bytes, key)
-    // Not as a Buffer, whose `slice` would not copy.
+    // Do not return a Buffer, whose `slice` would not copy.
     return new Uint8Array(buffer, byteOffset, length)
   },
   verifying: (publicKey) => {
@@ -47,7 +47,7 @@ export const libsodium: Ed25519 | null = bySodium(load())
 
 export const fastest: Ed25519 = libsodium ?? openSsl
 
-/** V8 would move each short array out of its heap for libsodium, which costs more than a copy. */
+/** Reused off-heap buffers. V8 would move each short array off its heap, which is slower. */
 const SIGNATURE = new Uint8Array(SIGNATURE_BYTES)
 const SHORT = new Uint8Array(64)
 
@@ -78,9 +78,7 @@ function bySodium(sodium: Sodium | null): Ed25519 | null {
   }
 }
 
-/**
- * An optional dependency. npm leaves it out if there is no build for the system, and on request.
- */
+/** An optional dependency: npm omits it on request, or if there is no build for the system. */
 function load(): Sodium | null {
   try {
     return requireInstalled('sodium-native') as Sodium

@@ -1,25 +1,19 @@
-/**
- * Digests and MACs for servers. Separate from node.ts, so that processes without signatures need
- * not load those.
- */
+/** Digests and MACs for servers. Separate from node.ts, to avoid loading the signature code. */
 import { createCipheriv, createHmac, hash } from 'node:crypto'
 import { latin1Encode } from '../base/latin1.js'
 import { BLOCK_BYTES, macFrom, stateAfter } from '../base/sha256.js'
 
-/**
- * Computed in one call and through a string, which takes a third of the time of a Hash object and
- * leaves no garbage.
- */
+/** SHA-256 in one call with a string result: three times faster than a Hash, and no garbage. */
 export function digest(bytes: Uint8Array): Uint8Array {
   return latin1Encode(hash('sha256', bytes, 'binary'))
 }
 
-/** The states of the inner and the outer hash after their first blocks, which depend on the key alone. */
+/** Caches each key's inner and outer hash state after the first block. */
 const STARTS = new WeakMap<Uint8Array, readonly [Int32Array, Int32Array]>()
 
 /**
- * Computes an HMAC (RFC 2104). The key must not change afterwards. That of a digest takes two blocks
- * here, which costs less than calls into Node.
+ * Computes an HMAC (RFC 2104). The key must not change afterwards. A short message, such as a
+ * digest, needs only two blocks in JavaScript, which is cheaper than calling into Node.
  */
 export function mac(key: Uint8Array, bytes: Uint8Array): Uint8Array {
   if (bytes.length >= BLOCK_BYTES || key.length > BLOCK_BYTES)
@@ -32,7 +26,7 @@ export function mac(key: Uint8Array, bytes: Uint8Array): Uint8Array {
   return macFrom(starts[0], starts[1], bytes)
 }
 
-/** AES-256-GCM without anything to encrypt (NIST SP 800-38D). A nonce is used once with a key. */
+/** GMAC: AES-256-GCM without plaintext (NIST SP 800-38D). Never reuse a nonce with a key. */
 export function gmac(key: Uint8Array, nonce: Uint8Array, bytes: Uint8Array): Uint8Array {
   const cipher = createCipheriv('aes-256-gcm', key, nonce).setAAD(bytes)
   cipher.final()

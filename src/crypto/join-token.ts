@@ -8,9 +8,7 @@ import { randomBytes } from 'node:crypto'
 const SECRET_BYTES = 32
 /** Base64url of 32 bytes. */
 const PART = /[A-Za-z0-9_-]{43}/
-/**
- * Accepts the token alone, or the whole line for the environment that `quorate member add` prints.
- */
+/** Accepts the bare token, or the `NAME=token` line that `quorate member add` prints. */
 const TOKEN = new RegExp(`^(?:[A-Z_]+=)?["']?(${PART.source})(?:\\.(${PART.source}))?["']?$`)
 
 export interface JoinToken {
@@ -31,7 +29,7 @@ export function formatJoinToken({ secret, authority }: JoinToken): string {
   return parts.map((part) => Buffer.from(part).toString('base64url')).join('.')
 }
 
-/** Returns null if the text is no join token. */
+/** Returns null if the text is not a join token. */
 export function parseJoinToken(text: string): JoinToken | null {
   const [, secret, authority] = TOKEN.exec(text.trim()) ?? []
   if (secret === undefined) return null

@@ -1,7 +1,7 @@
 /**
- * Key changes of a PBFT cluster as JSON: one that is being signed has a file of its own, and those
- * that are in force are in the cluster file. There each shows the signatures of Q replicas of the
- * epoch before, so a program that trusts the keys of an older file can verify the newer one.
+ * A PBFT cluster's key changes as JSON. A pending change has its own file while it collects
+ * signatures, and applied changes are in the cluster file. Each has the signatures of Q replicas of
+ * the previous epoch, so a client that trusts an older cluster file can verify a newer one.
  */
 
 import { z } from 'zod'
@@ -27,7 +27,7 @@ const hexOf = (bytes: number) =>
 
 const Url = z.string().regex(new RegExp(`^[!-~]{1,${URL_BYTES_MAX}}$`), 'expected a URL')
 
-/** By the signer's name. */
+/** Signatures by signer name. */
 export const SignaturesJson = z.record(z.string(), hexOf(64))
 
 export function signaturesFromJson(json: Record<string, string>): KeyChangeSignature[] {
@@ -87,7 +87,7 @@ export interface Pending {
   readonly replicas: Readonly<Record<string, string>>
 }
 
-/** Returns null if the text is no such change. */
+/** Returns null if the text is not a pending change. */
 export function parsePending(text: string): Pending | null {
   try {
     const { cluster: clusterId, replicas, ...change } = PendingJson.parse(JSON.parse(text))
@@ -148,8 +148,8 @@ export interface KnownKeys {
 }
 
 /**
- * Returns why the last change is not signed as it has to be, or null. Throws KeyFileError if an
- * earlier one is not, or if the replicas do not have the keys that the changes lead to.
+ * Returns why `next` is not validly signed, or null. Throws KeyFileError if an earlier change is
+ * not, or if the replicas' keys do not match the result of those changes.
  */
 export function problemOf(known: KnownKeys, next: KeyChange): string | null {
   const keys = keysOf(known)
@@ -158,8 +158,8 @@ export function problemOf(known: KnownKeys, next: KeyChange): string | null {
 }
 
 /**
- * Returns why the replicas of a trusted file have not signed for the keys in a newer one, or null.
- * Throws KeyFileError if the newer one contradicts itself.
+ * Returns null if signed key changes lead from the trusted file to the newer one, and otherwise the
+ * reason. Throws KeyFileError if the newer file contradicts itself.
  */
 export function successionProblem(trusted: KnownKeys, newer: KnownKeys): string | null {
   if (newer.clusterId !== trusted.clusterId) return 'it belongs to another cluster'

@@ -1,11 +1,11 @@
 /**
  * Converts Ed25519 keys for X25519 (RFC 7748 §4.1): the same point on the other form of the curve,
- * and the scalar that RFC 8032 derives from the seed. With it, two participants that know each
- * other's public key have a common secret without a message.
+ * and the scalar that RFC 8032 derives from the seed. Two participants that know each other's
+ * public key can then derive a shared secret without a handshake.
  */
 import { ed25519 } from '@noble/curves/ed25519.js'
 
-/** Returns null if the key is no point of the curve, or allows no secret. */
+/** Returns null if the key is not a point on the curve, or has small order. */
 export function montgomeryOf(publicKey: Uint8Array): Uint8Array | null {
   try {
     const point = ed25519.Point.fromBytes(publicKey, false)

@@ -1,4 +1,4 @@
-/** Detects and explains what a file system lacks, as shared folders and network drives often do. */
+/** Detects missing file system features, as on shared folders and network drives. */
 import { randomUUID } from 'node:crypto'
 import { closeSync, fstatSync, openSync, type Stats, unlinkSync } from 'node:fs'
 import { join } from 'node:path'

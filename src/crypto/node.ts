@@ -37,7 +37,7 @@ export function suiteBy(ed25519: Ed25519): Suite {
 
 /** Returns a signer for an Ed25519 private key. */
 export function signerOf(key: KeyObject, ed25519: Ed25519 = fastest): Signer {
-  // Converted once: that takes longer than an agreement.
+  // Convert the key only once, because that takes longer than the key agreement.
   let converted: KeyObject | null = null
   return {
     publicKey: rawPublicKey(key),

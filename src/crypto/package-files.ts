@@ -1,6 +1,6 @@
 /**
- * Finds what no bundler can put into a program: compiled addons, and the files of this package. A
- * bundler must not see these names, or it would fail on the files behind them.
+ * Locates files that a bundler cannot include: native addons, and this package's own files. The
+ * names are resolved at run time, because a bundler would fail if it tried to follow them.
  */
 
 /**

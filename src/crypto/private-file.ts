@@ -1,4 +1,4 @@
-/** Reads files with a secret, which only their owner may be able to read. */
+/** Reads secret files, and checks that other users cannot read them. */
 
 import { closeSync, existsSync, fstatSync, openSync, readFileSync, realpathSync } from 'node:fs'
 import { dirname } from 'node:path'
@@ -18,7 +18,7 @@ export class KeyFileError extends Error implements QuorateError {
   readonly mayHaveEffect: boolean = false
 }
 
-/** A symbolic link is judged by the mount of its target. */
+/** Exempts a development key on a mount that ignores modes. For a symlink, its target counts. */
 function isExempt(path: string): boolean {
   return existsSync(path + MARKER_SUFFIX) && ignoresModes(dirname(realpathSync(path)))
 }
@@ -29,8 +29,8 @@ export function ignoresModes(directory: string): boolean {
 }
 
 /**
- * `hint`: how to get such a file. Throws KeyFileError if it is missing, too large, or readable by
- * others.
+ * `hint` tells the user how to create the file. Throws KeyFileError if it is missing, too large, or
+ * readable by others.
  */
 export function readPrivateFile(path: string, hint: string): Buffer {
   let fd: number
@@ -56,9 +56,10 @@ export function readPrivateFile(path: string, hint: string): Buffer {
 }
 
 /**
- * Whether other users can read the file. `user` is undefined on Windows, which has access lists,
- * and the same mode for every file. Kubernetes mounts a secret read-only, owned by root, and for
- * the pod's group, even if the container runs as root. Any file of another owner needs its group.
+ * Whether other users can read the file. `user` is undefined on Windows, which uses ACLs and
+ * reports one mode for all files. Group access is allowed for another owner's file, which needs it,
+ * and for root's 0440, because Kubernetes mounts secrets that way even if the container runs as
+ * root.
  */
 export function isOpenToOthers(
   { mode, uid }: { readonly mode: number; readonly uid: number },

@@ -22,7 +22,7 @@ const SMALL_ORDER: readonly Uint8Array[] = [
 /**
  * Throws KeyError. A key with a component of small order is accepted. Only its owner can have
  * created it, and all verifiers agree on its signatures. Excluding it would cost ten verifications
- * per key, and keys come from outside.
+ * per key, and untrusted peers supply keys.
  */
 export function checkPublicKey(publicKey: Uint8Array): void {
   if (publicKey.length !== PUBLIC_KEY_BYTES)

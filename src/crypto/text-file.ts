@@ -4,7 +4,7 @@
 import { readFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
 
-/** Longer histories are beyond what the checker can decide. */
+/** The limit for gzip files. The history checker could not decide longer histories anyway. */
 const UNPACKED_BYTES_MAX = 1 << 30
 
 const ARCHIVES: readonly (readonly [string, string])[] = [
@@ -32,7 +32,7 @@ export function decodeText(bytes: Uint8Array): string {
   }
 }
 
-/** The same, but all other bytes are read as UTF-8. So a stray byte in a comment does no harm. */
+/** Like `decodeText`, but falls back to lossy UTF-8, to tolerate a stray byte in a comment. */
 export function textOf(bytes: Uint8Array): string {
   try {
     return decodeText(bytes)
@@ -46,15 +46,15 @@ export function readTextFile(path: string): string {
   return textOf(readFileSync(path))
 }
 
-/** Returns a key or certificate without the encoding of its text. DER stays as it is. */
+/** Normalizes a PEM key or certificate to UTF-8. DER is returned unchanged. */
 export function pemOrDer(bytes: Buffer): Buffer {
   const text = textOf(bytes)
   return text.includes('-----BEGIN') ? Buffer.from(text) : bytes
 }
 
 /**
- * Returns a warning if a secret is text in another encoding than UTF-8. It cannot be decoded, since
- * members of earlier releases may use the same file as it is.
+ * Returns a warning if a secret is text that is not encoded as UTF-8. It must not be converted,
+ * because members on earlier releases may use the same file's raw bytes.
  */
 export function encodingWarning(path: string, bytes: Buffer): string | null {
   const text = textOf(bytes).trim()
@@ -74,8 +74,8 @@ function unpack(bytes: Uint8Array): Uint8Array {
 }
 
 /**
- * Recognizes UTF-16 by its mark, or by the zero byte in the first character, which is ASCII in
- * every supported format.
+ * Recognizes UTF-16 by its byte order mark, or by the zero byte in the first character, which is
+ * ASCII in every supported format.
  */
 function utf16Of([first, second]: Uint8Array): 'utf-16le' | 'utf-16be' | null {
   if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return 'utf-16le'

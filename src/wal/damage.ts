@@ -1,10 +1,10 @@
 /**
- * Decides whether a part of a segment without intact records is the end of the log, a torn tail or
- * damage, by what was promised (docs/internals/wal-format.md):
- * 1. An invalid record of batch b is damage if a later intact record states that b was on disk, or
- *    everything before itself.
- * 2. It is damage if the part was written to its end without a hole of zeros: nothing is missing,
- *    so something changed.
+ * Classifies an unreadable region of a segment as the end of the log, a torn write or corruption,
+ * based on what is known to have been durable (docs/internals/wal-format.md):
+ * 1. An invalid record of batch b is corrupt if a later intact record states that b, or everything
+ *    before that record, was on disk.
+ * 2. It is corrupt if the region was written to its end without a hole of zeros: nothing is
+ *    missing, so something has changed.
  * 3. Otherwise it is torn. Unsynced writes reach the disk in any order, so intact records after a
  *    hole are normal.
  */
@@ -28,12 +28,12 @@ export interface Cut {
   readonly reason: string
 }
 
-/** Where reading stopped, and what was known there. */
+/** The position at which a record could not be read, and the reader's state there. */
 export interface Stretch {
   readonly name: string
   readonly number: number
   readonly salt: number
-  /** The bytes in which records may be. */
+  /** The part of the segment that may contain records. */
   readonly bytes: Uint8Array
   readonly offset: number
   /** The header at `offset`, if it is intact and only the payload is not. */
@@ -54,13 +54,13 @@ export type TailVerdict =
   | { readonly type: 'torn'; readonly cut: Cut }
   | { readonly type: 'damaged'; readonly error: WalError }
 
-/** Judges a part of the last segment. */
+/** Classifies an unreadable region of the last segment. */
 export function judgeTail(stretch: Stretch): TailVerdict {
   const { bytes, name, offset, found } = stretch
   const used = usedBytes(bytes)
   if (used <= offset) return { type: 'end' }
-  // Batch numbers only grow. So the missing one is at least this, and so is every durable one above
-  // the last.
+  // Batch numbers only grow, so the unreadable record belongs to this batch or a later one. A later
+  // record that reports this batch as durable therefore proves corruption.
   const batch = found?.batch ?? stretch.batch
   let next: number | null = null
   for (const { at, header } of intactAfter(stretch)) {
@@ -78,7 +78,7 @@ export function judgeTail(stretch: Stretch): TailVerdict {
   return { type: 'torn', cut }
 }
 
-/** Returns the error for a part that cannot be a torn tail. `what` continues "a record was ...". */
+/** Returns the error for a corrupt region. `what` completes the sentence "a record was ...". */
 export function damaged(stretch: Stretch, what: string): WalError {
   const { name, offset, found, lastIndex } = stretch
   let through = found !== null && found.lastIndex > 0 ? found.lastIndex : null
@@ -88,9 +88,7 @@ export function damaged(stretch: Stretch, what: string): WalError {
   return corrupt(name, offset, `a record was ${what}`, entries)
 }
 
-/**
- * Yields every record after that part that is complete and in its place, whatever is in between.
- */
+/** Yields every intact record after the unreadable region, skipping any garbage in between. */
 export function* intactAfter(stretch: Stretch): Generator<RecordAfter> {
   const { bytes, number, salt, offset } = stretch
   const used = usedBytes(bytes)
@@ -107,11 +105,10 @@ export function* intactAfter(stretch: Stretch): Generator<RecordAfter> {
 }
 
 /**
- * Whether the part ends in zeros within a sector. The missing bytes may then never have reached the
- * disk: the sector was not written, or written between the two halves of a short write. A record
- * may have a zero at this place by chance. Its change is then noticed only if a later record proves
- * that it was on disk. No record begins with a zero either, as that is how the removal of a torn
- * tail begins.
+ * True if the region has a zero at the end of a sector or at its own end. That data may never have
+ * reached the disk: the sector was not written, or was written between the halves of a short write.
+ * If a record has a zero there by chance, corruption is detected only when a later record proves
+ * that it was durable. A leading zero also counts, because `cutTail` zeroes the first bytes first.
  */
 function hasHole(bytes: Uint8Array, from: number, to: number): boolean {
   if (bytes[from] === 0) return true
@@ -125,7 +122,7 @@ function hasHole(bytes: Uint8Array, from: number, to: number): boolean {
 
 /**
  * Returns the length up to the last byte that is not zero. It compares words where possible, since
- * most of a segment is zeros and every start looks for their end.
+ * most of a segment is zeros and every startup scans them.
  */
 export function usedBytes(bytes: Uint8Array): number {
   const first = -bytes.byteOffset & 3

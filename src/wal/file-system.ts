@@ -1,7 +1,7 @@
 /**
- * The file system as the log needs it. It uses callbacks, never called within the call that
- * registered them, so that the simulator can control every interleaving. Errors are values, as a
- * failed write is a normal outcome.
+ * The log's file system interface. It uses callbacks, which are never called synchronously, so that
+ * the simulator can control every interleaving. Errors are values, as a failed write is a normal
+ * outcome.
  */
 export interface FileError {
   /** The system's name of the error: EIO, ENOSPC, ENOENT, EEXIST ... */
@@ -11,7 +11,7 @@ export interface FileError {
   readonly message: string
 }
 
-/** How much of a file that is written beside the log may be unsynced. The log's syncs wait for the sync of it. */
+/** The limit on unsynced bytes in other files, since the log's syncs would wait behind theirs. */
 export const UNSYNCED_BYTES_MAX: number = 2 * 1024 * 1024
 
 export type Done<T> = (error: FileError | null, value: T | null) => void
@@ -19,17 +19,15 @@ export type Done<T> = (error: FileError | null, value: T | null) => void
 export interface File {
   readonly path: string
   /**
-   * Returns fewer bytes than requested only at the end of the file. `spare`: memory of at least this
-   * length, which it may use for them.
+   * Returns fewer bytes than requested only at the end of the file. `spare` is an optional buffer
+   * of at least `length` bytes that the read may use for its result.
    */
   read(at: number, length: number, done: Done<Uint8Array>, spare?: Uint8Array): void
-  /** The same before it returns, for a few bytes that the caller cannot go on without. */
+  /** A synchronous `read`, for a few bytes that the caller needs in order to continue. */
   readNow(at: number, length: number, spare?: Uint8Array): Uint8Array | FileError
-  /**
-   * May write fewer bytes than given. Returns their number, and the caller continues from there.
-   */
+  /** May write fewer bytes than given, and returns the count. The caller writes the rest. */
   write(at: number, bytes: Uint8Array, done: Done<number>): void
-  /** Writes a few bytes to the system's cache before it returns, so that they survive the process. */
+  /** Synchronously writes a few bytes to the page cache, so that they survive a process crash. */
   writeNow(at: number, bytes: Uint8Array): FileError | null
   /** Syncs the content, and the length that is needed to read it. */
   datasync(done: Done<void>): void
@@ -43,11 +41,11 @@ export interface FileSystem {
   /** Returns the names, sorted. */
   list(path: string, done: Done<string[]>): void
   /**
-   * Opens a file for reading and writing. `create` makes an empty one, whatever existed. `existing`
-   * gives ENOENT if there is none.
+   * Opens a file for reading and writing. `create` creates or truncates it. `existing` fails with
+   * ENOENT if it does not exist.
    */
   open(path: string, mode: 'create' | 'existing', done: Done<File>): void
-  /** Opens a file for `read` alone, past the system's cache if possible. Absent: there is no cache. */
+  /** Opens a file read-only, bypassing the page cache if possible. Absent if there is no cache. */
   openUncached?(path: string, done: Done<File>): void
   rename(from: string, to: string, done: Done<void>): void
   unlink(path: string, done: Done<void>): void
@@ -80,7 +78,6 @@ export function writeAll(file: File, at: number, bytes: Uint8Array, done: Done<v
   })
 }
 
-/** Reads the whole file. */
 export function readWhole(file: File, done: Done<Uint8Array>): void {
   file.size((error, size) => {
     if (error !== null || size === null) return done(error, null)

@@ -1,7 +1,7 @@
 /**
- * Finds the segments and the log that they belong to. A log of another node or format is rejected
- * here. A damaged header is not, as the file's name, its neighbours and the records' checksums
- * contain the same information.
+ * Validates the segment headers, and determines which log they belong to. A log of another node or
+ * format is rejected here. A corrupt header is tolerated, because the file name, the neighbouring
+ * segments and the record checksums contain the same information.
  */
 import { corrupt, WalError } from './refusal.js'
 import {
@@ -21,13 +21,13 @@ export interface SegmentFile {
 /** A segment's file and its header. */
 export interface Headed {
   readonly file: SegmentFile
-  /** Null if it is damaged, or is the header of another segment. */
+  /** Null if the header is corrupt, or belongs to another segment. */
   readonly header: SegmentHeader | null
   /** The length that the file was created with, as far as it is known. */
   readonly capacity: number
-  /** The error for a log with this file alone, or null. */
+  /** The problem with this file's header or length, or null. */
   readonly error: WalError | null
-  /** Whether none of its records can be trusted. */
+  /** True if none of the file's records can be trusted. */
   readonly isAlien: boolean
 }
 
@@ -38,9 +38,7 @@ export interface HeaderOptions {
   readonly segmentBytes?: number | null
 }
 
-/**
- * Throws WalError if the log belongs to another node, has another format, or has no intact header.
- */
+/** Throws WalError for another node's log, another format, or a log without an intact header. */
 export function readHeaders(
   files: readonly SegmentFile[],
   options: HeaderOptions,
@@ -81,7 +79,7 @@ function damagedHeader(file: SegmentFile): WalError {
   return corrupt(file.name, 0, 'the header of the segment is damaged')
 }
 
-/** Returns null if the header is damaged. */
+/** Returns null if the header is corrupt. */
 function headerOf(file: SegmentFile, identity: Identity | null): SegmentHeader | null {
   const read = readSegmentHeader(file.bytes)
   switch (read.type) {

@@ -1,42 +1,42 @@
 /**
- * Decides which records of a damaged log can be trusted, and what replaces the others. A disk that
- * lost a write shows the earlier content: an old record, complete and in its place, that does not
- * count any more. So (docs/internals/wal-format.md):
- * 1. A run next to a clash with a later one is not trusted, and neither is anything before it in
- *    its group.
- * 2. A run after a break is trusted if one of its records states that the begin of the run was on
- *    disk before. Records of a torn tail, the only ones that can reappear, never do. It is also
- *    trusted if it continues the damaged record.
+ * Decides which records of a corrupt log can be trusted. A disk that lost a write shows the earlier
+ * content: an intact but stale record. The log is split into runs of consecutive records, separated
+ * by breaks (survey.ts). The rules are (docs/internals/wal-format.md):
+ * 1. If a run's last record is not the predecessor of the next record (a clash), neither that run
+ *    nor any run since the previous break is trusted.
+ * 2. A run after a break is trusted if one of its records states that the run's start was already
+ *    durable. Records of a torn tail, the only ones that can reappear, never do. It is also trusted
+ *    if its checksum chain continues from the corrupt record.
  * 3. A segment without breaks is unchanged if its successor has its hash.
  *
- * Everything else is lost. The next trusted shape tells what it was.
+ * Everything else is lost. The next trusted shape (the log's metadata) identifies the lost entries.
  */
 
 import { chainSum } from './record.js'
 import type { WalError } from './refusal.js'
 import type { Break, Part, RecordRun, RecoveredRecord, Survey } from './survey.js'
 
-/** Replaces a damaged part of the log. */
+/** A placeholder for a corrupt part of the log. */
 export interface Lost {
   readonly kind: 'lost'
-  /** The first intact shape after that part: what the log looked like there. */
+  /** The first intact shape after the corrupt part. It describes the log at that point. */
   readonly shape: Uint8Array
 }
 
 export interface DamagedStretch {
   readonly file: string
   readonly offset: number
-  /** The error for the log if it could not be repaired. */
+  /** The error to report if the log cannot be repaired. */
   readonly error: WalError
   /**
-   * `lost`: a later shape tells what is missing. `harmless`: all records exist. `hopeless`: nothing
-   * tells what was there, and the log is rejected.
+   * `lost`: a later shape identifies the missing entries. `harmless`: no record is missing.
+   * `hopeless`: the missing content is unknown, and the log is rejected.
    */
   readonly outcome: 'lost' | 'harmless' | 'hopeless'
 }
 
 export interface Damage {
-  /** The error of the part for which the log is rejected, otherwise of the first one. */
+  /** The error that causes the log to be rejected, or otherwise the first error. */
   readonly error: WalError
   readonly stretches: readonly DamagedStretch[]
 }
@@ -46,10 +46,7 @@ export interface Healed {
   readonly damage: Damage | null
   /** `damage.error` if the log cannot be repaired. */
   readonly refusal: WalError | null
-  /**
-   * Where entries are lost: the first and last segment, as positions in the list of files, and the
-   * highest index.
-   */
+  /** Each loss has its first and last segment, as positions in the file list, and highest index. */
   readonly losses: readonly Loss[]
 }
 
@@ -123,10 +120,7 @@ function shapeAfter(
   return null
 }
 
-/**
- * A mark repeats the last shape, if it is known. An empty shape ends a batch whose own was torn
- * off.
- */
+/** True if the record has a shape, as a mark may. An empty shape only replaces a torn one. */
 export function isShape(record: RecoveredRecord): boolean {
   return (record.kind === 'shape' || record.kind === 'mark') && record.payload.length > 0
 }
@@ -157,7 +151,7 @@ function trustedRuns(survey: Survey, groups: readonly Group[]): Set<RecordRun> {
   for (const group of groups) {
     const { runs, before, after } = group
     const isSound = after?.type !== 'clash' && (before === null || isProvedDurable(group))
-    // The chain of checksums that leads to an unchanged segment proves everything before it.
+    // A checksum chain that leads to a hash-verified segment proves all records before it.
     const solid = runs.findLastIndex((run) => survey.segments[run.segment]?.isSolid)
     for (const [i, run] of runs.entries()) {
       if (!isSound && i > solid) break
@@ -170,7 +164,7 @@ function trustedRuns(survey: Survey, groups: readonly Group[]): Set<RecordRun> {
   return trusted
 }
 
-/** Batch numbers only grow. A run in which they repeat or decrease is from another time. */
+/** Batch numbers only grow. A run in which they repeat or decrease is stale. */
 function goesUp(run: RecordRun, lastBatch: number): boolean {
   const first = run.records[0]?.record
   if (first === undefined) return false
@@ -182,7 +176,7 @@ function goesUp(run: RecordRun, lastBatch: number): boolean {
 function isProvedDurable({ runs, before }: Group): boolean {
   const first = runs[0]?.records[0]
   if (first === undefined || before === null) return false
-  // The damaged record's header is intact, and this record was written after it.
+  // The corrupt record's header is intact, and this record's checksum chain continues from it.
   if (before.found !== null && chainSum(before.found) === first.header.previousSum) return true
   return runs.some(({ records }) =>
     records.some(

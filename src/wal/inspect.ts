@@ -16,7 +16,7 @@ import { survey } from './survey.js'
 const READS_MAX = 5
 
 export interface Inspection {
-  /** The intact and trusted records, also of a log that is rejected. */
+  /** The intact and trusted records, even if the log is rejected. */
   readonly recovered: Recovered
   /** The log's owner; null if there is no log. */
   readonly identity: Identity | null
@@ -54,9 +54,9 @@ export function inspectWal(
 }
 
 /**
- * Reads segments that existed at the same time:
+ * Reads a consistent set of segments, by retrying after this race:
  * 1. The segments are listed and read one by one.
- * 2. Meanwhile the running node ends the last one and begins another.
+ * 2. Meanwhile the running node seals the last one and starts another.
  * 3. The last one that was read then ends as if the next were lost, or the first one is deleted
  *    before it is read.
  */

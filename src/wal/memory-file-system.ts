@@ -1,7 +1,7 @@
 /**
- * A file system in memory that knows what is synced. `crash` has the effects that a power loss can
- * have: each write since the last sync is kept, lost or torn, in any order, and so is each change
- * of a directory. The owner decides on other faults.
+ * An in-memory file system that tracks what is synced. `crash` simulates a power loss: each
+ * unsynced write or directory change is kept, lost or torn, in any order. Options inject other
+ * faults.
  */
 import { chance, type RandomState } from '../base/random.js'
 import { type Done, type File, type FileError, type FileSystem, parentOf } from './file-system.js'
@@ -121,7 +121,7 @@ export class MemoryFileSystem implements FileSystem {
     })
   }
 
-  /** The process ends but the system continues: everything written remains. */
+  /** Simulates a process crash without a power loss: everything that was written remains. */
   kill(): void {
     this.#life++
   }
@@ -181,14 +181,14 @@ export class MemoryFileSystem implements FileSystem {
     for (const node of this.#names.values()) node.unreadable.clear()
   }
 
-  /** Returns a backup. Nothing may be written meanwhile. */
+  /** Returns a copy of the durable content. No write may be in flight. */
   snapshotImage(): DiskImage {
     const image = new Map<string, Uint8Array>()
     for (const [path, node] of this.#syncedNames) image.set(path, node.synced.slice())
     return image
   }
 
-  /** Restores a backup and drops all later changes. No process may be running on it. */
+  /** Restores an image and drops all later changes. No process may be using the disk. */
   restoreImage(image: DiskImage): void {
     this.#life++
     this.#names = new Map()
@@ -207,7 +207,7 @@ export class MemoryFileSystem implements FileSystem {
     this.restoreImage(new Map())
   }
 
-  /** Replaces a file's durable content, for decay or a test. */
+  /** Replaces a file's durable content, to simulate bit rot or to set up a test. */
   overwrite(path: string, bytes: Uint8Array): void {
     const node = mediumOf(bytes)
     this.#names.set(path, node)
@@ -219,7 +219,7 @@ export class MemoryFileSystem implements FileSystem {
     this.#syncedNames.delete(path)
   }
 
-  /** Renames a file or a folder durably. What was not synced in it stays so. False if there is none. */
+  /** Durably renames a file or directory, without syncing its content. False if it is missing. */
   move(from: string, to: string): boolean {
     const isMoved = (path: string): boolean => path === from || path.startsWith(`${from}/`)
     const moved = (path: string): string => (isMoved(path) ? to + path.slice(from.length) : path)

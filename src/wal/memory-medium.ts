@@ -1,6 +1,6 @@
 /**
- * The bytes of one file in memory: as read now, as they are durable, and the writes in between.
- * Which of those survive a power loss is random.
+ * One simulated file: its current content, its durable content, and the unsynced writes. A power
+ * loss keeps a random part of those writes.
  */
 import { chance, nextInt, type RandomState } from '../base/random.js'
 
@@ -19,7 +19,7 @@ export interface Medium {
   readonly unreadable: Set<number>
 }
 
-/** Torn writes end at a sector or within one. */
+/** A torn write ends at a sector boundary or inside a sector. */
 export const SECTOR_BYTES = 512
 
 export function mediumOf(bytes: Uint8Array): Medium {
@@ -39,8 +39,8 @@ export function sync(medium: Medium, count: number): void {
 }
 
 /**
- * Treats writes as durable that are not, as after a failed sync. They can still be read, like data
- * in the system's cache, but no later sync makes them durable.
+ * Marks writes as synced without making them durable, as a failed fsync does. They can still be
+ * read, like data in the page cache, but no later sync writes them.
  */
 export function forget(medium: Medium, count: number): void {
   medium.unsynced.splice(0, count)
@@ -64,8 +64,8 @@ export function alter(medium: Medium, at: number, change: (bytes: Uint8Array) =>
 }
 
 /**
- * Applies a power loss to the unsynced writes: either all up to some byte are kept or, as a cache
- * writes its pages in any order, each sector has the state after some of them.
+ * Applies a power loss. Either a prefix of the unsynced bytes survives or, since a cache writes its
+ * pages in any order, each sector independently keeps a prefix of its writes.
  */
 export function settle(medium: Medium, random: RandomState): void {
   const before = medium.synced
@@ -104,7 +104,7 @@ function sectorBySector(
   random: RandomState,
 ): Uint8Array {
   let content: Uint8Array = before.slice()
-  /** The number of writes to each sector, in their order. */
+  /** For each sector, how many of the first writes have reached it. */
   const seen = new Map<number, number>()
   for (const [i, write] of writes.entries()) {
     let from = 0

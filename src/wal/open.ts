@@ -1,4 +1,4 @@
-/** Opens a log: reads all of it, removes a torn tail and syncs the rest; or begins a new log. */
+/** Opens a log: reads and verifies it, truncates a torn tail and syncs. Or creates a new log. */
 import { present } from '../base/assert.js'
 import { concat, EMPTY } from '../base/bytes.js'
 import type { Hasher } from '../base/sha256.js'
@@ -35,8 +35,8 @@ export interface Opened {
   readonly records: readonly (RecoveredRecord | Lost)[]
   readonly cut: Cut | null
   /**
-   * The damage, if any. A Lost record replaces each damaged part that had content. It is reported
-   * again at the next start.
+   * The corruption found, if any. A Lost record replaces each corrupt part that had content. The
+   * same corruption is reported again at the next startup.
    */
   readonly damage: Damage | null
 }
@@ -137,7 +137,7 @@ function beginLog(fs: FileSystem, dir: string, options: WalOptions, done: OpenDo
 interface OpenedLog {
   readonly files: readonly SegmentFile[]
   readonly recovered: Recovered
-  /** Has the used part of the last segment. */
+  /** Has hashed the used part of the last segment. */
   readonly hasher: Hasher
   readonly written: readonly WrittenSegment[]
 }
@@ -155,7 +155,7 @@ function* verify(
     yield* hashInSteps(hasher, present(files.at(-1)).bytes.subarray(0, end))
     const written: WrittenSegment[] = []
     for (const { name, number, capacity, end } of recovered.segments) {
-      // Damage that this start has found is not reported again.
+      // Checksum the bytes as read, so that known corruption is not reported again at run time.
       const bytes = files.find((file) => file.number === number)?.bytes ?? EMPTY
       const segment = new WrittenSegment(`${dir}/${name}`, number, Math.min(capacity, bytes.length))
       for (let at = 0; at < end; at += STEP_BYTES) {
@@ -172,8 +172,8 @@ function* verify(
 }
 
 /**
- * Removes the tail, syncs, and continues in the last segment. What was read from the system's cache
- * may not be on disk yet.
+ * Removes a torn tail and resumes the last segment. It syncs first, because the data that was read
+ * from the page cache may not be on disk yet.
  */
 function goOn(
   fs: FileSystem,
@@ -223,8 +223,8 @@ function goOn(
 }
 
 /**
- * Zeroes the first bytes of a torn tail and syncs them before the rest. Power lost in between must
- * leave something that still looks like an unfinished write:
+ * Zeroes the first bytes of a torn tail and syncs them before the rest. After a power loss, the
+ * tail must still look torn. Otherwise:
  * 1. A record was torn before its end. Its payload looks like the ends of many records.
  * 2. It is zeroed, and power is lost when only some sectors are written, including that of its
  *    header.
@@ -249,13 +249,13 @@ function cutTail(file: File, cut: Cut | null, done: Done<void>): void {
 }
 
 /**
- * Writes the unproved end of the log again before syncing it:
- * 1. A sync fails. The system nevertheless treats the pages as written.
- * 2. The process ends and is started again.
+ * Rewrites the end of the log, from the last batch that a record proves to be durable and including
+ * marks, and then syncs it. A sync alone is not enough:
+ * 1. A sync fails. The kernel nevertheless marks the pages as clean.
+ * 2. The process exits and restarts.
  * 3. It reads the pages from the cache. Its sync succeeds without writing anything, and it
  *    acknowledges entries.
- * 4. Power is lost. Everything after the last batch that a record proves to be on disk is written,
- *    including marks. A record appended after a missing one would look like damage.
+ * 4. Power is lost. The entries are gone, and records appended after them look like corruption.
  */
 function writeAgain(
   file: File,
@@ -276,12 +276,12 @@ function writeAgain(
 }
 
 /**
- * Returns an empty shape for a last batch without one, and its checksum chain; no bytes if there is
- * nothing to add:
+ * Returns an empty shape record and its checksum chain if the last batch has no shape, and
+ * otherwise no bytes. This prevents:
  * 1. A batch is complete. Its shape is torn and removed.
  * 2. The next batch is torn as well, but its shape is not.
  * 3. That shape states that the first batch is on disk.
- * 4. The torn batch is where the first one's shape should be, which would look like damage.
+ * 4. The torn batch is where the first one's shape should be, which would look like corruption.
  */
 function closingShape(recovered: Recovered, salt: number): { bytes: Uint8Array; chain: number } {
   const { lastKind, lastBatch, highestIndex, chain } = recovered

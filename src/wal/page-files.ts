@@ -1,7 +1,7 @@
 /**
- * The files with the pages of checkpoints (docs/internals/wal-format.md). They have the format of a snapshot
- * and are in the same folder. A checkpoint is a snapshot whose content begins with the list of the
- * files that it needs. A file is deleted when no snapshot lists it and nobody holds it.
+ * Manages the page files of checkpoints (docs/internals/wal-format.md). They share the format and
+ * the directory of snapshots. A checkpoint is a snapshot whose content begins with a list of the
+ * page files that it needs. A page file is deleted when no snapshot lists it and nothing holds it.
  */
 import { EMPTY, toHex } from '../base/bytes.js'
 import { Reader, Writer } from '../base/varint.js'
@@ -10,11 +10,11 @@ import { PIECE_BYTES, type SnapshotFile, snapshotIndex } from './snapshot-file.j
 import { corruptSnapshot, SNAPSHOT_CORRUPT, SnapshotReader } from './snapshot-reader.js'
 
 const NAME = /^pages-([0-9a-f]{14})-[0-9a-f]{16}\.pages/
-/** No snapshot of a machine begins with this byte. */
+/** Marks the start of a page list. No state machine's snapshot begins with this byte. */
 const LIST = 0x50
 const DIGEST_BYTES = 32
 
-/** What is added to the name of a file with wrong bytes, and of one that the disk cannot read. */
+/** The suffixes that are appended to the name of a corrupt or an unreadable file. */
 export const SET_ASIDE = ['damaged', 'unreadable'] as const
 export type SetAside = (typeof SET_ASIDE)[number]
 
@@ -35,8 +35,8 @@ export function encodePageList(files: readonly SnapshotFile[]): Uint8Array {
 }
 
 /**
- * Reads the list from the beginning of a snapshot's content, and returns it with its length. A
- * whole snapshot has no files. Null if the bytes end within the list.
+ * Decodes the page list at the start of a snapshot's content, and returns it with its length. A
+ * self-contained snapshot has an empty list. Returns null if the list is truncated.
  */
 export function decodePageList(
   content: Uint8Array = EMPTY,
@@ -51,7 +51,7 @@ export function decodePageList(
   return reader.ok ? { files, length: reader.at } : null
 }
 
-/** Reads the list of an open snapshot. It is within the first piece. */
+/** Reads the page list of an open snapshot. It always fits into the first 64 KiB. */
 export function readPageList(reader: SnapshotReader, done: Done<SnapshotFile[]>): void {
   reader.readAt(0, PIECE_BYTES, (error, piece) =>
     done(error, piece === null ? null : (decodePageList(piece)?.files ?? [])),
@@ -61,7 +61,7 @@ export function readPageList(reader: SnapshotReader, done: Done<SnapshotFile[]>)
 export class PageFiles {
   readonly #fs: FileSystem
   readonly #dir: string
-  /** Each has the indices of files that are being written, sent or received. */
+  /** Each hold lists the indices of files that are being written, sent or received. */
   readonly #holds = new Set<readonly number[]>()
   /** For each sweep, the indices that were held at any time since it began. */
   readonly #sweeps = new Set<Set<number>>()
@@ -78,7 +78,7 @@ export class PageFiles {
     return `${this.#dir}/${pageFileName(file)}`
   }
 
-  /** Gives the error SNAPSHOT_CORRUPT if it is missing, cut off, or another file. */
+  /** Fails with SNAPSHOT_CORRUPT if the file is missing, truncated, or has another digest. */
   open(file: SnapshotFile, done: Done<SnapshotReader>): void {
     const opened: Done<SnapshotReader> = (error, reader) => {
       if (reader === null) return done(error, null)
@@ -131,13 +131,13 @@ export class PageFiles {
     })
   }
 
-  /** Renames a file, so that the next start does not use the snapshots that list it. */
+  /** Quarantines a file, so that the next startup does not use the snapshots that list it. */
   setAside(file: SnapshotFile, why: SetAside, done: Done<void>): void {
     const path = this.pathOf(file)
     this.#rename(path, `${path}.${why}`, done)
   }
 
-  /** Gives an unreadable file its name again. */
+  /** Restores the original name of a file that was quarantined as unreadable. */
   takeBack(file: SnapshotFile, done: Done<void>): void {
     const path = this.pathOf(file)
     this.#rename(`${path}.unreadable`, path, done)
@@ -149,14 +149,14 @@ export class PageFiles {
     )
   }
 
-  /** Keeps the files with these indices until the result is called. */
+  /** Protects the files with these indices from deletion until the returned function is called. */
   hold(indices: readonly number[]): () => void {
     this.#holds.add(indices)
     for (const spared of this.#sweeps) for (const index of indices) spared.add(index)
     return () => void this.#holds.delete(indices)
   }
 
-  /** Calls back, perhaps at once, when no deletion could still hit a new file of the same name. */
+  /** Calls back, possibly synchronously, once no pending deletion could remove a new file. */
   afterDeletions(task: () => void): void {
     if (this.#unlinks === 0) task()
     else this.#afterUnlinks.push(task)
@@ -168,7 +168,7 @@ export class PageFiles {
     this.#sweeps.add(spared)
     const end = (error: FileError | null): void => {
       this.#sweeps.delete(spared)
-      // What a damaged snapshot lists is unknown, so everything stays until it is removed.
+      // A corrupt snapshot's list is unknown, so keep all files until that snapshot is removed.
       done(error?.code === SNAPSHOT_CORRUPT ? null : error, null)
     }
     this.#fs.list(this.#dir, (unlisted, names) => {

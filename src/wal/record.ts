@@ -8,12 +8,12 @@ import { crc32c } from '../base/crc32c.js'
 
 const RECORD_VERSION = 1
 export const RECORD_HEADER_BYTES = 48
-/** Ends every record and is never zero, so that a record with its end was written completely. */
+/** The size of the trailer, which is never zero and thus shows that a record's end was written. */
 export const TRAILER_BYTES = 8
 export const RECORD_BYTES_MAX = 64 * 1024 * 1024
 /** Maximum length of a shape. Every segment reserves space for one at its end. */
 export const SHAPE_BYTES_MAX: number = 32 * 1024
-/** Every record begins at a multiple of it. */
+/** Every record begins at a multiple of this many bytes. */
 export const RECORD_ALIGN = 8
 const SUM_AT = RECORD_HEADER_BYTES - 4
 
@@ -23,9 +23,9 @@ const TRAILER_MAGIC = 0x444e_4552 // "REND"
 const FLAG_ALL_BEFORE_DURABLE = 1
 
 /**
- * `state` begins a segment. `batch` has a batch, and `shape` after it the shape of the log. `mark`
- * states that everything before it is on disk, and repeats the last shape. `seal` ends a segment
- * when the next one exists, so that a sealed segment without a successor shows that it is lost.
+ * `state` begins a segment. `batch` holds a batch, and the `shape` after it holds the log's
+ * metadata. `mark` states that everything before it is durable, and repeats the last shape. `seal`
+ * ends a segment once its successor exists, so that the loss of the successor can be detected.
  */
 export type RecordKind = 'state' | 'batch' | 'mark' | 'seal' | 'shape'
 const KINDS: readonly RecordKind[] = ['state', 'batch', 'mark', 'seal', 'shape']
@@ -37,7 +37,7 @@ export interface RecordHeader {
   /** The last batch known to be on disk before this was written. */
   readonly durableBatch: number
   readonly allBeforeDurable: boolean
-  /** For a batch its highest log index, or 0. For others the highest of all batches before it. */
+  /** For a batch, its highest log index or 0. For other kinds, the highest index so far. */
   readonly lastIndex: number
   /** Checksum chain of the record before, so that a missing record is noticed. */
   readonly previousSum: number
@@ -76,9 +76,7 @@ export interface NewRecord {
   readonly payload: Uint8Array
 }
 
-/**
- * Writes a record into `out` at `at`, which must have enough space, and returns its checksum chain.
- */
+/** Writes a record into `out`, which must have space at `at`. Returns its checksum chain. */
 export function writeRecord(
   out: Uint8Array,
   at: number,
@@ -112,7 +110,7 @@ export function writeRecord(
 export function readRecordHeader(segment: Uint8Array, place: RecordPosition): RecordHeader | null {
   const { offset } = place
   if (offset + RECORD_HEADER_BYTES > segment.length) return null
-  // Most positions that are tried after damage begin no record.
+  // Fast path for scanning after corruption, where most positions do not begin a record.
   if (segment[offset] !== (RECORD_MAGIC & 0xff)) return null
   const view = new DataView(segment.buffer, segment.byteOffset + offset)
   if (view.getUint32(0, true) !== RECORD_MAGIC) return null
@@ -153,10 +151,7 @@ export function endsRecord(segment: Uint8Array, end: number): boolean {
   return view.getUint32(0, true) === TRAILER_MAGIC
 }
 
-/**
- * Computes the header's checksum. The position is its seed, so the same bytes have another checksum
- * elsewhere.
- */
+/** Seeds the header's checksum with its position, so that a misplaced record is invalid. */
 function headerSum(out: Uint8Array, at: number, place: RecordPosition): number {
   const { salt, segment, offset } = place
   const seed = ((salt ^ Math.imul(segment, 0x9e37_79b1)) + Math.imul(offset, 0x85eb_ca6b)) >>> 0

@@ -1,6 +1,6 @@
 /**
- * Reads the segments of a log: the intact records in order, and a Lost record for each damaged part
- * whose content the next shape tells. Throws WalError if nothing tells it. Nothing is ever guessed.
+ * Recovers a log's records in order. Each corrupt part becomes a Lost record if a later shape
+ * identifies its entries. Otherwise recovery throws WalError; it never guesses.
  */
 import { EMPTY } from '../base/bytes.js'
 import type { Hasher } from '../base/sha256.js'
@@ -39,7 +39,7 @@ export interface Recovered {
   readonly lastKind: RecordKind | null
   /** Checksum chain of the last record, or 0. */
   readonly chain: number
-  /** The shape after the last batch; empty if it was torn off. */
+  /** The shape after the last batch, or empty if that record was torn. */
   readonly shape: Uint8Array
 }
 

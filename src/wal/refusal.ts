@@ -15,24 +15,21 @@ export interface Refusal {
   readonly offset: number
   readonly problem: string
   readonly advice: string
-  /**
-   * Log indices that may be damaged: above `after`, up to `through` (null if unknown). Null if none
-   * are known.
-   */
+  /** The affected log indices: above `after`, up to `through` (null if unknown). Null if none. */
   readonly entries: { readonly after: number; readonly through: number | null } | null
 }
 
-/** The remaining option if no backup exists. */
+/** The advice for an operator who has no backup. */
 export const GO_ON_WITHOUT = 'or continue without this node (docs/recovery.md, "A lost disk")'
 
-/** The problem of a log without an entry that the commit mark names. */
+/** Describes a log that lacks an entry that the commit mark says it had. */
 export function endLostBefore(index: number): string {
   return `the log has lost its end: entry ${index} was committed and on this disk`
 }
 
 export const REPLACE_MEMBER = 'Replace this member with `quorate member replace` (docs/recovery.md)'
 
-/** For a node that may have no other members. */
+/** The advice for a node that may be the cluster's only member. */
 export const REPLACE_OR_RESTORE = `${REPLACE_MEMBER}, or restore a backup (docs/backups.md) if it is the only one`
 
 export class WalError extends Error {

@@ -1,5 +1,5 @@
 /**
- * Decides which segments can be deleted. The oldest comes first, and each deletion is synced before
+ * Deletes obsolete segments. The oldest goes first, and each deletion is synced before
  * the next. Two of them in one sync could reach the disk in either order, and a power loss in
  * between would leave a gap.
  */
@@ -7,7 +7,7 @@ import { present } from '../base/assert.js'
 import type { FileError, FileSystem } from './file-system.js'
 import { segmentName } from './segments.js'
 
-/** A segment that exists, or that will when its turn comes. */
+/** A segment that exists, or whose creation is queued. */
 export interface Segment {
   readonly number: number
   /** Highest log index of its entries, lost ones included, or 0. */
@@ -29,11 +29,11 @@ export class Retention {
   #segments: Segment[]
   #through = 0
   /**
-   * The newest segment whose State record is on disk. It and all later ones are kept, as a header
-   * alone does not have the vote of the segments before.
+   * The newest segment whose State record is durable. It and all later ones are kept, because only
+   * a State record carries over the vote from the deleted segments.
    */
   #stateDurableIn: number
-  /** The segments before this one are replaced by its first batch. 0: there is no such segment. */
+  /** The segment whose first batch replaces all earlier segments, or 0 if there is none. */
   #replacing = 0
   #removing = false
   #stopped = false
@@ -66,7 +66,7 @@ export class Retention {
     this.#segments.push({ number, lastIndex: 0, hasState: false })
   }
 
-  /** Its State record is queued. */
+  /** Records that the newest segment's State record has been queued. */
   opens(): void {
     present(this.#segments.at(-1)).hasState = true
   }
@@ -83,10 +83,10 @@ export class Retention {
 
   stateDurable(segment: number): void {
     if (segment === this.#stateDurableIn) return
-    // Without an intact State record it does not have the vote of the segments before.
+    // Without an intact State record, the segment lacks the vote from the earlier segments.
     if (!this.#segments.some(({ number, hasState }) => number === segment && hasState)) return
     this.#stateDurableIn = segment
-    // That batch is written and synced together with the State record.
+    // The replacing batch is written and synced together with the State record.
     if (segment >= this.#replacing)
       for (const one of this.#segments) if (one.number < this.#replacing) one.lastIndex = 0
     this.#removeNext()
@@ -101,7 +101,7 @@ export class Retention {
     this.#removeNext()
   }
 
-  /** Uses no further file. Calls `idle` when the last call has ended. */
+  /** Starts no further deletions, and calls `idle` once the current one has finished. */
   stop(idle: () => void): void {
     this.#stopped = true
     if (this.#removing) this.#onIdle = idle
@@ -111,7 +111,7 @@ export class Retention {
   #removeNext(): void {
     const oldest = this.#segments[0]
     if (this.#removing || this.#stopped || oldest === undefined) return
-    // The next segment that can be the oldest. All before it are deleted, or none.
+    // Find the next segment with a State record. Either all before it are deletable, or none.
     const next = this.#segments.findIndex(({ hasState }, i) => i > 0 && hasState)
     const last = this.#segments[next]
     if (last === undefined || last.number > this.#stateDurableIn) return

@@ -1,7 +1,7 @@
 /**
- * The first 512 bytes of a segment: its log, its position among the others, and its original
- * length. They suffice to reject a segment that belongs to another log or place, is old, or was
- * truncated (docs/internals/wal-format.md).
+ * The first 512 bytes of a segment: its log's identity, its number and its original length. They
+ * suffice to reject a foreign, misplaced, stale or truncated segment
+ * (docs/internals/wal-format.md).
  */
 
 import { assert } from '../base/assert.js'
@@ -15,10 +15,7 @@ const SEGMENT_MAGIC = 0x4c57_5251 // "QRWL"
 const HASH_AT = 24
 const CAPACITY_AT = 56
 const TEXTS_AT = 64
-/**
- * Maximum length of one text, which has one byte for its length. All three must fit before the
- * checksum.
- */
+/** The maximum length of an identity string, whose length prefix is one byte. */
 const TEXT_BYTES_MAX = 255
 const SUM_AT = SEGMENT_HEADER_BYTES - 4
 
@@ -26,7 +23,7 @@ const SUM_AT = SEGMENT_HEADER_BYTES - 4
 export interface Identity {
   readonly clusterId: string
   readonly nodeId: string
-  /** The data directory's. */
+  /** The unique id of the data directory. */
   readonly uid: string
 }
 
@@ -34,14 +31,11 @@ export interface SegmentHeader {
   readonly version: number
   readonly number: number
   readonly identity: Identity
-  /** SHA-256 over the segment before, up to `previousEnd`; zeros for the very first. */
+  /** SHA-256 of the previous segment, up to `previousEnd`. Zeros for the first segment. */
   readonly previousHash: Uint8Array
-  /** Length of the used part of the segment before. */
+  /** The length of the previous segment's used part. */
   readonly previousEnd: number
-  /**
-   * Length of the file with its zeros. It was on disk before the segment had a name, so a shorter
-   * file has lost something.
-   */
+  /** The preallocated length, synced before the file got its name. A shorter file is truncated. */
   readonly capacity: number
 }
 
@@ -81,10 +75,7 @@ export type ReadSegmentHeader =
   | { readonly type: 'newer' | 'older'; readonly version: number }
   | { readonly type: 'bad' }
 
-/**
- * Later formats keep the positions of magic number, version and checksum, so that they can be
- * distinguished from damage.
- */
+/** Later formats keep the magic, version and checksum in place, so they do not look corrupt. */
 export function readSegmentHeader(segment: Uint8Array): ReadSegmentHeader {
   if (segment.length < SEGMENT_HEADER_BYTES) return { type: 'bad' }
   const view = new DataView(segment.buffer, segment.byteOffset)

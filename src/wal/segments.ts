@@ -1,9 +1,9 @@
-/** The files of a log: their names and creation. Other files in the directory are ignored. */
+/** Names and creates the log's segment files. Other files in the directory are ignored. */
 import { type Done, type File, type FileError, type FileSystem, writeAll } from './file-system.js'
 import { SEGMENT_HEADER_BYTES, type SegmentHeader, writeSegmentHeader } from './segment-header.js'
 
 const NAME = /^wal-([0-9a-f]{14})\.seg$/
-/** The prepared next file. It is unused until it has a header and a segment's name. */
+/** The preallocated next file. It is unused until it gets a header and a segment's name. */
 export const SPARE_NAME = 'wal-spare.tmp'
 const PIECE_BYTES = 1024 * 1024
 
@@ -17,29 +17,20 @@ export function segmentNumber(name: string): number | null {
   return match?.[1] === undefined ? null : Number.parseInt(match[1], 16)
 }
 
-/**
- * Returns the length of a segment with space for so many bytes of records, including a mark and a
- * seal. It may be longer than others.
- */
+/** Returns the file length for this many bytes of records, which may exceed `segmentBytes`. */
 export function capacityFor(segmentBytes: number, recordsBytes: number): number {
   return Math.max(segmentBytes, SEGMENT_HEADER_BYTES + recordsBytes)
 }
 
 export interface SpareOptions {
   readonly size: number
-  /** The file is synced after so many bytes. Default: only at its end. */
+  /** The file is synced each time this many bytes are written. Default: only at the end. */
   readonly unsyncedBytesMax?: number
-  /**
-   * Called before each piece. If it returns false the file is closed, and the result is null
-   * without an error.
-   */
+  /** Called before each write. If it returns false, the file is closed and the result is null. */
   readonly wanted: () => boolean
 }
 
-/**
- * Creates a durable file of zeros. Later syncs then only write data, and the unused part reads as
- * zeros.
- */
+/** Preallocates a durable file of zeros, so that later syncs write no metadata. */
 export function createSpare(
   fs: FileSystem,
   dir: string,
@@ -69,13 +60,13 @@ export function createSpare(
 export interface Adoption {
   readonly fs: FileSystem
   readonly dir: string
-  /** Returns the callback of a call, which decides whether to continue. */
+  /** Wraps the next step in a completion callback that handles errors. */
   readonly then: (next: () => void) => Done<unknown>
 }
 
 /**
- * Turns the prepared file into a segment: header, sync, name, directory. Records may be appended
- * only afterwards.
+ * Turns the spare file into a segment: writes and syncs the header, renames the file, and syncs the
+ * directory. Records may be appended only afterwards.
  */
 export function adoptSpare(
   adoption: Adoption,

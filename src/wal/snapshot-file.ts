@@ -1,7 +1,6 @@
 /**
- * The format of a snapshot's file (docs/internals/wal-format.md): a header, the content, and a table with the
- * checksum of each piece of 64 KiB. So any part can be verified alone, and a damaged snapshot is
- * never sent.
+ * The snapshot file format (docs/internals/wal-format.md): a header, the content, and a table with
+ * a checksum per 64 KiB piece. Each piece can be verified alone, so corrupt data is never sent.
  */
 import { concat, EMPTY, getNumber, setNumber, toHex } from '../base/bytes.js'
 import { crc32c } from '../base/crc32c.js'
@@ -41,10 +40,7 @@ export function pieceCount(bytes: number): number {
   return Math.ceil(bytes / PIECE_BYTES)
 }
 
-/**
- * Returns the checksum of a piece. It includes the piece's number, so that no piece can replace
- * another.
- */
+/** A piece's checksum includes its number, so that a misplaced piece is detected. */
 export function pieceSum(bytes: Uint8Array, number: number): number {
   return crc32c(bytes, number)
 }
@@ -105,7 +101,7 @@ export function writeSnapshotHeader(
   return out
 }
 
-/** Returns the header, or a text that says what is wrong. */
+/** Returns the header, or a description of the problem. */
 export function readSnapshotHeader(bytes: Uint8Array, index: number): SnapshotHeader | string {
   if (bytes.length < SNAPSHOT_HEADER_BYTES) return 'its header is incomplete'
   const view = new DataView(bytes.buffer, bytes.byteOffset)
@@ -125,7 +121,7 @@ export function readSnapshotHeader(bytes: Uint8Array, index: number): SnapshotHe
   return header
 }
 
-/** Returns the checksums, or a text that says what is wrong. */
+/** Returns the checksums, or a description of the problem. */
 export function readTable(bytes: Uint8Array, header: SnapshotHeader): Uint32Array | string {
   const count = pieceCount(header.bytes)
   if (bytes.length !== count * 4) return 'it ends within the table of its checksums'

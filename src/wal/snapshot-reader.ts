@@ -23,7 +23,7 @@ export function corruptSnapshot(path: string, offset: number, problem: string): 
   return { code: SNAPSHOT_CORRUPT, operation: 'read', path, message }
 }
 
-/** A call that fails twice with EIO has met a bad sector, whose bytes are as lost as wrong ones. */
+/** A second EIO indicates a bad sector. Its data is lost, so treat it as corruption. */
 function asDamage(error: FileError, offset: number): FileError {
   if (error.code !== 'EIO') return error
   return corruptSnapshot(error.path, offset, 'the disk cannot read it (EIO)')
@@ -57,7 +57,7 @@ export class SnapshotReader {
   readonly snapshot: SnapshotFile
   readonly #file: Readable
   readonly #sums: Uint32Array
-  /** The last piece, for consecutive reads. */
+  /** Caches the last piece, for sequential reads. */
   #piece: { readonly number: number; readonly bytes: Uint8Array } | null = null
   #reads = 0
   #closed: (() => void) | null = null
@@ -68,9 +68,7 @@ export class SnapshotReader {
     this.#sums = sums
   }
 
-  /**
-   * Gives the error SNAPSHOT_CORRUPT if there is no such file, or its header or table is invalid.
-   */
+  /** Fails with SNAPSHOT_CORRUPT if the file is missing, or its header or table is invalid. */
   static open(fs: FileSystem, dir: string, index: number, done: Done<SnapshotReader>): void {
     SnapshotReader.openAt(fs, `${dir}/${snapshotName(index)}`, index, done)
   }
@@ -147,10 +145,7 @@ export class SnapshotReader {
     }
   }
 
-  /**
-   * Closes the file after the current read. The system may give a closed file's number to another
-   * one.
-   */
+  /** Closes the file after pending reads, since the OS may reuse a closed file's descriptor. */
   close(done: () => void = () => {}): void {
     this.#closed = done
     if (this.#reads === 0) this.#file.close(done)
@@ -176,7 +171,7 @@ export class SnapshotReader {
   #read(number: number, done: Done<Uint8Array>): void {
     const kept = this.#piece
     if (kept?.number === number) {
-      // Completed later even if nothing has to be read.
+      // Read zero bytes, so that the callback is asynchronous even for a cached piece.
       this.#file.read(0, 0, (error) => done(error, error === null ? kept.bytes : null))
       return
     }

@@ -34,20 +34,17 @@ export interface SnapshotStoreOptions {
   readonly newHasher: () => Hasher
   /** Runs a task between two pieces, so that writing a large snapshot does not block the node. */
   readonly soon: (task: () => void) => void
-  /**
-   * Whether so many more bytes of this node's own snapshot may be written, or the log needs the
-   * space.
-   */
+  /** Asks whether a local snapshot may write this many more bytes, or the log needs the space. */
   readonly mayTake?: ((bytes: number, answer: (may: boolean) => void) => void) | undefined
-  /** Pages of up to so many bytes are verified with their snapshot, and more when they are read. */
+  /** Page files up to this total size are verified with their snapshot, larger ones on access. */
   readonly verifiedBytesMax?: number | undefined
 }
 
 const VERIFIED_BYTES_MAX = 32 * 1024 * 1024
 
 /**
- * The digest of a file of pages is that of its table of checksums. Pages are verified by checksums
- * alone, and SHA-256 would double the cost of writing them.
+ * A page file's digest covers only its checksum table. Pages are verified by checksums alone, and
+ * hashing them with SHA-256 would double the cost of writing them.
  */
 type Kind = 'snapshot' | 'pages'
 
@@ -80,17 +77,12 @@ export class SnapshotStore {
     })
   }
 
-  /**
-   * How much of this node's own snapshot is complete, in bytes. Those that are written and have not
-   * been read back count half.
-   */
+  /** The progress of the local snapshot, in bytes. Writing and reading back each count half. */
   get bytesWritten(): number {
     return this.#own === null ? 0 : (this.#own.bytes + this.#own.bytesRead) / 2
   }
 
-  /**
-   * Pulls the chunks one by one. The snapshot is durable and was read back when this calls back.
-   */
+  /** Writes the chunks one by one. Calls back once the snapshot is durable and was read back. */
   write(
     index: number,
     chunks: Iterable<Uint8Array>,
@@ -129,11 +121,9 @@ export class SnapshotStore {
     this.receive(index, opened, kind)
   }
 
-  /**
-   * Begins a snapshot that arrives in pieces, in order. It has no name until `finish` calls back.
-   */
+  /** Starts receiving a snapshot in order. It is a temporary file until `finish` calls back. */
   receive(index: number, done: Done<Receiving>, kind: Kind = 'snapshot'): void {
-    // With a name of its own, as an abandoned one may still be being deleted.
+    // Use a unique name, since an abandoned transfer's file may still be awaiting deletion.
     const path = `${this.#dir}/${snapshotName(index)}.${++this.#received}.tmp`
     this.#fs.open(path, 'create', (error, file) => {
       if (error !== null || file === null) return done(error, null)
@@ -142,7 +132,7 @@ export class SnapshotStore {
     })
   }
 
-  /** Returns all of the content in pieces, after verifying that it is the described one, with its pages. */
+  /** Returns the content in pieces, after verifying its digest and its page files. */
   read(snapshot: SnapshotFile, done: Done<Uint8Array[]>): void {
     SnapshotReader.open(this.#fs, this.#dir, snapshot.index, (error, reader) => {
       if (error !== null || reader === null) return done(error, null)
@@ -170,9 +160,7 @@ export class SnapshotStore {
     })
   }
 
-  /**
-   * Opens a snapshot for sending. Each part is verified before it is returned. Close it at the end.
-   */
+  /** Opens a snapshot for sending. Each read is verified. The caller must close the reader. */
   openToSend(index: number, done: Done<SnapshotReader>): void {
     SnapshotReader.open(this.#fs, this.#dir, index, done)
   }
@@ -182,7 +170,7 @@ export class SnapshotStore {
     this.#removeIf((name) => (snapshotIndex(name) ?? index) < index, done)
   }
 
-  /** Deletes unfinished snapshots. To be called at a start, before any is written. */
+  /** Deletes unfinished snapshots. Call it at startup, before any snapshot is written. */
   removeUnfinished(done: Done<void>): void {
     this.#removeIf(isUnfinished, done)
   }
@@ -203,7 +191,7 @@ export class SnapshotStore {
     this.pages.check(files, bytes <= verifiedBytesMax, (error) => {
       const failed = files.find((file) => this.pages.pathOf(file) === error?.path)
       if (failed === undefined) return done(error, null)
-      // It may have been set aside while the whole disk failed, and be the only copy.
+      // The file may have been quarantined during a transient disk failure, and be the only copy.
       const aside = { ...failed, name: `${pageFileName(failed)}.unreadable` }
       new SnapshotVerifier(this.#fs, this.#dir).verify(aside, (unread) => {
         if (unread !== null) return done(error, null)
@@ -242,7 +230,7 @@ export class Receiving {
   readonly #sums = new PieceSums()
   #bytes = 0
   #bytesSynced = 0
-  /** How much was read back. */
+  /** The number of bytes that have been read back for verification. */
   bytesRead = 0
   #writing = false
   #aborted = false
@@ -280,7 +268,7 @@ export class Receiving {
 
   /**
    * Writes table and header, syncs, reads everything back, and renames the file. With `expected`,
-   * another content is rejected (code DIGEST) and deleted.
+   * different content is rejected (code DIGEST) and deleted.
    */
   finish(expected: SnapshotFile | null, done: Done<SnapshotFile>): void {
     const { fs, dir, path, index, kind } = this.#target
@@ -296,7 +284,7 @@ export class Receiving {
       fs.unlink(path, () => done({ code: 'DIGEST', operation: 'receive', path, message }, null))
       return
     }
-    // Deleted after an error, which may be a lack of space.
+    // Delete the file after an error, since the cause may be a full disk.
     const remove = (error: FileError): void => fs.unlink(path, () => done(error, null))
     const fail = (error: FileError): void => this.#file.close(() => remove(error))
     const then = (next: () => void): Done<unknown> => {
@@ -323,13 +311,13 @@ export class Receiving {
     if (!this.#writing) this.#remove()
   }
 
-  /** Not during a write, since the system may give a closed file's number to another one. */
+  /** Must not run during a write, since the OS may reuse a closed file's descriptor. */
   #remove(): void {
     this.#file.close(() => {})
     this.#target.fs.unlink(this.#target.path, () => {})
   }
 
-  /** Reads the file again. The previous snapshot may be deleted once this one has its name. */
+  /** Verifies the written file, because the previous snapshot may be deleted after the rename. */
   #readBack(table: Uint8Array, done: Done<void>): void {
     const sums = new PieceSums()
     const spare = new Uint8Array(Math.min(READ_BACK_BYTES, this.#bytes))
@@ -353,7 +341,7 @@ export class Receiving {
   }
 }
 
-/** No record refers to the file yet, so this is an error of the disk and not damaged data. */
+/** No log record refers to the file yet, so this is a disk error, not a loss of data. */
 function unlikeWritten(path: string): FileError {
   const message = 'it does not read as written; check the disk'
   return { code: SNAPSHOT_CORRUPT, operation: 'write', path, message }

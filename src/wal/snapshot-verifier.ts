@@ -5,7 +5,7 @@ import { pageFileName, readPageList } from './page-files.js'
 import { PIECE_BYTES, type SnapshotFile, snapshotName } from './snapshot-file.js'
 import { corruptSnapshot, SnapshotReader } from './snapshot-reader.js'
 
-/** So much is read at once. */
+/** The number of bytes that are read at once. */
 export const PART_BYTES: number = 16 * PIECE_BYTES
 
 export interface NamedFile extends SnapshotFile {
@@ -16,7 +16,7 @@ export function ownFileOf({ index, digest, bytes }: SnapshotFile): NamedFile {
   return { index, digest, bytes, name: snapshotName(index) }
 }
 
-/** Does one thing at a time. Damage is the error SNAPSHOT_CORRUPT. */
+/** Calls must not overlap. Corruption is reported as the error SNAPSHOT_CORRUPT. */
 export class SnapshotVerifier {
   readonly #fs: FileSystem
   readonly #dir: string
@@ -31,7 +31,7 @@ export class SnapshotVerifier {
     this.#fs.list(this.#dir, done)
   }
 
-  /** Returns the files of pages that a snapshot lists, oldest first. */
+  /** Returns the page files that a snapshot lists, oldest first. */
   pageFilesOf(snapshot: SnapshotFile, done: Done<NamedFile[]>): void {
     const named = (file: SnapshotFile): NamedFile => ({ ...file, name: pageFileName(file) })
     this.#withOpen(this.#fs, ownFileOf(snapshot), done, (reader, end) =>
@@ -39,7 +39,7 @@ export class SnapshotVerifier {
     )
   }
 
-  /** Verifies header and table, and the part at a multiple of PART_BYTES. Returns its length. */
+  /** Verifies the header, the table and one PART_BYTES-aligned part. Returns the part's length. */
   verifyPart(file: NamedFile, at: number, done: Done<number>): void {
     const fs = this.#fs
     const open: FileSystem['open'] = (path, mode, opened) =>

@@ -1,7 +1,6 @@
 /**
- * Reads the segments of a log into runs of consecutive records, and the breaks between them. Only
- * the tail of the last segment is judged here. It may end in an unfinished write, as each earlier
- * segment was synced completely before the next was begun.
+ * Scans a log's segments into runs of consecutive records, and the breaks between them. Only the
+ * last segment can have a torn tail, because each segment is synced before the next is created.
  */
 import { equalBytes } from '../base/bytes.js'
 import type { Hasher } from '../base/sha256.js'
@@ -45,14 +44,14 @@ export interface RecordRun {
 
 export interface Break {
   /**
-   * `gap`: something is missing. `clash`: two intact records are adjacent, but the second was not
-   * written after the first. One of them is old.
+   * `gap`: something is missing. `clash`: two intact records are adjacent, but their checksum chain
+   * does not match, so one of them is stale.
    */
   readonly type: 'gap' | 'clash'
   /** The first segment that may have lost something. */
   readonly segment: number
   readonly error: WalError
-  /** The header of the damaged record, if that is intact. */
+  /** The header of the corrupt record, if only its payload is corrupt. */
   readonly found: RecordHeader | null
 }
 
@@ -64,7 +63,7 @@ export interface SurveyedSegment {
   readonly capacity: number
   /** Length of the used part. A seal may follow it. */
   readonly end: number
-  /** Whether its successor's header has its hash and it has no break. */
+  /** True if the segment has no break and matches the hash in its successor's header. */
   readonly isSolid: boolean
 }
 
@@ -73,7 +72,7 @@ export interface Survey {
   readonly segments: readonly SurveyedSegment[]
   readonly parts: readonly Part[]
   readonly cut: Cut | null
-  /** Damage that loses no information. */
+  /** Corruption that loses no information. */
   readonly harmless: readonly WalError[]
   /** Checksum chain of the last record; null if the last one is unknown. */
   readonly chain: number | null
@@ -136,7 +135,7 @@ interface Neighbours {
   /** The next segment; null if there is none or it is missing. */
   readonly next: Headed | null
   readonly isLast: boolean
-  /** Whether the next segment has another hash than that of this one. */
+  /** True if this segment does not match the hash in the next segment's header. */
   readonly isOther: boolean
 }
 
@@ -182,17 +181,17 @@ class Surveyor {
     if (error === null) return end
     const isWhole = known !== null ? end === known : this.#lastKind === 'seal'
     const hasRecords = this.parts.some((part) => part.type === 'run' && part.segment === segment)
-    // Expected zeros are missing, or records with them. A lost header has no information that the
-    // records lack.
+    // A truncated file is harmless if it only lacks unused zeros. A corrupt header is harmless if
+    // there are intact records, which contain the same information.
     if (isShort ? isWhole : hasRecords) this.harmless.push(error)
     else this.#gap(segment, error, null)
     return end
   }
 
   /**
-   * Whether the segment is from another time of this log. An intact seal before the end that the
-   * next segment recorded, or a record after it, cannot be the effect of a disk error. A segment
-   * that only ends early is an older copy, which is valid as far as it goes.
+   * True if the segment comes from another history of this log. A disk error cannot produce an
+   * intact seal before the end that the next segment recorded, or a record after that end. A
+   * segment that merely ends early is an older copy, and is valid as far as it goes.
    */
   #endsElsewhere({ file, capacity }: Headed, end: number): boolean {
     const { name, number } = file
@@ -274,8 +273,7 @@ class Surveyor {
       if (this.#isSpare(stretch)) return this.#passOver(stretch, verdict.error)
       this.#gap(segment, verdict.error, found)
     } else {
-      // The end is unknown and nothing follows. The next segment's first record tells whether it is
-      // here.
+      // The expected end is unknown. The next segment's checksum chain shows whether this is it.
       if (!isBounded && usedBytes(bytes) <= offset) return null
       const error = damaged(stretch, 'damaged')
       if (this.#isSpare(stretch)) return this.#passOver(stretch, error)
@@ -285,10 +283,7 @@ class Surveyor {
     return next?.at ?? null
   }
 
-  /**
-   * Whether only a shape or a mark is damaged, between two intact records. Nothing important is
-   * lost with it.
-   */
+  /** True if only a shape or mark between two intact records is corrupt, which loses no data. */
   #isSpare({ found, bytes, number, offset }: Stretch): boolean {
     if (found === null || (found.kind !== 'shape' && found.kind !== 'mark')) return false
     const at = offset + recordBytes(found.length)

@@ -27,7 +27,7 @@ export interface WalOptions {
   /** Length of a segment's file. A large batch or State record gets a longer one. */
   readonly segmentBytes: number
   readonly newHasher: () => Hasher
-  /** Runs the next step while a long log is verified. Default: at once. */
+  /** Schedules the next step of verifying a long log. Default: runs it immediately. */
   readonly soon?: (task: () => void) => void
   /** Called once, with the first disk error. The node must stop. */
   readonly onFailure: (error: WalError) => void
@@ -45,15 +45,12 @@ export interface BatchInfo {
   /** The highest log index in the batch, or 0. */
   readonly lastIndex: number
   /**
-   * The log's shape after the step that made the batch. It is written after the batch and read if a
-   * part of the log is damaged. All batches of one step have the shape of the last one. The entries
-   * that it lists too many were never acknowledged.
+   * The log's metadata after the step that produced the batch, used to recover from corruption. All
+   * batches of one step carry the last one's shape. Any extra entries that it lists were never
+   * acknowledged.
    */
   readonly shape: Uint8Array
-  /**
-   * Returns the encoded State record that begins a new segment, if the batch starts one. Called at
-   * once or never.
-   */
+  /** Encodes the State record if the batch starts a new segment. Called synchronously or never. */
   readonly stateRecord: () => Uint8Array
   /** The batch begins a segment, and all earlier ones are deleted once it is on disk. */
   readonly replacesLog?: true | undefined
@@ -70,7 +67,7 @@ export interface Tail {
   readonly opened: boolean
   /** The kind of the last record; null if there is none. */
   readonly lastKind: RecordKind | null
-  /** Has the hash of the last segment up to `end`. */
+  /** Has hashed the last segment up to `end`. */
   readonly hasher: Hasher
   readonly segments: readonly Segment[]
   readonly written: readonly WrittenSegment[]
@@ -89,7 +86,7 @@ interface Sync {
 }
 
 const CHUNK_BYTES = 8 * 1024
-/** A longer piece does not grow, since copying all that waits for a slow sync would take long. */
+/** A buffer above this size is not grown, since copying it during a slow sync would take long. */
 const COPIED_BYTES_MAX = 256 * 1024
 /** Larger buffers are not reused. */
 const KEPT_BYTES_MAX = 2 * 1024 * 1024
@@ -115,10 +112,7 @@ export class Wal {
   readonly #kept: Uint8Array[] = []
 
   #durableBatch: number
-  /**
-   * The last batch that is durable before anything queued now is written. The current sync covers
-   * it.
-   */
+  /** The last batch of the current sync. It is durable before anything queued now is written. */
   #coveredBatch: number
   #syncs: Sync[] = []
   #busy = false
@@ -219,9 +213,9 @@ export class Wal {
   }
 
   /**
-   * Writes a record that states that everything before it is on disk, so that a later change can be
-   * distinguished from an unfinished write. For idle moments and a clean end. Calls back at once if
-   * something is being written, or if the last record states this already.
+   * Appends a mark, which states that everything before it is durable, so that later corruption
+   * cannot be mistaken for a torn write. Use it when idle and at shutdown. Calls back immediately
+   * if a write is in flight, or if the last record is already a mark.
    */
   mark(done: () => void = () => {}): void {
     const idle = !this.#busy && this.#queue.length === 0 && this.#syncs.length === 0
@@ -264,8 +258,8 @@ export class Wal {
 
   #put(kind: RecordKind, batch: number, lastIndex: number, payload: Uint8Array): void {
     const size = recordBytes(payload.length)
-    // The first part of a turn is written after all earlier turns are durable, that of a segment
-    // after the one before.
+    // The first record of a write, or of a segment, is written only after all earlier ones are
+    // durable.
     const before = this.#queue.at(-1)
     const allBeforeDurable = before === undefined || before.type === 'rotate'
     const chunk = this.#chunk(size)
@@ -298,7 +292,7 @@ export class Wal {
       return last
     }
     let bytes = this.#kept.pop()
-    // With space for the shape that follows a batch.
+    // Leave space for the shape that follows a batch.
     if (bytes === undefined || bytes.length < size) bytes = new Uint8Array(size + CHUNK_BYTES)
     const chunk: Piece = { type: 'bytes', at: this.#at, bytes, length: 0 }
     this.#queue.push(chunk)
@@ -353,7 +347,7 @@ export class Wal {
     this.#run()
   }
 
-  /** Closes the file once. The system may give a closed file's number to another one. */
+  /** Closes the file only once, since the OS may reuse a closed file's descriptor. */
   #shut(): void {
     if (this.#closed) return
     this.#closed = true

@@ -22,7 +22,7 @@ import {
 import { adoptSpare, createSpare, segmentName } from './segments.js'
 import { WrittenSegment } from './written-segment.js'
 
-/** So many prepared files in a row may turn out to be deleted before the log fails. */
+/** The log fails if this many spare files in a row were deleted before they could be used. */
 const ADOPTIONS_MAX = 3
 
 export interface Piece {
@@ -58,7 +58,7 @@ export interface WriterTail {
   readonly file: File
   readonly number: number
   readonly end: number
-  /** Has the hash of the segment up to `end`. */
+  /** Has hashed the segment up to `end`. */
   readonly hasher: Hasher
   /** All segments, oldest first. */
   readonly written: readonly WrittenSegment[]
@@ -78,7 +78,7 @@ export class SegmentWriter {
   /** Whether the next file is being prepared. Only one at a time, as it has a fixed name. */
   #making = false
   #onMade: (() => void) | null = null
-  /** Number of pending calls, except for that preparation. */
+  /** The number of pending file operations, not counting the preparation of the spare file. */
   #pending = 0
   #onQuiet: (() => void) | null = null
   #stopped = false
@@ -110,7 +110,7 @@ export class SegmentWriter {
     writeAll(this.#file, write.at, bytes, then)
   }
 
-  /** Lets pending calls end and starts no others. */
+  /** Lets pending file operations finish, and starts no others. */
   stop(): void {
     this.#stopped = true
   }
@@ -166,7 +166,7 @@ export class SegmentWriter {
     )
   }
 
-  /** A prepared file that was deleted has no record yet, so another one can take its place. */
+  /** If the spare file was deleted, retries with a new one. It held no records yet. */
   #adopt(
     spare: File,
     header: SegmentHeader,
@@ -192,10 +192,7 @@ export class SegmentWriter {
     adoptSpare({ fs, dir, then }, spare, header, (written) => done(spare, written))
   }
 
-  /**
-   * Writes the seal, from which on the loss of the new segment is detected. It is after the part
-   * that the new segment's hash covers.
-   */
+  /** Writes the seal, which makes a loss of the new segment detectable. The hash excludes it. */
   #seal(old: File, seal: Uint8Array, done: () => void): void {
     const synced = (): void =>
       this.#sync(old, () => {
@@ -218,10 +215,7 @@ export class SegmentWriter {
     else spare.close(() => make())
   }
 
-  /**
-   * Prepares the next file in advance, so that a new segment costs a few syncs and not a full
-   * write.
-   */
+  /** Preallocates the next file, so that a rotation costs a few syncs instead of a full write. */
   #prepareSpare(): void {
     this.#makeSpare(this.#options.segmentBytes, (spare) => {
       this.#spare = spare
@@ -256,7 +250,7 @@ export class SegmentWriter {
     file.datasync(this.#then(done))
   }
 
-  /** Returns the callback for a call that is being made. */
+  /** Counts a pending file operation, and returns its completion callback. */
   #then(next: () => void): Done<unknown> {
     this.#pending++
     return (error) => {

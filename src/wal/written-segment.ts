@@ -1,11 +1,11 @@
 /**
- * The checksums of what a segment's file has to contain: what a start has read, and what was written
- * since. Unlike those of the records they can be verified part by part, and they cover every byte.
+ * The expected checksums of a segment's file, for finding corruption at run time. They cover every
+ * byte that was read at startup or written since, and can be verified part by part.
  */
 import { crc32c } from '../base/crc32c.js'
 import type { Done, FileError, FileSystem } from './file-system.js'
 
-/** So much has one checksum, and is read at once. */
+/** Each part of this size has one checksum, and is read at once. */
 const PART_BYTES = 1024 * 1024
 
 export const WAL_CORRUPT = 'WAL_CORRUPT'
@@ -13,7 +13,7 @@ export const WAL_CORRUPT = 'WAL_CORRUPT'
 export class WrittenSegment {
   readonly path: string
   readonly number: number
-  /** No start needs it any more, or will once the queued records are on disk. */
+  /** Recovery no longer needs the segment, or will not once the queued records are durable. */
   isObsolete = false
   /** The length of the used part. */
   end = 0
@@ -26,7 +26,7 @@ export class WrittenSegment {
     this.#capacity = capacity
   }
 
-  /** These bytes are now in the file, at its `end`. */
+  /** Records that these bytes were appended to the file. */
   add(bytes: Uint8Array): this {
     for (let from = 0; from < bytes.length; ) {
       const part = Math.floor(this.end / PART_BYTES)
@@ -38,10 +38,10 @@ export class WrittenSegment {
     return this
   }
 
-  /** Reads the part that begins at `at`, and returns its length. Damage is the error WAL_CORRUPT. */
+  /** Verifies the part at `at`, and returns its length. Corruption is the error WAL_CORRUPT. */
   verifyPart(fs: FileSystem, at: number, done: Done<number>): void {
     const { path } = this
-    // Taken now, as the file may grow meanwhile.
+    // Capture the length and checksum now, since the file may grow during the read.
     const length = Math.min(PART_BYTES, this.end - at)
     const sum = this.#sums[at / PART_BYTES] ?? 0
     const corrupt = (problem: string): FileError => {

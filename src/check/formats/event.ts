@@ -9,7 +9,7 @@ export type Fields = { readonly [name: string]: Value }
 
 /** Returns null for a line about the nemesis, which no model covers. */
 export function eventOf(fields: Fields, line: number, index: number): HistoryEvent | null {
-  // One that is missing everywhere is that of a single client.
+  // A history without `process` fields belongs to a single client.
   const { process = 0 } = fields
   if (isNemesis(process)) return null
   if (typeof process !== 'number' && typeof process !== 'string')
@@ -54,9 +54,7 @@ export function isNemesis(process: Value | undefined): boolean {
   return process === 'nemesis' || process === ':nemesis'
 }
 
-/**
- * Handles errors in the place of the value, as Jepsen may write them: `:info :write :timed-out`.
- */
+/** Handles an error that Jepsen wrote instead of the value, as in `:info :write :timed-out`. */
 export function withFailure(fields: Fields): Fields {
   const type = bare(fields.type)
   const { value = null } = fields

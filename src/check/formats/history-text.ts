@@ -22,7 +22,7 @@ export interface ReadOptions {
 }
 
 /**
- * Reads a history. What the nemesis did is left out; anything else that is no event is an error.
+ * Reads a history. Nemesis events are skipped, and any other non-event is an error.
  * Throws a HistoryError that names the line.
  *
  * @example

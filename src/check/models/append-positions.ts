@@ -74,7 +74,7 @@ function onlyRow(
     }
   }
   if (reached[text.length] === 0) return null
-  // Goes back from the end, so that only edges count that lead there.
+  // Walk backwards, so that only edges on a path to the end count.
   const leads = new Uint8Array(text.length + 1)
   leads[text.length] = 1
   const row: Row = []

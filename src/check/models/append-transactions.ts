@@ -13,9 +13,9 @@ interface Part {
 export interface ListAccess {
   readonly list: string
   readonly appended: readonly string[]
-  /** What it read, without what it had appended before. Null if it did not read, or is unanswered. */
+  /** The list as read, without the transaction's own appends. Null if there is no read result. */
   readonly found: readonly string[] | null
-  /** The same with what it had appended before. */
+  /** The list as read, including the transaction's own earlier appends. */
   readonly seen: readonly string[] | null
 }
 
@@ -28,8 +28,8 @@ export function hasOnlyAppends(events: readonly HistoryEvent[]): boolean {
 }
 
 /**
- * Returns what the transaction does to each list, or a contradiction if its answer does not fit what
- * it had read and appended itself.
+ * Returns what the transaction does to each list, or a contradiction if its result is inconsistent
+ * with its own reads and appends.
  */
 export function accessesOf(operation: Operation): ListAccess[] | Contradiction {
   const { process, f, input, outcome, output } = operation

@@ -8,10 +8,7 @@ export type Action =
   /** Requires any other value: a comparison that failed. */
   | { readonly type: 'differs'; readonly value: Value }
   | { readonly type: 'write'; readonly value: Value }
-  /**
-   * With an answer it requires `expected`. Without one it may have found another value and done
-   * nothing.
-   */
+  /** If it completed, it requires `expected`. With an unknown outcome, it may have done nothing. */
   | { readonly type: 'swap'; readonly expected: Value; readonly value: Value }
   | { readonly type: 'append'; readonly value: Value }
   /** Reveals nothing and changes nothing. */

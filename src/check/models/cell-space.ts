@@ -7,10 +7,7 @@ import type { CellOperation } from './cell-actions.js'
 import { type Growth, NIL_TEXT, pieceOf, type Texts, textOf, UNSEEN } from './cell-texts.js'
 import { type Coded, RemainingOperations } from './remaining-operations.js'
 
-/**
- * For how many of the most urgent reads the search checks after each step whether their value is
- * still possible.
- */
+/** After each step, the search checks that this many of the most urgent reads remain possible. */
 const READERS_ASKED_MAX = 8
 
 export class CellSpace implements Space {
@@ -87,7 +84,7 @@ export class CellSpace implements Space {
     if (this.#growth !== 'none')
       return remaining.anyNeeder((reader) => this.#misses(reader, to), READERS_ASKED_MAX)
     if (from !== to && remaining.isMissing(from)) return true
-    // An operation without an answer never has to be placed, so it must at least be useful.
+    // An operation with an unknown outcome is optional, so place it only if it is useful.
     return this.#at(op).optional && remaining.differs === 0 && remaining.isSpent(to)
   }
 

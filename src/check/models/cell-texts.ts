@@ -1,8 +1,8 @@
 /**
  * Represents the values of a cell as texts, and the texts as small integers. All values that no
- * answer shows share the state UNSEEN, because they cannot be distinguished. For cells with appends,
- * a state is a prefix of the texts that were shown, stored as a range in their sorted list and a
- * length.
+ * response contains share the state UNSEEN, because they cannot be distinguished. For cells with
+ * appends, a state is a prefix of the texts that were shown, stored as a range in their sorted list
+ * and a length.
  */
 import { encodeValue, isList, type Value } from '../value.js'
 

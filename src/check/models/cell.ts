@@ -28,10 +28,7 @@ export function contradictionInCell(all: readonly CellOperation[]): Contradictio
   return contradictionOfGrowth(all, growthOf(all))
 }
 
-/**
- * Determines whether values are lists or texts if anything is appended. They are lists if a list is
- * shown or no text is appended.
- */
+/** Determines the type that appends build: a list if any value is a list or a non-string append. */
 function growthOf(all: readonly CellOperation[]): Growth {
   const appended = all.filter(({ action }) => action.type === 'append')
   if (appended.length === 0) return 'none'
@@ -43,10 +40,7 @@ function growthOf(all: readonly CellOperation[]): Growth {
   return lists ? 'list' : 'text'
 }
 
-/**
- * Omits operations without an answer that cannot have been noticed, because they produce no value
- * that is shown.
- */
+/** Omits operations with an unknown outcome whose values no other operation has observed. */
 function relevant(all: readonly CellOperation[], growth: Growth) {
   const shown = new Set<string>()
   let differs = false

@@ -122,14 +122,11 @@ function pairOf({ input, process }: Operation): { expected: Value; value: Value 
   return { expected: input[0] ?? null, value: input[1] ?? null }
 }
 
-/**
- * Finds contradictions between the owners of a lock without a search: two acquired it, and no
- * release can have happened between.
- */
 function ownerOf(operation: Operation): Value {
   return operation.input ?? operation.process
 }
 
+/** Finds two owners that acquired the lock with no possible release in between. */
 function contradictionOfOwners(operations: readonly Operation[]): Contradiction | null {
   const releases = new Map<string, Operation[]>()
   for (const operation of operations) {

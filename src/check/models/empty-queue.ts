@@ -5,14 +5,11 @@ import type { Contradiction } from '../model.js'
 export interface Message {
   readonly value: string
   readonly put: Operation
-  /** Null if no answer shows it. */
+  /** The operation that dequeued the message, or null if no response contains it. */
   taken: Operation | null
 }
 
-/**
- * `unknown`: operations without an answer, each of which may have taken a message. A `drain` may have
- * taken all.
- */
+/** Each `unknown` operation may have dequeued one message, or all of them if it is a `drain`. */
 export function contradictionOfEmptiness(
   operations: readonly Operation[],
   messages: readonly Message[],
@@ -25,8 +22,8 @@ export function contradictionOfEmptiness(
     .sort((a, b) => a - b)
   const placeOf = new Map(times.map((time, place) => [time, place]))
   const place = (time: number) => placeOf.get(time) ?? times.length
-  // The changes between two times: messages that are certainly there until somebody takes them, and
-  // those that only somebody without an answer can have taken.
+  // Difference arrays over time. `there` counts messages whose dequeue is known but has not
+  // started. `left` counts those that only an operation with an unknown outcome can have taken.
   const there = new Int32Array(times.length + 1)
   const left = new Int32Array(times.length + 1)
   for (const { put, taken } of messages) {

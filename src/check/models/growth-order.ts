@@ -1,6 +1,6 @@
 /**
  * Finds contradictions between appends and reads without a search. If values only grow, a read sees
- * each append that was answered before the read was invoked, and of two reads one sees a prefix of
+ * each append that completed before the read was invoked, and of two reads one sees a prefix of
  * the other.
  */
 import type { Contradiction } from '../model.js'

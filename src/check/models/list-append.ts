@@ -1,7 +1,7 @@
 /**
  * Transactions that append to lists and read them, as in Jepsen's append tests. Each read shows the
- * order of all appends before it, so what must come before what is known, and a history is strictly
- * serializable exactly if that has no cycle.
+ * order of all appends before it, so all dependencies are known. A history is strictly serializable
+ * if and only if they have no cycle.
  */
 import { HistoryError, type Operation } from '../history.js'
 import type { Contradiction, Model } from '../model.js'
@@ -53,7 +53,7 @@ function contradictionOfLists(operations: readonly Operation[]): Contradiction |
   for (const [list, order] of orders) {
     relate(graph, list, order)
     const shown = new Set(order.map(({ element }) => element))
-    // An append without an answer that nobody saw may never have happened.
+    // An append with an unknown outcome that no read saw may never have happened.
     const unseen = [...list.appends.values()].filter(
       ({ op, element }) =>
         !shown.has(element) && (operations[op]?.outcome === 'ok' || happened.has(op)),
@@ -166,8 +166,8 @@ function relateUnseen(
     ...(last === undefined ? [] : [{ op: last.op, type: 'ww' as const }]),
     ...readers.map(({ op }) => ({ op, type: 'rw' as const })),
   ]
-  // An operation that appends one of them itself is not before itself. Two such ones contradict each
-  // other, so more of them need no edges.
+  // A reader that also made an unseen append needs direct edges, to avoid a cycle with itself. Two
+  // such operations already contradict each other, so a few are enough.
   const both = before.filter(({ op }) => writers.has(op))
   for (const { op, type } of before) if (!writers.has(op)) graph.add(op, later, type)
   for (const { op, type } of both.slice(0, 3))

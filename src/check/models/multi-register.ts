@@ -40,7 +40,7 @@ const NONE = -1
 class TransactionSpace implements Space {
   readonly operations: readonly Operation[]
   readonly initial: number
-  /** Null for a transaction whose answer contradicts itself. */
+  /** Null for a transaction whose result contradicts itself. */
   readonly #touches: readonly (readonly Touch[] | null)[]
   readonly #classes: readonly number[]
   readonly #names: readonly Value[]
@@ -113,7 +113,7 @@ class TransactionSpace implements Space {
         before[register] !== brings &&
         this.#remaining[register]?.isMissing(before[register] ?? NONE),
     )
-    // A transaction without an answer never has to be placed, so it must at least be useful.
+    // A transaction with an unknown outcome is optional, so place it only if it is useful.
     return (
       lost ||
       (this.operations[op]?.outcome === 'info' &&
@@ -206,7 +206,7 @@ class TransactionSpace implements Space {
   }
 }
 
-/** Omits transactions without an answer whose writes no other transaction can have read. */
+/** Omits transactions with an unknown outcome whose writes no other transaction can have read. */
 function relevant(all: readonly Operation[]) {
   const transactions = all
     .filter(({ outcome }) => outcome !== 'fail')

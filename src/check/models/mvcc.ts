@@ -1,7 +1,7 @@
 /**
  * A multi-version key-value store that, like etcd, creates a revision for each request that changes
- * something. The answers contain revisions, which leave the search few possibilities: the request
- * that was answered with revision 7 created it.
+ * something. Responses contain revisions, which constrain the search: the write whose response has
+ * revision 7 created it.
  */
 import type { Operation } from '../history.js'
 import { IMPOSSIBLE, type Model, type Space } from '../model.js'
@@ -30,7 +30,7 @@ export function multiVersion(options: MvccOptions = {}): Model {
   }
 }
 
-/** Returns what the answers reveal about each revision: the values that it assigned to keys. */
+/** Returns what the responses reveal about each revision: the values that it assigned to keys. */
 export function knownChanges(operations: readonly Operation[]): Map<number, Map<string, string>> {
   const known = new Map<number, Map<string, string>>()
   const learn = (mod: Value | undefined, key: Value, value: Value) => {
@@ -54,17 +54,11 @@ class VersionedSpace implements Space {
   readonly #versions: Versions
   readonly #classes: readonly number[]
   readonly #known: ReadonlyMap<number, ReadonlyMap<string, string>>
-  /** Revisions that were created by requests with an answer. */
+  /** The revisions that completed requests have created. */
   readonly #owned = new Set<number>()
-  /**
-   * Requests with a revision in their answer, in its order. Each change comes just before the reads
-   * of its revision.
-   */
+  /** The requests with a revision in their response, sorted by it. A write precedes its reads. */
   readonly #byRevision: Queue
-  /**
-   * For requests without an answer: the revision that only this request can have created, as reads
-   * show.
-   */
+  /** For requests with an unknown outcome, the revision that reads prove they created. */
   readonly #createdRevisions: ReadonlyMap<number, number>
   readonly #steps = new Map<number, number>()
 
@@ -197,7 +191,7 @@ class VersionedSpace implements Space {
       if (this.#owned.has(revision)) continue
       for (const [key, value] of changes) {
         const [op, ...others] = byPair.get(encodeValue([key, value])) ?? []
-        // A request with an answer that contains no revision could have created it too.
+        // A completed request whose response has no revision could have created it too.
         if (op !== undefined && others.length === 0 && !this.#maybeAnswered(key, value))
           createdRevisions.set(op, revision)
       }
@@ -205,7 +199,7 @@ class VersionedSpace implements Space {
     return createdRevisions
   }
 
-  /** Whether a request with an answer can have written this value. */
+  /** Whether a completed request can have written this value without reporting its revision. */
   #maybeAnswered(key: string, value: string): boolean {
     return this.operations.some(
       ({ outcome }, op) =>
@@ -215,7 +209,7 @@ class VersionedSpace implements Space {
     )
   }
 
-  /** Whether the answer shows that the request created a revision in any state. */
+  /** Whether the response shows that the request created a revision, regardless of the state. */
   #changesFor(op: number): boolean {
     return madeRevision(this.operations[op] as Operation)
   }

@@ -1,7 +1,4 @@
-/**
- * Operations that must come before others, because of what they answered or of their times. A cycle
- * is a contradiction.
- */
+/** The dependencies between operations, from results and real time. A cycle is a violation. */
 import { present } from '../../base/assert.js'
 import type { Operation } from '../history.js'
 import type { Contradiction, Precedence } from '../model.js'
@@ -15,7 +12,7 @@ export type Dependency = 'ww' | 'wr' | 'rw' | 'time'
 interface Edge {
   readonly to: number
   readonly type: Dependency | null
-  /** Why, as a clause about the operations before and after. Empty for edges between others. */
+  /** The reason for the dependency, as a clause. Empty if another edge on the path gives it. */
   readonly why: string
 }
 
@@ -28,7 +25,7 @@ const STARTS_MAX = 50
 
 export class PrecedenceGraph {
   readonly #operations: readonly Operation[]
-  /** First those of the operations, then those of the groups. */
+  /** The outgoing edges of each node: first the operations, then the auxiliary groups. */
   readonly #edges: Edge[][]
 
   constructor(operations: readonly Operation[]) {
@@ -36,10 +33,7 @@ export class PrecedenceGraph {
     this.#edges = operations.map(() => [])
   }
 
-  /**
-   * Adds a node that is no operation and returns its number. It saves the edges from each of several
-   * operations to each of others.
-   */
+  /** Adds an auxiliary node and returns its number. It replaces n × m edges with n + m. */
   group(): number {
     return this.#edges.push([]) - 1
   }
@@ -56,7 +50,7 @@ export class PrecedenceGraph {
     return this.#shortCycle()
   }
 
-  /** Operations that were answered come before those that were invoked later. */
+  /** Adds real-time order: an operation precedes those that were invoked after it completed. */
   #addTimes(): void {
     const numbers = [...this.#operations.keys()]
     const at = (op: number) => present(this.#operations[op])
@@ -101,7 +95,7 @@ export class PrecedenceGraph {
         incoming[to] = left
         if (left === 0) free.push(to)
       }
-    // Each remaining node follows another remaining one, so the way back ends in a cycle.
+    // Each remaining node has a remaining predecessor, so walking backwards ends in a cycle.
     const before = new Map<number, number>()
     for (const [node, edges] of this.#edges.entries())
       if (incoming[node] !== 0) for (const { to } of edges) before.set(to, node)

@@ -1,7 +1,4 @@
-/**
- * Operations in a fixed order. The search takes them and gives them back; the queue finds the first
- * that remains.
- */
+/** A sorted list of operations that finds the first one that the search has not yet placed. */
 export class Queue {
   readonly #order: readonly number[]
   readonly #taken: Uint8Array

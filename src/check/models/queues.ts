@@ -88,14 +88,14 @@ function contradictionOfOrder(
   unknown: readonly Operation[],
 ): Contradiction | null {
   const byPut = [...messages].sort((a, b) => a.put.invokedAt - b.put.invokedAt)
-  /** For each place in `byPut`, the taker that ended first of those of later messages. */
+  /** For each position in `byPut`, the message from there on whose dequeue completed first. */
   const firstTakers: (Message | null)[] = []
   for (let i = byPut.length - 1, first: Message | null = null; i >= 0; i--) {
     const message = byPut[i] as Message
     if (endOf(message) < endOf(first)) first = message
     firstTakers[i] = first
   }
-  /** Messages that somebody without an answer must have taken, each with a later one that came out. */
+  /** Messages that an unanswered dequeue must have taken, each with a later dequeued message. */
   const gone: (readonly [Message, Message])[] = []
   let next = 0
   for (const message of [...messages].sort((a, b) => a.put.completedAt - b.put.completedAt)) {
@@ -118,7 +118,7 @@ function contradictionOfOrder(
   return null
 }
 
-/** Returns when the answer with the message came. */
+/** Returns when the dequeue of the message completed. */
 function endOf(message: Message | null): number {
   return message?.taken?.completedAt ?? Number.POSITIVE_INFINITY
 }

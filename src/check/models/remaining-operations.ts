@@ -14,7 +14,7 @@ export interface Coded {
   readonly brings: number
   /** What it appends, or null if the value cannot be appended. */
   readonly piece: string | null
-  /** Whether it appends something that no answer contains. */
+  /** Whether it appends something that no response contains. */
   readonly unseen: boolean
   readonly classId: number
   readonly optional: boolean
@@ -28,8 +28,8 @@ export interface Growing {
 
 export class RemainingOperations {
   /**
-   * Needers are the operations with an answer that require a value; users include those without an
-   * answer.
+   * Needers are the completed operations that require a value. Users also include those with an
+   * unknown outcome. Bringers are the operations that produce the value.
    */
   readonly #needersByEnd: ReadonlyMap<number, Queue>
   readonly #usersByCall: ReadonlyMap<number, Queue>
@@ -131,8 +131,8 @@ export class RemainingOperations {
   }
 
   /**
-   * Returns the operations that could use the value of a write, provided that all are reads with an
-   * answer and invoked by `deadline`. Returns null if not.
+   * Returns the operations that could use the value of a write, provided that all are completed
+   * reads that were invoked by `deadline`. Returns null if not.
    */
   readersOf(write: number, deadline: number): number[] | null {
     const horizon = this.#horizons[write] as number

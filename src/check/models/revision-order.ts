@@ -13,7 +13,7 @@ export function contradictionOfRevisions(operations: readonly Operation[]): Cont
   return goesBack(answered) ?? disagrees(answered)
 }
 
-/** Whether the answer shows that this request created its revision. */
+/** Whether the response shows that this request created its revision. */
 export function madeRevision({ f, input, output, answer, outcome }: Operation): boolean {
   if (outcome !== 'ok' || typeof answer.revision !== 'number') return false
   if (f === 'put' || f === 'write') return true
@@ -26,7 +26,7 @@ export function madeRevision({ f, input, output, answer, outcome }: Operation): 
 }
 
 /**
- * Checks the order in time: a request that was invoked after an answer sees at least its revision,
+ * Checks the order in time: a request that was invoked after a response sees at least its revision,
  * or creates a later one.
  */
 function goesBack(answered: readonly Operation[]): Contradiction | null {

@@ -1,6 +1,6 @@
 /**
- * A set to which elements are added. Nothing is removed, so of two reads one shows all that the other
- * shows, and what must come before what is known.
+ * The model of a grow-only set. Of any two reads, one contains the other, so all dependencies
+ * between operations are known without a search.
  */
 import { HistoryError, type Operation } from '../history.js'
 import type { Contradiction, Model } from '../model.js'
@@ -14,7 +14,7 @@ export function growingSet(): Model {
 }
 
 interface Adds {
-  /** Those that happened or may have happened, in the order of their invocations. */
+  /** The adds that succeeded or may have succeeded, in the order of their invocations. */
   readonly ops: number[]
   failed: number | null
 }
@@ -51,7 +51,7 @@ function contradictionOfSet(operations: readonly Operation[]): Contradiction | n
 
   const graph = new PrecedenceGraph(operations)
   const unseen = new Map(adds)
-  /** Comes after all reads so far. */
+  /** An auxiliary node that follows all reads so far. */
   let later: number | null = null
   const addMissed = (element: string, ops: readonly number[], certain: number | null) => {
     for (const op of later === null ? [] : ops)

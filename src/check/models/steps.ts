@@ -10,7 +10,7 @@ import { Interned } from './interned.js'
 export interface Step {
   /** The state after the operation. */
   readonly state: Value
-  /** The answer of a correct system. */
+  /** The response of a correct system. */
   readonly output: Value
 }
 
@@ -52,7 +52,7 @@ function arranged(
   step: StepModelOptions['step'],
 ): Space {
   const states = new Interned<Value>(encodeValue)
-  // Operations with the same request and answer are interchangeable.
+  // Operations with the same request and response are interchangeable.
   const first = new Map<string, number>()
   const classes = operations.map(({ f, key, input, outcome, output }, op) => {
     const text = encodeValue([f, key, input, outcome, output])
@@ -74,7 +74,7 @@ function arranged(
       const done = stepped(from, op)
       if (done === null) return IMPOSSIBLE
       const to = states.idOf(done.state)
-      // Without an answer, an operation only matters where it changes something.
+      // An operation with an unknown outcome matters only where it changes the state.
       if (done.operation.outcome === 'info') return to === from ? IMPOSSIBLE : to
       return encodeValue(done.output) === encodeValue(done.operation.output) ? to : IMPOSSIBLE
     },

@@ -11,7 +11,7 @@ export interface Access {
 /** What a transaction found in a register before its own writes, and what it left there. */
 export interface Effect {
   readonly register: Value
-  /** Undefined if it did not read, or if its answer is unknown. */
+  /** Undefined if it did not read, or if its outcome is unknown. */
   readonly found: Value | undefined
   /** Undefined if it did not write. */
   readonly left: Value | undefined
@@ -40,7 +40,7 @@ export function hasOnlyTransactions(events: readonly HistoryEvent[]): boolean {
 }
 
 /**
- * Returns the effect on each register, or null if the answer contradicts itself: the transaction
+ * Returns the effect on each register, or null if the result contradicts itself: the transaction
  * did not read what it had read or written before.
  */
 export function effectsOf({ process, f, input, outcome, output }: Operation): Effect[] | null {

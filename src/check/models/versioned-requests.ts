@@ -1,7 +1,4 @@
-/**
- * The requests to a multi-version store: how each one changes a state, and whether its answer is
- * correct.
- */
+/** Models the requests to a multi-version store: their effects, and their correct responses. */
 import { HistoryError, type Operation } from '../history.js'
 import { encodeValue, isList, isRecord, showValue, type Value } from '../value.js'
 import type { Version, Versions } from './versions.js'
@@ -33,7 +30,7 @@ export type Request =
     }
   | { readonly type: 'put' | 'delete'; readonly sub: SubRequest }
 
-/** The result of a request in a state: its changes and the correct answer. */
+/** The result of a request in a state: its changes and the correct response. */
 export interface Effect {
   readonly changes: ReadonlyMap<string, string | null>
   readonly succeeded: boolean
@@ -117,7 +114,7 @@ export function putsOf(
   return subs.flatMap((sub) => (sub.type === 'put' ? [{ key: sub.key, value: sub.value }] : []))
 }
 
-/** Returns why the answer is wrong, or null if it is correct. */
+/** Returns why the response is wrong, or null if it is correct. */
 export function misfit(
   operation: Operation,
   request: Request,
@@ -167,7 +164,7 @@ function misfitOfTxn(output: Value, effect: Effect): string | null {
     return `its comparisons ${output.succeeded === true ? 'held' : 'failed'}, but here they do not`
   const { results } = output
   if (!isList(results)) return null
-  // Another number of results belongs to the transaction's other branch.
+  // A different number of results means that the other branch ran.
   const { length } = effect.results
   if (results.length !== length) return `it has ${results.length} results, but here ${length}`
   for (let i = 0; i < effect.results.length; i++) {
