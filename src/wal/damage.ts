@@ -29,7 +29,7 @@ export interface Cut {
 }
 
 /** The position at which a record could not be read, and the reader's state there. */
-export interface Stretch {
+export interface UnreadableRegion {
   readonly name: string
   readonly number: number
   readonly salt: number
@@ -55,42 +55,42 @@ export type TailVerdict =
   | { readonly type: 'damaged'; readonly error: WalError }
 
 /** Classifies an unreadable region of the last segment. */
-export function judgeTail(stretch: Stretch): TailVerdict {
-  const { bytes, name, offset, found } = stretch
+export function classifyTail(region: UnreadableRegion): TailVerdict {
+  const { bytes, name, offset, found } = region
   const used = usedBytes(bytes)
   if (used <= offset) return { type: 'end' }
   // Batch numbers only grow, so the unreadable record belongs to this batch or a later one. A later
   // record that reports this batch as durable therefore proves corruption.
-  const batch = found?.batch ?? stretch.batch
+  const batch = found?.batch ?? region.batch
   let next: number | null = null
-  for (const { at, header } of intactAfter(stretch)) {
+  for (const { at, header } of intactAfter(region)) {
     next ??= at
     if (header.durableBatch >= batch || header.allBeforeDurable) {
       const what = `damaged, and the record at byte ${at} says that it was on disk`
-      return { type: 'damaged', error: damaged(stretch, what) }
+      return { type: 'damaged', error: damaged(region, what) }
     }
   }
   const rest = next ?? Math.ceil(used / RECORD_ALIGN) * RECORD_ALIGN
   const end = found === null ? rest : offset + recordBytes(found.length)
   if (endsRecord(bytes, end) && !hasHole(bytes, offset, end))
-    return { type: 'damaged', error: damaged(stretch, 'written whole and has changed since') }
+    return { type: 'damaged', error: damaged(region, 'written whole and has changed since') }
   const cut = { file: name, offset, bytes: used - offset, reason: 'an unfinished write' }
   return { type: 'torn', cut }
 }
 
 /** Returns the error for a corrupt region. `what` completes the sentence "a record was ...". */
-export function damaged(stretch: Stretch, what: string): WalError {
-  const { name, offset, found, lastIndex } = stretch
+export function damaged(region: UnreadableRegion, what: string): WalError {
+  const { name, offset, found, lastIndex } = region
   let through = found !== null && found.lastIndex > 0 ? found.lastIndex : null
-  for (const { header } of intactAfter(stretch))
+  for (const { header } of intactAfter(region))
     if (header.lastIndex > 0) through = Math.max(through ?? 0, header.lastIndex)
   const entries = through !== null && through <= lastIndex ? null : { after: lastIndex, through }
   return corrupt(name, offset, `a record was ${what}`, entries)
 }
 
 /** Yields every intact record after the unreadable region, skipping any garbage in between. */
-export function* intactAfter(stretch: Stretch): Generator<RecordAfter> {
-  const { bytes, number, salt, offset } = stretch
+export function* intactAfter(region: UnreadableRegion): Generator<RecordAfter> {
+  const { bytes, number, salt, offset } = region
   const used = usedBytes(bytes)
   let at = offset + RECORD_ALIGN
   while (at < used) {

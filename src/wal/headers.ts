@@ -19,7 +19,7 @@ export interface SegmentFile {
 }
 
 /** A segment's file and its header. */
-export interface Headed {
+export interface SegmentWithHeader {
   readonly file: SegmentFile
   /** Null if the header is corrupt, or belongs to another segment. */
   readonly header: SegmentHeader | null
@@ -28,7 +28,7 @@ export interface Headed {
   /** The problem with this file's header or length, or null. */
   readonly error: WalError | null
   /** True if none of the file's records can be trusted. */
-  readonly isAlien: boolean
+  readonly isUntrusted: boolean
 }
 
 export interface HeaderOptions {
@@ -42,7 +42,7 @@ export interface HeaderOptions {
 export function readHeaders(
   files: readonly SegmentFile[],
   options: HeaderOptions,
-): { readonly headed: readonly Headed[]; readonly identity: Identity | null } {
+): { readonly headed: readonly SegmentWithHeader[]; readonly identity: Identity | null } {
   const headers = files.map((file) => headerOf(file, options.identity))
   const identity = options.identity ?? headers.find((header) => header !== null)?.identity ?? null
   const [first] = files
@@ -57,22 +57,22 @@ function head(
   file: SegmentFile,
   header: SegmentHeader | null,
   lengths: ReadonlySet<number>,
-): Headed {
+): SegmentWithHeader {
   const { length } = file.bytes
   if (header === null) {
     // Its original length is unknown. It may have been truncated if no other segment has this
     // length.
-    const isAlien = length < SEGMENT_HEADER_BYTES || !lengths.has(length)
-    return { file, header, capacity: length, error: damagedHeader(file), isAlien }
+    const isUntrusted = length < SEGMENT_HEADER_BYTES || !lengths.has(length)
+    return { file, header, capacity: length, error: damagedHeader(file), isUntrusted }
   }
   const { capacity } = header
   if (header.number !== file.number) {
     const error = corrupt(file.name, 8, `this is segment ${header.number} under another name`)
-    return { file, header: null, capacity, error, isAlien: true }
+    return { file, header: null, capacity, error, isUntrusted: true }
   }
-  if (length >= capacity) return { file, header, capacity, error: null, isAlien: false }
+  if (length >= capacity) return { file, header, capacity, error: null, isUntrusted: false }
   const problem = `the file was made ${capacity} bytes long, and ends here`
-  return { file, header, capacity, error: corrupt(file.name, length, problem), isAlien: false }
+  return { file, header, capacity, error: corrupt(file.name, length, problem), isUntrusted: false }
 }
 
 function damagedHeader(file: SegmentFile): WalError {

@@ -155,7 +155,7 @@ function trustedRuns(survey: Survey, groups: readonly Group[]): Set<RecordRun> {
     const solid = runs.findLastIndex((run) => survey.segments[run.segment]?.isSolid)
     for (const [i, run] of runs.entries()) {
       if (!isSound && i > solid) break
-      if (!goesUp(run, lastBatch)) break
+      if (!hasNewerBatch(run, lastBatch)) break
       trusted.add(run)
       for (const { record } of run.records)
         if (record.kind !== 'state') lastBatch = Math.max(lastBatch, record.batch)
@@ -165,7 +165,7 @@ function trustedRuns(survey: Survey, groups: readonly Group[]): Set<RecordRun> {
 }
 
 /** Batch numbers only grow. A run in which they repeat or decrease is stale. */
-function goesUp(run: RecordRun, lastBatch: number): boolean {
+function hasNewerBatch(run: RecordRun, lastBatch: number): boolean {
   const first = run.records[0]?.record
   if (first === undefined) return false
   return first.kind === 'batch' || first.kind === 'state'

@@ -55,7 +55,7 @@ export function openWal(fs: FileSystem, dir: string, options: WalOptions, done: 
         if (files.length === 0) return beginLog(fs, dir, options, done)
         const { soon = (task) => task() } = options
         inTurns(verify(dir, files, options), soon, (found) =>
-          found instanceof WalError ? done(found, null) : goOn(fs, dir, options, found, done),
+          found instanceof WalError ? done(found, null) : resumeLog(fs, dir, options, found, done),
         )
       })
     })
@@ -175,7 +175,7 @@ function* verify(
  * Removes a torn tail and resumes the last segment. It syncs first, because the data that was read
  * from the page cache may not be on disk yet.
  */
-function goOn(
+function resumeLog(
   fs: FileSystem,
   dir: string,
   options: WalOptions,

@@ -5,8 +5,20 @@
 import { equalBytes } from '../base/bytes.js'
 import type { Hasher } from '../base/sha256.js'
 import type { Steps } from '../base/steps.js'
-import { type Cut, damaged, intactAfter, judgeTail, type Stretch, usedBytes } from './damage.js'
-import { type Headed, type HeaderOptions, readHeaders, type SegmentFile } from './headers.js'
+import {
+  type Cut,
+  classifyTail,
+  damaged,
+  intactAfter,
+  type UnreadableRegion,
+  usedBytes,
+} from './damage.js'
+import {
+  type HeaderOptions,
+  readHeaders,
+  type SegmentFile,
+  type SegmentWithHeader,
+} from './headers.js'
 import {
   chainSum,
   RECORD_ALIGN,
@@ -117,7 +129,11 @@ export function* survey(files: readonly SegmentFile[], options: SurveyOptions): 
  * Detects changes that the records' checksums do not cover: in padding and trailers, or another
  * complete segment in this place.
  */
-function* hashMatches(one: Headed, next: Headed, newHasher: () => Hasher): Steps<boolean> {
+function* hashMatches(
+  one: SegmentWithHeader,
+  next: SegmentWithHeader,
+  newHasher: () => Hasher,
+): Steps<boolean> {
   if (next.header === null) return false
   const hasher = newHasher()
   yield* hashInSteps(hasher, one.file.bytes.subarray(0, next.header.previousEnd))
@@ -133,7 +149,7 @@ export function* hashInSteps(hasher: Hasher, bytes: Uint8Array): Steps<void> {
 
 interface Neighbours {
   /** The next segment; null if there is none or it is missing. */
-  readonly next: Headed | null
+  readonly next: SegmentWithHeader | null
   readonly isLast: boolean
   /** True if this segment does not match the hash in the next segment's header. */
   readonly isOther: boolean
@@ -161,13 +177,17 @@ class Surveyor {
   }
 
   /** Returns where the used part ends. */
-  *scan(segment: number, headed: Headed, { next, isLast, isOther }: Neighbours): Steps<number> {
+  *scan(
+    segment: number,
+    headed: SegmentWithHeader,
+    { next, isLast, isOther }: Neighbours,
+  ): Steps<number> {
     const { file, error, capacity } = headed
     this.#lastKind = null
     const known = next?.header?.previousEnd ?? null
     const bytes = file.bytes.subarray(0, Math.min(capacity, known ?? capacity))
     const isShort = headed.header !== null && error !== null
-    if (headed.isAlien) {
+    if (headed.isUntrusted) {
       if (error !== null) this.#gap(segment, error, null)
       return bytes.length
     }
@@ -193,7 +213,7 @@ class Surveyor {
    * intact seal before the end that the next segment recorded, or a record after that end. A
    * segment that merely ends early is an older copy, and is valid as far as it goes.
    */
-  #endsElsewhere({ file, capacity }: Headed, end: number): boolean {
+  #endsElsewhere({ file, capacity }: SegmentWithHeader, end: number): boolean {
     const { name, number } = file
     const bytes = file.bytes.subarray(0, capacity)
     const offset = SEGMENT_HEADER_BYTES - RECORD_ALIGN
@@ -265,26 +285,26 @@ class Surveyor {
     const batch = this.#lastKind === 'batch' ? this.#lastBatch : this.#lastBatch + 1
     const { name, number } = file
     const place = { name, number, salt: this.#salt, bytes, offset, found }
-    const stretch: Stretch = { ...place, batch, lastIndex: this.#lastIndex }
+    const region: UnreadableRegion = { ...place, batch, lastIndex: this.#lastIndex }
     if (isTail) {
-      const verdict = judgeTail(stretch)
+      const verdict = classifyTail(region)
       if (verdict.type === 'torn') this.cut = verdict.cut
       if (verdict.type !== 'damaged') return null
-      if (this.#isSpare(stretch)) return this.#passOver(stretch, verdict.error)
+      if (this.#isDispensable(region)) return this.#skip(region, verdict.error)
       this.#gap(segment, verdict.error, found)
     } else {
       // The expected end is unknown. The next segment's checksum chain shows whether this is it.
       if (!isBounded && usedBytes(bytes) <= offset) return null
-      const error = damaged(stretch, 'damaged')
-      if (this.#isSpare(stretch)) return this.#passOver(stretch, error)
+      const error = damaged(region, 'damaged')
+      if (this.#isDispensable(region)) return this.#skip(region, error)
       this.#gap(segment, error, found)
     }
-    const [next] = intactAfter(stretch)
+    const [next] = intactAfter(region)
     return next?.at ?? null
   }
 
   /** True if only a shape or mark between two intact records is corrupt, which loses no data. */
-  #isSpare({ found, bytes, number, offset }: Stretch): boolean {
+  #isDispensable({ found, bytes, number, offset }: UnreadableRegion): boolean {
     if (found === null || (found.kind !== 'shape' && found.kind !== 'mark')) return false
     const at = offset + recordBytes(found.length)
     const next = readRecordHeader(bytes, { salt: this.#salt, segment: number, offset: at })
@@ -292,7 +312,7 @@ class Surveyor {
     return found.previousSum === this.chain && next.previousSum === chainSum(found)
   }
 
-  #passOver({ found, offset }: Stretch, error: WalError): number {
+  #skip({ found, offset }: UnreadableRegion, error: WalError): number {
     this.harmless.push(error)
     if (found === null) return offset
     this.chain = chainSum(found)

@@ -142,7 +142,7 @@ export const BUGS: Bugs = {
     file: 'wal/survey.ts',
     find: `      if (verdict.type === 'torn') this.cut = verdict.cut
       if (verdict.type !== 'damaged') return null
-      if (this.#isSpare(stretch)) return this.#passOver(stretch, verdict.error)
+      if (this.#isDispensable(region)) return this.#skip(region, verdict.error)
       this.#gap(segment, verdict.error, found)`,
     replace: `      if (verdict.type === 'end') return null
       if (verdict.type === 'damaged') this.#gap(segment, verdict.error, found)
