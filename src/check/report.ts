@@ -68,13 +68,13 @@ export function counterexampleWords(counterexample: Counterexample): string[] {
       ? operations.length === 1
         ? ''
         : 'None can be the first.'
-      : `The longest that some of them explain: ${order}.${state === null ? '' : ` After it the value is ${state}.`}`,
+      : `The longest valid order is ${order}.${state === null ? '' : ` After it the value is ${state}.`}`,
     next.length === 0 || operations.length === 1
       ? ''
       : `Then ${next.map((one) => `#${one.id}`).join(' or ')} would have to be next, and ${next.length === 1 ? 'cannot' : 'none can'} be.`,
     ...counterexample.sources.map(({ value, operation }) => {
       const { asked, answered } = wordsOf(operation)
-      return `The last to bring ${showValue(value)} before was #${operation.id}: process ${operation.process}, ${asked}, ${answered}.`
+      return `The last write of ${showValue(value)} was #${operation.id}: process ${operation.process}, ${asked}, ${answered}.`
     }),
   ].filter((line) => line !== '')
 }

@@ -170,7 +170,7 @@ export class CellSpace implements Space {
         if (this.step(state, op) === IMPOSSIBLE) return `it appended, but ${holds}`
         break
     }
-    return 'it would leave another without what it saw'
+    return 'it would make the result of another operation impossible'
   }
 
   #code({ action, optional }: CellOperation, op: number, classes: Map<string, number>): Coded {

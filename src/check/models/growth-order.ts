@@ -101,7 +101,7 @@ function misses(
     if (piece !== null && read !== undefined && !read.text.includes(piece))
       return {
         operations: [append, read.operation],
-        why: `it lacks ${showValue(append.input)}, whose append had been answered before it was asked`,
+        why: `it lacks ${showValue(append.input)}, whose append had completed before it was invoked`,
       }
   }
   return null

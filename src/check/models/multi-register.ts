@@ -178,7 +178,7 @@ class TransactionSpace implements Space {
     if (touches === null || touches === undefined) return 'its answer contradicts itself'
     const values = this.#states.at(state)
     const wrong = touches.find(({ register, need }) => need !== NONE && need !== values[register])
-    if (wrong === undefined) return 'it would leave another without what it saw'
+    if (wrong === undefined) return 'it would make the result of another operation impossible'
     const { register, need } = wrong
     return `it read ${this.#show(register, need)}, but found ${this.#show(register, values[register])}`
   }

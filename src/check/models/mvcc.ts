@@ -152,7 +152,9 @@ class VersionedSpace implements Space {
 
   why(state: number, op: number): string {
     const found = this.#try(state, op)
-    return typeof found === 'string' ? found : 'it would leave another without its revision'
+    return typeof found === 'string'
+      ? found
+      : 'it would make the revision of another operation impossible'
   }
 
   /** Returns the state after the request, or the reason why it is impossible. */
@@ -168,12 +170,12 @@ class VersionedSpace implements Space {
       const why = misfit(operation, request, effect, after)
       if (why !== null) return why
     } else if ((this.#createdRevisions.get(op) ?? after) !== after)
-      return `somebody read that it made revision ${this.#createdRevisions.get(op)}`
-    else if (this.#owned.has(after)) return `revision ${after} was another's`
+      return `a read shows that it created revision ${this.#createdRevisions.get(op)}`
+    else if (this.#owned.has(after)) return `revision ${after} was created by another operation`
     if (!changes) return state
     for (const [key, value] of this.#known.get(after) ?? [])
       if (effect.changes.get(key) !== value)
-        return `somebody read that revision ${after} set ${key} to ${value}`
+        return `a read shows that revision ${after} set ${key} to ${value}`
     return this.#versions.after(state, effect.changes)
   }
 

@@ -69,7 +69,7 @@ export class PrecedenceGraph {
         if (last !== null) this.add(last, group)
         last = group
       }
-      if (last !== null) this.add(last, op, null, 'it was answered before the other was asked')
+      if (last !== null) this.add(last, op, null, 'it completed before the other was invoked')
     }
   }
 

@@ -48,7 +48,7 @@ function goesBack(answered: readonly Operation[]): Contradiction | null {
     if (now < least)
       return {
         operations: [highest, operation],
-        why: `it answered revision ${now}, but revision ${seen} had been answered before it was asked`,
+        why: `it returned revision ${now}, but revision ${seen} had been returned before it was invoked`,
       }
   }
   return null
@@ -96,9 +96,9 @@ function differs(read: Operation, newest: Operation): string | null {
   if (typeof mod !== 'number' || mod === 0 || mod > revision) return null
   const brought = newest.f === 'delete' ? 'nil' : showValue(newest.input)
   if (mod < revision)
-    return `it shows what revision ${mod} brought, but revision ${revision} brought ${brought}`
+    return `it read the value of revision ${mod}, but revision ${revision} wrote ${brought}`
   if (encodeValue(read.output) === encodeValue(newest.input) && newest.f !== 'delete') return null
-  return `it read ${showValue(read.output)}, but revision ${revision} brought ${brought}`
+  return `it read ${showValue(read.output)}, but revision ${revision} wrote ${brought}`
 }
 
 function lastUpTo(makers: readonly Operation[], revision: number): Operation | null {

@@ -123,7 +123,7 @@ export function misfit(
 ): string | null {
   const { output, answer } = operation
   if (answer.revision !== undefined && answer.revision !== revision)
-    return `it answered revision ${showValue(answer.revision)}, but here it is ${revision}`
+    return `it returned revision ${showValue(answer.revision)}, but here it is ${revision}`
   switch (request.type) {
     case 'put':
       return null
@@ -137,7 +137,7 @@ export function misfit(
       const shown = encodeValue(output)
       const mods = isList(output) && output.some((pair) => isList(pair) && pair.length > 2)
       const here = `[${effect.pairs.map(([key, v]) => `[${JSON.stringify(key)},${v.value}${mods ? `,${v.mod}` : ''}]`).join(',')}]`
-      return shown === here ? null : `it answered ${showValue(output)}, but here it is ${here}`
+      return shown === here ? null : `it returned ${showValue(output)}, but here it is ${here}`
     }
     case 'txn':
       return misfitOfTxn(output, effect)
@@ -151,10 +151,10 @@ function misfitOfKey(
 ): string | null {
   const here = found === null ? 'nil' : found.value
   if (encodeValue(output) !== (found?.value ?? 'null'))
-    return `it answered ${showValue(output)}, but here it is ${here}`
+    return `it returned ${showValue(output)}, but here it is ${here}`
   for (const name of ['mod', 'create', 'version'] as const)
     if (answer[name] !== undefined && answer[name] !== (found?.[name] ?? 0))
-      return `it answered ${name} ${showValue(answer[name])}, but here it is ${found?.[name] ?? 0}`
+      return `it returned ${name} ${showValue(answer[name])}, but here it is ${found?.[name] ?? 0}`
   return null
 }
 
