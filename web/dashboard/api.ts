@@ -1,13 +1,13 @@
 /** Requests to the node that served the page. */
 
-/** Of the user who has logged in. It is forgotten with the page. */
+/** The auth token of the logged-in user. It lives only in memory, so a reload logs out. */
 let token: string | null = null
 
-/** `quorate tables dashboard` prints an address with it. */
+/** The access key from the URL that `quorate tables dashboard` prints. */
 const KEY = encodeURIComponent(new URLSearchParams(location.search).get('key') ?? '1')
 
 export class ApiError extends Error {
-  /** Of gRPC. */
+  /** The gRPC status code. */
   readonly code: number
 
   constructor(message: string, code: number) {
@@ -37,7 +37,7 @@ export async function post<Answer>(
   return response.json()
 }
 
-/** The response, whose body may still be on its way. Rejects with ApiError. */
+/** Resolves with the response before its body has arrived. Rejects with ApiError. */
 export async function send(
   path: string,
   fields: Readonly<Record<string, unknown>>,
@@ -65,7 +65,7 @@ export function mayPass(error: unknown): boolean {
   return error instanceof ApiError && UNCERTAIN_CODES.includes(error.code)
 }
 
-/** A repeated save does no harm: it compares the revision. */
+/** Describes a failed save. Saving again is safe, because a save compares the revision. */
 export function reasonOf(error: unknown): string {
   const message = error instanceof Error ? error.message : String(error)
   return mayPass(error)

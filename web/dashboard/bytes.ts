@@ -1,4 +1,4 @@
-/** Keys and values are bytes: as text where they are text, else with escapes or in hex. */
+/** Displays and edits binary keys and values: as text if possible, else escaped or in hex. */
 
 export function fromBase64(text: string): Uint8Array {
   return Uint8Array.from(atob(text), (one) => one.charCodeAt(0))
@@ -14,7 +14,7 @@ export function encode(text: string): Uint8Array {
   return new TextEncoder().encode(text)
 }
 
-/** Null: it is no UTF-8, or has control characters. */
+/** Returns null if the bytes are not UTF-8, or contain control characters. */
 export function textOf(bytes: Uint8Array): string | null {
   try {
     const text = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes)
@@ -34,7 +34,7 @@ export function visible(text: string): string {
   )
 }
 
-/** For one line: what is no text is escaped, as in `\x00`. */
+/** Formats bytes on one line, with escapes such as `\x00` for anything that is not text. */
 export function nameOf(bytes: Uint8Array): string {
   const text = textOf(bytes)
   if (text !== null)
@@ -50,7 +50,7 @@ function escapedByte(byte: number): string {
 
 const LINE_BYTES = 16
 
-/** Offset, bytes, and what of them is ASCII. */
+/** Formats lines of an offset, the bytes in hex, and their ASCII characters. */
 export function hexDump(bytes: Uint8Array): string {
   const lines: string[] = []
   for (let at = 0; at < bytes.length; at += LINE_BYTES) {
@@ -65,12 +65,12 @@ export function hexDump(bytes: Uint8Array): string {
 
 /** Strings, empty objects and lists, punctuation, and space. */
 const JSON_PARTS = /"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|\s+/g
-/** Deeper lines are indented no further, or the text would grow with the square of its length. */
+/** The maximum indentation. Without it, the output could grow quadratically. */
 const DEPTH_MAX = 32
 
 /**
- * Indented; null: it is no JSON object or list. Only space changes: a parsed value would have rounded
- * numbers, and lack repeated names.
+ * Indents a JSON object or array, or returns null for other text. It changes only whitespace,
+ * because parsing would round numbers and drop duplicate names.
  */
 export function jsonOf(text: string): string | null {
   if (!/^\s*[[{]/.test(text)) return null
@@ -93,7 +93,7 @@ export function jsonOf(text: string): string | null {
   }
 }
 
-/** A value in a text area, which turns every line end into LF. Unchanged text gives the same bytes. */
+/** A value for a textarea, which converts line ends to LF. Unedited text keeps its bytes. */
 export interface Editable {
   readonly text: string
   readonly hasEscapes: boolean

@@ -6,9 +6,9 @@ import type { Sample } from '../../src/replica/dashboard-answers.js'
 import { Panel } from '../shared/components.js'
 
 const HEIGHT_PX = 170
-/** Without anything to draw the axes still need a height. */
+/** The minimum height of the y axis, so that an empty chart still has a scale. */
 const SCALE_MIN = 1
-/** So much is drawn from the start on. */
+/** The minimum width of the time axis, in seconds. */
 const SPAN_S_MIN = 120
 
 interface Line {
@@ -82,7 +82,7 @@ function Chart(props: { samples: readonly Sample[]; lines: readonly Line[]; unit
 }
 
 function newPlot(parent: HTMLElement, lines: readonly Line[], unit: string): uPlot {
-  // Read at each drawing: the theme may change.
+  // Resolve the colour at each draw, because the theme may change.
   const colour = (name: string) => () => resolved(parent, name)
   const axis = { stroke: colour('--muted'), grid: { stroke: colour('--line'), width: 1 } }
   const options: uPlot.Options = {
@@ -118,7 +118,7 @@ function onlyPoint({ data }: uPlot, series: number): number[] {
   return found.length === 1 ? found : []
 }
 
-/** A canvas knows neither variables nor `light-dark`: an element has resolved them. */
+/** Resolves a CSS colour through an element, since a canvas supports no `var` or `light-dark`. */
 function resolved(parent: HTMLElement, name: string): string {
   const probe = document.createElement('i')
   probe.style.color = `var(${name})`

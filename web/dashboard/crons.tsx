@@ -1,9 +1,9 @@
-/** The crons with their next and last runs. */
+/** Lists the cron jobs with their next and last runs. */
 import type { CronEntry } from '../../src/replica/dashboard-tables.js'
 import { Badge, Panel } from '../shared/components.js'
 import { FailureView, line, Time } from './table-parts.js'
 
-/** A run may begin a moment after its time. */
+/** A run is shown as late only after this delay. */
 const LATE_MS = 10_000
 
 export function Crons({ crons, now }: { crons: readonly CronEntry[]; now: number }) {
@@ -50,7 +50,7 @@ export function Crons({ crons, now }: { crons: readonly CronEntry[]; now: number
   )
 }
 
-/** The browser may not know the zone. */
+/** Falls back to UTC if the browser does not know the time zone. */
 function inZone(at: number, timeZone: string): string {
   try {
     return new Date(at).toLocaleString('en-GB', {

@@ -1,4 +1,4 @@
-/** The whole page: the verdict is on top of each of its parts. */
+/** The dashboard's root component: the tabs, with the cluster's health above each of them. */
 import { useEffect, useState } from 'preact/hooks'
 import type { ClusterAnswer } from '../../src/replica/dashboard-answers.js'
 import icon from '../shared/icon.svg'
@@ -33,7 +33,7 @@ export function Dashboard() {
   const seen = useCluster()
   const { part, address } = useAddress()
   const place = seen.cluster?.place
-  // An embedder's machine has none.
+  // A custom state machine has no keys.
   const hasKeys = seen.cluster?.hasKeys !== false
   return (
     <main>
@@ -126,7 +126,7 @@ function Others({ cluster: { self, nodes } }: { cluster: ClusterAnswer }) {
   )
 }
 
-/** Which part is open, and what in it, by the address: it can be linked to. */
+/** Reads the open tab and its parameters from the URL, so that each view can be linked to. */
 function useAddress(): { readonly part: Part; readonly address: URLSearchParams } {
   const [whole, setWhole] = useState(location.hash)
   useEffect(() => {

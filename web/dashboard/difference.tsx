@@ -1,10 +1,10 @@
-/** What changed between two values, line by line. */
+/** Shows a line-by-line diff of two values. */
 import { diffLines } from 'diff'
 import { hexDump, jsonOf, textOf, visible } from './bytes.js'
 
 /** Two values without much in common would take long to compare. */
 const EDITS_MAX = 2_000
-/** More of a value would make the page slow. */
+/** The number of characters to compare. More would make the page slow. */
 const COMPARED_MAX = 100_000
 /** Unchanged lines that are shown on each side of a change. */
 const CONTEXT_LINES = 3
@@ -21,7 +21,7 @@ export function Difference({ before, after }: { before: Uint8Array; after: Uint8
     )
   const found = diffLines(old, now, { maxEditLength: EDITS_MAX })
   if (found === undefined) return <p class="muted">Nearly all of it changed.</p>
-  // Where both are cut off, the last lines differ by the cut alone.
+  // If the values are truncated, drop trailing differences that only the truncation causes.
   const common = isCut ? found.findLastIndex((part) => !part.added && !part.removed) : -1
   const parts = common < 0 ? found : found.slice(0, common + 1)
   return (
@@ -48,7 +48,7 @@ export function Difference({ before, after }: { before: Uint8Array; after: Uint8
   )
 }
 
-/** Without the lines that are far from any change; null stands for them. */
+/** Replaces the unchanged lines that are far from any change with a single null. */
 function shortened(
   lines: readonly string[],
   { isFirst, isLast }: { readonly isFirst: boolean; readonly isLast: boolean },
@@ -59,7 +59,7 @@ function shortened(
   return [...lines.slice(0, head), null, ...lines.slice(lines.length - tail)]
 }
 
-/** Both in the same form, or every line would differ. */
+/** Formats both values in the same way, or every line would differ. */
 function linesOf(old: Uint8Array, now: Uint8Array): readonly [string, string] {
   const [oldText, nowText] = [textOf(old), textOf(now)]
   if (oldText === null || nowText === null) return [dumpOf(old), dumpOf(now)]
@@ -69,7 +69,7 @@ function linesOf(old: Uint8Array, now: Uint8Array): readonly [string, string] {
     : [oldJson, nowJson]
 }
 
-/** Each byte takes more than four characters. */
+/** A hex dump takes more than four characters per byte. */
 function dumpOf(bytes: Uint8Array): string {
   return hexDump(bytes.subarray(0, COMPARED_MAX / 4))
 }

@@ -1,4 +1,4 @@
-/** PBFT: replicas that signed two statements of which an honest one signs one. */
+/** Shows evidence of equivocation: PBFT replicas that signed two conflicting messages. */
 import type { ClusterAnswer } from '../../src/replica/dashboard-answers.js'
 import { Panel } from '../shared/components.js'
 import { nameOf } from './verdict.js'
@@ -14,7 +14,7 @@ interface Found {
 }
 
 const SHOWN_MAX = 20
-/** As the paper names them. */
+/** The paper's names for the message kinds, where they differ. */
 const MESSAGES: Readonly<Record<string, string>> = { Proposed: 'pre-prepare' }
 
 export function Evidence({ cluster }: { cluster: ClusterAnswer }) {
@@ -54,7 +54,7 @@ export function Evidence({ cluster }: { cluster: ClusterAnswer }) {
   )
 }
 
-/** Several replicas see the same. */
+/** Merges the evidence, since several replicas may report the same equivocation. */
 function collect({ nodes }: ClusterAnswer): Found[] {
   const found = new Map<string, Found>()
   for (const { name, status } of nodes)

@@ -1,4 +1,4 @@
-/** On every part of the page, so that nobody takes an injected fault for a real one. */
+/** A banner on every tab, so that nobody mistakes an injected fault for a real one. */
 import { useState } from 'preact/hooks'
 import type { ClusterAnswer } from '../../src/replica/dashboard-answers.js'
 import { faultyNodes, healAll } from './faults.js'

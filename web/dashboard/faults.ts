@@ -1,4 +1,4 @@
-/** Faults that somebody has injected, and how the page changes them. */
+/** Finds, sets and clears injected faults. */
 import type { ClusterAnswer, NodeReport, NodeStatus } from '../../src/replica/dashboard-answers.js'
 import { post } from './api.js'
 
@@ -6,7 +6,7 @@ export const SLOW_MS = 200
 
 export type Fault = 'cut' | 'slow' | 'none'
 
-/** Of the window: the cluster is not as it was last seen. */
+/** A window event that the page fires after it has changed the cluster, to refresh its views. */
 export const CHANGED = 'quorate-changed'
 
 /** The nodes that drop, delay or lose what they send, or break the rules of PBFT. */
@@ -17,7 +17,7 @@ export function faultyNodes({ nodes }: ClusterAnswer): readonly NodeReport[] {
   )
 }
 
-/** Of what `status` sends to one peer; what is done to other links stays. Rejects with ApiError. */
+/** Sets the fault on a node's link to one peer, keeping other links. Rejects with ApiError. */
 export async function setFault(status: NodeStatus, to: string, fault: Fault): Promise<void> {
   const node = status.name
   const isCut = status.blocked.includes(to)

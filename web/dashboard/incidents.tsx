@@ -1,4 +1,4 @@
-/** The incidents that the nodes have written. Each opens in the playground. */
+/** Lists the incidents that the nodes have recorded. Each opens in the playground. */
 import { useEffect, useState } from 'preact/hooks'
 import { concat, fromHex } from '../../src/base/bytes.js'
 import type { ListIncidentsResponse } from '../../src/gen/quorate/v1/incidents.js'
@@ -8,7 +8,7 @@ import { HANDOVER, type Handover } from '../shared/handover.js'
 import { post } from './api.js'
 
 const EVERY_MS = 5_000
-/** Files of different nodes belong to one incident if they are of times this close. */
+/** Recordings belong to the same incident if their times are this close. */
 const SAME_MS = 30_000
 const SHOWN_MAX = 200
 
@@ -91,7 +91,7 @@ function distinct(texts: readonly string[]): string {
   return [...new Set(texts)].join(', ')
 }
 
-/** Newest first. */
+/** Groups the recordings by incident, newest first. */
 function grouped(stored: readonly Stored[]): Stored[][] {
   const groups: Stored[][] = []
   for (const one of [...stored].sort((a, b) => a.atMs - b.atMs)) {
@@ -151,7 +151,7 @@ async function read(node: Node, name: string): Promise<File> {
   return { name, bytes: concat(parts) }
 }
 
-/** The page is opened at once, as a browser permits that only during the click. */
+/** Opens the tab before the download, since a browser permits that only during the click. */
 function openInPlayground(
   reads: readonly (readonly [Node, () => Promise<File>])[],
   report: (problems: readonly string[]) => void,
@@ -169,7 +169,7 @@ function openInPlayground(
     const files = all.flatMap((file) => file ?? [])
     return files.length > 0 ? { files } : { problem: problems.join('. ') }
   })
-  // It asks again when it is reloaded.
+  // Keep listening, because the playground requests the files again after a reload.
   const onMessage = async ({ data, origin, source }: MessageEvent) => {
     if (page.closed) removeEventListener('message', onMessage)
     if (source === page && origin === location.origin && data === HANDOVER)

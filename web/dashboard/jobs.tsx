@@ -30,7 +30,7 @@ const STATES = [
   { state: 'running', title: 'Running', time: 'claim ends' },
   { state: 'dead', title: 'Dead', time: 'failed' },
 ] as const
-/** Longer data is folded. */
+/** Job data longer than this is collapsed. */
 const DATA_LENGTH = 100
 
 interface Props {
@@ -166,13 +166,13 @@ function Data({ data }: { data: string }) {
   )
 }
 
-/** Retries or cancels one job, or without an id all of the state. */
+/** Retries or cancels one job, or all jobs in this state if no id is given. */
 function useMending(place: { prefix: string; queue: string; state: JobState }) {
   const [outcome, setOutcome] = useState('')
   const [problem, setProblem] = useState('')
   const [running, setRunning] = useState<AbortController | null>(null)
   const status = useRef<HTMLParagraphElement>(null)
-  // Nothing could stop it from another view.
+  // Abort a bulk operation on unmount, because no other view has a button to stop it.
   useEffect(() => () => running?.abort(), [running])
   const mend = async (verb: 'retry' | 'cancel', id?: string) => {
     const done = verb === 'retry' ? 'Retried' : 'Cancelled'
@@ -182,7 +182,7 @@ function useMending(place: { prefix: string; queue: string; state: JobState }) {
       setRunning(batches)
       setOutcome(verb === 'retry' ? 'Retrying …' : 'Cancelling …')
     }
-    // The button goes away with its job.
+    // Move the focus, because the clicked button disappears with its job.
     status.current?.focus({ preventScroll: true })
     try {
       const fields = { ...place, id, isAll: id === undefined }

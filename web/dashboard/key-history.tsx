@@ -7,7 +7,7 @@ import { readKey, type Version } from './store.js'
 const READ_AT_ONCE = 5
 const NOTHING = new Uint8Array()
 
-/** What somebody reads here stays in place while the key changes. */
+/** The loaded versions stay in place when the key changes, so as not to disturb the reader. */
 export function KeyHistory({ newest }: { newest: Version }) {
   const [loaded, setLoaded] = useState<readonly Version[]>([])
   const [end, setEnd] = useState('')

@@ -1,4 +1,4 @@
-/** Folders and keys, a page at a time. */
+/** Shows the keys as a tree of folders, one page at a time. */
 import { useCallback, useEffect, useState } from 'preact/hooks'
 import type { Change, KeyEntry, KeysAnswer } from '../../src/replica/dashboard-answers.js'
 import { ApiError, post } from './api.js'
@@ -7,11 +7,11 @@ import { fromBase64, nameOf, sizeOf } from './bytes.js'
 const PERMISSION_DENIED = 7
 
 interface TreeProps {
-  /** Base64, as all keys here. */
+  /** In base64, like all keys here. */
   prefix: string
-  /** Without folders. */
+  /** Lists all keys under the prefix, instead of grouping them into folders. */
   isFlat?: boolean
-  /** What has changed of late: a list that it concerns is read again. */
+  /** Recent changes. A list is reloaded if a change affects it. */
   changes: readonly Change[]
   open: string | null
   onOpen: (key: string) => void
@@ -43,7 +43,7 @@ export function KeyTree({ prefix, isFlat = false, changes, open, onOpen }: TreeP
   )
   const begin = asText(prefix)
   const changedAt = changes.find(({ key }) => asText(key).startsWith(begin))?.modRevision
-  // A change is a reason to read again.
+  // Reload when a key under this prefix changes.
   useEffect(() => {
     load()
   }, [load, changedAt])
@@ -85,7 +85,7 @@ export function KeyTree({ prefix, isFlat = false, changes, open, onOpen }: TreeP
   )
 }
 
-/** `of`: the prefix of the list that it is in. */
+/** `of` is the prefix of the parent list. */
 function Folder({ of, ...tree }: TreeProps & { of: string }) {
   const [isOpen, setIsOpen] = useState(false)
   const name = nameOf(fromBase64(tree.prefix).subarray(of.length))

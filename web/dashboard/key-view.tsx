@@ -1,4 +1,4 @@
-/** One key: its value, an editor that overwrites nobody's change, and its history. */
+/** Shows one key: its value, its history, and an editor that detects concurrent changes. */
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks'
 import type { Change } from '../../src/replica/dashboard-answers.js'
 import { Badge, Panel } from '../shared/components.js'
@@ -8,7 +8,7 @@ import { Difference } from './difference.js'
 import { KeyHistory } from './key-history.js'
 import { readKey, type Version, writeKey } from './store.js'
 
-/** More of a value would make the page slow. */
+/** The number of bytes to show. More would make the page slow. */
 const SHOWN_BYTES_MAX = 100_000
 const FORMATS = ['Text', 'JSON', 'Hex'] as const
 type Format = (typeof FORMATS)[number]
@@ -29,7 +29,7 @@ export function KeyView(props: { name: string; changes: readonly Change[]; mayWr
   const load = useCallback(async () => {
     try {
       const found = await readKey(name)
-      // It may be compacted.
+      // The version before the deletion may have been compacted.
       const before =
         found === null && deletedAt !== null
           ? await readKey(name, deletedAt - 1).catch(() => null)
@@ -46,7 +46,7 @@ export function KeyView(props: { name: string; changes: readonly Change[]; mayWr
     const top = box.current?.getBoundingClientRect().top ?? 0
     if (top < 0 || top > innerHeight / 2) box.current?.scrollIntoView()
   }, [])
-  // A change is a reason to read again.
+  // Reload when the key changes.
   useEffect(() => {
     load()
   }, [load, changedAt])

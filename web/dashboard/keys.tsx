@@ -1,4 +1,4 @@
-/** The keys as a tree, the open one, and what changes. */
+/** The Keys tab: the tree of keys, the selected key, and live changes. */
 import { useCallback, useEffect, useState } from 'preact/hooks'
 import type { Change, ChangesAnswer } from '../../src/replica/dashboard-answers.js'
 import { Panel } from '../shared/components.js'
@@ -93,7 +93,7 @@ function Changes(props: {
   )
 }
 
-/** The newest first, asked for once a second. */
+/** Polls the changes under a prefix once per second, and returns them newest first. */
 function useChanges(prefix: string) {
   const [seen, setSeen] = useState({ changes: [] as readonly Change[], isComplete: true })
   const ask = useCallback(

@@ -1,4 +1,4 @@
-/** Who holds which lock and has won which election, and how long each lease lasts. */
+/** The tab that shows lock holders, election winners and the remaining time of each lease. */
 import { useEffect, useState } from 'preact/hooks'
 import type { LeasesAnswer } from '../../src/replica/dashboard-answers.js'
 import { Panel } from '../shared/components.js'

@@ -1,4 +1,4 @@
-/** Who reaches whom. With fault injection a click changes a link. */
+/** The Links tab: connectivity between nodes. With fault injection, a click changes a link. */
 import { useState } from 'preact/hooks'
 import type { ClusterAnswer, NodeReport } from '../../src/replica/dashboard-answers.js'
 import { Panel } from '../shared/components.js'
@@ -26,7 +26,7 @@ export function Links({ cluster }: { cluster: ClusterAnswer }) {
   const canChange = mayWrite && hasFaults
   const click = async (from: NodeReport, to: NodeReport) => {
     const state = linkState(from, to.id)
-    // A link that is disturbed is healed by the next click.
+    // A click on a cut or slow link heals it.
     const fault = state === 'cut' || state === 'slow' ? 'none' : action
     try {
       for (const [one, other] of isBothWays

@@ -1,4 +1,4 @@
-/** Where the cluster has users, the page has the rights of the one who logs in. */
+/** The login form. With authentication enabled, the page has the logged-in user's permissions. */
 import { useState } from 'preact/hooks'
 import { Panel } from '../shared/components.js'
 import { logIn } from './api.js'

@@ -1,4 +1,4 @@
-/** A row for each node. */
+/** The table of nodes, with each one's role, lag, version and certificate. */
 import { useState } from 'preact/hooks'
 import type { ClusterAnswer, NodeReport } from '../../src/replica/dashboard-answers.js'
 import { Badge, Panel } from '../shared/components.js'
@@ -87,7 +87,7 @@ function Row({ node, cluster }: { node: NodeReport; cluster: ClusterAnswer }) {
   )
 }
 
-/** Over Raft the leader hands over; over PBFT the view says who is primary. */
+/** Transfers leadership. This is Raft only, since in PBFT the view determines the primary. */
 function Promote({ node, cluster }: { node: NodeReport; cluster: ClusterAnswer }) {
   const [problem, setProblem] = useState('')
   const leader = leaderOf(cluster)

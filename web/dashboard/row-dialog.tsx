@@ -1,4 +1,4 @@
-/** One row in full, and an editor that overwrites nobody's change. */
+/** A dialog that shows one row, with an editor that detects concurrent changes. */
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import type {
   Cell,
@@ -14,10 +14,10 @@ import { CHANGED } from './faults.js'
 import { line, lines, Problem } from './table-parts.js'
 
 const ISO = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/
-/** Further times keep what they were. */
+/** The maximum number of "is a Date" checkboxes. Further time fields keep their type. */
 const DATE_BOXES_MAX = 12
 
-/** A row with the field to select, or a new one with the fields of a page. */
+/** An existing row and the field to select, or a new row modelled on the current page. */
 export type Opened =
   | { readonly key: string; readonly field?: string | null }
   | { readonly key: null; readonly like: RowsAnswer | null }
@@ -90,7 +90,7 @@ function Editor({ prefix, table, opened, row, onClose }: Props & { row: RowAnswe
   const [text, setText] = useState(() => shown(row))
   const [expires, setExpires] = useState(row.expires)
   const [dates, setDates] = useState(() => row.dates.map((steps) => JSON.stringify(steps)))
-  /** The version that a save replaces, and the one before it if another writer has made it. */
+  /** `base` is the version that a save replaces. After a conflict, `before` is the old base. */
   const [{ base, before }, setBase] = useState({ base: row, before: null as RowAnswer | null })
   const [problem, setProblem] = useState('')
   const [isSaving, setIsSaving] = useState(false)
@@ -99,7 +99,7 @@ function Editor({ prefix, table, opened, row, onClose }: Props & { row: RowAnswe
     else if (area.current !== null) selectField(area.current, opened.field ?? null)
   }, [opened])
   const places = placesIn(text, row.dates)
-  /** The text of the last save that came too late. The node has accepted its JSON. */
+  /** The text of the last save that conflicted. The node has already validated it as JSON. */
   const [refused, setRefused] = useState<string | null>(null)
   const write = async (value: string | null, isOnlyFields = false) => {
     const isPast = value !== null && Date.parse(expires) <= Date.now()
@@ -235,7 +235,7 @@ function Editor({ prefix, table, opened, row, onClose }: Props & { row: RowAnswe
   )
 }
 
-/** Returns the newest row with the fields that an edit has changed, or null if it has no fields. */
+/** Applies the edited fields to the newest row. Returns null unless all three are objects. */
 function onto(newest: RowAnswer, opened: RowAnswer, edited: RowAnswer): RowAnswer | null {
   const [now, old, mine] = [newest, opened, edited].map(({ text }) => fieldsOf(text))
   if (!now || !old || !mine) return null
@@ -261,7 +261,7 @@ function fieldsOf(text: string): ReadonlyMap<string, unknown> | null {
   }
 }
 
-/** In JSON, what cannot be seen occurs only in strings, where its escape means the same. */
+/** Escaping is safe: in JSON, invisible characters occur only inside strings. */
 function shown({ text }: RowAnswer): string {
   return lines(jsonOf(text) ?? text)
 }
@@ -280,7 +280,7 @@ function selectField(area: HTMLTextAreaElement, field: string | null): void {
   area.setSelectionRange(from + quote, from + value.length - quote)
 }
 
-/** Returns where the text has a time, or a string that was a Date. */
+/** Returns the paths of the strings that are ISO times, or that were Dates. */
 function placesIn(text: string, were: readonly Steps[]): Steps[] {
   const known = new Set(were.map((steps) => JSON.stringify(steps)))
   const places: Steps[] = []
@@ -294,13 +294,13 @@ function placesIn(text: string, were: readonly Steps[]): Steps[] {
   try {
     visit(JSON.parse(text), [])
   } catch {
-    // The node says what is wrong with it when it is saved.
+    // The node reports the syntax error when the row is saved.
     return [...were]
   }
   return places
 }
 
-/** Has the fields of the page's first row. */
+/** Returns an empty row with the same fields as the page's first row. */
 function blankRow(like: RowsAnswer | null): RowAnswer {
   const cells = (like?.rows[0]?.cells ?? []).flatMap((cell, at) =>
     cell === null ? [] : [{ name: like?.columns[at] ?? null, type: cell.type }],

@@ -9,7 +9,7 @@ export interface Version {
   readonly createRevision: number
   readonly modRevision: number
   readonly version: number
-  /** Decimal; 0: none. */
+  /** The lease id in decimal, or '0' for none. */
   readonly lease: string
 }
 
@@ -27,16 +27,16 @@ interface RangeAnswer {
   readonly kvs?: readonly KeyValue[]
 }
 
-/** At a revision, or now. Null: it does not exist. Rejects with ApiError. */
+/** Reads a key at a revision (0: latest). Returns null if absent. Rejects with ApiError. */
 export async function readKey(key: string, revision = 0): Promise<Version | null> {
-  // What this node has, also while there is no quorum.
+  // Use a serializable read, which also works without a quorum.
   const { kvs = [] } = await post<RangeAnswer>('v3/kv/range', { key, revision, serializable: true })
   return kvs[0] === undefined ? null : versionOf(kvs[0])
 }
 
 export type Written = 'done' | 'changed meanwhile'
 
-/** Only if the key is still at this revision; 0: only if it does not exist. `value` null deletes. */
+/** Writes the key if it still has `modRevision`, where 0 means absent. A null value deletes. */
 export async function writeKey(
   key: string,
   value: Uint8Array | null,

@@ -1,4 +1,4 @@
-/** The first line of the page: how the cluster and its queues are. Then what to do about it. */
+/** The page's top line with the health of the cluster and its queues, and the list of problems. */
 import type { ComponentChildren } from 'preact'
 import type { TablesNotice } from '../../src/replica/dashboard-tables.js'
 import { Badge, Panel } from '../shared/components.js'
@@ -7,7 +7,7 @@ import type { Problem, Verdict } from './verdict.js'
 
 const SIGNS = { good: '✓', warn: '!', bad: '✕' } as const
 
-/** As in the alert QuorateJobsWait. */
+/** The same threshold as in the alert QuorateJobsWait. */
 const LONG_WAIT_MS = 600_000
 const FINDINGS_MAX = 3
 const CRON = '~cron'
@@ -23,7 +23,7 @@ export function Summary(props: { verdict: Verdict; tables: readonly TablesNotice
   )
 }
 
-/** For a page without nodes. */
+/** The summary for `quorate tables dashboard`, which shows no nodes. */
 export function JobsSummary({ tables }: { tables: readonly TablesNotice[] }) {
   const findings = findingsIn(tables)
   if (findings.length === 0) return null

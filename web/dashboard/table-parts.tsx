@@ -1,4 +1,4 @@
-/** What the views of the tab "Tables" share: addresses, stored texts, times, failures and pages. */
+/** Shared helpers of the Tables tab: links, escaping, times, failures and paging. */
 import type { Failure } from '../../src/replica/dashboard-tables.js'
 import { visible } from './bytes.js'
 
@@ -6,14 +6,14 @@ import { visible } from './bytes.js'
 export const CRONS = '~crons'
 export const DEFAULT_PREFIX = '/tables/'
 
-/** Returns the address of a table, of a queue or of the crons. */
+/** Returns the link to a table, a queue or the cron jobs. */
 export function linkTo(prefix: string, name = '', state = ''): string {
   const fields = { name, state, prefix: prefix === DEFAULT_PREFIX ? '' : prefix }
   const given = Object.entries(fields).filter(([, value]) => value !== '')
   return given.length === 0 ? '#tables' : `#tables?${new URLSearchParams(given)}`
 }
 
-/** Escapes all that cannot be seen as JSON would, but keeps line ends. */
+/** Escapes invisible characters as JSON would, but keeps line ends. */
 export function lines(text: string): string {
   return visible(text).replace(/[^\P{Cc}\n]|\p{Surrogate}/gu, (one) =>
     one === '\t' ? '\\t' : `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`,
@@ -75,7 +75,7 @@ export function Pager<Cursor>(props: {
 }) {
   const { cursors, next, onChange } = props
   if (cursors.length === 0 && next === null) return null
-  // A button that is really disabled would lose the focus of the keyboard.
+  // Use aria-disabled, because a disabled button would lose the keyboard focus.
   const button = (title: string, to: readonly Cursor[] | null) => (
     <button type="button" aria-disabled={to === null} onClick={() => to && onChange(to)}>
       {title}

@@ -1,4 +1,4 @@
-/** The tab "Tables": the tables, queues and crons of a prefix, and the one that the address names. */
+/** The Tables tab: a prefix's tables, queues and cron jobs, and the one that the URL selects. */
 import type { ComponentChildren } from 'preact'
 import { useRef } from 'preact/hooks'
 import type { ClusterAnswer } from '../../src/replica/dashboard-answers.js'
@@ -26,7 +26,7 @@ function OfPrefix(props: { cluster: ClusterAnswer; address: URLSearchParams; pre
   const { answer, problem } = usePolled<TablesAnswer>('tables', { prefix })
   const { tables, queues, empty } = useKinds(answer)
   const { crons = [], now = 0 } = answer ?? {}
-  // The view must not change under its reader when another table appears.
+  // Remember the default selection, so that it does not change when another table appears.
   const first = useRef('')
   const best = tables.find(({ rows }) => rows > 0) ?? queues[0] ?? tables[0]
   first.current ||= best?.name ?? (crons[0] ? CRONS : (empty[0] ?? ''))
@@ -101,7 +101,7 @@ function OfPrefix(props: { cluster: ClusterAnswer; address: URLSearchParams; pre
   )
 }
 
-/** The store does not say what an empty name is, but the page may have seen it before. */
+/** Remembers each name's kind, since the store cannot tell an empty table from an empty queue. */
 function useKinds(answer: TablesAnswer | null) {
   const { current: kinds } = useRef(new Map<string, 'table' | 'queue'>())
   const { tables = [], queues = [], empty = [] } = answer ?? {}

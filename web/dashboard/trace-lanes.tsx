@@ -14,10 +14,10 @@ const LEFT = 136
 const RIGHT = 56
 const TOP = 26
 const LANE = 88
-/** Labels take turns above and below a lane, so this is about half of the longest. */
+/** Labels alternate above and below a lane, so this is about half of the longest label. */
 const MARK_GAP = 40
 const MOMENT_GAP = 4
-/** The length of about two milliseconds. The largest that fits is taken. */
+/** The range of widths for a gap of about 2 ms. The largest that fits is used. */
 const SCALE = { min: 3, max: 1_000 }
 const TICK_GAP = 84
 const NAME_CHARS_MAX = 11
@@ -42,7 +42,7 @@ const ELECTION_LABELS: ReadonlyMap<string, string> = new Map([
   ['became-backup', 'new view'],
 ])
 
-/** Returns the class that has the colour of a step. */
+/** Returns the CSS class that colours a step. */
 export function phaseOf({ kind, message, detail }: Step): string {
   if (message !== undefined) return PHASES.get(message) ?? 'phase-other'
   const isTrouble = kind === 'election' || kind === 'truncated' || (kind === 'answered' && detail)
@@ -154,7 +154,7 @@ export function Lanes({ trace, request: { steps }, pointed, point }: LanesProps)
   )
 }
 
-/** A message that has not arrived ends before its lane: with a cross if it was dropped, or else with a ring. */
+/** An undelivered message stops short of its lane, with a cross if dropped and otherwise a ring. */
 function Arrow({
   x,
   y,
@@ -163,7 +163,7 @@ function Arrow({
   fate,
 }: Record<'x' | 'y' | 'toX' | 'toY', number> & { fate: string }) {
   const hasArrived = fate === 'arrived'
-  // Upright, so that its end does not lie on a slanted arrow of the same broadcast.
+  // Draw it vertically, so that its end does not lie on another arrow of the same broadcast.
   const endX = hasArrived ? toX : x
   const endY = toY - Math.sign(toY - y) * (hasArrived ? 1 : 14)
   const degrees = (Math.atan2(endY - y, endX - x) * 180) / Math.PI

@@ -1,4 +1,4 @@
-/** Writes a key, and shows the way of that write through the nodes. */
+/** The Trace tab: writes a key, and shows the path of that write through the nodes. */
 import { useState } from 'preact/hooks'
 import type { ClusterAnswer } from '../../src/replica/dashboard-answers.js'
 import type { CommandTrace, RequestTrace, Step } from '../../src/replica/trace/trace.js'

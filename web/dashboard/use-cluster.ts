@@ -1,4 +1,4 @@
-/** Asks the node for the cluster's state, once a second while the page can be seen. */
+/** Polls the node for the cluster's state once per second while the page is visible. */
 import { useEffect, useState } from 'preact/hooks'
 import type { ClusterAnswer, Sample } from '../../src/replica/dashboard-answers.js'
 import { ApiError, post } from './api.js'
@@ -7,14 +7,14 @@ import { CHANGED } from './faults.js'
 const EVERY_MS = 1_000
 /** Ten minutes. */
 const SAMPLES_MAX = 300
-/** etcd reports a missing login as INVALID_ARGUMENT, an old one as UNAUTHENTICATED. */
+/** etcd reports a missing token as INVALID_ARGUMENT, and an expired one as UNAUTHENTICATED. */
 const LOGIN_CODES = [3, 16]
 
 export interface Seen {
-  /** Null until the first answer. */
+  /** Null until the first response. */
   readonly cluster: ClusterAnswer | null
   readonly samples: readonly Sample[]
-  /** Why the last request failed; empty: it did not. */
+  /** The last request's error, or '' if it succeeded. */
   readonly problem: string
   readonly needsLogin: boolean
 }
@@ -64,7 +64,7 @@ export function useCluster(): Seen {
   return seen
 }
 
-/** Clients may send all their requests to another node, such as the leader: what that reports now stands for the newest sample. */
+/** If this node served no requests, uses another node's latency for the newest sample. */
 function withLatency(sample: Sample, { nodes, samples }: ClusterAnswer): Sample {
   if (sample.medianMs !== null || sample !== samples.at(-1)) return sample
   const other = nodes.find(({ status }) => status?.requestMedianUs !== undefined)?.status

@@ -1,18 +1,18 @@
-/** Repeats a request once a second while the page can be seen, and at once after the page has written. */
+/** Polls once per second while the page is visible, and immediately after the page has written. */
 import { useEffect, useState } from 'preact/hooks'
 import { mayPass, post } from './api.js'
 import { CHANGED } from './faults.js'
 
 const EVERY_MS = 1_000
-/** Each refusal is a line in the node's log. */
+/** The interval after a rejected request. It is long because the node logs each rejection. */
 const REFUSED_MS = 15_000
 
 export interface Polled<Answer> {
-  /** The last one. Null until the first. */
+  /** The latest response, or null before the first. */
   readonly answer: Answer | null
-  /** Whether it is the answer to these fields, and not to earlier ones. */
+  /** Whether the response is for the current `fields`, not for earlier ones. */
   readonly isCurrent: boolean
-  /** Why the last request failed; empty: it did not. */
+  /** The last request's error, or '' if it succeeded. */
   readonly problem: string
 }
 

@@ -1,4 +1,4 @@
-/** What the reports of the nodes come to: who takes part, whether there is a quorum, and what an operator should do. */
+/** Derives the cluster's health from the nodes' reports: participants, quorum and problems. */
 import type { ClusterAnswer, NodeReport, NodeStatus } from '../../src/replica/dashboard-answers.js'
 import {
   isProblemKind,
@@ -8,7 +8,7 @@ import {
   type SharedProblem,
 } from '../../src/replica/problems.js'
 
-/** An older report says nothing of now. */
+/** A report that is older than this is ignored. */
 export const STALE_MS = 2_000
 const DAY_MS = 86_400_000
 
@@ -17,11 +17,11 @@ export type LinkState = 'up' | 'slow' | 'cut' | 'down' | 'unknown'
 export interface Problem {
   readonly tone: 'warn' | 'bad'
   readonly text: string
-  /** Absent: the text has it. */
+  /** Absent if `text` already includes the cause. */
   readonly cause?: string
   /** What to do about it. */
   readonly advice: string
-  /** To be typed into a shell; absent: there is none. */
+  /** A shell command that helps, if there is one. */
   readonly command?: string
 }
 
@@ -36,7 +36,7 @@ export function isHeard({ status, ageMs, problem }: NodeReport): boolean {
   return status !== null && ageMs <= STALE_MS && problem === ''
 }
 
-/** A node that only refuses to report to this one is alive: its peers are connected to it. */
+/** A node that does not report still counts as alive if a peer is connected to it. */
 export function isAlive(node: NodeReport, { nodes }: ClusterAnswer): boolean {
   if (isHeard(node)) return true
   if (node.isLate) return false
@@ -45,7 +45,7 @@ export function isAlive(node: NodeReport, { nodes }: ClusterAnswer): boolean {
   return nodes.some((one) => isHeard(one) && isConnected(one))
 }
 
-/** What becomes of messages from one node to another. */
+/** Returns the state of the link from one node to another. */
 export function linkState(from: NodeReport, to: string): LinkState {
   const { status } = from
   if (status === null || !isHeard(from)) return 'unknown'
@@ -56,8 +56,8 @@ export function linkState(from: NodeReport, to: string): LinkState {
 }
 
 /**
- * By the newest term that anybody reports; null: no leader is known. Over PBFT it is the view that
- * most are in, since one replica may be ahead alone, or lie.
+ * Returns the leader of the highest reported term, or null. For PBFT it uses the view that most
+ * replicas report, since a single replica may be ahead or faulty.
  */
 export function leaderOf(cluster: ClusterAnswer): { id: string; term: number } | null {
   const terms = cluster.nodes.flatMap((node) =>
@@ -72,7 +72,7 @@ export function leaderOf(cluster: ClusterAnswer): { id: string; term: number } |
   return { id: newest.leader, term: newest.term }
 }
 
-/** The nodes judge themselves. The page adds only what it sees sooner, or what no single node can see. */
+/** Nodes diagnose themselves. This adds what the page sees sooner, or no single node can see. */
 export function judge(cluster: ClusterAnswer): Verdict {
   const reported = reportedIn(cluster)
   const isExplained = ({ name }: NodeReport) =>
@@ -122,7 +122,7 @@ export function judge(cluster: ClusterAnswer): Verdict {
       text: `${part}; an election is in progress.`,
       problems,
     }
-  // With a quorum among the others, one node without it is no outage. Nor is a faulty replica.
+  // One node without a quorum is not an outage if the others have one. Nor is a faulty replica.
   const worst = reported.find(({ kind }) => kind !== 'no-quorum' && kind !== 'faulty-replica')
   if (worst?.severity === 'critical') {
     const title = isProblemKind(worst.kind) ? PROBLEM_KINDS[worst.kind].title : 'Problem'
@@ -130,7 +130,7 @@ export function judge(cluster: ClusterAnswer): Verdict {
   }
   const faulty = present.filter(({ id }) => suspects.includes(id)).length
   const spare = present.length - needed - faulty
-  // Those that are left may not be connected to each other.
+  // With broken links, the nodes that remain after a failure may be unable to reach each other.
   const more =
     spare <= 0
       ? 'No more may fail'
@@ -168,7 +168,7 @@ function shown(problem: SharedProblem): Problem {
   }
 }
 
-/** The name of a member keeps its spelling. */
+/** Capitalizes the problem's text, unless it starts with a member's name. */
 function sentence({ what, member }: SharedProblem): string {
   const isName = member !== '' && what.startsWith(`${member} `)
   return `${isName ? what : what.charAt(0).toUpperCase() + what.slice(1)}.`
@@ -180,7 +180,7 @@ interface Gap {
   readonly isInjected: boolean
 }
 
-/** Pairs of running nodes of which one does not reach the other. */
+/** Returns the pairs of running nodes with a broken link in at least one direction. */
 function gapsOf({ nodes }: ClusterAnswer): Gap[] {
   const running = nodes.filter(isHeard)
   return running.flatMap((one, i) =>
@@ -210,7 +210,7 @@ function disconnections(gaps: readonly Gap[]): Problem[] {
   ]
 }
 
-/** PBFT: replicas that signed two contradicting statements, as anybody can check. */
+/** Returns the PBFT replicas that have provably equivocated. */
 function suspectsOf({ nodes }: ClusterAnswer): string[] {
   const all = nodes.flatMap(({ status }) => status?.pbft?.suspicions ?? [])
   return [...new Set(all.map(({ replica }) => replica))]
@@ -226,7 +226,7 @@ function takesPart(
 ): boolean {
   if (!isAlive(node, cluster)) return false
   const { pbft, leader: itsLeader } = node.status ?? {}
-  // It is in no view, but knows a primary that the others follow.
+  // The replica has started a view change alone, while the others still follow the primary.
   const hasLeftAlone = pbft?.active === false && itsLeader !== ''
   if (isHeard(node) && (hasLeftAlone || pbft?.mute === true)) return false
   const reaches = (other: NodeReport) =>
@@ -234,7 +234,7 @@ function takesPart(
     (isOpen(linkState(node, other.id)) &&
       isOpen(linkState(other, node.id)) &&
       isAlive(other, cluster))
-  // Over Raft all goes through the leader.
+  // In Raft, only the link to the leader matters.
   const main = isPbft(cluster) ? undefined : voters.find(({ id }) => id === leader?.id)
   if (main !== undefined && main.id !== node.id) return reaches(main)
   return voters.filter(reaches).length > voters.length / 2
@@ -279,7 +279,7 @@ function silenceOf(node: NodeReport, cluster: ClusterAnswer): Problem[] {
   return []
 }
 
-/** Nodes that have applied the same entries have the same data. */
+/** Reports two nodes that have the same applied index but different state hashes. */
 function divergence({ nodes }: ClusterAnswer): Problem[] {
   const hashes = new Map<number, { readonly name: string; readonly hash: string }>()
   for (const node of nodes) {
@@ -300,14 +300,14 @@ function divergence({ nodes }: ClusterAnswer): Problem[] {
   return []
 }
 
-/** How many entries a node is behind the newest commit that was reported; null: it has not reported. */
+/** Returns how far a node lags behind the highest commit index, or null without a report. */
 export function trailsOf(node: NodeReport, { nodes }: ClusterAnswer): number | null {
   if (node.status === null || !isHeard(node)) return null
   const newest = Math.max(...nodes.map(({ status }) => status?.commitIndex ?? 0))
   return newest - node.status.appliedIndex
 }
 
-/** `null`: it has no certificate. */
+/** Returns the days until the node's certificate expires, or null if it has none. */
 export function certificateDays({ status }: NodeReport, nowMs: number): number | null {
   const end = status?.certificateEndsAtMs
   return end === undefined ? null : Math.floor((end - nowMs) / DAY_MS)

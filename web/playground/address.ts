@@ -1,13 +1,13 @@
-/** Keeps the browser's address equal to what the page shows. */
+/** Keeps the URL in sync with what the page shows. */
 import { useEffect, useRef } from 'preact/hooks'
 import type { View } from './messages.js'
 
-/** Browsers reject frequent changes of the address, as a held arrow key would make them (ms). */
+/** Throttles URL updates, which browsers reject if they are as frequent as key repeats. */
 const INTERVAL_MS_MIN = 350
 
 export function useAddress(view: View | null, isPlaying: boolean): void {
   const writtenAtMs = useRef(-INTERVAL_MS_MIN)
-  // A run that plays has no moment. The text of a lesson needs one, and keeps that of its last change.
+  // A playing run's URL omits its position. A lesson needs one, and keeps the last position.
   const link = view && (isPlaying && view.lesson === null ? view.link : view.linkToMoment)
   const change = isPlaying && view !== null ? `${view.link} ${view.lesson?.part}` : link
   useEffect(() => {
@@ -25,7 +25,7 @@ export function hasMoment(link: string): boolean {
   return new URLSearchParams(link).has('at')
 }
 
-/** Call it before another run is opened: the browser's Back then returns to this one. */
+/** Call this before opening another run, so that the browser's Back button returns to this one. */
 export function keepInHistory(): void {
   history.pushState(null, '', location.href)
 }

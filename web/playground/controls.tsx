@@ -1,4 +1,4 @@
-/** What can be done to a node, to a message and to the network. */
+/** The controls that inject faults into nodes, messages and the network. */
 import type { ActionName } from '../../src/sim/play/actions.js'
 import { messageArguments } from '../../src/sim/play/actions.js'
 import type { MessageScene, NodeScene, Scene } from '../../src/sim/play/scene.js'
@@ -7,7 +7,7 @@ import { isLeading, roleWords } from './words.js'
 export type Act = (name: ActionName, ...on: string[]) => void
 
 const HONEST = 'honest'
-/** Of all behaviours those that a reader of the paper expects. */
+/** The subset of the simulator's Byzantine behaviours that a reader of the paper would expect. */
 const BEHAVIOURS = {
   [HONEST]: 'honest',
   silent: 'silent: sends nothing',
@@ -20,7 +20,7 @@ const BEHAVIOURS = {
   slow: 'proposing as late as it can',
 } as const
 const DELAY_MS = 100
-/** By the percentage of lost messages and the delay in ms. */
+/** Network presets, keyed by the percentage of lost messages and the delay in ms. */
 const NETWORKS = {
   '0 0': 'reliable',
   '10 0': 'loses 10 %',
@@ -33,7 +33,7 @@ export function NodeControls(props: {
   readonly node: NodeScene
   readonly scene: Scene
   readonly protocol: 'raft' | 'pbft'
-  /** The faults are the seed's own, and who is faulty is drawn with them. */
+  /** True if the seed chooses the faults and the faulty replicas, so the user cannot. */
   readonly isDrawn: boolean
   readonly act: Act
 }) {
@@ -64,7 +64,7 @@ export function NodeControls(props: {
             {button('stop', 'Stop', 'In order: a leader hands over first')}
             {button(
               'pause',
-              // The clock has a button "Pause" as well.
+              // Include the id, because the time controls also have a "Pause" button.
               `Pause ${id}`,
               'The process sleeps, and wakes up with an old view of the world',
             )}

@@ -1,4 +1,4 @@
-/** The logs that nodes had when they went down. A scene has only those of running nodes. */
+/** Remembers the logs of stopped nodes, because a scene has only those of running nodes. */
 import type { Action } from '../../src/sim/play/actions.js'
 import { newPlayer, type Player } from '../../src/sim/play/player.js'
 import type { EntryScene, Scene } from '../../src/sim/play/scene.js'
@@ -7,7 +7,7 @@ import type { Story } from '../../src/sim/play/story.js'
 export type LogsById = { readonly [id: string]: readonly EntryScene[] }
 
 export class DownLogs {
-  /** By the action that has ended the node. */
+  /** The logs, keyed by the action that stopped the node. */
   readonly #logs = new WeakMap<Action, readonly EntryScene[]>()
   #before: Scene | null = null
   #player: Player | null = null
@@ -18,7 +18,7 @@ export class DownLogs {
     const before = player === this.#player ? this.#before : null
     this.#before = scene
     this.#player = player
-    // A seed of the simulator has crashes of its own, which may damage a log.
+    // A simulator seed injects its own crashes, which may corrupt a log, so show none.
     if (story.setting.type !== 'calm') return {}
     const logs: Record<string, readonly EntryScene[]> = {}
     for (const { id } of scene.nodes.filter(({ life }) => life === 'down')) {
@@ -38,7 +38,7 @@ export class DownLogs {
 function replayedLog(story: Story, end: Action, id: string): readonly EntryScene[] {
   const player = newPlayer(story)
   let last: readonly EntryScene[] = []
-  // A node that is stopped goes on for a while.
+  // A node that shuts down gracefully keeps running for a while.
   for (let event = end.event; ; event++) {
     player.seek(event)
     const { scene } = player

@@ -1,10 +1,10 @@
-/** The cluster in its worker, as the page has it: orders go there, and each is answered by what is to be seen. */
+/** The page's handle on the simulation worker. The worker replies to each order with a view. */
 import type { Order, Report, View } from './messages.js'
 import { crashWords } from './words.js'
 
 export class Engine {
   readonly #worker: Worker
-  /** Orders without an answer. */
+  /** The number of orders that have no reply yet. */
   #waiting = 0
 
   constructor(
@@ -33,7 +33,7 @@ export class Engine {
   }
 }
 
-/** With what happened since, or what was known before. */
+/** Returns the new view, with the previous events if the worker sent none. */
 export function merged(before: View | null, view: View): View {
   return { ...view, happenings: view.happenings ?? before?.happenings ?? [] }
 }

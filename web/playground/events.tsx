@@ -1,4 +1,4 @@
-/** What happened, the last on top, with the rule of the paper that fired. A click leads back there. */
+/** The event list, newest first, with the paper's rule for each. A click seeks to that event. */
 import { useState } from 'preact/hooks'
 import type { Happening } from '../../src/sim/play/scene.js'
 import { plainEvents } from './plain-events.js'

@@ -1,7 +1,7 @@
-/** Where the keyboard's focus goes after a control was used. */
+/** Manages the keyboard focus after a control was used. */
 import { useEffect, useLayoutEffect, useRef } from 'preact/hooks'
 
-/** A control that the pointer has used gives up the focus. It would otherwise take the keys that play and step. */
+/** Blurs a clicked control, which would otherwise capture the keys that play and step. */
 export function useReleasedFocus(): void {
   useEffect(() => {
     let pointed: HTMLElement | SVGElement | null = null
@@ -21,7 +21,7 @@ export function useReleasedFocus(): void {
   }, [])
 }
 
-/** Keeps the keyboard's place when the button that it has pressed disappears or is disabled, as "Kill" does. */
+/** Moves the focus to a nearby button if the focused one disappears, as "Kill" does. */
 export function useKeptFocus(): void {
   /** The element that the keyboard has reached, and then its ancestors. */
   const path = useRef<readonly Element[]>([])

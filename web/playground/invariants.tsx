@@ -1,10 +1,10 @@
-/** What the protocol promises whatever happens. Each is checked after every step of every node. */
+/** Shows the protocol's invariants, which the simulator checks after every step of every node. */
 import type { Scene } from '../../src/sim/play/scene.js'
 
 interface Promise {
   readonly name: string
   readonly says: string
-  /** The simulator's checks that belong to it (docs/internals/simulator.md). */
+  /** The simulator's checks for this invariant (docs/internals/simulator.md). */
   readonly checks: readonly string[]
 }
 

@@ -1,4 +1,4 @@
-/** The text of a lesson's current step, and the buttons that lead back and on. */
+/** The text of a lesson's current step, with Previous and Next buttons. */
 import { LESSONS } from './lessons.js'
 import type { View } from './messages.js'
 
@@ -21,7 +21,7 @@ export function LessonCard(props: {
       <p class="muted">{chosen.about}</p>
       <p aria-live="polite">{chosen.parts[part - 1]?.text}</p>
       <p class="buttons">
-        {/* A button that is really disabled would lose the keyboard's focus. */}
+        {/* Use aria-disabled, because a disabled button would lose the keyboard focus. */}
         <button
           type="button"
           aria-disabled={part === 1}

@@ -1,17 +1,17 @@
-/** Plays a lesson part by part: each does something, then time passes until there is something to see. */
+/** Plays a lesson part by part. Each part acts, and then runs until its end condition holds. */
 import { newPlayer, type Player } from '../../src/sim/play/player.js'
 import { LinkError, type Story } from '../../src/sim/play/story.js'
 import type { Lesson, Part } from './lessons.js'
 import type { LessonView } from './messages.js'
 
-/** A part that takes longer does not go as its text says (ms of simulated time). */
+/** A part that takes more simulated time than this has diverged from its text. */
 const PART_MS_MAX = 5_000
 /** The search for a lesson's run throws after this many seeds. */
 const SEEDS_MAX = 200
 
 /**
- * A seed decides how long messages and timers take, and with some a lesson does not go as its text says. So the
- * lesson is first played unseen, with one seed after another, until it does.
+ * The seed determines message delays and timers, and some seeds contradict the lesson's text. This
+ * function therefore plays the lesson off-screen with successive seeds until one matches.
  */
 export function openLesson(lesson: Lesson, build: string): LessonRun {
   for (let seed = 1; seed <= SEEDS_MAX; seed++) {
@@ -30,10 +30,10 @@ export class LessonRun {
   readonly #lesson: Lesson
   #part: number
   #isOver: boolean
-  /** The event at which `advanceTo` has left the current part. */
+  /** The event at which `advanceTo` last stopped within the current part. */
   #leftAtEvent: number | null = null
 
-  /** A link gives a player that is within the lesson, and how far it has come. */
+  /** When opened from a link, the player is already inside the lesson, at the given part. */
   constructor(lesson: Lesson, player: Player, { part, isOver } = { part: 0, isOver: true }) {
     this.#lesson = lesson
     this.player = player
@@ -46,8 +46,8 @@ export class LessonRun {
   }
 
   /**
-   * Returns a run in which the next part has begun. The user may have moved in time or interfered, and the next text
-   * would then be false. So the earlier parts are played again.
+   * Returns a run in which the next part has begun. It replays the earlier parts, because the user
+   * may have moved in time or injected faults, which could make the next text false.
    */
   next(): LessonRun {
     const part = this.#lesson.parts[this.#part]
@@ -57,7 +57,7 @@ export class LessonRun {
     return run
   }
 
-  /** Returns a run that stands at the end of the part before this one. */
+  /** Returns a run that is paused at the end of the previous part. */
   previous(): LessonRun {
     return this.#part > 1 ? this.#replay(this.#part - 1) : this
   }
@@ -82,9 +82,10 @@ export class LessonRun {
       this.#isOver = part.until(this.player.scene, this.player)
       return this.#isOver
     }
-    // The part has just begun, or the user has stepped. In a quiet cluster no happening may follow.
+    // Check now if the part just began or the user stepped: an idle cluster may have no more
+    // events.
     if (this.player.scene.event !== this.#leftAtEvent && check()) return
-    // A part ends at a happening, never at `ms`. Otherwise the page's frame rate would change the run.
+    // A part ends at a logged event, never at `ms`, or the frame rate would change the run.
     this.player.advanceTo(ms, check)
     const { event, hasEnded } = this.player.scene
     this.#leftAtEvent = event

@@ -1,4 +1,4 @@
-/** Situations that everybody should have seen once, played by the real code. `scenarios/` has them with every message. */
+/** Guided lessons that run the real code. `scenarios/` has the same cases with every message. */
 import type { Player } from '../../src/sim/play/player.js'
 import type { CoreScene, EntryScene, NodeScene, Scene } from '../../src/sim/play/scene.js'
 import type { Story } from '../../src/sim/play/story.js'
@@ -12,12 +12,12 @@ export interface Lesson {
 }
 
 export interface Part {
-  /** What happens in this part. It stays on the page when time stands still, so it tells nothing of the next. */
+  /** Describes this part. It stays visible during the pause, so it must not describe the next. */
   readonly text: string
   act?(player: Player): void
-  /** Time stands still when there is something to see. It is asked after each happening. */
+  /** The condition that pauses playback. It is evaluated after each event. */
   until(scene: Scene, player: Player): boolean
-  /** What else the text says of that moment. A seed with which it is false is not used. */
+  /** Checks the text's other claims at that point. A seed that makes them false is not used. */
   claim?(scene: Scene, player: Player): boolean
 }
 
@@ -169,7 +169,7 @@ export const LESSONS: readonly Lesson[] = [
         text: '(c) n3 is cut off and killed, so its entry 5 is only on its own disk. n1 starts again, and n2 and n4 elect it in term 4. Its empty entry is number 6.',
         act: (player) => {
           player.act('partition', ['n1+n2+n4', 'n3', 'n5'])
-          // Its entry gets to its own disk.
+          // Let n3 sync its entry to disk.
           player.advanceTo(player.scene.atMs + 30)
           player.act('kill', ['n3'])
           player.act('start', ['n1'])
@@ -190,13 +190,13 @@ export const LESSONS: readonly Lesson[] = [
       {
         text: '(d) n1 is killed before entry 6 arrives, and n3 starts again. Its last entry is of term 3, later than those of n4 and n5, so they elect it.',
         act: (player) => {
-          // Nobody votes before it has missed its leader for an election timeout: until then all stay apart.
+          // Nodes vote only after an election timeout without a leader, so isolate them until then.
           player.act('partition', ['n1', 'n2', 'n3', 'n4', 'n5'])
           player.act('kill', ['n1'])
           player.act('start', ['n3'])
           player.advanceTo(player.scene.atMs + 500)
           player.act('partition', ['n1', 'n2', 'n3+n4+n5'])
-          // It learns of the others' term first.
+          // The first timeout only makes n3 learn the others' term.
           player.act('timeout', ['n3'])
           player.advanceTo(player.scene.atMs + 40)
           player.act('timeout', ['n3'])
@@ -287,7 +287,7 @@ export const LESSONS: readonly Lesson[] = [
   },
 ]
 
-/** n1 is elected unseen, so that a text can name the nodes. */
+/** Forces the election of n1, so that the text can name the nodes. */
 function electAndWrite(player: Player): void {
   player.advanceTo(20)
   player.act('timeout', ['n1'])
@@ -300,7 +300,7 @@ function splitAndWrite(player: Player): void {
   player.act('write')
 }
 
-/** Of the latest term. */
+/** Returns the leader of the latest term, if there is one. */
 function leaderOf({ nodes }: Scene): NodeScene | null {
   const latest = Math.max(...nodes.map(({ core }) => core?.term ?? 0))
   return nodes.find(({ core }) => core?.role === 'leader' && core.term === latest) ?? null
@@ -310,7 +310,7 @@ function coreOf({ nodes }: Scene, id: string): CoreScene | null {
   return nodes.find((node) => node.id === id)?.core ?? null
 }
 
-/** Those of view 0. */
+/** Returns the backups of view 0. */
 function backupsOf({ nodes }: Scene): (CoreScene | null)[] {
   return nodes.slice(1).map(({ core }) => core)
 }
@@ -332,12 +332,12 @@ function holdersOf({ nodes }: Scene): string {
   return holders.map(({ id }) => id).join(' ')
 }
 
-/** Whether an event of this node began with these words. Null: an event of the client. */
+/** Whether an event of this node starts with these words. A null id means the client. */
 function did(player: Player, id: string | null, words: string): boolean {
   return player.happeningsFrom(0).some(({ node, text }) => node === id && text.startsWith(words))
 }
 
-/** The nodes that have asked whether they could win a term, in that order. */
+/** Returns the nodes that started a pre-vote for this term, in order. */
 function askersFor(player: Player, term: number): string[] {
   const words = `asks whether it could win term ${term}`
   return player.happeningsFrom(0).flatMap(({ node, text }) => (text === words ? (node ?? []) : []))

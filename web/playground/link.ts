@@ -1,4 +1,4 @@
-/** The address of the page: a run, and optionally the moment and the step of a lesson at which it stands. */
+/** Encodes the page's URL: a run, and optionally a position in it and a lesson step. */
 import { newPlayer, type Player } from '../../src/sim/play/player.js'
 import { LinkError, type Story } from '../../src/sim/play/story.js'
 import type { LessonView } from './messages.js'
@@ -6,13 +6,13 @@ import type { LessonView } from './messages.js'
 interface Moment {
   /** Number of events so far. */
   readonly event: number
-  /** The clock may stand between two events. */
+  /** The simulated time, which may be between two events. */
   readonly ms: number
-  /** Whether the actions after that event have been carried out. They are then the last of the run. */
+  /** Whether the user's actions after that event were applied. They are then the run's last. */
   readonly hasActed: boolean
 }
 
-/** A link with a later moment is refused, as the page would compute for hours. */
+/** A link to a later event is rejected, because replaying it would take hours. */
 const EVENTS_MAX = 10_000_000
 /** The clock is set at most this far after the moment's event (ms). Nodes tick much more often. */
 const GAP_MS_MAX = 1_000
@@ -22,11 +22,11 @@ export function momentOf(player: Player): Moment {
   const hasActed = player
     .happeningsFrom(player.happenings - 100)
     .some((one) => one.kind === 'action' && one.event === event)
-  // A run finds its end only when it looks for the next event.
+  // A run detects its end only when it tries to execute the next event.
   return { event: hasEnded ? event + 1 : event, ms: atMs, hasActed: hasActed && !hasEnded }
 }
 
-/** Returns the link of a run with the fields that `parseLink` ignores. */
+/** Appends the position and lesson fields to a run's link. `parseLink` ignores them. */
 export function linkAt(link: string, moment: Moment, lesson: LessonView | null): string {
   const fields = [link, `at=${moment.event}`, `ms=${Math.floor(moment.ms * 100) / 100}`]
   if (moment.hasActed) fields.push('acted=yes')
@@ -52,7 +52,7 @@ export function lessonIn(link: string): LessonView | null {
 }
 
 export function playerAt(story: Story, { event, ms, hasActed }: Moment): Player {
-  // A player carries out an action only with the event after it, so these are done by hand.
+  // A player applies an action only with the following event, so apply the last ones explicitly.
   const last = story.actions.filter((action) => hasActed && action.event === event)
   const player = newPlayer({
     ...story,

@@ -1,4 +1,4 @@
-/** The log of each node as a strip: one colour a term, filled where it is committed. */
+/** Draws each node's log as a strip, with one colour per term and committed entries filled. */
 import { useEffect, useRef } from 'preact/hooks'
 import type { EntryScene, NodeScene, Scene } from '../../src/sim/play/scene.js'
 import type { LogsById } from './down-logs.js'
@@ -16,7 +16,7 @@ export function Logs(props: {
   const indices = Array.from({ length: Math.max(0, last - first + 1) }, (_, i) => first + i)
   const disputed = new Set(indices.filter((index) => digestsAt(scene, index).size > 1))
   const strip = useRef<HTMLDivElement>(null)
-  // The last entries are the ones that something happens to.
+  // Keep the newest entries in view, since they are the ones that change.
   useEffect(() => {
     if (strip.current !== null) strip.current.scrollLeft = strip.current.scrollWidth
   }, [last])
@@ -75,7 +75,7 @@ export function Logs(props: {
   )
 }
 
-/** Of what nodes have at an index. More than one: they do not mean the same by it. */
+/** Returns the nodes' digests at an index. More than one means that they disagree. */
 function digestsAt({ nodes }: Scene, index: number): ReadonlySet<string> {
   const entries = nodes.flatMap(({ core }) => core?.log.filter((one) => one.index === index) ?? [])
   return new Set(entries.flatMap(({ digest }) => digest ?? []))

@@ -1,4 +1,4 @@
-/** The playground: a cluster of the shipping code, run by the simulator in a worker. */
+/** The playground: a cluster that runs the production code in the simulator, in a web worker. */
 import { render } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { messageArguments } from '../../src/sim/play/actions.js'
@@ -58,7 +58,7 @@ function App() {
     setRefused(null)
     const isOver = now.lesson?.isOver === true && before?.lesson?.isOver === false
     if (!isOver && !now.scene.hasEnded) return
-    // At once: the next frame may come before the next render.
+    // Also set the ref, because the next frame may come before the next render.
     goesOn.current = false
     setPlaying(false)
   }
@@ -309,7 +309,7 @@ function Choice(props: {
   )
 }
 
-/** Of a seed: most people want to see how it ends, and then go back. */
+/** Skips to the end of a `quorate sim` run. Most users want to see the end and then step back. */
 function End({ scene, onEnd }: { scene: View['scene']; onEnd(): void }) {
   const [isAsked, setAsked] = useState(false)
   const { hasEnded, failure } = scene
@@ -345,7 +345,7 @@ function End({ scene, onEnd }: { scene: View['scene']; onEnd(): void }) {
 const link = new URLSearchParams(location.hash.slice(1))
 applyTheme()
 addEventListener('hashchange', () => {
-  // Each of the two pages is loaded by itself.
+  // Reload when switching between the playground and the incident page, which load separately.
   if (link.has('incident') || location.hash.startsWith('#incident')) location.reload()
 })
 if (link.has('incident'))

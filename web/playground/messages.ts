@@ -1,16 +1,16 @@
-/** What the page and the worker that runs the cluster say to each other. */
+/** The messages between the page and the worker that runs the cluster. */
 import type { ActionName } from '../../src/sim/play/actions.js'
 import type { Happening, Scene } from '../../src/sim/play/scene.js'
 import type { LogsById } from './down-logs.js'
 
 export type Order =
-  /** What follows the # of an address. */
+  /** Opens a run. `link` is the URL's fragment, without the `#`. */
   | { readonly type: 'open'; readonly link: string }
   /** Begins the first part of a lesson. */
   | { readonly type: 'lesson'; readonly id: string }
-  /** The next part of the lesson. */
+  /** Begins the next part of the lesson. */
   | { readonly type: 'continue' }
-  /** The end of the part before. */
+  /** Returns to the end of the lesson's previous part. */
   | { readonly type: 'previous' }
   | { readonly type: 'advance'; readonly toMs: number }
   | { readonly type: 'step' }
@@ -26,26 +26,26 @@ export type Report =
 export interface View {
   readonly type: 'view'
   readonly scene: Scene
-  /** The last things that happened, oldest first; null: the same as before. */
+  /** The latest events, oldest first. Null if they have not changed since the last view. */
   readonly happenings: readonly Happening[] | null
-  /** Of this run, with all that was done in it. */
+  /** The link to this run, including all of the user's actions. */
   readonly link: string
-  /** The same, with the moment that is shown and the step of the lesson. */
+  /** Like `link`, but with the current position and lesson step. */
   readonly linkToMoment: string
   readonly downLogs: LogsById
   readonly protocol: 'raft' | 'pbft'
   readonly seed: number
-  /** Null: the faults are the seed's own, as `quorate sim` draws them. */
+  /** The cluster's size. Null for a `quorate sim` run, whose seed also chooses the faults. */
   readonly nodes: number | null
-  /** It ends by itself, as a seed does as long as nobody interferes. */
+  /** Whether the run will end, as a `quorate sim` run does unless the user interferes. */
   readonly hasEnd: boolean
   readonly lesson: LessonView | null
 }
 
 export interface LessonView {
   readonly id: string
-  /** Parts that were begun. */
+  /** The number of parts that have begun. */
   readonly part: number
-  /** The part has come to its end, and time stands still. */
+  /** The current part has ended, and playback is paused. */
   readonly isOver: boolean
 }

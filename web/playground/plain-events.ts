@@ -1,4 +1,4 @@
-/** Rewords the simulator's events for a reader who does not know the code, and adds what no single node notes. */
+/** Rewords the simulator's events for newcomers, and adds events that span several nodes. */
 import type { Happening } from '../../src/sim/play/scene.js'
 
 /** A leader streams to a follower from its first acknowledgement on. The acknowledgements are not listed. */
@@ -6,7 +6,7 @@ const STREAMS = /^streams to (\S+) from (\d+) on$/
 const PREPARE = /^receives from (\w+): Prepare, view (\d+): index (\d+), digest (\w+)$/
 
 export function plainEvents(happenings: readonly Happening[]): Happening[] {
-  /** The first vote for each index of a view. Null: a different one has been reported. */
+  /** The first vote for each index of a view. Null once a conflicting vote has been reported. */
   const votes = new Map<string, { from: string; digest: string } | null>()
   return happenings.flatMap((happening): Happening[] => {
     const [, peer, next] = STREAMS.exec(happening.text) ?? []

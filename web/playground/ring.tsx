@@ -18,7 +18,7 @@ export function Ring(props: {
   readonly scene: Scene
   readonly selected: string | null
   onSelect(id: string): void
-  /** A line was drawn between these and the others. Absent: the cluster cannot be changed. */
+  /** Called with the two groups that a drawn line separates. Absent for a read-only cluster. */
   readonly onPartition?: (groups: readonly string[]) => void
   readonly onMessage?: (message: MessageScene) => void
 }) {
@@ -182,7 +182,7 @@ function Message(props: {
   const [a, b] = [places.get(from), places.get(to)]
   if (a === undefined || b === undefined) return null
   const share = Math.min(1, Math.max(0, (nowMs - sentMs) / Math.max(0.01, arrivesMs - sentMs)))
-  // From edge to edge, and a little aside: what comes the other way passes by.
+  // Move from edge to edge, offset sideways so that opposite messages do not overlap.
   const length = Math.hypot(b.x - a.x, b.y - a.y)
   const [dx, dy] = [(b.x - a.x) / length, (b.y - a.y) / length]
   const along = NODE + share * (length - 2 * NODE)
@@ -212,7 +212,7 @@ function kindOf(type: string): string {
   return type === 'Heartbeat' || type === 'Status' ? 'heartbeat' : 'data'
 }
 
-/** On which side of the line each node is; one group: the line parts nobody. */
+/** Splits the nodes by their side of the line. A single group means no partition. */
 function groupsOf([a, b]: readonly [Point, Point], places: ReadonlyMap<string, Point>): string[] {
   if (Math.hypot(b.x - a.x, b.y - a.y) < NODE) return []
   const isLeft = ({ x, y }: Point) => (b.x - a.x) * (y - a.y) - (b.y - a.y) * (x - a.x) > 0

@@ -1,11 +1,11 @@
-/** The controls that move through time, and their keys. */
+/** The playback controls and their keyboard shortcuts. */
 import { useEffect, useRef } from 'preact/hooks'
 import { useReleasedFocus } from './focus.js'
 
-/** Simulated ms for each real one. */
+/** Simulated ms per real ms. */
 export const SPEEDS = { 'Very slow': 0.02, Slow: 0.06, Normal: 0.15, Fast: 1 } as const
 export type Speed = keyof typeof SPEEDS
-/** A page in the background gets no frames: time does not leap when it returns. */
+/** Caps a frame's duration, so that time does not jump when a background tab becomes visible. */
 export const FRAME_MS_MAX = 100
 
 export function Time(props: {

@@ -1,7 +1,7 @@
-/** Roles and colours, the same in every part of the page. */
+/** Role labels and term colours, shared by all parts of the page. */
 import type { CoreScene, NodeScene } from '../../src/sim/play/scene.js'
 
-/** Entries and nodes of one term share a colour. The number stands beside it. */
+/** Entries and nodes of one term share a colour. The term's number is always shown too. */
 const HUES = [215, 150, 30, 285, 340, 60, 185, 110] as const
 
 export function hueOf(term: number): string {
@@ -35,7 +35,7 @@ export function roleWords({ life, core }: NodeScene): string {
   }
 }
 
-/** Of a worker's event `error`, which has no message if the script did not arrive. */
+/** Describes a worker's `error` event, which has no message if the script failed to load. */
 export function crashWords({ message }: { readonly message?: string }): string {
   return message ?? 'a script could not be downloaded'
 }

@@ -1,4 +1,4 @@
-/** Runs the cluster, so that the page never waits for it. */
+/** The web worker that runs the simulation, so that the page stays responsive. */
 import { newPlayer, type Player } from '../../src/sim/play/player.js'
 import { LinkError, parseLink, printLink, type Story } from '../../src/sim/play/story.js'
 import { DownLogs } from './down-logs.js'
@@ -7,10 +7,10 @@ import { LESSONS, type Lesson } from './lessons.js'
 import { lessonIn, linkAt, momentIn, momentOf, playerAt } from './link.js'
 import type { Order, Report } from './messages.js'
 
-/** Things that happened, as many as anybody scrolls through. */
+/** The number of recent events that are sent to the page. */
 const HAPPENINGS_SHOWN = 250
 
-/** Part of this file's name, which changes with the code in it. */
+/** The content hash in this file's name, which identifies the build. */
 const BUILD = /worker-([\w-]+)\.js$/.exec(self.location.pathname)?.[1] ?? 'development'
 
 let player: Player | null = null

@@ -1,17 +1,17 @@
-/** What both pages are made of. Colours and classes are in base.css. */
+/** Components shared by the dashboard and the playground. Their styles are in base.css. */
 import type { ComponentChildren } from 'preact'
 
-/** `plain` is neither good nor bad. Colour never says it alone: the text does as well. */
+/** `plain` is neutral. Never rely on the colour alone: the text must say the same. */
 export type Tone = 'plain' | 'good' | 'warn' | 'bad'
 
 export function Badge({ tone, children }: { tone: Tone; children: ComponentChildren }) {
   return <span class={`badge ${tone}`}>{children}</span>
 }
 
-/** A part of the page under a heading; screen readers list it by its title. */
+/** A titled section of the page. Screen readers list it by its title. */
 export function Panel(props: {
   title: string
-  /** Beside the title: controls of the whole part. */
+  /** Controls for the whole panel, shown beside the title. */
   aside?: ComponentChildren
   children: ComponentChildren
 }) {

@@ -1,4 +1,4 @@
-/** Light, dark, or as the system has it: kept in the browser. */
+/** The theme switch: light, dark or the system's setting. The choice is kept in localStorage. */
 import { useState } from 'preact/hooks'
 
 const SCHEMES = ['auto', 'light', 'dark'] as const
@@ -15,7 +15,7 @@ function savedTheme(): Scheme {
   return SCHEMES.find((one) => one === saved) ?? 'auto'
 }
 
-/** The storage throws if it is full or the browser blocks site data. A theme then lasts until the next load. */
+/** Storage throws if it is full or blocked. The theme then lasts only until the next load. */
 function withStorage<T>(use: (storage: Storage) => T): T | null {
   try {
     return use(localStorage)

@@ -1,4 +1,4 @@
-/** What happened, in words: cause, leader and duration of each episode, and what is missing. */
+/** Summarizes an incident: each episode's cause, leader and duration, and any missing data. */
 import { timeOfDay } from '../../../src/replica/incident/words.js'
 import type { EpisodeSummary, Summary } from '../../../src/sim/play/incident/summary.js'
 import { Panel } from '../../shared/components.js'

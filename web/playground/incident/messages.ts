@@ -1,4 +1,4 @@
-/** What the page of an incident and the worker that replays it say to each other. */
+/** The messages between the incident page and the worker that replays the recordings. */
 import type { IncidentFile } from '../../../src/replica/incident/incident.js'
 import type { Moment } from '../../../src/sim/play/incident/player.js'
 import type { Summary } from '../../../src/sim/play/incident/summary.js'

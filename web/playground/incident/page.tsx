@@ -28,7 +28,7 @@ export function IncidentPage({ link }: { link: URLSearchParams }) {
     )
   const show = (one: EpisodeSummary | null) => {
     setEpisode(one)
-    // Within a fault that the leader survives, and right after an election.
+    // Seek into the fault if the leader survived it, and otherwise to the end of the election.
     const atMs = one?.isLeaderChange === false ? (one.fromMs + 3 * one.toMs) / 4 : one?.toMs
     send({ type: 'seek', atMs: atMs ?? Number.POSITIVE_INFINITY })
   }

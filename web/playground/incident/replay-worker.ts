@@ -1,4 +1,4 @@
-/** Replays the recordings, so that the page never waits for it. */
+/** The web worker that replays the recordings, so that the page stays responsive. */
 import { openIncident } from '../../../src/replica/incident/incident.js'
 import { IncidentPlayer } from '../../../src/sim/play/incident/player.js'
 import type { Order, Report } from './messages.js'

@@ -1,8 +1,8 @@
-/** Where the page gets its recordings from. */
+/** Loads recordings from the command line's server, the dashboard, or files that the user picks. */
 import type { IncidentFile } from '../../../src/replica/incident/incident.js'
 import { HANDOVER, type Handover } from '../../shared/handover.js'
 
-/** `source` is in the address. Resolves with no files if the user has to choose them. */
+/** `source` comes from the URL. Resolves with no files if the user has to choose them. */
 export function filesFrom(source: string): Promise<readonly IncidentFile[]> {
   if (source === 'files') return served()
   return source === 'dashboard' && window.opener !== null ? handedOver() : Promise.resolve([])
@@ -16,7 +16,7 @@ export function chosen(list: FileList | null): Promise<IncidentFile[]> {
   return Promise.all([...(list ?? [])].map(read))
 }
 
-/** By `quorate incident open`. */
+/** Fetches the recordings that `quorate incident open` serves. */
 async function served(): Promise<IncidentFile[]> {
   const get = async (path: string) => {
     const response = await fetch(path).catch(() => null)
@@ -31,7 +31,7 @@ async function served(): Promise<IncidentFile[]> {
   return Promise.all(names.map(read))
 }
 
-/** By the dashboard that opened this page. It has the login. */
+/** Receives the recordings from the dashboard that opened this page, which has the login. */
 function handedOver(): Promise<readonly IncidentFile[]> {
   return new Promise((resolve, reject) => {
     addEventListener('message', ({ data, origin, source }: MessageEvent<Handover>) => {

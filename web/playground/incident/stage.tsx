@@ -14,7 +14,7 @@ import { roleWords } from '../words.js'
 import type { Order } from './messages.js'
 import { Timeline } from './timeline.js'
 
-/** Shown before and after an episode, at least. */
+/** The minimum time shown before and after an episode. */
 const MARGIN_MS = 1_000
 const TONES = { holds: 'good', broken: 'bad', unknown: 'plain' } as const
 
@@ -121,7 +121,7 @@ function around({ fromMs, toMs }: Span, all: Span): Span {
   }
 }
 
-/** A note that was recorded is also among the steps of the replay. */
+/** Merges recorded and replayed events without duplicates, since a note can be in both. */
 function happeningsAt({ happenings }: Summary, { scene, details }: Moment) {
   const keyOf = (one: (typeof details)[number]) => `${one.atMs.toFixed(1)} ${one.node} ${one.text}`
   const news = happenings
@@ -145,7 +145,7 @@ function nodeWords(node: NodeScene): string {
   ].join(', ')
 }
 
-/** Moves the cursor by so many recorded ms for each real one. */
+/** Advances the cursor by `rate` recorded ms per real ms. */
 function usePlay(rate: number, atMs: number, send: (order: Order) => void): void {
   const from = useRef(atMs)
   from.current = atMs

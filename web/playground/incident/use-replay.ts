@@ -1,4 +1,4 @@
-/** The replay in its worker, as the page has it. */
+/** A hook that runs the replay in a web worker, and returns its state. */
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { Moment } from '../../../src/sim/play/incident/player.js'
 import type { Summary } from '../../../src/sim/play/incident/summary.js'
