@@ -1,11 +1,11 @@
-/** The base of an update: an input in the current shape that reads like the stored row. */
+/** Finds an update's base: an input in the current shape that reads like the stored row. */
 import { TablesError } from '../api/errors.js'
 import { isAlike, isEqual } from '../format/equality.js'
 import { type Fields, merged, type Path, picked } from '../format/fields.js'
 import { fieldOf, isPlainObject, serialize } from '../format/json.js'
 import { CONFIRMATIONS, type Reading, TRIES_MAX } from './reading.js'
 
-/** Starts from the row as it is read, and uses the stored value where the schema would reject or change that. */
+/** Starts from the schema's output, and uses stored values where it would reject or change that. */
 export function baseOf(old: Reading): Fields | undefined {
   const { input: stored, output: read } = old
   if (!isPlainObject(stored) || !isPlainObject(read)) return undefined
@@ -23,7 +23,7 @@ export function baseOf(old: Reading): Fields | undefined {
   if (isEqual(first.output, read)) return start
   let base: Fields | undefined = corrected(old, start, (row) => old.of(row).rejected)
   if (!isAccepted(base)) {
-    // A union does not report which field it rejects. Stored values come last: one may be the old version.
+    // A union does not report which field it rejects. Try stored values last: they may be outdated.
     const changed = differing.filter((name) => Object.hasOwn(stored, name)).slice(0, TRIES_MAX)
     const retyped = asStored(
       start,
@@ -43,7 +43,7 @@ export function baseOf(old: Reading): Fields | undefined {
   return old.isSameWith(base, CONFIRMATIONS) ? base : undefined
 }
 
-/** The fallback: the stored row, in which each renamed or converted field is replaced by its reading. */
+/** The fallback base: the stored row, with renamed or converted fields replaced by their output. */
 export function storedBaseOf(old: Reading): Fields {
   const stored: Fields = Object(old.input)
   if (!isPlainObject(old.output)) return stored
@@ -58,7 +58,7 @@ export function storedBaseOf(old: Reading): Fields {
   )
 }
 
-/** Gives each wrong field the stored value from which it was read. `wrongIn` returns null if it cannot tell. */
+/** Resets each wrong field to its stored source. `wrongIn` returns null if it cannot tell. */
 function corrected(
   old: Reading,
   start: Fields,

@@ -1,4 +1,4 @@
-/** What a function can do with an index. */
+/** The query API of an index inside a transaction, as in `users.by.email`. */
 import type { Key, Range, Schema } from '../api/api.js'
 import { requireCount } from '../api/errors.js'
 import type { Writes } from '../commit/run.js'
@@ -16,7 +16,7 @@ import { membersOf } from '../format/values.js'
 import { checkQuery, refuseFields } from './query.js'
 import type { Scope } from './rows.js'
 
-/** So many rows are asked for in one step. */
+/** The number of rows that are fetched in one step. */
 const ROWS_PER_READ = 2_000
 
 interface Options extends Range<unknown> {
@@ -41,7 +41,7 @@ export function queriesOf(
   const { table } = index
   const folder = `${entriesOf(index)}/`
 
-  /** If the index is probably ready, the question shares its request with the read. */
+  /** If the index is probably ready, the readiness check shares a request with the read. */
   async function whenReady<T>(read: (pending: Writes) => Promise<T>): Promise<T> {
     const ready = indexing.requireReady(index)
     const last = run.snapshot.store.catalog?.indexes.find((one) => isNamed(one, index))
@@ -66,7 +66,7 @@ export function queriesOf(
     return { listed: listed.map(([entry]) => entry), found }
   }
 
-  /** Looks at `ahead` more entries, to tell whether any follow. */
+  /** Reads `ahead` extra entries, to find out whether more follow. */
   async function page(options: Options, ahead: 0 | 1) {
     const unknown = checkQuery(table, options)
     if (unknown.length > 0) await refuseFields(transaction, table, schema, unknown)
@@ -96,7 +96,7 @@ export function queriesOf(
     if ((Array.isArray(values) ? values.length : 1) < index.on.length)
       throw indexError('Invalid', index, `needs a tuple of ${index.on.join(', ')}`)
     const [first, second] = (await find(startingWith(startOf(index, values)), 2)).found
-    // Both rows are older than the index.
+    // A unique index has duplicates only if both rows predate it.
     if (first && second) throw duplicateError(index, second.entry, first.entry)
     return first
   }

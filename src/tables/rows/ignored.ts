@@ -26,7 +26,7 @@ const isBlank = (value: unknown): boolean => value === undefined || value === nu
 const readAt = ({ output }: Reading, path: Path): unknown =>
   path.reduce((holder, step) => Object(holder)[step], output)
 
-/** A value is ignored if its field reads as before rather than as given, with or without the value. */
+/** Throws if a named field would read as before instead of as given, with or without the value. */
 export function refuseIgnored(old: Reading, next: Reading, fields: Fields, place: Place): void {
   const isUnchanged = ({ path, value }: Field) =>
     path.every((step) => typeof step === 'string') &&
@@ -50,7 +50,7 @@ export function refuseIgnored(old: Reading, next: Reading, fields: Fields, place
     })
     if (source !== undefined)
       throw lost(path, `the schema takes it from value.${source}: update that field`, place)
-    // The schema may instead convert the value into the default, as 'no' into false.
+    // Rule out that the schema converts the value into the default, such as 'no' into false.
     if (!isBlank(value) && isSame(readWith(path, wrapped(value))))
       throw lost(
         path,
@@ -72,7 +72,7 @@ function isEquivalent(given: unknown, read: unknown): boolean {
 }
 
 /**
- * Applies to fields that were merged into the stored row, because there was no base:
+ * Throws if the schema would migrate a new value again. This can happen without a base (base.ts):
  *
  * 1. `{ v: 1, price: 10 }` is read as `{ v: 2, price: 1000 }`.
  * 2. The update sets the price to 300, which would be read as 30000.

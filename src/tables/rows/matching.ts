@@ -1,4 +1,4 @@
-/** Finds where stored data appears in a reading: under another field name, or at another array index. */
+/** Traces stored data to the schema's output, where it may have another name or array index. */
 import { isAlike, isEqual } from '../format/equality.js'
 import { fieldsOf, merged, nameOf, type Path, picked, valueAt } from '../format/fields.js'
 import { CONFIRMATIONS, type Reading } from './reading.js'
@@ -6,7 +6,7 @@ import { CONFIRMATIONS, type Reading } from './reading.js'
 /** JSON values that a schema often supplies as constants. */
 const COMMON = /^(true|false|null|-?\d|""|\[\]|\{\})$/
 
-/** Returns the name under which the value of an omitted field is read, only while that field is present. */
+/** Detects a rename: returns the output field that gets its value from this omitted field. */
 export function newNameOf(name: string, old: Reading, next: Reading): string | undefined {
   if (!old.budget.allowsSearch) return undefined
   const [value, targets] = [valueAt(old.input, [name]), Object.keys(Object(old.output))]
@@ -25,7 +25,8 @@ export function newNameOf(name: string, old: Reading, next: Reading): string | u
     if (!yields(value, read)) return false
     const isUpdated = updated !== undefined && !isEqual(updated, read)
     const { output, rejected } = readWith(undefined)
-    // If other fields are rejected too, this one selects a shape, and the target may be a constant of that shape.
+    // If other fields are rejected too, this one is a discriminator. The target may then be a
+    // constant of its variant.
     const selectsShape =
       rejected.some((path) => path.at(-1) !== target) || suppliesStored(name, target, old)
     if (!selectsShape && rejected.length > 0) return true
@@ -42,7 +43,7 @@ export function newNameOf(name: string, old: Reading, next: Reading): string | u
   })
 }
 
-/** Whether the field supplies a required one that an earlier write has stored together with the target. */
+/** True if the field supplies a required one that an earlier write stored along with the target. */
 function suppliesStored(name: string, target: string, old: Reading): boolean {
   if (!old.isAt([target], old.input)) return false
   const without = (...names: string[]) => old.of(merged(old.input, picked({}, names)))

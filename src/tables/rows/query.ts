@@ -1,4 +1,4 @@
-/** Refuses a query whose condition would be ignored, since it would return the rows of others. */
+/** Rejects queries with unsupported conditions. Ignoring them could return other users' rows. */
 import { inspect } from 'node:util'
 import type { Schema } from '../api/api.js'
 import { TablesError } from '../api/errors.js'
@@ -10,12 +10,12 @@ import { readingOf, TRIES_MAX } from './reading.js'
 
 const RANGE = ['equals', 'prefix', 'gt', 'gte', 'lt', 'lte']
 const OPTIONS = [...RANGE, 'after', 'limit', 'reverse', 'raw', 'signal', 'timeoutMs']
-/** What other libraries call a condition. */
+/** The names that other libraries use for conditions. */
 const CONDITION =
   /^(\$.*|where|filters?|query|selector|match|eq|equal(To)?|is|in|only|keys?|values?|neq?|not|like|contains|(starts|begins)With|range|between|above|below|before|from|to|(start|end)(At|After|Before|Key)?)$/i
 const SHOWN = { depth: 0, maxArrayLength: 8, maxStringLength: 100, breakLength: 1_000 }
 
-/** Returns the unknown options, which `refuseFields` has to look at. */
+/** Validates a query, and returns its unknown options for `refuseFields` to check. */
 export function checkQuery(table: string, query: unknown): string[] {
   const invalid = (message: string) => new TablesError('Invalid', message, { table })
   if (!isQuery(query))
@@ -32,18 +32,18 @@ export function checkQuery(table: string, query: unknown): string[] {
   return unknown
 }
 
-/** An optional filter that is not set asks for all rows, so nothing is ignored. */
+/** An optional filter that is undefined means all rows, so ignoring it is correct. */
 const isCondition = (query: unknown, name: string): boolean =>
   CONDITION.test(name) && Object(query)[name] !== undefined
 
-/** A framework may hand a program the options of a request as an instance of a class. */
+/** A web framework may pass query options as a class instance instead of a plain object. */
 function isQuery(query: unknown): query is object {
   if (isPlainObject(query)) return true
   const isInstance = Object.prototype.toString.call(query) === '[object Object]'
   return isInstance && OPTIONS.some((name) => name !== 'equals' && name in Object(query))
 }
 
-/** A name is that of a field if an index, the schema or the first row of the table has it. */
+/** Throws if an option is named after a field of an index, the schema or the first row. */
 export async function refuseFields(
   { run, indexing }: Transaction,
   table: string,
@@ -69,7 +69,7 @@ export async function refuseFields(
   throw new TablesError('Invalid', message, { table })
 }
 
-/** The lists of jobs have no range. */
+/** Rejects conditions in a listing of jobs, which supports no ranges. */
 export function refuseConditions(queue: string, options: unknown): void {
   const word = Object.keys(Object(options)).find(
     (one) => one === 'equals' || isCondition(options, one),

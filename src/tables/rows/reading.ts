@@ -1,4 +1,4 @@
-/** A value, what the schema reads from it, and how that reading changes with another value. */
+/** A reading is an input with the schema's output for it. This file probes how outputs change. */
 import type { Schema } from '../api/api.js'
 import { type Place, TablesError } from '../api/errors.js'
 import { isEqual } from '../format/equality.js'
@@ -8,9 +8,9 @@ import { type Outcome, outcomeOf } from '../format/values.js'
 
 /** A search tries at most this many fields, since each try runs the schema. */
 export const TRIES_MAX = 32
-/** A random default fakes the same difference this often with a probability below 4^-16. */
+/** How often a difference must recur. A random default does so with a probability below 4^-16. */
 export const CONFIRMATIONS = 16
-/** Searches may pass this many values to the schema, plus this many rows. A write fails at three times that. */
+/** The search budget: a fixed number of values, plus copies of the row. At 3x, the write fails. */
 const BUDGET = { values: 200_000, rows: 200 }
 
 type Read = (input: unknown) => Outcome

@@ -1,4 +1,4 @@
-/** `db.rewrite`. It stores no state: each batch looks at its rows as they are, so it can run again or twice at once. */
+/** Implements `db.rewrite`. It stores no progress, so it can be repeated or run concurrently. */
 import type { CallOptions, Key } from '../api/api.js'
 import { DuplicateError, messageOf, TablesError } from '../api/errors.js'
 import type { RewriteOptions, RewriteReport } from '../api/rewrite-api.js'
@@ -26,7 +26,7 @@ const OPTIONS = new Map(
   }),
 )
 
-/** What has become of a row. `text` is its value afterwards. */
+/** The outcome for one row. `text` is its value afterwards. */
 interface Result {
   readonly path: string
   readonly text?: string
@@ -43,7 +43,7 @@ export async function rewrite(
   const { dryRun = false, change, onProgress, signal, timeoutMs } = options
   const call = { signal, timeoutMs }
   const rule = { ...given, change, indexes: await indexesOf(engine, given, call) }
-  // Each batch would wait for such an index, and filling a large table takes longer than a batch may.
+  // Wait for unique indexes first: filling one on a large table can exceed a batch's timeout.
   for (const index of dryRun ? [] : rule.declared.filter(({ unique }) => unique))
     await engine.read(({ indexing }) => indexing.requireReady(index), {
       signal,
@@ -82,7 +82,7 @@ export async function rewrite(
   return { ...counts, first }
 }
 
-/** A misspelt `dryRun` would write the whole table. */
+/** Rejects unknown options, because a misspelt `dryRun` would rewrite the whole table. */
 export function checkRewrite(table: string, options: unknown): void {
   const invalid = (what: string) => new TablesError('Invalid', `rewrite: ${what}`, { table })
   if (!isPlainObject(options)) throw invalid('expected options like { change, dryRun }')
@@ -126,7 +126,7 @@ async function* resultsOf(
           .filter(([, text]) => !isOverdue(text, engine.now()))
           .map(([path, text]) => resultOf(path, text, rule))
         const changed = dryRun ? [] : results.filter(({ isChanged }) => isChanged)
-        // The commit depends on these rows, so it overwrites no other change.
+        // Add these rows to the read set, so that the commit overwrites no concurrent change.
         await transaction.run.allBefore(changed.map(({ path }) => path))
         for (const { path, text } of changed) transaction.set(path, text)
         return results
@@ -138,7 +138,7 @@ async function* resultsOf(
   }
 }
 
-/** A removed object is listed without its own fields. */
+/** Lists the removed fields. A removed object is listed once, without its nested fields. */
 function removedFields(before: string, after: string): string[] {
   const names = new Set(missingNames(membersOf(before).row, membersOf(after).row))
   return [...names]

@@ -1,4 +1,4 @@
-/** What `db.rewrite` makes of one row. */
+/** Computes the new value of one row for `db.rewrite`. */
 import { types } from 'node:util'
 import type { Key, Schema } from '../api/api.js'
 import { messageOf, type Place, TablesError } from '../api/errors.js'
@@ -17,13 +17,13 @@ export interface Rule {
   readonly schema: Schema<unknown> | undefined
   /** The table's indexes in the layout. */
   readonly declared: readonly Definition[]
-  /** With those that only the store has. */
+  /** The declared indexes, plus those that exist only in the store. */
   readonly indexes: readonly Definition[]
   readonly change: ((old: unknown, key: Key) => unknown) | undefined
   readonly warn: (text: string) => void
 }
 
-/** A fault of `change`, and not of a row, so it ends the rewrite. */
+/** A bug in the `change` function, not a problem with one row, so it aborts the rewrite. */
 export class BadChange extends Error {
   readonly refusal: TablesError
 
@@ -41,7 +41,7 @@ export function rewritten(path: string, text: string, rule: Rule): string {
   const stored = decode(text, 'row', undefined, place)
   let given = changed(stored, rule, place)
   let row = asRead(given === undefined ? stored : given, rule, place)
-  // What the schema has made of the row may be due for the change, and a second run must find nothing to do.
+  // The schema's output may need `change` too. Apply it now, so that a second rewrite is a no-op.
   if (rule.change !== undefined && given === undefined && !isEqual(stored, copyOf(row))) {
     given = changed(copyOf(row), rule, place)
     if (given !== undefined) row = asRead(given, rule, place)
@@ -63,7 +63,7 @@ export function rewritten(path: string, text: string, rule: Rule): string {
   return isEqual(stored, result) ? text : textOf(row, expiryOf(text))
 }
 
-/** The report does not count such a row, so it looks as if the schema could be narrowed. */
+/** Warns because the report omits such rows, which suggests that the migration is complete. */
 function warnOfUnconverted({ table, warn }: Rule, row: Storable, stored: unknown): void {
   const field = row.changed?.find((name) => Object.hasOwn(Object(stored), name))
   warn(
@@ -72,7 +72,7 @@ function warnOfUnconverted({ table, warn }: Rule, row: Storable, stored: unknown
   )
 }
 
-/** Returns undefined if the row stays. */
+/** Applies `change` to a row. Returns undefined if the row is unchanged. */
 function changed(row: unknown, { change }: Rule, place: At): unknown {
   if (change === undefined) return undefined
   const copy = cloneOf(row)
@@ -88,7 +88,7 @@ function changed(row: unknown, { change }: Rule, place: At): unknown {
   }
   if (result === undefined && !isEqual(row, copy))
     throw new BadChange('has changed its argument, and must return it', place)
-  // `old.mail && renamed(old)` would replace a whole row by what is false.
+  // `old.mail && renamed(old)` would replace the whole row with a falsy value.
   if (!result && result !== undefined && typeof row === 'object' && row !== null)
     throw new BadChange(`must return a row or undefined, not ${String(result) || "''"}`, place)
   return isEqual(row, result) ? undefined : result
@@ -104,7 +104,7 @@ function isLeftAlone(row: unknown, rule: Rule, place: At): boolean {
   }
 }
 
-/** As `update(key, {})`, for a row of any type. */
+/** Like `update(key, {})`, for a row of any type. */
 function asRead(row: unknown, { schema, declared }: Rule, place: Place): Storable {
   const plain = (value: unknown) => storableOf(value, undefined, true, place)
   if (schema === undefined || isEqual(row, validate(cloneOf(row), schema, place))) return plain(row)
@@ -113,7 +113,7 @@ function asRead(row: unknown, { schema, declared }: Rule, place: Place): Storabl
     updated(textOf(plain(value), undefined), {}, { schema: by, indexed }, place)
   if (isPlainObject(row)) return update(row, schema)
   if (!Array.isArray(row)) return storableOf(row, schema, true, place)
-  // As the field of an object, an array keeps the unknown fields of its elements.
+  // Wrap the array in an object, so that its elements keep their unknown fields.
   const validateField = (holder: unknown) => {
     const list = outputOf(Object(holder).list, schema)
     return list === undefined ? { issues: [] } : { value: { list } }

@@ -1,4 +1,4 @@
-/** What a function can do with a table. */
+/** The API of a table inside a transaction. */
 import type { Key, ListOptions, Rows, Schema, WritableRows } from '../api/api.js'
 import { requireCount, requirePositive } from '../api/errors.js'
 import type { CheckOptions } from '../api/options.js'
@@ -15,14 +15,14 @@ import { checkQuery, refuseFields } from './query.js'
 import { updated } from './update.js'
 import { lostSourceCheck, refuseWriteBack } from './write-back.js'
 
-/** So many fields of one value are named in warnings. */
+/** The maximum number of fields per value that get a warning. */
 const UNSTORED_MAX = 8
 
 export interface Scope {
   readonly transaction: Transaction
   readonly now: () => number
   readonly checkOptions: CheckOptions
-  /** Warns once of each text. */
+  /** Emits a warning, once per distinct text. */
   readonly warn: (text: string) => void
 }
 
@@ -38,7 +38,7 @@ export function rowsOf(
     if (schema === undefined || indexes.length === 0)
       return decode(text, 'row', schema, { table, key })
     const stored = rawOf(key, text)
-    // A schema may change its input, so these come first.
+    // Compute the indexed values first, because a schema may mutate its input.
     const places = indexes.map((index) => placeIn(index, stored))
     const row = validate(stored, schema, { table, key }, true)
     for (const [at, index] of indexes.entries())
@@ -82,7 +82,7 @@ export function rowsOf(
     const [path, place, { writes }] = [pathOf(table, key), { table, key }, transaction.run]
     const read = await transaction.get(path)
     if (!transaction.run.acceptsCall(path)) return never()
-    // Another update of this function may have waited for the same read.
+    // A concurrent `update` in this transaction may have written the row during the read.
     const old = writes.has(path) ? writes.get(path) : read
     if (old === undefined) return undefined
     const row = updated(old, fields, { schema, indexed: indexes.flatMap(({ on }) => on) }, place)

@@ -1,6 +1,6 @@
 /**
- * The row that `update` stores: merge, check the result by reading it, and keep every stored value that
- * does not change that reading. docs/internals/tables.md lists the steps.
+ * Computes the row that `update` stores. It merges the fields, checks the result with the schema,
+ * and restores each stored value that does not affect the output (docs/internals/tables.md).
  */
 import type { Schema } from '../api/api.js'
 import { type Place, TablesError } from '../api/errors.js'

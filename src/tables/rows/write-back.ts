@@ -1,4 +1,4 @@
-/** Writing a row again: which value must not be written back. */
+/** Detects values that were read through a schema and would be lost or changed if written back. */
 import type { Schema } from '../api/api.js'
 import { type Place, TablesError } from '../api/errors.js'
 import { isAlike, isEqual } from '../format/equality.js'
@@ -17,8 +17,8 @@ import { baseOf } from './base.js'
 import { CONFIRMATIONS, type Reading, readingOf, TRIES_MAX } from './reading.js'
 
 /**
- * Returns the check that a `set` needs against the row that it replaces, if any. A check makes the commit
- * read that row, so a field that the schema merely strips causes one only if the row `isRead` anyway.
+ * Returns the check that a `set` needs against the replaced row, if any. A check makes the commit
+ * read that row, so a field that the schema merely strips is checked only if `isRead` is true.
  */
 export function lostSourceCheck(
   given: unknown,
@@ -37,13 +37,13 @@ export function lostSourceCheck(
 }
 
 /**
- * For a row that is stored as the schema's input. Throws if it has a value that the schema has made
- * of the row before, and would change again:
+ * For a row that is stored as the schema's input, throws if it contains a value that the schema
+ * produced from the previous row and would transform again:
  *
  * 1. `Q&A` is stored, and read as `Q&amp;A`.
  * 2. The row is written back, and is then read as `Q&amp;amp;A`.
  *
- * `names` are the fields of an update. Its other fields do not come from the program.
+ * `names` are the fields of an update. Its other fields do not come from the application.
  */
 export function refuseWriteBack(
   before: string,
@@ -69,7 +69,7 @@ export function refuseWriteBack(
   }
 }
 
-/** Maps each name with a value to the name. The elements of an array share one. */
+/** Maps each "name type value" leaf to its field name. An array's elements share one name. */
 function leavesOf(value: unknown, name = 'value', leaves = new Map<string, string>()) {
   if (Array.isArray(value)) for (const element of value) leavesOf(element, name, leaves)
   else if (!isPlainObject(value)) leaves.set(`${name} ${typeof value} ${textOf(value)}`, name)
