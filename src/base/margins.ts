@@ -19,15 +19,32 @@ export function isWorthEnclosing(inner: Uint8Array, wholeBytes: number): boolean
   return inner.length >= ENCLOSED_BYTES_MIN && wholeBytes - inner.length < ENCLOSED_BYTES_MIN
 }
 
+/** Allocates bytes to which a later layer can add its own without a copy. */
+export function withMargins(length: number): Uint8Array {
+  const out = new Uint8Array(new ArrayBuffer(length + 2 * MARGIN_BYTES), MARGIN_BYTES, length)
+  WITH_MARGINS.add(out)
+  return out
+}
+
+/**
+ * Replaces the first `count` bytes in place, so only their sole owner may pass more than 0. Returns null,
+ * and changes nothing, if the margin is taken or too small.
+ */
+export function replaceHead(bytes: Uint8Array, count: number, head: Uint8Array): Uint8Array | null {
+  const from = bytes.byteOffset + count - head.length
+  if (from < 0 || !WITH_MARGINS.delete(bytes)) return null
+  const out = new Uint8Array(bytes.buffer, from, head.length + bytes.length - count)
+  out.set(head)
+  return out
+}
+
 /** Returns the three in one piece, not to be changed. */
 export function enclose(before: Uint8Array, inner: Uint8Array, after: Uint8Array): Uint8Array {
   const length = before.length + inner.length + after.length
   const from = inner.byteOffset - before.length
   const fits = from >= 0 && from + length <= inner.buffer.byteLength
   const isInPlace = fits && WITH_MARGINS.delete(inner)
-  const out = isInPlace
-    ? new Uint8Array(inner.buffer, from, length)
-    : new Uint8Array(new ArrayBuffer(length + 2 * MARGIN_BYTES), MARGIN_BYTES, length)
+  const out = isInPlace ? new Uint8Array(inner.buffer, from, length) : withMargins(length)
   out.set(before)
   if (!isInPlace) out.set(inner, before.length)
   out.set(after, length - after.length)

@@ -63,6 +63,8 @@ export const FEATURES = {
   keyedFrames: '0.7.0',
   /** The hash of a custom state machine in its snapshots, which a restore verifies. */
   snapshotHashes: '0.8.0',
+  /** The store's ordered reads over PBFT finish beside apply, and get no reply instead of Overloaded. */
+  concurrentReads: '0.8.0',
 } as const satisfies { readonly [name: string]: string }
 
 /** The name of a feature. */

@@ -1,5 +1,7 @@
 /** Encodes the answers to ordered requests: one tag byte, then the body. */
 import { restOf, setBytes } from '../base/bytes.js'
+import { replaceHead } from '../base/margins.js'
+import { SMALL_RESPONSE_BYTES_MAX } from '../base/response-size.js'
 import { copyInto, type Steps } from '../base/steps.js'
 import { Reader, varintLength, writeVarint } from '../base/varint.js'
 
@@ -23,12 +25,24 @@ export const REFUSED_BY_CHECK = 'the state machine refuses the command'
 
 export const ANSWER_TAG = { Ok: 1, SessionOpened: 2, SessionExpired: 3, Overloaded: 4 } as const
 
+/** Takes the place of the answer to a read that was skipped, or finishes later. It is compared by identity. */
+export const NO_ANSWER: Uint8Array = new Uint8Array(0)
+
+const OK_TAG = Uint8Array.of(ANSWER_TAG.Ok)
+
 /** Whether this result of a request with `enables` is a denial. Any other lists the features. */
 export function isUpgradeDenied(result: Uint8Array): boolean {
   return result.length === 0
 }
 
+/** Returns null unless the result is large, and has space for the tag before it. */
+function okInPlace(result: Uint8Array): Uint8Array | null {
+  return result.length > SMALL_RESPONSE_BYTES_MAX ? replaceHead(result, 0, OK_TAG) : null
+}
+
 export function encodeOk(result: Uint8Array): Uint8Array {
+  const inPlace = okInPlace(result)
+  if (inPlace !== null) return inPlace
   const out = new Uint8Array(1 + result.length)
   out[0] = ANSWER_TAG.Ok
   setBytes(out, 1, result)
@@ -36,6 +50,8 @@ export function encodeOk(result: Uint8Array): Uint8Array {
 }
 
 export function* encodeOkInSteps(result: Uint8Array): Steps<Uint8Array> {
+  const inPlace = okInPlace(result)
+  if (inPlace !== null) return inPlace
   const out = new Uint8Array(1 + result.length)
   out[0] = ANSWER_TAG.Ok
   yield* copyInto(out, 1, result)

@@ -32,7 +32,7 @@ import {
   recordOf,
   resultWithoutExecution,
 } from './admin-changes.js'
-import { encodeAnswer, encodeOk, encodeOkInSteps } from './answers.js'
+import { encodeAnswer, encodeOk, encodeOkInSteps, NO_ANSWER } from './answers.js'
 import { Hasher } from './hash.js'
 import { identityOf, needsVersion } from './identity.js'
 import { isCustom } from './isolated.js'
@@ -47,6 +47,7 @@ import {
   type MachineIdentity,
   type MachineSteps,
   pagesOf,
+  type QueryMeter,
   type StateMachine,
   stepsOf,
 } from './state-machine.js'
@@ -73,6 +74,11 @@ export class SessionMachine {
    * member may replace this function, because PBFT replicas must write identical snapshots.
    */
   hashForSnapshot = (): string | null => this.hash()
+  /**
+   * Lets the host execute ordered reads, and finish them beside later entries. It returns the answer or
+   * NO_ANSWER. Null: they run to their end inside their entry.
+   */
+  executeRead: ((request: Request) => Uint8Array) | null = null
   readonly #inner: StateMachine
   readonly #steps: MachineSteps
   readonly #hasher = new Hasher()
@@ -224,8 +230,9 @@ export class SessionMachine {
   queryInSteps(
     query: Uint8Array,
     signer: Pick<ApplyContext, 'principal'> = {},
+    meter?: QueryMeter,
   ): Uint8Array | Steps<Uint8Array> {
-    return this.#steps.queryInSteps(query, signer)
+    return this.#steps.queryInSteps(query, signer, meter)
   }
 
   /**
@@ -365,8 +372,11 @@ export class SessionMachine {
     // Reads are executed in order and leave no trace in the state. A repeated one is answered
     // again.
     if (request.readOnly === true) {
-      if (this.#readBytes >= this.#limits.entryAnswerBytesMax) return OVERLOADED
-      return this.#read(request)
+      const isEntryFull = this.#readBytes >= this.#limits.entryAnswerBytesMax
+      if (this.executeRead === null || !this.#features.has('concurrentReads'))
+        return isEntryFull ? OVERLOADED : this.#read(request)
+      // Replicas skip different reads, so this limit must not appear in a reply.
+      return isEntryFull ? NO_ANSWER : this.#readWith(this.executeRead, request)
     }
     const ordinal = ++this.#ordinal
     const time = this.#time
@@ -418,6 +428,15 @@ export class SessionMachine {
       const principal = principalOf(auth)
       const result = this.queryInSteps(command, principal.length === 0 ? {} : { principal })
       answer = yield* encodeOkInSteps(ArrayBuffer.isView(result) ? result : yield* result)
+    } catch {}
+    this.#readBytes += answer.length
+    return answer
+  }
+
+  #readWith(execute: (request: Request) => Uint8Array, request: Request): Uint8Array {
+    let answer: Uint8Array = UNANSWERED
+    try {
+      answer = execute(request)
     } catch {}
     this.#readBytes += answer.length
     return answer

@@ -103,6 +103,12 @@ export interface StateMachine {
   nextDeadline?(): number | null
 }
 
+/** Tells the host what a query is about to cost. */
+export interface QueryMeter {
+  /** Set one step before a large result is allocated. */
+  responseBytes: number
+}
+
 /**
  * The work of a state machine in steps. The host finishes a command before it asks for anything that
  * depends on the state. A query sees the state of its first step, whatever is applied before its
@@ -115,6 +121,7 @@ export interface MachineSteps {
   queryInSteps(
     query: Uint8Array,
     signer: Pick<ApplyContext, 'principal'>,
+    meter?: QueryMeter,
   ): Uint8Array | Steps<Uint8Array>
   restoreInSteps(chunks: Iterable<Uint8Array>): Steps<void>
   /** Returns, once, the user that the steps of the last command have added or deleted, or null. */

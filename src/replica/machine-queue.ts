@@ -22,11 +22,15 @@ interface MachineSnapshots {
 }
 type Signer = Pick<ApplyContext, 'principal'>
 
-/** Begins a query that takes long. It calls one of the two functions, perhaps at once. */
-export type LongQuery = (
-  answered: (answer: Uint8Array) => void,
-  failed: (error: unknown) => void,
-) => void
+/** A query that runs beside apply. One of its callbacks is called once, perhaps at once. */
+export interface LongQuery {
+  readonly steps: Steps<Uint8Array>
+  /** Asked before each step. */
+  mayContinue(): boolean
+  /** Null: `mayContinue` has stopped it. The owner then resumes the steps, or calls their `return`. */
+  ended(result: Uint8Array | null): void
+  failed(error: unknown): void
+}
 
 /** Steps may take many slices, and delay the following tasks until they have ended. */
 type Task = (() => void) | Steps<void>
@@ -40,7 +44,12 @@ const SLICE_MS = 2
 const QUERIES_SLICE_MS = 3
 /** The same for a query that is answered at once or not at all. */
 const BRIEF_QUERY_MS = 5
-/** Maximum number of long queries that take turns. Others wait, as each may hold a large answer. */
+/**
+ * After such a query has failed, others get only their first step for this long. They run in the order
+ * of apply, so a client with thousands of long ones would otherwise delay all writes.
+ */
+const BRIEF_PAUSE_MS = 100
+/** Maximum number of queries that take turns. With more, none would finish before the others. */
 const QUERIES_MAX = 16
 
 export class MachineQueue implements MachinePort {
@@ -58,8 +67,8 @@ export class MachineQueue implements MachinePort {
   #isReading = false
   #stopped = false
   #hasFailed = false
-  /** Each continues until its slice is over, and returns whether it has ended. */
-  readonly #queries: ((isOver: () => boolean) => boolean)[] = []
+  #briefPauseEndsAt = Number.NEGATIVE_INFINITY
+  readonly #queries: LongQuery[] = []
 
   constructor(
     machine: SessionMachine,
@@ -93,39 +102,29 @@ export class MachineQueue implements MachinePort {
     done(results)
   }
 
-  /**
-   * Queries the state after a whole entry: at once, or after one that is being applied. A long query
-   * is worked off while later entries are applied, and sees none of them.
-   */
-  query(query: Uint8Array, signer: Signer): Uint8Array | LongQuery {
-    if (this.#machine.isBetweenEntries) {
-      const result = this.#machine.queryInSteps(query, signer)
-      if (ArrayBuffer.isView(result)) return result
-      return (answered, failed) => this.#beginQuery(result, answered, failed)
-    }
-    return (answered, failed) =>
-      this.inOrder(() => {
-        try {
-          const result = this.query(query, signer)
-          if (ArrayBuffer.isView(result)) answered(result)
-          else result(answered, failed)
-        } catch (error) {
-          failed(error)
-        }
-      })
+  /** Works off a query while later entries are applied. `isImmediate`: its first slice runs at once. */
+  runQuery(query: LongQuery, isImmediate: boolean): void {
+    if (isImmediate && advanceQuery(query, this.#clock.slice(QUERIES_SLICE_MS))) return
+    if (this.#queries.push(query) === 1) this.#clock.soon(this.#workOnQueries)
   }
 
   /**
-   * Queries the state, which must be between two entries. Returns null if the machine throws, or
-   * takes too long.
+   * Queries the state, which must be between two entries. Returns null if the machine throws, takes
+   * too long, or announces a result above `bytesMax`.
    */
-  queryBriefly(query: Uint8Array, signer: Signer): Uint8Array | null {
+  queryBriefly(query: Uint8Array, signer: Signer, bytesMax: number): Uint8Array | null {
     try {
-      const result = this.#machine.queryInSteps(query, signer)
-      if (ArrayBuffer.isView(result)) return result
-      const ended = advance(result, this.#clock.slice(BRIEF_QUERY_MS))
+      const meter = { responseBytes: 0 }
+      const steps = this.#machine.queryInSteps(query, signer, meter)
+      if (ArrayBuffer.isView(steps)) return steps
+      let ended: { readonly value: Uint8Array } | null = null
+      if (this.#clock.now() >= this.#briefPauseEndsAt) {
+        const isOver = this.#clock.slice(BRIEF_QUERY_MS)
+        ended = advance(steps, () => meter.responseBytes > bytesMax || isOver())
+        if (ended === null) this.#briefPauseEndsAt = this.#clock.now() + BRIEF_PAUSE_MS
+      }
       // Frees what the query holds.
-      if (ended === null) result.return(query)
+      if (ended === null) steps.return(query)
       return ended?.value ?? null
     } catch {
       return null
@@ -271,32 +270,35 @@ export class MachineQueue implements MachinePort {
     }
   }
 
-  /** The first slice is done at once. */
-  #beginQuery(steps: Steps<Uint8Array>, ...[answered, failed]: Parameters<LongQuery>): void {
-    const goOn = (isOver: () => boolean): boolean => {
-      try {
-        const ended = advance(steps, isOver)
-        if (ended !== null) answered(ended.value)
-        return ended !== null
-      } catch (error) {
-        failed(error)
-        return true
-      }
-    }
-    if (goOn(this.#clock.slice(QUERIES_SLICE_MS))) return
-    if (this.#queries.push(goOn) === 1) this.#clock.soon(this.#workOnQueries)
-  }
-
   /** The first queries take turns, and share one slice. */
   readonly #workOnQueries = (): void => {
     const isOver = this.#clock.slice(QUERIES_SLICE_MS)
-    for (let goOn = this.#queries.shift(); goOn !== undefined; goOn = this.#queries.shift()) {
+    for (let query = this.#queries.shift(); query !== undefined; query = this.#queries.shift()) {
       const share = Math.min(this.#queries.length + 1, QUERIES_MAX)
       const isTurnOver = this.#clock.slice(QUERIES_SLICE_MS / share)
-      if (!goOn(() => isTurnOver() || isOver())) this.#queries.splice(QUERIES_MAX - 1, 0, goOn)
+      if (!advanceQuery(query, () => isTurnOver() || isOver()))
+        this.#queries.splice(QUERIES_MAX - 1, 0, query)
       if (this.#queries.length > 0 && isOver()) return this.#clock.soon(this.#workOnQueries)
     }
   }
+}
+
+/** Continues a query until the slice is over. Returns whether it has ended. */
+function advanceQuery(query: LongQuery, isOver: () => boolean): boolean {
+  try {
+    while (query.mayContinue()) {
+      const step = query.steps.next()
+      if (step.done === true) {
+        query.ended(step.value)
+        return true
+      }
+      if (isOver()) return false
+    }
+    query.ended(null)
+  } catch (error) {
+    query.failed(error)
+  }
+  return true
 }
 
 /** Continues until the slice is over, at least one step. Returns the result once there is one. */

@@ -28,6 +28,7 @@ export const PROBLEM_KINDS = {
   'client-lists-differ': { severity: 'warning', title: 'Client lists differ' },
   'cluster-file-ignored': { severity: 'warning', title: 'Cluster file ignored' },
   'store-almost-full': { severity: 'warning', title: 'Store almost full' },
+  overloaded: { severity: 'warning', title: 'Overloaded' },
   'backup-failed': { severity: 'warning', title: 'Backup failed' },
   'backup-overdue': { severity: 'warning', title: 'Backup overdue' },
   'archive-behind': { severity: 'warning', title: 'Archive behind' },

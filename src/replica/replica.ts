@@ -203,7 +203,8 @@ export class Replica<M extends { readonly type: string }, R> {
     if (command.length > UNORDERED_QUERY_BYTES_MAX) return done(null)
     this.driver.readFenced((epoch) => {
       if (epoch === null) return done(null)
-      const result = this.queue.queryBriefly(command, { principal: principalOf(auth) })
+      const signer = { principal: principalOf(auth) }
+      const result = this.queue.queryBriefly(command, signer, UNORDERED_ANSWER_BYTES_MAX)
       const isSmall = result !== null && result.length <= UNORDERED_ANSWER_BYTES_MAX
       done(isSmall ? { epoch, answer: encodeOk(result) } : null)
     })

@@ -1,8 +1,16 @@
+import { SMALL_RESPONSE_BYTES_MAX } from '../base/response-size.js'
+
+/** A call takes more memory than a response of this size, and the number of calls is limited. */
+const TINY_RESPONSE_BYTES_MAX = 512
+/** What small responses may use beyond the budget, as a share of it. */
+const SMALL_RESPONSES_SHARE = 1 / 4
+
 /**
  * Counts the bytes held for all clients together. Each call has limits of its own, but a client can
  * open many calls and connections.
  */
 export class ByteBudget {
+  readonly #bytesMax: number
   #left: number
   readonly #onReserved: (bytes: number) => void
   #wasExceeded = false
@@ -12,6 +20,7 @@ export class ByteBudget {
    * process with little memory has to collect it in time.
    */
   constructor(bytesMax: number, onReserved: (bytes: number) => void = () => {}) {
+    this.#bytesMax = bytesMax
     this.#left = bytesMax
     this.#onReserved = onReserved
   }
@@ -20,11 +29,22 @@ export class ByteBudget {
     return this.#left
   }
 
-  /** Returns false, and reserves nothing, if fewer are left. */
-  reserve(bytes: number): boolean {
+  /**
+   * As `reserve`, for a call that has `queuedBytes` unsent already. Calls that hold little have a budget
+   * of their own. Otherwise clients that do not read would fail the Puts and keep-alives of all others.
+   */
+  reserveResponse(bytes: number, queuedBytes = 0): boolean {
+    const total = bytes + queuedBytes
+    if (total <= TINY_RESPONSE_BYTES_MAX) return this.reserve(bytes, Number.POSITIVE_INFINITY)
+    const isSmall = total <= SMALL_RESPONSE_BYTES_MAX
+    return this.reserve(bytes, isSmall ? SMALL_RESPONSES_SHARE * this.#bytesMax : 0)
+  }
+
+  /** Returns false, and reserves nothing, if that would exceed the budget by more than `extraBytes`. */
+  reserve(bytes: number, extraBytes = 0): boolean {
     if (bytes > this.#left) {
       this.#wasExceeded = true
-      return false
+      if (bytes > this.#left + extraBytes) return false
     }
     this.#left -= bytes
     this.#onReserved(bytes)
@@ -35,7 +55,7 @@ export class ByteBudget {
     this.#left += bytes
   }
 
-  /** Returns whether something was rejected since the last call. */
+  /** Returns whether the budget was exceeded since the last call. */
   takeExceeded(): boolean {
     const exceeded = this.#wasExceeded
     this.#wasExceeded = false

@@ -90,10 +90,19 @@ export abstract class Call implements CallContext, StreamUser, MayStall {
   protected abstract sent(bytes: number): void
   protected abstract closed(): void
 
+  /** Whether other callers wait for the memory that this call holds. */
+  protected get isContended(): boolean {
+    return false
+  }
+
   // Used by the handler.
 
   get peer(): string {
     return this.client.session.stream.remote
+  }
+
+  get path(): string | undefined {
+    return this.#headers.get(':path')
   }
 
   get certificate(): X509Certificate | null {
@@ -175,7 +184,7 @@ export abstract class Call implements CallContext, StreamUser, MayStall {
     this.closed()
   }
 
-  endIfStalled({ long, receiving, unread }: StallLimits): void {
+  endIfStalled({ long, short, receiving, unread }: StallLimits): void {
     const isLate = this.#readsSince <= long
     const isSlow = this.#readsSince !== NEVER && this.#readAt <= receiving
     if (!this.isOver && (isLate || isSlow)) {
@@ -189,7 +198,8 @@ export abstract class Call implements CallContext, StreamUser, MayStall {
     // answers.
     const isNext = this.stream.sendable > 0
     const sentAt = isNext ? Math.max(this.#sentAt, this.client.sentAt) : this.#sentAt
-    if (sentAt <= unread || sentAt <= long) this.stalled(sentAt <= unread)
+    const isInTheWay = sentAt <= (this.isContended ? short : unread)
+    if (isInTheWay || sentAt <= long) this.stalled(isInTheWay)
   }
 
   endIfEndless(): void {

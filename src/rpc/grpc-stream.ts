@@ -90,7 +90,7 @@ export class GrpcStream<In, Out> implements ServerStream<In, Out>, ClientStream<
       this.fail(new RpcError(Code.RESOURCE_EXHAUSTED, 'the reader is too slow'))
       return true
     }
-    if (this.#options.budget?.reserve(size) === false) {
+    if (this.#options.budget?.reserveResponse(size, this.#queuedBytes) === false) {
       const text = 'too many answers are waiting to be read'
       this.fail(new RpcError(Code.RESOURCE_EXHAUSTED, text))
       return true

@@ -1,6 +1,7 @@
 /** All limits of the transport. */
 import type { ConnectionOptions } from './http2/connection.js'
 import type { CallBounds } from './open-calls.js'
+import type { WorkLimits } from './work-queue.js'
 
 const KIB = 1024
 const MIB = 1024 * KIB
@@ -102,6 +103,27 @@ export function limitsWithin<T extends ServerLimits>(
     bodiesBytesMax: within(JSON_LIMITS.bodiesBytesMax, RECEIVING_SHARE),
     unreadJsonBytesMax: within(JSON_LIMITS.unreadJsonBytesMax, RECEIVING_SHARE),
   }
+}
+
+/** A sorted range collects all of its keys before it reserves anything. */
+const MEMORY_BYTES_PER_READ = 1_024 * MIB
+const READS_MAX = 4
+const WAITERS_MAX = 10_000
+
+/** Returns the limits for the long reads and large responses of a node, over all of its ports. */
+export function readLimitsWithin(memoryBytes: number): WorkLimits {
+  const { unreadBytesMax } = limitsWithin(CLIENT_PORT_LIMITS, memoryBytes)
+  return {
+    width: Math.max(1, Math.min(READS_MAX, Math.floor(memoryBytes / MEMORY_BYTES_PER_READ))),
+    waitersMax: WAITERS_MAX,
+    responseBytesMax: unreadBytesMax,
+    heldBytesMax: unreadBytesMax / 2,
+  }
+}
+
+/** Returns the limits for converting long responses to JSON. */
+export function jsonWorkLimits({ unreadJsonBytesMax: bytes }: JsonLimits): WorkLimits {
+  return { width: 1, waitersMax: WAITERS_MAX, responseBytesMax: bytes, heldBytesMax: bytes }
 }
 
 export interface ChannelLimits {

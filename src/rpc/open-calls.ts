@@ -36,6 +36,8 @@ export interface StallLimits {
   readonly receiving: number
   /** For calls whose client has read nothing, while others' answers are rejected. */
   readonly unread: number
+  /** For calls whose client has read nothing, while others wait for their reservation. */
+  readonly short: number
 }
 
 /** A call or a connection. */
@@ -97,6 +99,7 @@ export class OpenCalls {
     const few = ago(Math.min(all, SHORT_TICKS))
     const limits = {
       long: ago(all),
+      short: few,
       receiving: this.receiving.takeExceeded() ? few : NEVER,
       unread: this.unread.takeExceeded() ? few : NEVER,
     }

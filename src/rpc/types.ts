@@ -51,10 +51,19 @@ export interface StreamMethod<Req, Res> {
   readonly isOnePerCaller?: boolean
 }
 
+/** Memory that was reserved for a response before it was built (work-queue.ts). */
+export interface Reservation {
+  /** Whether other callers wait for memory. */
+  isContended(): boolean
+  release(): void
+}
+
 /** What a handler knows about its call besides the request. */
 export interface CallContext {
   /** `address:port` of the client. */
   readonly peer: string
+  /** The method or page that was called. */
+  readonly path?: string | undefined
   /** The client's verified certificate; null for plaintext, or if none was requested. */
   readonly certificate: X509Certificate | null
   /** Bytes received on the call's connection so far. Absent: it has no HTTP/2 connection. */
@@ -76,6 +85,12 @@ export interface CallContext {
    * for example after their reads were confirmed together. Rejects if the client has disconnected.
    */
   yieldTurn(): Promise<void>
+  /**
+   * Takes over the reservation for the response, which then needs no other budget, and releases it
+   * when the call ends. It replaces an earlier one. Absent: the response is not buffered, or is part
+   * of a stream.
+   */
+  readonly holdUntilSent?: ((reservation: Reservation) => void) | undefined
   /** Sent with the status. Trailers of an RpcError take precedence. */
   setTrailer(key: string, value: string): void
 }

@@ -7,7 +7,7 @@ import { writeMessages } from './message-writer.js'
 import { isEndless } from './methods.js'
 import type { OpenCalls } from './open-calls.js'
 import { answerNotBuffered, Code, RpcError } from './status.js'
-import type { Route } from './types.js'
+import type { Reservation, Route } from './types.js'
 
 export type UnaryRoute = Route & { readonly kind: 'unary' }
 
@@ -20,6 +20,7 @@ export class UnaryCall extends Call {
   #request: Buffer | null = null
   /** Bytes of the response that were not sent yet. */
   #unread = 0
+  #reservation: Reservation | null = null
 
   constructor(origin: CallOrigin, open: OpenCalls, route: UnaryRoute, serve: ServeUnary) {
     super(origin, open)
@@ -27,14 +28,20 @@ export class UnaryCall extends Call {
     this.#serve = serve
   }
 
+  holdUntilSent(reservation: Reservation): void {
+    if (this.isOver) return reservation.release()
+    this.#reservation?.release()
+    this.#reservation = reservation
+  }
+
   answer(message: Uint8Array): void {
     this.finish()
     if (!this.settle()) return
-    if (!this.open.unread.reserve(message.length)) {
-      this.sendStatus(answerNotBuffered())
-      return
+    if (this.#reservation === null) {
+      if (!this.open.unread.reserveResponse(message.length))
+        return this.sendStatus(answerNotBuffered())
+      this.#unread = message.length
     }
-    this.#unread = message.length
     this.beginSending()
     writeMessages(this.stream, [{ bytes: message, seal: EMPTY }])
     this.sendStatus(null)
@@ -47,6 +54,10 @@ export class UnaryCall extends Call {
 
   protected override get isEndless(): boolean {
     return isEndless(this.#route.method)
+  }
+
+  protected override get isContended(): boolean {
+    return this.#reservation?.isContended() === true
   }
 
   protected override interrupt(error: RpcError): void {
@@ -98,5 +109,7 @@ export class UnaryCall extends Call {
     if (this.#request !== null) this.open.receiving.release(this.#request.length)
     this.#request = null
     this.sent(this.#unread)
+    this.#reservation?.release()
+    this.#reservation = null
   }
 }

@@ -16,6 +16,7 @@ import {
   type SubmitCommandResponse,
   type TransferLeadershipRequest,
 } from '../gen/quorate/v1/quorate.js'
+import type { SubmitDone } from '../replica/driver/outcomes.js'
 import { quorate } from '../rpc/services.js'
 import { Code, RpcError } from '../rpc/status.js'
 import { type CallContext, type Route, streaming, unary } from '../rpc/types.js'
@@ -47,6 +48,7 @@ export function quorateRoutes(
       identify: (request) => identified(request, context, identity, node.requests),
       answered: (request, answer) => audit?.answered(request, answer, source),
       refused: (error) => audit?.refused(error, source),
+      sender: context,
     }
     return hooks
   }
@@ -64,7 +66,7 @@ export function quorateRoutes(
     unary(quorate.query, (request, context) =>
       query(node, request, context, async (bytes) => {
         const command = identity?.withCaller(context, bytes) ?? bytes
-        const result = await node.requests.query(command)
+        const result = await node.requests.query(command, undefined, context)
         const source = { address: addressOf(context), method: quorate.query.path }
         audit?.queried({ command }, result, source)
         return result
@@ -129,9 +131,10 @@ function submitCommand(
       resolve({ answer: first?.answer ?? EMPTY, voucher: { ...voucher } })
     if (signed.stored(asked, hear)) return
     const expected = signed.expect(asked, { hear, answered })
-    node.requests.submit(asked, timeoutMs, (outcome) => {
+    const done: SubmitDone = (outcome) => {
       if (expected.callOff()) reject(toRpcError(displaced(outcome), endpointOf))
-    })
+    }
+    node.requests.submit(asked, timeoutMs, done, undefined, context)
   })
 }
 

@@ -7,6 +7,7 @@ import type { ChangeOutcome } from '../consensus/member-change.js'
 import type { TargetFaults } from '../gen/quorate/v1/faults.js'
 import type { DiagnoseResponse, StatusResponse } from '../gen/quorate/v1/quorate.js'
 import type { ReadDone, SubmitDone } from '../replica/driver/outcomes.js'
+import type { Requester } from '../rpc/work-queue.js'
 import type { MemberCalls } from './etcd/member-changes.js'
 import type { SignedSubmissions } from './signed-submissions.js'
 
@@ -39,13 +40,18 @@ export interface ServedRequests {
    * marked it as one of the key-value store.
    */
   machineRefusal?(isKeyValue: boolean, request?: Request): string | null
-  submit(request: Request, timeoutMs: number, done: SubmitDone, way?: Way): void
+  /** `sender`: a read that PBFT orders is skipped once this caller has left. */
+  submit(request: Request, timeoutMs: number, done: SubmitDone, way?: Way, sender?: Sender): void
   read(timeoutMs: number, done: ReadDone, way?: Way): void
   /**
    * Queries the state machine as it is now. Returns a promise if that takes long. `principal`: the
-   * key whose rights the query has.
+   * key whose rights the query has. The work ends when the `requester` leaves.
    */
-  query(query: Uint8Array, principal?: Uint8Array): Uint8Array | Promise<Uint8Array>
+  query(
+    query: Uint8Array,
+    principal?: Uint8Array,
+    requester?: Requester,
+  ): Uint8Array | Promise<Uint8Array>
 }
 
 export interface ServedMembers {
@@ -74,6 +80,8 @@ export interface ServedMembers {
   /** The SHA-256 of the certificate of the authority that signs the members' certificates, if any. */
   memberAuthority?(): Uint8Array | null
 }
+
+export type Sender = Pick<Requester, 'peer' | 'path' | 'cancelled'>
 
 export interface Way {
   /** Whether a node that does not lead forwards the request, and waits while there is no leader. */

@@ -21,6 +21,7 @@ import {
 } from '../consensus/authentication/sealed.js'
 import type { Entry, Request } from '../consensus/contract.js'
 import type { NodeId } from '../consensus/ids.js'
+import { NO_ANSWER } from '../machine/answers.js'
 import type { UnorderedAnswer } from '../replica/replica.js'
 import type {
   Expected,
@@ -143,7 +144,7 @@ export class SignedReplies implements SignedSubmissions {
    * 3. By number A would learn that its request was rejected, although it is executed.
    */
   expect(request: Request, waiting: ReplyWaiter): Expected {
-    const key = latin1Decode(this.#digest(request))
+    const key = this.keyOf(request)
     const all = this.#expected.get(key) ?? new Set()
     this.#expected.set(key, all.add(waiting))
     return {
@@ -174,9 +175,25 @@ export class SignedReplies implements SignedSubmissions {
     const isHeard = this.#listenerCount > 0 || this.#expected.size > 0
     entry.requests.forEach((request, i) => {
       const answer = answers[i]
-      if (isHeard && answer !== undefined) this.#answered(request, answer)
+      if (isHeard && answer !== undefined && answer !== NO_ANSWER) this.#answered(request, answer)
       forgetDigest(request)
     })
+  }
+
+  /** Sends the reply to an ordered read that has finished after its entry. */
+  reply(request: Request, answer: Uint8Array): void {
+    this.#answered(request, answer)
+    forgetDigest(request)
+  }
+
+  /** Whether a client listens for the replies to this request's key. */
+  hasListener(request: Request): boolean {
+    return this.#listenerCount > 0 && this.#listeners.has(latin1Decode(principalOf(request.auth)))
+  }
+
+  /** Identifies a request by its digest. */
+  keyOf(request: Request): string {
+    return latin1Decode(this.#digest(request))
   }
 
   #answered(request: Request, answer: Uint8Array): void {

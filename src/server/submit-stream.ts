@@ -19,7 +19,7 @@ import { Code, RpcError } from '../rpc/status.js'
 import type { ServerStream } from '../rpc/types.js'
 import { refusal, toRequest } from './commands.js'
 import { invalid, unavailable } from './errors.js'
-import type { ServedNode } from './served-node.js'
+import type { Sender, ServedNode } from './served-node.js'
 import { SignedIntake } from './signed-intake.js'
 import type {
   Hear,
@@ -55,6 +55,8 @@ export interface SubmitHooks {
   answered(request: Request, answer: Uint8Array): void
   /** Receives why a command was rejected before. */
   refused(error: RpcError): void
+  /** The call. Its ordered reads are skipped once it has ended. */
+  readonly sender?: Sender
 }
 
 const NO_HOOKS: SubmitHooks = { identify: (request) => request, answered() {}, refused() {} }
@@ -278,6 +280,7 @@ class SubmitStream {
         this.#answer({ session, seq, outcome: toResult(displaced(outcome), this.#node) })
       },
       { forward: true, isBroadcast: true },
+      this.#hooks.sender,
     )
   }
 

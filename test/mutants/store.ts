@@ -133,8 +133,8 @@ export const BUGS: Bugs = {
   },
   'txn-reads-the-state-before': {
     file: 'machine/kv/txn.ts',
-    find: 'runRange(store, step.request, readAt ?? store.visibleRevision)',
-    replace: 'runRange(store, { ...step.request, revision: store.revision })',
+    find: 'step.request,\n        readAt ?? store.visibleRevision,',
+    replace: '{ ...step.request, revision: store.revision },\n        store.visibleRevision,',
     why: "A read in a transaction does not see the transaction's own earlier writes.",
     caughtBy: { mode: 'raft-etcd-small' },
   },

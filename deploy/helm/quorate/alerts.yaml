@@ -147,6 +147,14 @@ groups:
           summary: 'The store of {{ $labels.instance }} is almost full'
           description: >-
             Delete keys and compact, or raise the quota. See docs/something-is-wrong.md#store-almost-full
+      - alert: QuorateOverloaded
+        expr: quorate_problem{kind="overloaded"} == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Costly requests are queueing at {{ $labels.instance }}'
+          description: >-
+            `quorate status` names the busiest caller. See docs/something-is-wrong.md#overloaded
       - alert: QuorateBackupFailed
         expr: quorate_problem{kind="backup-failed"} == 1
         for: 15m

@@ -99,7 +99,7 @@ function* foundBytes(
   step: Exclude<Step, { type: 'Txn' }>,
   revision: number,
 ): Steps<number> {
-  if (step.type === 'Range') return (yield* readRange(store, step.request, revision)).size
+  if (step.type === 'Range') return (yield* readRange(store, step.request, revision, 0)).size
   const { key, end } = keyRange(step.request.key, endOf(step.request))
   let bytes = 0
   yield* walk(store, { key, end }, revision, (version) => {

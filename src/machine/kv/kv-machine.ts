@@ -19,6 +19,7 @@ import type {
   MachineIdentity,
   MachineSteps,
   PagedMachine,
+  QueryMeter,
   StateMachine,
 } from '../state-machine.js'
 import { runAdminCommands } from './admin-commands.js'
@@ -165,6 +166,11 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
   /** Whether a reader keeps garbage from being collected. */
   get isHeldBack(): boolean {
     return this.#store.isHeldBack
+  }
+
+  /** Number of readers that pin a revision. */
+  get pins(): number {
+    return this.#store.pins
   }
 
   /** Counters since the start of the process. */
@@ -319,18 +325,23 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
   queryInSteps(
     query: Uint8Array,
     signer: Pick<ApplyContext, 'principal'> = {},
+    meter?: QueryMeter,
   ): Uint8Array | Steps<Uint8Array> {
-    const steps = this.#query(query, signer)
+    const steps = this.#query(query, signer, meter)
     const first = steps.next()
     if (first.done === true) return first.value
     const store = this.#store
     const { compactRevision } = store
     store.pin(compactRevision)
-    return this.#unpinned(steps, () => store.unpin(compactRevision))
+    const rest = this.#unpinned(steps, () => store.unpin(compactRevision))
+    // `return` skips the `finally` of a generator that has not started, which would leak the pin.
+    rest.next()
+    return rest
   }
 
   *#unpinned(steps: Steps<Uint8Array>, unpin: () => void): Steps<Uint8Array> {
     try {
+      yield
       return yield* steps
     } finally {
       unpin()
@@ -338,7 +349,11 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
     }
   }
 
-  *#query(query: Uint8Array, signer: Pick<ApplyContext, 'principal'>): Steps<Uint8Array> {
+  *#query(
+    query: Uint8Array,
+    signer: Pick<ApplyContext, 'principal'>,
+    meter: QueryMeter | undefined,
+  ): Steps<Uint8Array> {
     const { caller, command: bytes } = this.#callOf(query, signer)
     const command = decodeCommand(bytes)
     const error = checkCommand(command)
@@ -357,7 +372,12 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
       return readableChanges(store, caller, bytes.subarray(1)) ?? encodeError(refusal)
     if (refusal !== null) return encodeError(refusal)
     const context = { index: 0, time: this.#time, ...signer }
-    return yield* runCommand(store, command, this.#runContext(caller, context, store.revision))
+    return yield* runCommand(
+      store,
+      command,
+      this.#runContext(caller, context, store.revision),
+      meter,
+    )
   }
 
   snapshot(features?: Features): Iterable<Uint8Array> {

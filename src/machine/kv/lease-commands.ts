@@ -121,11 +121,12 @@ export function* timeToLive(
 
 export function* listLeases(store: Store): Steps<Uint8Array> {
   const head = encodeMessage(LeaseLeasesResponse, { header: headerOf(store), leases: [] })
-  // Renewed ones may change their places meanwhile, if this is a query.
-  const sorting = new Foremost<Lease>(
+  // Copied, because leases may be renewed between the steps of a query.
+  const leases = Array.from(store.leases.all(), ({ id, deadline }) => ({ id, deadline }))
+  const sorting = new Foremost<Pick<Lease, 'id' | 'deadline'>>(
     (a, b) => a.deadline - b.deadline || compareLeases(a.id, b.id),
   )
-  for (const [i, lease] of [...store.leases.all()].entries()) {
+  for (const [i, lease] of leases.entries()) {
     sorting.add(lease)
     if (i % store.limits.stepKeys === store.limits.stepKeys - 1) yield
   }

@@ -35,6 +35,8 @@ export interface KvLimits {
    * Optional, as programs of 0.2.0 have limits without it.
    */
   readonly stepKeys?: number
+  /** Maximum size of the keys that a query collects before it has a reservation. Optional like `stepKeys`. */
+  readonly collectedBytesMax?: number
   /** One step of a snapshot ends after at most so many bytes or keys (chunk-writer.ts). */
   readonly snapshotChunkBytes: number
   readonly snapshotChunkKeys: number
@@ -58,6 +60,7 @@ export const KV_LIMITS: Required<KvLimits> = {
   pageFileBytes: 8 * KIB * KIB,
   quietKeysMax: 1_000,
   stepKeys: 20,
+  collectedBytesMax: 8 * KIB * KIB,
   snapshotChunkBytes: 64 * KIB,
   snapshotChunkKeys: 4_096,
   snapshotsMax: 4,

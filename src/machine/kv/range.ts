@@ -4,7 +4,7 @@ import { latin1Decode } from '../../base/latin1.js'
 import type { Steps } from '../../base/steps.js'
 import type { RangeRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { KV_ERRORS, type KvError } from './errors.js'
-import { ANSWER_BYTES_MAX, KvList, kvSize, type Reply, sized } from './replies.js'
+import { ANSWER_BYTES_MAX, KvList, kvSize, type Reply, sized, writeRangeKvs } from './replies.js'
 import { Foremost, type Order } from './sorting.js'
 import type { KeyRange, Store } from './store.js'
 import type { Version } from './version.js'
@@ -28,31 +28,29 @@ export function checkReadRevision(store: Store, revision: number): KvError | nul
 
 /**
  * The request must have passed `checkReadRevision`. `visible`: the revision that the reader sees,
- * which is older than the store's if that has changed since the first step.
+ * which is older than the store's if that has changed since the first step. Beyond
+ * `collectedBytesMax`, keys in their natural order are only measured, and read again when the reply is
+ * encoded. That needs a revision that no longer changes.
  */
-export function* runRange(
-  store: Store,
-  request: RangeRequest,
-  visible = store.visibleRevision,
-): Steps<Reply> {
-  store.counts.ranges++
-  return yield* readRange(store, request, visible)
-}
-
-/** Returns the reply without counting it. */
 export function* readRange(
   store: Store,
   request: RangeRequest,
   visible = store.visibleRevision,
+  collectedBytesMax = Number.POSITIVE_INFINITY,
 ): Steps<Reply> {
   const revision = request.revision > 0 ? request.revision : visible
   const range = keyRange(request.key, request.rangeEnd)
   const { keysOnly, limit } = request
   const list = new KvList(keysOnly)
   let more = false
+  const measured = { firstKey: '', count: 0 }
   const take = (version: Version): boolean => {
     more = limit > 0 && list.count === limit
-    return !more && list.add(version)
+    if (more) return false
+    if (list.bytes <= collectedBytesMax || request.sortTarget !== SORT_BY_KEY)
+      return list.add(version)
+    if (measured.count++ === 0) measured.firstKey = version.key
+    return list.measure(version)
   }
   let count: number
   if (range.end === '') {
@@ -64,7 +62,33 @@ export function* readRange(
     if (!request.countOnly) yield* readKvs(store, request, { range, revision }, take)
   }
   const kvs = list.items
-  return sized({ type: 'Range', revision: visible, kvs, keysOnly, more, count }, list.bytes)
+  const rest = measured.count > 0 ? restWriter(store, request, revision, measured) : undefined
+  return sized({ type: 'Range', revision: visible, kvs, rest, keysOnly, more, count }, list.bytes)
+}
+
+/** Returns the function that reads the measured keys again, directly into the response. */
+function restWriter(
+  store: Store,
+  request: RangeRequest,
+  revision: number,
+  { firstKey, count }: { readonly firstKey: string; readonly count: number },
+): (out: Uint8Array, at: number) => Steps<number> {
+  const { key, end } = keyRange(request.key, request.rangeEnd)
+  const isBackwards = request.sortOrder === SORT_DESCEND
+  const range = isBackwards ? { key, end: `${firstKey}\0` } : { key: firstKey, end }
+  return function* (out, from) {
+    const found: Version[] = []
+    let left = count
+    const finding = readKvs(store, request, { range, revision }, (version) => {
+      found.push(version)
+      return --left > 0
+    })
+    for (let at = from; ; yield) {
+      const { done } = finding.next()
+      at = yield* writeRangeKvs(out, at, found.splice(0), request.keysOnly)
+      if (done === true) return at
+    }
+  }
 }
 
 /** Passes the versions on in the requested order, until `take` returns false. */
@@ -117,6 +141,7 @@ function passes(request: RangeRequest, kv: Version): boolean {
   return !(minCreateRevision !== 0 && kv.create < minCreateRevision)
 }
 
+const SORT_BY_KEY = 0
 const SORT_NONE = 0
 const SORT_DESCEND = 2
 /** Returns null for the order of the keys, forwards or backwards. */

@@ -5,6 +5,8 @@
  * result with the generated code.
  */
 
+import { withMargins } from '../../base/margins.js'
+import { SMALL_RESPONSE_BYTES_MAX } from '../../base/response-size.js'
 import { finish, type Steps } from '../../base/steps.js'
 import { utf8Decode, utf8Encode } from '../../base/utf8.js'
 import { varintLength, writeVarint } from '../../base/varint.js'
@@ -18,12 +20,17 @@ export const ANSWER_BYTES_MAX: number = 256 * 1024 * 1024
 /** Versions, or several of them that are encoded with their fields already. */
 type Kvs = readonly (Version | Uint8Array)[]
 
+/** Encodes keys that were only measured, and returns the offset after them. */
+type WriteRest = (out: Uint8Array, at: number) => Steps<number>
+
 export type Reply =
   | {
       readonly type: 'Range'
       readonly size: number
       readonly revision: number
       readonly kvs: Kvs
+      /** The keys after `kvs`. */
+      readonly rest?: WriteRest | undefined
       readonly keysOnly: boolean
       readonly more: boolean
       readonly count: number
@@ -64,9 +71,9 @@ export function sized(reply: Unsized<Reply>, kvsBytes?: number): Reply {
     case 'Range': {
       const flags = (reply.more ? 2 : 0) + (reply.count > 0 ? 1 + varintLength(reply.count) : 0)
       const kvs = kvsBytes ?? kvsSize(reply.kvs, reply.keysOnly)
-      const { revision, keysOnly, more, count } = reply
+      const { revision, rest, keysOnly, more, count } = reply
       const size = header + flags + kvs
-      return { type: 'Range', size, revision, kvs: reply.kvs, keysOnly, more, count }
+      return { type: 'Range', size, revision, kvs: reply.kvs, rest, keysOnly, more, count }
     }
     case 'Put': {
       const prev = reply.prev === null ? 0 : kvsSize([reply.prev], false)
@@ -91,7 +98,8 @@ export function sized(reply: Unsized<Reply>, kvsBytes?: number): Reply {
 
 /** Encodes a result: status 0, then the message. */
 export function* encodeReply(reply: Reply): Steps<Uint8Array> {
-  const out = new Uint8Array(1 + reply.size)
+  const length = 1 + reply.size
+  const out = length > SMALL_RESPONSE_BYTES_MAX ? withMargins(length) : new Uint8Array(length)
   yield* write(out, 1, reply)
   return out
 }
@@ -199,6 +207,13 @@ export class KvList {
     return this.bytes <= ANSWER_BYTES_MAX
   }
 
+  /** The same without keeping the version. No `add` may follow. */
+  measure(version: Version): boolean {
+    this.count++
+    this.bytes += fieldSize(kvSize(version, this.#keysOnly))
+    return this.bytes <= ANSWER_BYTES_MAX
+  }
+
   encode(): Uint8Array {
     const out = new Uint8Array(this.bytes)
     finish(writeKvs(out, 0, this.items, { keysOnly: this.#keysOnly, tag: this.#tag }))
@@ -223,7 +238,8 @@ function* write(out: Uint8Array, from: number, reply: Reply): Steps<number> {
   let at = writeHeader(out, from, reply.revision)
   switch (reply.type) {
     case 'Range':
-      at = yield* writeKvs(out, at, reply.kvs, { keysOnly: reply.keysOnly, tag: KVS_TAG })
+      at = yield* writeRangeKvs(out, at, reply.kvs, reply.keysOnly)
+      if (reply.rest !== undefined) at = yield* reply.rest(out, at)
       if (reply.more) {
         out[at++] = 0x18
         out[at++] = 1
@@ -308,6 +324,16 @@ export function kvSize(kv: Version, keysOnly: boolean): number {
     (value === 0 ? 0 : fieldSize(value)) +
     (kv.lease === '0' ? 0 : 1 + leaseLength(kv.lease))
   )
+}
+
+/** Encodes keys of a RangeResponse. Returns the offset after them. */
+export function writeRangeKvs(
+  out: Uint8Array,
+  at: number,
+  kvs: Kvs,
+  keysOnly: boolean,
+): Steps<number> {
+  return writeKvs(out, at, kvs, { keysOnly, tag: KVS_TAG })
 }
 
 function* writeKvs(

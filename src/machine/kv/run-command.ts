@@ -1,16 +1,18 @@
 /** Executes valid commands. What depends on the state is checked here. */
 
+import { SMALL_RESPONSE_BYTES_MAX } from '../../base/response-size.js'
 import type { Steps } from '../../base/steps.js'
 import { runAuth, type TokenListener } from '../auth/auth-commands.js'
 import type { Caller } from '../auth/caller.js'
-import type { ApplyContext } from '../state-machine.js'
+import type { ApplyContext, QueryMeter } from '../state-machine.js'
 import { runAlarm } from './alarm-commands.js'
 import { answerFits } from './answer-size.js'
 import { runChanges } from './changes.js'
 import type { Command } from './commands.js'
+import type { Counts } from './counts.js'
 import { KV_ERRORS, type KvError } from './errors.js'
 import { grantLease, keepAlive, listLeases, revokeLease, timeToLive } from './lease-commands.js'
-import { checkReadRevision, runRange } from './range.js'
+import { checkReadRevision, readRange } from './range.js'
 import { ANSWER_BYTES_MAX, encodeError, encodeReply, type Reply, sized } from './replies.js'
 import type { Store } from './store.js'
 import { runTxn } from './txn.js'
@@ -34,7 +36,12 @@ export interface RunContext {
 }
 
 /** The caller commits the change. */
-export function* runCommand(store: Store, command: Command, run: RunContext): Steps<Uint8Array> {
+export function* runCommand(
+  store: Store,
+  command: Command,
+  run: RunContext,
+  meter?: QueryMeter,
+): Steps<Uint8Array> {
   const { caller, context, tokens, userChanged } = run
   const { index, principal = null, features } = context
   switch (command.type) {
@@ -66,9 +73,25 @@ export function* runCommand(store: Store, command: Command, run: RunContext): St
       if ('code' in reply) return encodeError(reply)
       // Only for reads. The size of a write's answer was checked before.
       if (reply.size > ANSWER_BYTES_MAX) return encodeError(KV_ERRORS.answerTooLarge)
-      return yield* encodeReply(reply)
+      if (meter !== undefined && reply.size > SMALL_RESPONSE_BYTES_MAX) {
+        meter.responseBytes = reply.size
+        yield
+      }
+      const result = yield* encodeReply(reply)
+      // Last, because a query may be dropped at any step, and restarted.
+      if (countRanges(store.counts, reply) > 1) store.counts.txns++
+      return result
     }
   }
+}
+
+/** Counts the ranges of a reply. Returns the number of its operations. */
+function countRanges(counts: Counts, reply: Reply): number {
+  if (reply.type === 'Range') counts.ranges++
+  if (reply.type !== 'Txn') return 1
+  let operations = 0
+  for (const response of reply.responses) operations += countRanges(counts, response)
+  return operations
 }
 
 function* runOnKeys(store: Store, command: KeyCommand, run: RunContext): Steps<Reply | KvError> {
@@ -79,7 +102,12 @@ function* runOnKeys(store: Store, command: KeyCommand, run: RunContext): Steps<R
     case 'Range':
       return (
         checkReadRevision(store, command.request.revision) ??
-        (yield* runRange(store, command.request, readAt ?? store.visibleRevision))
+        (yield* readRange(
+          store,
+          command.request,
+          readAt ?? store.visibleRevision,
+          store.limits.collectedBytesMax,
+        ))
       )
     case 'DeleteRange':
       return (yield* answerFits(store, [command]))

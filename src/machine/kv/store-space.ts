@@ -3,12 +3,18 @@
  * version with its key, so deleting needs space before a compaction frees any. Sums over many keys
  * are estimated from a sample. They differ between members, and decide nothing in the log.
  */
-import type { DeleteRangeRequest, TxnRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
+import type {
+  DeleteRangeRequest,
+  RangeRequest,
+  TxnRequest,
+} from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import type { Pages } from '../pages/pages.js'
 import type { Command } from './commands.js'
 import { PagedVersions } from './paged-versions.js'
-import { keyRange } from './range.js'
+import { isFiltered, keyRange } from './range.js'
+import { ANSWER_BYTES_MAX, kvSize } from './replies.js'
 import type { Store } from './store.js'
+import { isReadOnly } from './txn.js'
 import type { Bounds, Version } from './version.js'
 
 const SAMPLES = 128
@@ -87,16 +93,45 @@ export class StoreSpace {
   /** Returns the memory that the command may need for the ranges that it deletes. */
   deletionBytes(command: Command): number {
     if (command.type === 'DeleteRange') return this.#ofRange(command.request)
-    return command.type === 'Txn' ? this.#ofTxn(command.request) : 0
+    if (command.type !== 'Txn') return 0
+    return ofLargerBranch(command.request, (op) =>
+      op.$case === 'requestDeleteRange' ? this.#ofRange(op.value) : 0,
+    )
   }
 
-  #ofTxn({ success, failure }: TxnRequest): number {
-    const ofBranch = (branch: typeof success): number =>
-      branch.reduce((sum, { request }) => {
-        if (request?.$case === 'requestTxn') return sum + this.#ofTxn(request.value)
-        return request?.$case === 'requestDeleteRange' ? sum + this.#ofRange(request.value) : sum
-      }, 0)
-    return Math.max(ofBranch(success), ofBranch(failure))
+  /** Returns the size of the key ranges in the response to a write. Apply rejects one above the maximum. */
+  responseBytes(command: Command): number {
+    let bytes = 0
+    if (command.type === 'DeleteRange') bytes = this.#ofPrevious(command.request)
+    else if (command.type === 'Txn' && !isReadOnly(command.request))
+      bytes = ofLargerBranch(command.request, (op) => {
+        if (op.$case === 'requestDeleteRange') return this.#ofPrevious(op.value)
+        return op.$case === 'requestRange' ? this.#ofRead(op.value) : 0
+      })
+    return Math.min(bytes, ANSWER_BYTES_MAX)
+  }
+
+  #ofPrevious(request: DeleteRangeRequest): number {
+    return request.prevKv ? this.#encodedBytes(request) : 0
+  }
+
+  /** A sample of the current keys says nothing about a filter, or an older revision. */
+  #ofRead(request: RangeRequest): number {
+    if (request.countOnly || request.revision > 0 || isFiltered(request)) return 0
+    return this.#encodedBytes(request, request.limit, request.keysOnly)
+  }
+
+  #encodedBytes(request: DeleteRangeRequest | RangeRequest, limit = 0, keysOnly = false): number {
+    const { versions, visibleRevision } = this.#store
+    if (request.rangeEnd.length === 0 || !(versions instanceof PagedVersions)) return 0
+    const { key: low, end: high } = keyRange(request.key, request.rangeEnd)
+    const first = versions.count({ low: '', high: low })
+    const count = versions.count({ low, high })
+    const bytes = estimateSum(limit > 0 ? Math.min(limit, count) : count, (rank) => {
+      const version = versions.get(versions.keyAt(first + rank), visibleRevision)
+      return version === null ? 0 : kvSize(version, keysOnly)
+    })
+    return Math.min(bytes, versions.bytesHeld)
   }
 
   #ofRange(request: DeleteRangeRequest): number {
@@ -115,6 +150,21 @@ export class StoreSpace {
       return (2 * keyBytes + KEY_CELL_BYTES + CHANGE_CELL_BYTES) * (1 + overhead)
     })
   }
+}
+
+type Operation = NonNullable<TxnRequest['success'][number]['request']>
+
+function ofLargerBranch(
+  { success, failure }: TxnRequest,
+  bytesOf: (op: Operation) => number,
+): number {
+  const ofBranch = (branch: typeof success): number =>
+    branch.reduce((sum, { request }) => {
+      if (request === undefined) return sum
+      const isNested = request.$case === 'requestTxn'
+      return sum + (isNested ? ofLargerBranch(request.value, bytesOf) : bytesOf(request))
+    }, 0)
+  return Math.max(ofBranch(success), ofBranch(failure))
 }
 
 /** The sum is exact for a small count. */

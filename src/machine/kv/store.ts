@@ -141,6 +141,10 @@ export class Store {
     return this.#pins.some((revision) => revision < this.compactRevision)
   }
 
+  get pins(): number {
+    return this.#pins.length
+  }
+
   /** The changes from this revision on are all there, even if some are compacted. */
   get oldestKept(): number {
     return Math.min(this.compactRevision, ...this.#pins)

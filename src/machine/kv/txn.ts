@@ -17,7 +17,7 @@ import type {
 import { answerFits } from './answer-size.js'
 import { KV_ERRORS, type KvError } from './errors.js'
 import { compareLeases } from './lease-id.js'
-import { keyRange, runRange } from './range.js'
+import { keyRange, readRange } from './range.js'
 import { type Reply, sized } from './replies.js'
 import type { Store } from './store.js'
 import type { Version } from './version.js'
@@ -50,12 +50,16 @@ export function* runTxn(
   readAt: number | null = null,
 ): Steps<Reply | KvError> {
   const revision = readAt ?? store.revision
+  // The store may be compacted while a query compares, and all PBFT replicas must decide alike.
+  const readable = { revision, compactRevision: store.compactRevision }
   const plan = yield* choose(store, request, revision)
-  const error = checkPuts(store, plan, { from: null }) ?? checkRanges(store, plan)
+  const error = checkPuts(store, plan, { from: null }) ?? checkRanges(readable, plan)
   if (error !== null) return error
   if (!(yield* answerFits(store, plan.steps, revision))) return KV_ERRORS.answerTooLarge
-  if (operationsOf(plan) > 1) store.counts.txns++
-  const responses = yield* run(store, plan, readAt, { operations: 0 })
+  // A write may change the keys that an earlier operation has read, so those cannot be read again.
+  const collectedBytesMax =
+    readAt === null ? Number.POSITIVE_INFINITY : store.limits.collectedBytesMax / plan.steps.length
+  const responses = yield* run(store, plan, readAt, { operations: 0, collectedBytesMax })
   const { succeeded } = plan
   return sized({ type: 'Txn', revision: readAt ?? store.visibleRevision, succeeded, responses })
 }
@@ -68,10 +72,6 @@ export function isReadOnly(request: TxnRequest): boolean {
   return [...request.success, ...request.failure].every(
     (op) => op.request?.$case === 'requestRange',
   )
-}
-
-function operationsOf({ steps }: Plan): number {
-  return steps.reduce((sum, step) => sum + (step.type === 'Txn' ? operationsOf(step) : 1), 0)
 }
 
 function* choose(store: Store, request: TxnRequest, revision: number): Steps<Plan> {
@@ -130,7 +130,9 @@ function noteOpenDelete(request: DeleteRangeRequest, gone: { from: string | null
   if (end === null && (gone.from === null || key < gone.from)) gone.from = key
 }
 
-function checkRanges(store: Store, plan: Plan): KvError | null {
+type Readable = Pick<Store, 'revision' | 'compactRevision'>
+
+function checkRanges(store: Readable, plan: Plan): KvError | null {
   for (const step of plan.steps) {
     let error: KvError | null = null
     if (step.type === 'Range') error = checkRangeRevision(store, step.request.revision)
@@ -141,7 +143,7 @@ function checkRanges(store: Store, plan: Plan): KvError | null {
 }
 
 /** As in etcd, a range with a negative revision is rejected in a transaction, but not by itself. */
-function checkRangeRevision(store: Store, revision: number): KvError | null {
+function checkRangeRevision(store: Readable, revision: number): KvError | null {
   if (revision === 0) return null
   if (revision > store.revision) return KV_ERRORS.futureRevision
   return revision < store.compactRevision ? KV_ERRORS.compacted : null
@@ -150,6 +152,8 @@ function checkRangeRevision(store: Store, revision: number): KvError | null {
 /** Counts across nested transactions. */
 interface Progress {
   operations: number
+  /** For each range. */
+  readonly collectedBytesMax: number
 }
 
 function* run(store: Store, plan: Plan, readAt: number | null, done: Progress): Steps<Reply[]> {
@@ -171,7 +175,12 @@ function* runStep(
 ): Steps<Reply> {
   switch (step.type) {
     case 'Range':
-      return yield* runRange(store, step.request, readAt ?? store.visibleRevision)
+      return yield* readRange(
+        store,
+        step.request,
+        readAt ?? store.visibleRevision,
+        done.collectedBytesMax,
+      )
     case 'DeleteRange':
       return yield* runDeleteRange(store, step.request)
     case 'Txn': {

@@ -119,9 +119,14 @@ export class MemoryWatch {
   readonly maxBytes: number
   /** Whether so much was used at the last look that nothing should be kept in reserve. */
   isTight = false
+  /** Whether so much was used at the last look that large responses should be held back. */
+  isShort = false
   readonly #collect: () => void
   readonly #usedShare: (heapBytesMax?: number) => number
   #written = 0
+  /** Bytes of large responses: those in flight, and those that may still be garbage. */
+  #reserved = 0
+  #released = 0
   #collectAt = COLLECTED_AT
   #isLow = false
 
@@ -154,12 +159,36 @@ export class MemoryWatch {
     return (1 - this.#usedShare(0)) * this.maxBytes
   }
 
+  /** To be called before a large response is allocated. */
+  reserve(bytes: number): void {
+    const isWorthCollecting = this.#released >= STEP * this.maxBytes
+    if (isWorthCollecting && this.#usedShare() + bytes / this.maxBytes >= COLLECTED_AT)
+      this.collectResponses()
+    this.isLow(bytes)
+    this.#reserved += bytes
+  }
+
+  release(bytes: number): void {
+    this.#reserved -= bytes
+    this.#released += bytes
+  }
+
+  /** Frees the memory of the responses that were released, if there are any. */
+  collectResponses(): void {
+    if (this.#released > 0) this.#collectBuffers()
+  }
+
   /** Gives back what is no longer used. */
   collect(): void {
+    this.#collectBuffers()
+    this.look()
+  }
+
+  #collectBuffers(): void {
+    this.#released = 0
     this.#collect()
     // V8 frees buffers in the background, and the next collection waits for that.
     this.#collect()
-    this.look()
   }
 
   look(): void {
@@ -171,8 +200,15 @@ export class MemoryWatch {
       used = this.#usedShare()
       this.#collectAt = Math.max(COLLECTED_AT, used + STEP)
     }
+    // Responses are not stored data, so they are no reason to refuse writes.
+    const lowAt = (this.#isLow ? ENOUGH_AT : LOW_AT) + this.#reserved / this.maxBytes
+    if (used > lowAt && this.#released > 0) {
+      this.#collectBuffers()
+      used = this.#usedShare()
+    }
     this.isTight = used >= COLLECTED_AT
-    this.#isLow = used > (this.#isLow ? ENOUGH_AT : LOW_AT)
+    this.isShort = used > ENOUGH_AT
+    this.#isLow = used > lowAt
   }
 }
 

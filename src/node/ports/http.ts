@@ -9,6 +9,7 @@ import { sendError } from '../../rpc/http/status.js'
 import { CLIENT_PORT_LIMITS, limitsWithin } from '../../rpc/limits.js'
 import { Code } from '../../rpc/status.js'
 import type { Route } from '../../rpc/types.js'
+import type { WorkQueue } from '../../rpc/work-queue.js'
 import type { Dashboard } from '../../server/dashboard/dashboard.js'
 import { createPages, type PageParts } from '../../server/http/pages.js'
 import type { NodeConfig } from '../config.js'
@@ -24,6 +25,7 @@ export interface HttpParts extends PageParts {
   readonly tally?: CallTally
   /** As GatewayOptions'. */
   readonly onReserved?: (bytes: number) => void
+  readonly jsonQueue?: WorkQueue
   readonly onError: (error: unknown, path: string) => void
 }
 

@@ -104,7 +104,8 @@ export async function listenToClients(node: Node): Promise<Listening | null> {
     onReserved,
   }
   const dashboard = dashboardOf(node, routes, onError)
-  const http1 = httpListener(config, { ...pages, ...dashboard, routes, tally, onReserved })
+  const gateway = { routes, tally, onReserved, jsonQueue: node.requests.queues.json }
+  const http1 = httpListener(config, { ...pages, ...dashboard, ...gateway })
   const secure = node.tls.clientPort === null ? {} : { tls: node.tls.clientPort }
   const advice =
     limits.connectionsMax < allowed.clients ? 'raise --max-client-connections' : MORE_FILES

@@ -1,7 +1,6 @@
 /** Takes commands, reads and queries to the replica, whichever way they have come into the node. */
 
 import { messageOf } from '../../base/error-code.js'
-import { withKind } from '../../base/error-kind.js'
 import type { Request } from '../../consensus/contract.js'
 import { REFUSED_BY_CHECK } from '../../machine/answers.js'
 import { AUTH_ERRORS } from '../../machine/auth/errors.js'
@@ -10,13 +9,22 @@ import { CommandTag, decodeCommand } from '../../machine/kv/commands.js'
 import { KV_ERRORS } from '../../machine/kv/errors.js'
 import type { ReadDone, SubmitDone } from '../../replica/driver/outcomes.js'
 import type { AskOptions } from '../../replica/driver/setup.js'
+import {
+  CLIENT_PORT_LIMITS,
+  jsonWorkLimits,
+  limitsWithin,
+  readLimitsWithin,
+} from '../../rpc/limits.js'
+import { type Requester, THIS_NODE, WorkQueue } from '../../rpc/work-queue.js'
 import type { UsersParts } from '../../server/etcd/auth-service.js'
 import type { EtcdBackend } from '../../server/etcd/backend.js'
 import { ownCommand } from '../../server/etcd/users/identity.js'
 import { AuditTrail } from '../../server/etcd/users/trail.js'
-import type { ServedRequests, Way } from '../../server/served-node.js'
+import type { Sender, ServedRequests, Way } from '../../server/served-node.js'
 import type { SignedReplies } from '../../server/signed-replies.js'
 import type { Node } from '../node.js'
+import { OrderedReads } from './ordered-reads.js'
+import { Reads } from './reads.js'
 import { featuresOfNew, Senders } from './senders.js'
 import { SessionClient } from './session-client.js'
 import { isUnauthorizedUpgrade, UPGRADE_DENIED } from './upgrade-admission.js'
@@ -41,12 +49,21 @@ export class Requests implements ServedRequests {
   readonly users: UsersParts | null
   readonly audit: AuditTrail
   readonly votes: Voter
+  /** Where costly work waits, by the label of its metrics. */
+  readonly queues: {
+    readonly reads: WorkQueue
+    readonly json: WorkQueue
+    readonly passwords?: WorkQueue
+  }
+  readonly #reads: Reads
+  /** Null over Raft, and for an embedder's machine. */
+  readonly #orderedReads: OrderedReads | null
   readonly #node: Node
   readonly #senders: Senders
 
   constructor(node: Node) {
     const { config, protocol, dataDir, members } = node
-    const { kv } = node.replica
+    const { kv, machine } = node.replica
     this.#node = node
     this.commandTimeoutMs = config.limits.commandTimeoutMs
     this.commandBytesMax = config.limits.requestBytesMax
@@ -59,6 +76,29 @@ export class Requests implements ServedRequests {
     })
     const canSubmit = protocol.submitting.refusal === undefined
     this.users = kv !== null && canSubmit ? usersOf(node, kv, this.client) : null
+    const { memory } = node.host
+    const passwords = this.users?.passwords?.queue
+    this.queues = {
+      reads: new WorkQueue(readLimitsWithin(memory.maxBytes), memory),
+      json: new WorkQueue(
+        jsonWorkLimits(limitsWithin(CLIENT_PORT_LIMITS, memory.maxBytes)),
+        memory,
+      ),
+      ...(passwords === undefined ? {} : { passwords }),
+    }
+    this.#reads = new Reads(node.replica, this.queues.reads)
+    this.#orderedReads =
+      kv === null || this.signed === null
+        ? null
+        : new OrderedReads({
+            machine,
+            replies: this.signed,
+            reads: this.#reads,
+            queue: this.queues.reads,
+            clock: node.life.clock,
+            listenerTimeoutMs: this.commandTimeoutMs,
+          })
+    machine.executeRead = this.#orderedReads?.execute ?? null
     this.votes = new Voter(node)
     this.audit = new AuditTrail(node.log)
     this.#senders = new Senders(
@@ -120,11 +160,21 @@ export class Requests implements ServedRequests {
     return why === null ? null : `${REFUSED_BY_CHECK}: ${why}`
   }
 
-  submit(request: Request, timeoutMs: number, done: SubmitDone, way?: Way): void {
+  submit(
+    request: Request,
+    timeoutMs: number,
+    done: SubmitDone,
+    way?: Way,
+    sender: Sender = THIS_NODE,
+  ): void {
     const { members, life, status } = this.#node
     const { recorder } = status.traces
     if (recorder !== null) done = recorder.received(request, done)
     if (isUnauthorizedUpgrade(this.#node, request)) return done(UPGRADE_DENIED)
+    if (request.readOnly === true && this.#orderedReads !== null) {
+      const deadline = life.clock.now() + timeoutMs
+      done = this.#orderedReads.submitted(request, { deadline, requester: sender, done })
+    }
     const isOfClient = way === undefined || request.user !== undefined
     if (isOfClient && way !== undefined && !this.#forwardsForClients()) way = undefined
     const opensSession = request.session === 0 && request.enables !== true
@@ -207,12 +257,12 @@ export class Requests implements ServedRequests {
     else running.driver.read(this.#within(timeoutMs, way), done)
   }
 
-  query(query: Uint8Array, principal?: Uint8Array): Uint8Array | Promise<Uint8Array> {
-    const { running, why } = this.#node.replica
-    if (running === null)
-      throw withKind(this.#node.replica.hasStopped ? 'Closed' : 'Unavailable', new Error(why))
-    const answer = running.queue.query(query, principal === undefined ? {} : { principal })
-    return ArrayBuffer.isView(answer) ? answer : new Promise(answer)
+  query(
+    query: Uint8Array,
+    principal?: Uint8Array,
+    requester: Requester = THIS_NODE,
+  ): Uint8Array | Promise<Uint8Array> {
+    return this.#reads.query(query, principal === undefined ? {} : { principal }, requester)
   }
 
   /** Every replica accepts a signed request, and keeps it when the view changes. */

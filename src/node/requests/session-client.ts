@@ -12,10 +12,11 @@ import { encodeFeatures, type Features, unreadable } from '../../consensus/featu
 import type { NodeId } from '../../consensus/ids.js'
 import { decodeAnswer, isUpgradeDenied } from '../../machine/answers.js'
 import type { ReadOutcome, SubmitDone, SubmitOutcome } from '../../replica/driver/outcomes.js'
+import type { Requester } from '../../rpc/work-queue.js'
 import type { RequestWatcher } from '../../server/dashboard/traced-put.js'
 import type { CommandOutcome, EtcdBackend } from '../../server/etcd/backend.js'
 import { Outcomes } from '../../server/etcd/outcomes.js'
-import type { ServedNode, Way } from '../../server/served-node.js'
+import type { Sender, ServedNode, Way } from '../../server/served-node.js'
 import type { RequestSigner } from '../protocols/request-signer.js'
 import { UPGRADE_DENIED } from './upgrade-admission.js'
 
@@ -44,6 +45,7 @@ interface Submission {
   /** On the clock of `performance.now()`. */
   readonly deadline: number
   readonly readOnly: boolean
+  readonly sender: Sender | undefined
   readonly done: (outcome: CommandOutcome) => void
 }
 
@@ -99,11 +101,16 @@ export class SessionClient implements EtcdBackend {
   }
 
   /** `readOnly`: a query that is ordered like a command but changes nothing. */
-  submit(command: Uint8Array, timeoutMs: number, readOnly = false): Promise<CommandOutcome> {
+  submit(
+    command: Uint8Array,
+    timeoutMs: number,
+    readOnly = false,
+    sender?: Sender,
+  ): Promise<CommandOutcome> {
     return new Promise((resolve) => {
       const lane = this.#lanes[this.#submitted++ % this.#lanes.length] as Lane
       const deadline = performance.now() + timeoutMs
-      const submission = { lane, command, deadline, readOnly, done: resolve }
+      const submission = { lane, command, deadline, readOnly, sender, done: resolve }
       if (lane.inflight++ >= INFLIGHT_MAX)
         this.#end(submission, {
           type: 'Overloaded',
@@ -155,8 +162,8 @@ export class SessionClient implements EtcdBackend {
     )
   }
 
-  query(query: Uint8Array): Uint8Array | Promise<Uint8Array> {
-    return this.#node.requests.query(query, this.#requestSigner?.principal)
+  query(query: Uint8Array, requester?: Requester): Uint8Array | Promise<Uint8Array> {
+    return this.#node.requests.query(query, this.#requestSigner?.principal, requester)
   }
 
   #start(submission: Submission): void {
@@ -187,10 +194,11 @@ export class SessionClient implements EtcdBackend {
       if (outcome.type === 'Answer') this.#answered(submission, session, outcome.bytes)
       else this.#end(submission, outcome)
     }
-    this.#ask(request, Math.max(0, deadline - now), (outcome) => {
+    const done: SubmitDone = (outcome) => {
       if (this.#way.forward && isRestored(outcome)) this.#repeat(request, deadline, outcome, ended)
       else ended(outcome)
-    })
+    }
+    this.#ask(request, Math.max(0, deadline - now), done, this.#way, submission.sender)
   }
 
   /**
@@ -276,13 +284,19 @@ export class SessionClient implements EtcdBackend {
     return new Promise((resolve) => this.#ask(request, timeoutMs, resolve, way))
   }
 
-  #ask(request: Request, timeoutMs: number, done: SubmitDone, way = this.#way): void {
+  #ask(
+    request: Request,
+    timeoutMs: number,
+    done: SubmitDone,
+    way = this.#way,
+    sender?: Sender,
+  ): void {
     const node = this.#node
     if (this.#refusal !== undefined) done({ type: 'Overloaded', reason: this.#refusal })
     else if (this.#requestSigner === null) node.requests.submit(request, timeoutMs, done, way)
     else
       this.#requestSigner.sign(request, (signed) =>
-        node.requests.submit(signed, timeoutMs, done, way),
+        node.requests.submit(signed, timeoutMs, done, way, sender),
       )
   }
 }

@@ -240,6 +240,8 @@ const NO_PORT: Port = {
 function withMetadata(route: Route, added: Readonly<Record<string, string>>): Route {
   const extended = (call: CallContext): CallContext => ({
     peer: 'this machine',
+    path: call.path,
+    holdUntilSent: call.holdUntilSent?.bind(call),
     certificate: null,
     get cancelled() {
       return call.cancelled

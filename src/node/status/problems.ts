@@ -17,6 +17,7 @@ import { clockProblems } from './clock-problems.js'
 import { dataProblems } from './data-problems.js'
 import { LoneView } from './lone-view.js'
 import { Laggards, memberProblems, Newcomers } from './member-problems.js'
+import { overloadProblems } from './overload-problems.js'
 import { securityProblems } from './security-problems.js'
 import { bootstrapSet, SecondCluster } from './start-problems.js'
 
@@ -56,6 +57,7 @@ export class Problems {
       ...clientListProblems(node),
       ...dataProblems(node),
       ...(node.data.archiver?.problems() ?? []),
+      ...overloadProblems(node),
       ...securityProblems(node),
       ...bootstrapSet(node),
       ...this.secondCluster.problems(),

@@ -6,7 +6,7 @@ import { remoteOf } from '../socket-stream.js'
 import { callerDisconnected } from '../status.js'
 import { timeoutMsOf } from '../timeout.js'
 import { certificateOf } from '../tls/acceptor.js'
-import type { CallContext } from '../types.js'
+import type { CallContext, Reservation } from '../types.js'
 
 /** Prefix of headers that carry metadata. */
 const METADATA = 'grpc-metadata-'
@@ -20,6 +20,7 @@ export class HttpContext implements CallContext {
   readonly #deadline: number
   readonly #scheduler: FairScheduler
   readonly #onDeadline: (() => void)[] = []
+  #reservation: Reservation | null = null
 
   constructor(
     request: IncomingMessage,
@@ -47,6 +48,21 @@ export class HttpContext implements CallContext {
 
   get peer(): string {
     return remoteOf(this.#request.socket)
+  }
+
+  get path(): string | undefined {
+    return this.#request.url?.split('?', 1)[0]
+  }
+
+  get hasReservation(): boolean {
+    return this.#reservation !== null
+  }
+
+  holdUntilSent(reservation: Reservation): void {
+    if (this.#response.closed) return reservation.release()
+    if (this.#reservation === null) this.#response.once('close', () => this.#reservation?.release())
+    else this.#reservation.release()
+    this.#reservation = reservation
   }
 
   get certificate(): X509Certificate | null {

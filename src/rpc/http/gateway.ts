@@ -6,11 +6,12 @@ import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http
 import { ByteBudget } from '../byte-budget.js'
 import { type CallTally, CLIENT_VERSION } from '../call-tally.js'
 import { FairScheduler } from '../fair-scheduler.js'
-import { JSON_LIMITS, type JsonLimits } from '../limits.js'
+import { JSON_LIMITS, type JsonLimits, jsonWorkLimits } from '../limits.js'
 import { isEndless } from '../methods.js'
 import { STOPPING } from '../port.js'
-import { answerNotBuffered, Code, RpcError, serverStopped } from '../status.js'
+import { answerNotBuffered, Code, callerDisconnected, RpcError, serverStopped } from '../status.js'
 import type { Codec, Route } from '../types.js'
+import { WorkQueue } from '../work-queue.js'
 import { etcdBindings } from './bindings.js'
 import { HttpContext, onHalfClosed } from './context.js'
 import { readJsonCall } from './json-call.js'
@@ -30,13 +31,15 @@ export interface GatewayOptions extends Partial<JsonLimits> {
   readonly onReserved?: (bytes: number) => void
   /** Counts these calls like those over gRPC. */
   readonly tally?: CallTally
+  /** Converts long responses to JSON. Default: a queue of its own. */
+  readonly jsonQueue?: WorkQueue
 }
 
 /** Budgets shared by all calls. */
 interface Budgets {
   readonly bodies: ByteBudget
   readonly unread: ByteBudget
-  readonly answers: LongAnswers
+  readonly jsonQueue: WorkQueue
   readonly scheduler: FairScheduler
 }
 
@@ -47,6 +50,9 @@ interface Page {
 
 /** Space for names, quotes and numbers besides the base64 text. */
 const JSON_OVERHEAD_BYTES = 64 * 1024
+
+/** The assumed length of a response's JSON, relative to its encoding, until the text is built. */
+const JSON_GROWTH = 2
 
 /** Maximum number of a stream's requests in one body. */
 const STREAM_MESSAGES_MAX = 1_024
@@ -62,10 +68,12 @@ export function createGateway(options: GatewayOptions): Gateway {
     if (route === undefined) continue
     for (const path of paths) pages.set(path, { route, json: codec })
   }
-  const { unreadJsonBytesMax, bodiesBytesMax, onReserved } = { ...JSON_LIMITS, ...options }
+  const limits = { ...JSON_LIMITS, ...options }
+  const { unreadJsonBytesMax, bodiesBytesMax, onReserved } = limits
+  const { jsonQueue = new WorkQueue(jsonWorkLimits(limits)) } = options
   const unread = new ByteBudget(unreadJsonBytesMax, onReserved)
   const bodies = new ByteBudget(bodiesBytesMax, onReserved)
-  const rooms = { bodies, unread, answers: new LongAnswers(unread), scheduler: new FairScheduler() }
+  const rooms = { bodies, unread, jsonQueue, scheduler: new FairScheduler() }
   return (path) => {
     const page = pages.get(path)
     if (page === undefined) return null
@@ -172,18 +180,9 @@ async function answer(
     tally?.received(path, bytes.length)
     const encoded = route.method.response.encode(await route.handler(decode(route, bytes), context))
     if (answered) return
-    const { unread, answers } = options
-    const text = await answers.textOf(encoded, json, response)
+    const text = await textOf(encoded, json, options, { context, response })
     if (answered) return
-    if (text === null) {
-      // The client has disconnected, so the answer will never be finished.
-      answered = true
-      tally?.ended(path, Code.CANCELLED, startedAt)
-      return
-    }
     tally?.sent(path, encoded.length)
-    if (!unread.reserve(text.length)) throw answerNotBuffered()
-    response.once('close', () => unread.release(text.length))
     answered = true
     tally?.ended(path, Code.OK, startedAt)
     sendJson(response, 200, text)
@@ -191,6 +190,29 @@ async function answer(
     const error = known(thrown, route, options)
     fail(context.remainingMs() > 0 ? error : late())
   }
+}
+
+/** Converts a response, and counts its text until it is sent. Throws RpcError. */
+async function textOf(
+  message: Uint8Array,
+  json: JsonCodec,
+  { unread, jsonQueue }: Budgets,
+  { context, response }: Pick<UnaryCall, 'context' | 'response'>,
+): Promise<string> {
+  if (response.closed) throw callerDisconnected()
+  if (message.length <= PIECE_BYTES) {
+    const text = json.write(message)
+    if (!unread.reserveResponse(text.length)) throw answerNotBuffered()
+    response.once('close', () => unread.release(text.length))
+    return text
+  }
+  const heldBytes = context.hasReservation ? 0 : message.length
+  const need = { slot: true, responseBytes: JSON_GROWTH * message.length, heldBytes }
+  return jsonQueue.run(context, { ...need, isExecuted: true }, async (job) => {
+    const text = await json.writeLong(message, () => jsonQueue.requireWanted(job))
+    jsonQueue.resize(job, text.length)
+    return text
+  })
 }
 
 function counting<T>(codec: Codec<T>, path: string, tally: CallTally | undefined): Codec<T> {
@@ -209,35 +231,4 @@ function known(error: unknown, route: Route, options: GatewayOptions): RpcError 
   if (error instanceof RpcError) return error
   options.onError(error, route.method.path)
   return new RpcError(Code.INTERNAL, 'internal error')
-}
-
-class LongAnswers {
-  readonly #budget: ByteBudget
-  #last: Promise<unknown> = Promise.resolve()
-
-  constructor(budget: ByteBudget) {
-    this.#budget = budget
-  }
-
-  /**
-   * Returns null if the client has disconnected. Throws RpcError if the budget is used up or the
-   * answer is too long.
-   */
-  async textOf(
-    message: Uint8Array,
-    json: JsonCodec,
-    caller: { readonly closed: boolean },
-  ): Promise<string | null> {
-    if (caller.closed) return null
-    if (message.length <= PIECE_BYTES) return json.write(message)
-    if (!this.#budget.reserve(message.length)) throw answerNotBuffered()
-    try {
-      const written = this.#last.then(() => (caller.closed ? null : json.writeLong(message)))
-      this.#last = written.catch(() => {})
-      const text = await written
-      return caller.closed ? null : text
-    } finally {
-      this.#budget.release(message.length)
-    }
-  }
 }

@@ -42,8 +42,11 @@ export interface JsonCodec {
   read(body: string, messagesMax: number): Uint8Array[]
   /** Returns one line. Throws RpcError if it would be too long. */
   write(message: Uint8Array): string
-  /** Like `write`, but lets other calls run between the parts of a long message. */
-  writeLong(message: Uint8Array): Promise<string>
+  /**
+   * Like `write`, but lets other calls run between the parts of a long message. `beforePart` may
+   * throw to stop the work.
+   */
+  writeLong(message: Uint8Array, beforePart?: () => void): Promise<string>
 }
 
 /** Maximum encoded size of an answer. Its JSON needs about 25 times as much memory. */
@@ -67,9 +70,12 @@ export function jsonCodec(request: DescMessage, response: DescMessage): JsonCode
     read: (body, messagesMax) =>
       splitJson(body, messagesMax).map((text) => readMessage(request, text)),
     write: (message) => JSON.stringify(jsonOf(message)),
-    writeLong: async (message) => {
+    writeLong: async (message, beforePart) => {
       if (message.length > JSON_ANSWER_BYTES_MAX) throw tooLarge(message.length)
-      return writeInPieces(message, jsonOf)
+      return writeInPieces(message, (piece) => {
+        beforePart?.()
+        return jsonOf(piece)
+      })
     },
   }
 }

@@ -82,7 +82,7 @@ export class HttpStream implements ServerStream<unknown, unknown> {
       this.fail(new RpcError(Code.RESOURCE_EXHAUSTED, 'the reader is too slow'))
       return true
     }
-    if (!this.#options.budget.reserve(line.length)) {
+    if (!this.#options.budget.reserveResponse(line.length, this.#held)) {
       const text = 'too many answers are waiting to be read'
       this.fail(new RpcError(Code.RESOURCE_EXHAUSTED, text))
       return true

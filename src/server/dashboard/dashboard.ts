@@ -78,6 +78,8 @@ export function servePage(
       if (body === 'overloaded')
         throw new RpcError(Code.RESOURCE_EXHAUSTED, 'too many requests at once: try again')
       await parts.admit(path, context)
+      // A list may take milliseconds, so hundreds of them must not run in one turn.
+      await context.yieldTurn()
       const result = await run(fieldsOf(body.toString('utf8')), context)
       if (!response.closed) sendJson(response, 200, JSON.stringify(result, withHex))
     } catch (error) {

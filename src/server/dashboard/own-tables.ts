@@ -51,10 +51,11 @@ export async function answerOwnTables(
 function asCaller(route: Route, caller: CallContext): Route {
   const of = (call: CallContext): CallContext => ({
     peer: caller.peer,
+    path: caller.path,
     certificate: caller.certificate,
     metadata: (key) => caller.metadata(key),
     get cancelled() {
-      return call.cancelled
+      return call.cancelled || caller.cancelled
     },
     remainingMs: () => call.remainingMs(),
     onCancelled: (callback) => call.onCancelled(callback),

@@ -155,7 +155,7 @@ function usersRoutes(parts: Parts, without: readonly Route[]): Route[] {
   const hashed = async (password: string, context: CallContext): Promise<string> => {
     if (passwords === null) throw authError(AUTH_ERRORS.keysOnly)
     if (identity.enabled) await identity.admitRoot(context)
-    return passwords.hash(password)
+    return passwords.hash(password, context)
   }
   const addUser = async (request: AuthUserAddRequest, context: CallContext) => {
     if (request.name === '') throw authError(AUTH_ERRORS.userEmpty)
@@ -210,7 +210,8 @@ async function authenticate(
     const user = auth.user(name)
     if (user?.noPassword === true) throw authError(AUTH_ERRORS.noPasswordUser)
     const hash = user?.passwordHash ?? null
-    if (!isOwner && !(await passwords.matches(password, hash, auth.user(ROOT)?.passwordHash))) {
+    const like = auth.user(ROOT)?.passwordHash
+    if (!isOwner && !(await passwords.matches(password, hash, like, context))) {
       isOwner = await ownsDisk()
       if (!isOwner) throw authError(AUTH_ERRORS.loginFailed)
     }

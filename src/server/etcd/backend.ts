@@ -7,6 +7,7 @@ import type { Features } from '../../consensus/features.js'
 import type { Subject } from '../../consensus/maintenance-vote.js'
 import type { ReadOutcome, SubmitOutcome } from '../../replica/driver/outcomes.js'
 import type { MemberView } from '../../replica/etcd/requests.js'
+import type { Requester } from '../../rpc/work-queue.js'
 
 export type CommandOutcome =
   /** Executed once. */
@@ -16,9 +17,14 @@ export type CommandOutcome =
 export interface EtcdBackend extends MemberView {
   /**
    * Orders a command through the leader, wherever that is, and executes it at most once.
-   * `readOnly`: it is a query.
+   * `readOnly`: it is a query, which may be skipped once its `requester` has left.
    */
-  submit(command: Uint8Array, timeoutMs: number, readOnly?: boolean): Promise<CommandOutcome>
+  submit(
+    command: Uint8Array,
+    timeoutMs: number,
+    readOnly?: boolean,
+    requester?: Requester,
+  ): Promise<CommandOutcome>
   /**
    * Resolves when these features are enabled, so that later commands may use them. Overloaded if a
    * member cannot read one.
@@ -30,7 +36,9 @@ export interface EtcdBackend extends MemberView {
    */
   read(timeoutMs: number): Promise<ReadOutcome>
   /** Queries this node's store as it is now. Returns a promise if that takes long. */
-  readonly query: ((query: Uint8Array) => Uint8Array | Promise<Uint8Array>) | null
+  readonly query:
+    | ((query: Uint8Array, requester?: Requester) => Uint8Array | Promise<Uint8Array>)
+    | null
   readonly commandTimeoutMs: number
 }
 

@@ -6,6 +6,7 @@
 import { setImmediate as nextLoop } from 'node:timers/promises'
 import { restOf } from '../../base/bytes.js'
 import { writerAround } from '../../base/margins.js'
+import { SMALL_RESPONSE_BYTES_MAX } from '../../base/response-size.js'
 import { utf8Decode } from '../../base/utf8.js'
 import { AUTH_ERRORS } from '../../machine/auth/errors.js'
 import { needsSpace } from '../../machine/kv/alarms.js'
@@ -16,6 +17,7 @@ import { PutFields } from '../../machine/kv/put-fields.js'
 import { firstStep, stepAfterRead } from '../../replica/etcd/requests.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import type { CallContext } from '../../rpc/types.js'
+import type { Requester, WorkQueue } from '../../rpc/work-queue.js'
 import type { CommandOutcome, EtcdBackend } from './backend.js'
 import { codeOf, etcdError, machineError, notServing } from './errors.js'
 import type { Headers } from './header.js'
@@ -32,15 +34,14 @@ export interface CommandParts {
     | undefined
   /** Absent if there is no local store. */
   readonly checked?: CheckedCommands | undefined
+  /** Limits the memory of large responses. Absent: only the port does, after they are built. */
+  readonly responses?: WorkQueue | undefined
   /** Absent if the cluster cannot have users. */
   readonly identity?: Identity
 }
 
 /** What a command needs to know of the call that sends it. */
-export type CommandCall = Pick<
-  CallContext,
-  'remainingMs' | 'yieldTurn' | 'metadata' | 'certificate'
->
+export type CommandCall = Requester & Pick<CallContext, 'yieldTurn' | 'metadata' | 'certificate'>
 
 /** As `runCommand`, with a faster way for plain Puts, the most common writes. They are not decoded. */
 export function runWrite(
@@ -100,7 +101,7 @@ async function run(
   command: Uint8Array,
   caller: CommandCall,
 ): Promise<Uint8Array> {
-  const { backend, headers, space } = parts
+  const { backend, space } = parts
   if (!backend.serving()) throw notServing()
   const decoded = parts.checked?.toPropose(command) ?? decodeChecked(command)
   if (decoded.type === 'Refused')
@@ -125,13 +126,19 @@ async function run(
   for (;;)
     switch (step.type) {
       case 'Order': {
-        const outcome = await backend.submit(sent(), timeoutMs, step.readOnly)
+        const outcome = await backend.submit(sent(), timeoutMs, step.readOnly, caller)
         if (isOvertaken(parts, caller, outcome)) return run(parts, command, caller)
-        return complete(headers, answerOf(outcome))
+        if (outcome.type !== 'Result') throw etcdError(outcome)
+        return complete(parts, outcome.result, caller)
       }
-      case 'Query':
+      case 'Query': {
         if (backend.query === null) throw new Error('no store is asked where there is none')
-        return complete(headers, payload(await backend.query(sent())))
+        const result = await backend.query(sent(), caller)
+        // Users may have changed while the query waited.
+        if (isOvertaken(parts, caller, { type: 'Result', result }))
+          return run(parts, command, caller)
+        return complete(parts, result, caller)
+      }
       case 'Confirm': {
         const outcome = await backend.read(timeoutMs)
         // Yields, since many reads are confirmed at once.
@@ -146,13 +153,21 @@ async function run(
     }
 }
 
-/** Responses up to this size are copied at once. */
-const COPIED_BYTES_MAX = 1024 * 1024
-
-function complete(headers: Headers, response: Uint8Array): Uint8Array | Promise<Uint8Array> {
-  return response.length <= COPIED_BYTES_MAX
-    ? headers.complete(response)
-    : completeLater(headers, response)
+/** Turns the machine's result into the response. Throws RpcError. */
+function complete(
+  { headers, responses }: CommandParts,
+  result: Uint8Array,
+  caller: CommandCall,
+): Uint8Array | Promise<Uint8Array> {
+  const response = payload(result)
+  const { length } = response
+  if (length <= SMALL_RESPONSE_BYTES_MAX) return headers.complete(response)
+  // The result of a query has its reservation already. That of a command belongs to its session.
+  const inPlace = headers.completeInPlace(result)
+  if (inPlace !== null) return inPlace
+  const copy = () => completeLater(headers, response)
+  const need = { slot: false, responseBytes: length, heldBytes: length, isExecuted: true }
+  return responses?.run(caller, need, copy) ?? copy()
 }
 
 async function completeLater(headers: Headers, response: Uint8Array): Promise<Uint8Array> {

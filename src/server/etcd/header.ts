@@ -5,6 +5,7 @@
 
 import { BinaryWriter } from '@bufbuild/protobuf/wire'
 import { EMPTY, restOf, setBytes } from '../../base/bytes.js'
+import { replaceHead } from '../../base/margins.js'
 import { copyInto, type Steps } from '../../base/steps.js'
 import type { ResponseHeader } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 
@@ -63,6 +64,15 @@ export class Headers {
     setBytes(out, HEADER_AT + who.length + revisionBytes, this.#termField)
     if (end < response.length) out.set(restOf(response, end), HEADER_AT + length)
     return out
+  }
+
+  /**
+   * The same without a copy, for a result of the machine with its status byte, which this overwrites.
+   * Returns null if it has no margin.
+   */
+  completeInPlace(result: Uint8Array): Uint8Array | null {
+    const end = 1 + headerEnd(result.subarray(1))
+    return replaceHead(result, end, this.complete(result.subarray(1, end)))
   }
 
   /** The same for a response of any size, which is copied in steps. */

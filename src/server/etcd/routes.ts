@@ -37,6 +37,7 @@ export interface EtcdParts extends MemberView, Pick<WatchParts, 'refuses'> {
   readonly space: SpaceGuard
   readonly defragmenter?: CommandParts['defragmenter']
   readonly checked?: CommandParts['checked']
+  readonly responses?: CommandParts['responses']
   /** Receives changes of the store. */
   readonly hub: WatchHub
   readonly members: () => readonly ListedMember[]
@@ -62,9 +63,9 @@ export interface EtcdParts extends MemberView, Pick<WatchParts, 'refuses'> {
 
 export function etcdRoutesOf(parts: EtcdParts): Route[] {
   const { backend, headers, ids, store, hub, members, space } = parts
-  const { users = null } = parts
+  const { users = null, defragmenter, responses } = parts
   const identity = users === null ? {} : { identity: users.identity }
-  const commands = { backend, headers, space, defragmenter: parts.defragmenter, ...identity }
+  const commands = { backend, headers, space, defragmenter, responses, ...identity }
   const timed = parts.times === undefined ? {} : { times: parts.times }
   const caughtUp = () => backend.caughtUp()
   const routes = [

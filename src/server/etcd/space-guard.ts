@@ -14,6 +14,7 @@ import {
 } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { type Alarm, needsSpace, VOTED_ALARM } from '../../machine/kv/alarms.js'
 import { type Command, CommandTag, encodeCommand } from '../../machine/kv/commands.js'
+import { ANSWER_BYTES_MAX } from '../../machine/kv/replies.js'
 import { asksForReserve } from '../../machine/kv/reserve.js'
 import type { StoreSpace } from '../../machine/kv/store-space.js'
 import { Code, RpcError } from '../../rpc/status.js'
@@ -28,7 +29,10 @@ const { NOSPACE } = AlarmType
 export interface SpaceParts {
   readonly store: Sizes & {
     readonly alarms: readonly Alarm[]
-    readonly space?: Pick<StoreSpace, 'emptyingBytes' | 'deletionBytes' | 'needsWrite'>
+    readonly space?: Pick<
+      StoreSpace,
+      'emptyingBytes' | 'deletionBytes' | 'responseBytes' | 'needsWrite'
+    >
   }
   readonly backend: EtcdBackend
   readonly votes?: Votes
@@ -55,6 +59,8 @@ export interface MemoryView {
   /** Whether there is not enough memory for so many more bytes. */
   isLow(bytes: number): boolean
   look(): void
+  /** Frees the memory of responses that have been sent. */
+  collectResponses?(): void
 }
 
 const GROWTH_MIN = 1.1
@@ -67,6 +73,8 @@ const LOOKS_WITH_SPACE = 20
 const LOOKS_LEADING = 2
 /** Deletions that need no more memory than this are always accepted. */
 const SMALL_DELETION_BYTES = 4 * 1024 * 1024
+/** The session keeps the result of a command, and its caller gets a copy with a header. */
+const RESPONSE_COPIES = 2
 /** Size limit of a client's request. */
 const REQUEST_BYTES_MAX = 1.5 * 1024 * 1024
 
@@ -348,19 +356,27 @@ export class SpaceGuard {
   }
 
   /**
-   * A store may be too large to be deleted at once if it was filled with more memory, or by 0.3.0.
-   * Only then is the command decoded.
+   * Returns why a write may need more memory than is free, or null. A store may be too large to be
+   * deleted at once if it was filled with more memory, or by 0.3.0. A response cannot be rejected
+   * once its command is in the log. The command is decoded only if memory is that scarce.
    */
   deletionRefusal(decode: () => Command): string | null {
-    const { store, pages } = this.#parts
+    const { store, pages, memory } = this.#parts
     if (pages === undefined || store.space === undefined) return null
-    if (store.space.emptyingBytes <= GROWTH_MIN * pages.bytesMax) return null
-    const bytes = store.space.deletionBytes(decode())
+    const { emptyingBytes } = store.space
+    if (emptyingBytes + RESPONSE_COPIES * ANSWER_BYTES_MAX <= pages.bytesMax) return null
+    const command = decode()
+    const isTooLarge = emptyingBytes > GROWTH_MIN * pages.bytesMax
+    const ofResponse = RESPONSE_COPIES * store.space.responseBytes(command)
+    const bytes = ofResponse + (isTooLarge ? store.space.deletionBytes(command) : 0)
     if (bytes <= SMALL_DELETION_BYTES) return null
+    if (bytes + SMALL_DELETION_BYTES > pages.freeBytes()) memory?.collectResponses?.()
     const free = Math.max(0, pages.freeBytes())
     if (bytes + SMALL_DELETION_BYTES <= free) return null
     const [needed, left] = [bytes, free].map((one) => Math.round(one / 1e6))
-    return `deleting these keys needs ${needed} MB of memory, and ${left} MB are free: delete smaller ranges, and compact after each`
+    return ofResponse > bytes / 2
+      ? `the response to this write needs ${needed} MB of memory, and ${left} MB are free: use smaller ranges, or omit prev_kv`
+      : `deleting these keys needs ${needed} MB of memory, and ${left} MB are free: delete smaller ranges, and compact after each`
   }
 
   /**

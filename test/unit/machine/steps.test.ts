@@ -14,8 +14,9 @@ const LEASE = '7'
 const all = { key: 'k', rangeEnd: 'l' }
 
 /** A store with keys of one lease, each of which was changed twice. */
-function filled(stepKeys = STEP_KEYS) {
-  const talk = speak(new KvMachine({ ...KV_LIMITS, stepKeys, snapshotChunkBytes: 256 }))
+function filled(stepKeys = STEP_KEYS, collectedBytesMax = KV_LIMITS.collectedBytesMax) {
+  const limits = { ...KV_LIMITS, stepKeys, collectedBytesMax, snapshotChunkBytes: 256 }
+  const talk = speak(new KvMachine(limits))
   talk.apply(command.grant(LEASE, 1_000))
   for (let i = 0; i < 2 * KEYS; i++)
     talk.put({ key: `k${String(i % KEYS).padStart(3, '0')}`, value: `${i % 7}`, lease: LEASE })
@@ -103,6 +104,59 @@ test('a query sees none of the changes that are made before its last step', () =
     while (machine.collect(100)) {}
     expect(machine.eventsHeld).toBeLessThan(20)
   }
+})
+
+test('a query that is dropped at any step unpins its revision, and is not counted', () => {
+  const { machine } = filled()
+  const query = reads['keys in a transaction']
+  const before = { ...machine.counts }
+  for (const count of [0, 1, KEYS / STEP_KEYS + 5]) {
+    const work = machine.queryInSteps(query) as Steps<Uint8Array>
+    for (let left = count; left > 0; left--) expect(work.next().done).toBe(false)
+    expect(machine.pins).toBe(1)
+    work.return(query)
+    expect([machine.pins, machine.counts]).toEqual([0, before])
+  }
+  machine.query(query)
+  expect(machine.counts).toEqual({ ...before, ranges: before.ranges + 2, txns: before.txns + 1 })
+})
+
+test('a transaction checks its revisions against the store of its first step', () => {
+  const { machine, compact } = filled()
+  const lease = compare({ ...all, target: 4, targetUnion: { $case: 'lease', value: LEASE } })
+  const query = command.txn(txn({ compare: [lease], success: [op.range({ ...all, revision: 9 })] }))
+  const wanted = machine.query(query)
+  const work = machine.queryInSteps(query)
+  compact(machine.revision)
+  expect(counted(work).result).toEqual(wanted)
+})
+
+test('a list of leases keeps the order of its first step', () => {
+  const { machine, apply } = filled()
+  for (let id = 10; id < 60; id++) apply(command.grant(String(id), 100))
+  const wanted = machine.query(command.leases())
+  const work = machine.queryInSteps(command.leases())
+  machine.apply(command.keepAlive('30'), { index: 999, time: 9_000 })
+  expect(machine.query(command.leases())).not.toEqual(wanted)
+  expect(counted(work).result).toEqual(wanted)
+})
+
+test.each([
+  ...Object.entries(reads),
+  ['keys backwards', command.range(range({ ...all, sortOrder: 2 }))],
+  ['a page', command.range(range({ ...all, limit: 77, keysOnly: true }))],
+  ['a page backwards', command.range(range({ ...all, limit: 77, sortOrder: 2 }))],
+])('a query that only measures and then rereads returns the same: %s', (_, query) => {
+  const { machine, put: write, del: remove, compact } = filled(STEP_KEYS, 300)
+  const work = machine.queryInSteps(query) as Steps<Uint8Array>
+  let ended = work.next()
+  for (let i = 0; ended.done !== true; ended = work.next(), i++) {
+    write({ key: `k${i}-new` })
+    remove({ key: `k${String((i * 53) % KEYS).padStart(3, '0')}` })
+    compact(machine.revision)
+    while (machine.collect(100)) {}
+  }
+  expect(ended.value).toEqual(filled().machine.query(query))
 })
 
 test('a query sees nothing of a command that is executed at the same time', () => {

@@ -84,6 +84,36 @@ describe('the watch over the memory', () => {
     expect(isLowAt(0.79)).toBe(false)
   })
 
+  it('does not count responses as stored data, while they are sent or afterwards', () => {
+    let responses = 0
+    let isSent = false
+    const collect = () => {
+      if (isSent) responses = 0
+    }
+    const watch = new MemoryWatch(1_000, collect, () => 0.7 + responses)
+    watch.reserve(200)
+    responses = 0.2
+    watch.look()
+    expect([watch.isLow(0), watch.isShort]).toEqual([false, true])
+    watch.release(200)
+    isSent = true
+    watch.look()
+    expect([watch.isLow(0), watch.isShort]).toEqual([false, false])
+  })
+
+  it('frees sent responses before the next one is allocated', () => {
+    let garbage = 0.3
+    const collect = () => {
+      garbage = 0
+    }
+    const watch = new MemoryWatch(1_000, collect, () => 0.3 + garbage)
+    watch.reserve(300)
+    watch.release(300)
+    expect(garbage).toBe(0.3)
+    watch.reserve(300)
+    expect(garbage).toBe(0)
+  })
+
   it('checks again after many writes', () => {
     let used = 0.1
     const watch = new MemoryWatch(

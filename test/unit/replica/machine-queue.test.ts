@@ -73,22 +73,38 @@ it('stops the node and runs nothing more after a task has thrown', () => {
 })
 
 it('answers a shorter query before a longer one that began earlier', () => {
+  function* slow(count: number): Steps<Uint8Array> {
+    for (let left = count; left > 0; left--) yield
+    return Uint8Array.of(count)
+  }
+  const { queue, run } = rig(2)
+  const answered: unknown[] = []
+  for (const count of [100, 10])
+    queue.runQuery(
+      {
+        steps: slow(count),
+        mayContinue: () => true,
+        ended: (result) => answered.push(result?.[0]),
+        failed: (error) => answered.push(error),
+      },
+      true,
+    )
+  run()
+  expect(answered).toEqual([10, 100])
+})
+
+it('spends little time on brief queries after one has turned out to be long', () => {
+  let steps = 0
   class Slow extends SessionMachine {
     override *queryInSteps(query: Uint8Array): Steps<Uint8Array> {
-      for (let left = query[0]!; left > 0; left--) yield
+      for (let left = query[0]!; left > 0; left--, steps++) yield
       return query
     }
   }
-  const { queue, run } = rig(2, new Slow(new Counter()))
-  const answered: unknown[] = []
-  for (const steps of [100, 10]) {
-    const begin = queue.query(Uint8Array.of(steps), {})
-    if (!ArrayBuffer.isView(begin))
-      begin(
-        ([answer]) => answered.push(answer),
-        (error) => answered.push(error),
-      )
-  }
-  run()
-  expect(answered).toEqual([10, 100])
+  const { queue, run } = rig(10, new Slow(new Counter()))
+  const ask = (count: number) => queue.queryBriefly(Uint8Array.of(count), {}, 100)
+  for (let i = 0; i < 100; i++) expect(ask(200)).toBeNull()
+  expect(steps).toBeLessThan(20)
+  run(100)
+  expect(ask(5)).toEqual(Uint8Array.of(5))
 })

@@ -7,6 +7,7 @@ import { createGateway } from '../../../src/rpc/http/gateway.js'
 import { CLIENT_PORT_LIMITS } from '../../../src/rpc/limits.js'
 import { Code } from '../../../src/rpc/status.js'
 import { unary } from '../../../src/rpc/types.js'
+import { WorkQueue } from '../../../src/rpc/work-queue.js'
 import { deferred, dial, readAll, type World, world } from './support.js'
 
 const BODY = JSON.stringify({ key: 'Zm9v' })
@@ -51,4 +52,27 @@ test('an answer to a client that has disconnected uses no budget', async () => {
   socket.write(ASKED)
   expect(await all).toContain('200 OK')
   expect([...tally.all()][0]?.ended[Code.CANCELLED]).toBe(3)
+})
+
+test('sends JSON above the budget one after another, also to a client that closes its side', async () => {
+  const value = new Uint8Array(300_000)
+  const kv = { key: value, value, createRevision: 1, modRevision: 1, version: 1, lease: '0' }
+  const answer = RangeResponse.encode({ header: undefined, kvs: [kv, kv], more: false, count: 2 })
+  const encoded = answer.finish()
+  const limits = { width: 1, waitersMax: 9, responseBytesMax: 100_000, heldBytesMax: 1e7 }
+  const jsonQueue = new WorkQueue(limits)
+  const routes = [unary(etcdKv.range, () => encoded)]
+  const gateway = createGateway({ ...CLIENT_PORT_LIMITS, routes, jsonQueue, onError: () => {} })
+  w = await world([], {
+    http1: (request, response) => gateway(request.url ?? '')?.(request, response),
+  })
+  const ask = async (send: 'write' | 'end') => {
+    const socket = await dial(w.port)
+    const all = readAll(socket)
+    socket[send](ASKED)
+    expect(await all).toMatch(/200 OK.*"count":"2"/s)
+  }
+  await Promise.all([ask('write'), ask('write'), ask('write')])
+  await ask('end')
+  await expect.poll(() => jsonQueue.reservedBytes).toBe(0)
 })

@@ -13,6 +13,7 @@ import { PREFACE } from '../../../src/rpc/http2/frames.js'
 import type { ServerLimits } from '../../../src/rpc/limits.js'
 import { Code, RpcError } from '../../../src/rpc/status.js'
 import { type Route, type ServerStream, streaming, unary } from '../../../src/rpc/types.js'
+import { WorkQueue } from '../../../src/rpc/work-queue.js'
 import { message, rawFrame, rawHeaders, TYPE } from './raw-frames.js'
 import { chat, deferred, dial, echo, type World, world } from './support.js'
 
@@ -152,6 +153,60 @@ test('resets an answer that is not read, and releases its memory', { tags: 'slow
   expect(await statusOf(refused)).toBe(Code.RESOURCE_EXHAUSTED)
   expect(await resetOf(stalled)).toBe(constants.NGHTTP2_ENHANCE_YOUR_CALM)
   expect(await w.channel.unary(echo, 'big')).toBe(BIG)
+})
+
+test('sends small responses and messages while unread ones use up the budget', async () => {
+  const writing = streaming(chat, (stream) => stream.onMessage((text) => stream.write(text)))
+  await open([echoing, writing], { unreadBytesMax: BIG.length })
+  const stall = async (text: string) => {
+    const stream = call(echo.path)
+    stream.end(message(text))
+    await once(stream, 'response')
+  }
+  await stall(BIG)
+  const small = 'y'.repeat(50_000)
+  expect(await w.channel.unary(echo, small)).toBe(small)
+  for (let i = 0; i < 4; i++) await stall(small)
+  await expect(w.channel.unary(echo, small)).rejects.toMatchObject({
+    code: Code.RESOURCE_EXHAUSTED,
+  })
+  for (let i = 0; i < 8; i++) await stall('z'.repeat(1_100))
+  const tiny = 'x'.repeat(500)
+  expect(await w.channel.unary(echo, tiny)).toBe(tiny)
+  const stream = w.channel.stream(chat)
+  stream.write(tiny)
+  expect(await new Promise((resolve) => stream.onMessage(resolve))).toBe(tiny)
+})
+
+function reserving(queue: WorkQueue): Route {
+  const need = { slot: false, responseBytes: BIG.length, heldBytes: 0 }
+  return unary(echo, (_, context) => queue.run(context, need, async () => BIG))
+}
+
+const ONE_RESPONSE = { width: 1, waitersMax: 9, responseBytesMax: 500_000, heldBytesMax: 1 }
+
+test('holds a reservation until its response is read, outside the budget of the port', async () => {
+  const queue = new WorkQueue(ONE_RESPONSE)
+  await open([reserving(queue)], { unreadBytesMax: 1_000 })
+  const slow = call(echo.path)
+  slow.end(message(''))
+  await once(slow, 'response')
+  const next = w.channel.unary(echo, '')
+  await expect.poll(() => queue.waiting).toBe(1)
+  expect(await statusOf(slow)).toBe(Code.OK)
+  expect(await next).toBe(BIG)
+  await expect.poll(() => queue.reservedBytes).toBe(0)
+})
+
+test('resets an unread response early if others wait for its memory', {
+  tags: 'slow',
+}, async () => {
+  await open([reserving(new WorkQueue(ONE_RESPONSE))], { stallMsMax: 600_000 })
+  const stalled = call(echo.path)
+  stalled.end(message(''))
+  await once(stalled, 'response')
+  expect(await w.channel.unary(echo, '', { timeoutMs: 20_000 })).toBe(BIG)
+  expect(await resetOf(stalled)).toBe(constants.NGHTTP2_ENHANCE_YOUR_CALM)
 })
 
 test('does not reset an answer that is sent in pieces', { tags: 'timed' }, async () => {

@@ -13,6 +13,7 @@ import {
 } from '../../../gen/etcd/api/etcdserverpb/rpc.js'
 import type { KeyValue } from '../../../gen/etcd/api/mvccpb/kv.js'
 import { CommandTag } from '../../../machine/kv/commands.js'
+import { THIS_NODE } from '../../../rpc/work-queue.js'
 import { type CommandCall, type CommandParts, runCommand } from '../commands.js'
 
 export interface Found {
@@ -39,10 +40,25 @@ const CREATED = 1
  */
 export function untilDone(call: CommandCall): CommandCall {
   return {
-    remainingMs: () => Number.POSITIVE_INFINITY,
+    ...THIS_NODE,
     yieldTurn: () => Promise.resolve(),
     metadata: (key) => call.metadata(key),
     certificate: call.certificate,
+  }
+}
+
+/** A lock reads many times in one call, and must not hold a reservation while it waits. */
+function withoutReservation(call: CommandCall): CommandCall {
+  return {
+    ...untilDone(call),
+    peer: call.peer,
+    path: call.path,
+    get cancelled() {
+      return call.cancelled
+    },
+    remainingMs: () => call.remainingMs(),
+    onCancelled: (callback) => call.onCancelled(callback),
+    yieldTurn: () => call.yieldTurn(),
   }
 }
 
@@ -52,7 +68,7 @@ export class Keyspace {
 
   constructor(parts: CommandParts, call: CommandCall) {
     this.#parts = parts
-    this.#call = call
+    this.#call = withoutReservation(call)
   }
 
   /** Returns the same for requests that are made after the call has ended. */

@@ -3,6 +3,7 @@
  * threads that write the log to disk. So only a few run at once, however many clients log in.
  */
 import { Code, RpcError } from '../../../rpc/status.js'
+import { type Requester, THIS_NODE, type WorkLimits, WorkQueue } from '../../../rpc/work-queue.js'
 
 /** A library's functions, which must not block the event loop. */
 export interface Bcrypt {
@@ -10,18 +11,21 @@ export interface Bcrypt {
   compare(password: string, hash: string): Promise<boolean>
 }
 
-/** Node has four threads for files, hashes and names by default. */
-const RUNNING_MAX = 2
-/** Maximum number that wait. With two at once, the last one waits for half a minute. */
-const WAITING_MAX = 1_000
+const LIMITS: WorkLimits = {
+  // Node has four threads for files, hashes and names by default.
+  width: 2,
+  // The last one waits for half a minute.
+  waitersMax: 1_000,
+  responseBytesMax: 0,
+  heldBytesMax: 4 * 1024 * 1024,
+}
 /** bcrypt ignores everything after it, so two long passwords could be the same. */
 export const PASSWORD_BYTES_MAX = 72
 
 export class Passwords {
+  readonly queue: WorkQueue = new WorkQueue(LIMITS)
   readonly #bcrypt: Bcrypt
   readonly #cost: number
-  readonly #waiting: (() => void)[] = []
-  #running = 0
 
   constructor(bcrypt: Bcrypt, cost: number) {
     this.#bcrypt = bcrypt
@@ -29,20 +33,25 @@ export class Passwords {
   }
 
   /** Throws RpcError. */
-  hash(password: string): Promise<string> {
+  hash(password: string, requester: Requester = THIS_NODE): Promise<string> {
     if (isTooLong(password))
       throw new RpcError(Code.UNKNOWN, 'bcrypt: password length exceeds 72 bytes')
-    return this.#run(() => this.#bcrypt.hash(password, this.#cost))
+    return this.#run(requester, password, () => this.#bcrypt.hash(password, this.#cost))
   }
 
   /**
    * `hash`: null or empty if the user does not exist or has no password. That takes as long as a
    * wrong password for the hash `like`. Throws RpcError.
    */
-  async matches(password: string, hash: string | null, like = ''): Promise<boolean> {
+  async matches(
+    password: string,
+    hash: string | null,
+    like = '',
+    requester: Requester = THIS_NODE,
+  ): Promise<boolean> {
     const isKnown = hash !== null && hash !== ''
     const other = isKnown ? hash : this.#hashOfNobody(like)
-    const isSame = await this.#run(() => this.#bcrypt.compare(password, other))
+    const isSame = await this.#run(requester, password, () => this.#bcrypt.compare(password, other))
     return isSame && isKnown && !isTooLong(password)
   }
 
@@ -52,20 +61,12 @@ export class Passwords {
     return `$2b$${cost}$${'.'.repeat(53)}`
   }
 
-  async #run<T>(work: () => Promise<T>): Promise<T> {
-    if (this.#waiting.length >= WAITING_MAX)
-      throw new RpcError(Code.RESOURCE_EXHAUSTED, 'etcdserver: too many requests')
-    if (this.#running >= RUNNING_MAX)
-      await new Promise<void>((resolve) => this.#waiting.push(resolve))
-    else this.#running++
-    try {
-      return await work()
-    } finally {
-      // The next one takes over the place.
-      const next = this.#waiting.shift()
-      if (next === undefined) this.#running--
-      else next()
-    }
+  #run<T>(requester: Requester, password: string, work: () => Promise<T>): Promise<T> {
+    const need = { slot: true, responseBytes: 0, heldBytes: password.length }
+    return this.queue.run(requester, need, (job) => {
+      this.queue.requireWanted(job)
+      return work()
+    })
   }
 }
 

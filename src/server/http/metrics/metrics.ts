@@ -25,6 +25,7 @@ import {
 } from './server.js'
 import { readArchive, readBackups, readStore, readWatch, type StoreNumbers } from './store.js'
 import { Times } from './times.js'
+import { readWork, type WorkQueues } from './work.js'
 
 export interface MetricsView extends About {
   /** Whether the figures of the process are included. Default true. */
@@ -53,6 +54,7 @@ export interface MetricsView extends About {
   counters(): ReadonlyMap<string, number>
   /** Undefined while the node starts or stops. */
   readonly scrubbers?: () => Scrubbers | undefined
+  readonly queues?: WorkQueues
 }
 
 export type PortName = 'client' | 'peer' | 'metrics'
@@ -188,6 +190,7 @@ export class Metrics {
     if (view.backups !== undefined) readBackups(to, view.backups)
     if (view.archive !== undefined) readArchive(to, view.archive)
     if (view.scrubbers !== undefined) readScrubber(to, view.scrubbers)
+    if (view.queues !== undefined) readWork(to, view.queues)
     this.#counters = () => view.counters()
     to.gauge(
       'etcd_disk_wal_write_bytes_total',

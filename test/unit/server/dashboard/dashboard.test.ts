@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { createDashboard } from '../../../../src/server/dashboard/dashboard.js'
+import { createDashboard, servePage } from '../../../../src/server/dashboard/dashboard.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'quorate-dashboard-'))
 let server: Server
@@ -93,4 +93,33 @@ it('reads, and writes only where that is enabled', async () => {
   expect((await post('/dashboard/keys', 'no json')).status).toBe(400)
   expect((await post('/dashboard/keys', '{}')).status).toBe(400)
   expect((await get('/dashboard/cluster')).status).toBe(403)
+})
+
+it('lets the event loop turn between slow requests that are ready together', async () => {
+  const count = 4
+  const waiting: (() => void)[] = []
+  const admit = () =>
+    new Promise<void>((resolve) => {
+      if (waiting.push(resolve) === count) for (const one of waiting) one()
+    })
+  const events: string[] = []
+  const answer = () => {
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 6)
+    events.push('request')
+    setImmediate(() => events.push('turn'))
+    return {}
+  }
+  const access = { names: new Set<string>(), hasUsers: () => false }
+  const parts = { folder, mayWrite: false, access, admit, onError: () => {} }
+  const page = servePage(parts, new Map([['/dashboard/keys', { isWrite: false, answer }]]), '')
+  const slow = createServer((request, response) =>
+    page('/dashboard/keys', request, response, () => {}),
+  )
+  await new Promise<void>((done) => slow.listen(0, '127.0.0.1', done))
+  const url = `http://127.0.0.1:${(slow.address() as AddressInfo).port}`
+  const init = { method: 'POST', headers: { 'x-quorate-dashboard': '1' }, body: '{}' }
+  await Promise.all(Array.from({ length: count }, async () => (await fetch(url, init)).text()))
+  slow.closeAllConnections()
+  slow.close()
+  expect(events.indexOf('turn')).toBeLessThan(events.lastIndexOf('request'))
 })

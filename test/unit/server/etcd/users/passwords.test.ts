@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { bcrypt } from '../../../../../src/server/etcd/users/bcrypt.js'
 import { type Bcrypt, Passwords } from '../../../../../src/server/etcd/users/passwords.js'
+import { TestCaller } from '../../../../support/caller.js'
 import { refusal } from '../member.js'
 
 function setup() {
@@ -59,6 +60,15 @@ test('runs two at once, and rejects more than a thousand that wait', async () =>
   expect(results.filter((one) => one === '8 etcdserver: too many requests')).toHaveLength(1)
   expect(seen.most).toBe(2)
   expect(seen.running).toBe(0)
+})
+
+test('checks no password for a caller that has left', async () => {
+  const { seen, passwords } = setup()
+  const callers = Array.from({ length: 10 }, () => new TestCaller())
+  const all = callers.map((caller) => refusal(passwords.matches('a', '10:a', '', caller)))
+  for (const caller of callers.slice(2, 9)) caller.cancel()
+  await Promise.all(all)
+  expect(seen.compared).toBe(3)
 })
 
 test('compares passwords with hashes of etcd', async () => {

@@ -1,0 +1,2 @@
+/** A larger response needs a reservation before it is built (docs/internals/overload.md). */
+export const SMALL_RESPONSE_BYTES_MAX: number = 64 * 1024

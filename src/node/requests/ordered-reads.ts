@@ -1,0 +1,132 @@
+/**
+ * Executes the store's reads that PBFT has ordered. The first step of a read runs at its position in
+ * the log, which fixes its revision and permissions. The rest runs beside apply. So every correct
+ * replica sends the same reply, or none if nobody waits for it or its queue is full. A read changes
+ * no state, and its client retries.
+ */
+import { principalOf } from '../../consensus/auth.js'
+import type { Request } from '../../consensus/contract.js'
+import { encodeOk, NO_ANSWER } from '../../machine/answers.js'
+import type { SessionMachine } from '../../machine/machine.js'
+import type { SubmitDone, SubmitOutcome } from '../../replica/driver/outcomes.js'
+import type { Clock } from '../../replica/surroundings.js'
+import type { Reservation } from '../../rpc/types.js'
+import { type Job, type Requester, THIS_NODE, type WorkQueue } from '../../rpc/work-queue.js'
+import type { Sender } from '../../server/served-node.js'
+import type { SignedReplies } from '../../server/signed-replies.js'
+import type { Reads } from './reads.js'
+
+/** Maximum number of unfinished reads, each of which pins a revision. */
+const UNFINISHED_MAX = 8_192
+
+const SKIPPED: SubmitOutcome = { type: 'Overloaded', reason: 'too many costly reads are waiting' }
+const TIMED_OUT: SubmitOutcome = { type: 'Indeterminate', reason: 'the deadline passed' }
+
+interface Parts {
+  readonly machine: Pick<SessionMachine, 'queryInSteps'>
+  readonly replies: Pick<SignedReplies, 'keyOf' | 'hasListener' | 'reply'>
+  readonly reads: Pick<Reads, 'continueOrdered'>
+  readonly queue: WorkQueue
+  readonly clock: Pick<Clock, 'now' | 'after' | 'soon'>
+  /** How long a read waits for a client that only listens, and whose deadline is unknown. */
+  readonly listenerTimeoutMs: number
+}
+
+/** A caller that has submitted the read to this replica. */
+interface Submitter {
+  readonly deadline: number
+  readonly requester: Sender
+  readonly done: SubmitDone
+}
+
+export class OrderedReads {
+  readonly #parts: Parts
+  /** Both by the request's digest. */
+  readonly #submitters = new Map<string, Set<Submitter>>()
+  readonly #unfinished = new Map<string, { orderedAt: number }>()
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+  }
+
+  /** Registers a caller. Returns the callback for the driver, whose part ends when the read is ordered. */
+  submitted(request: Request, submitter: Submitter): SubmitDone {
+    const { replies, clock } = this.#parts
+    const key = replies.keyOf(request)
+    this.#submitters.set(key, (this.#submitters.get(key) ?? new Set<Submitter>()).add(submitter))
+    const end = (outcome: SubmitOutcome): void => this.#end(key, submitter, outcome)
+    return (outcome) => {
+      if (outcome.type !== 'Answer' || outcome.bytes !== NO_ANSWER) end(outcome)
+      else if (!this.#unfinished.has(key)) end(SKIPPED)
+      else clock.after(Math.max(0, submitter.deadline - clock.now()), () => end(TIMED_OUT))
+    }
+  }
+
+  /** Called by the machine at the read's position. Returns the answer, or NO_ANSWER. */
+  readonly execute = (request: Request): Uint8Array => {
+    const { machine, replies, reads, queue, clock } = this.#parts
+    const hasListener = replies.hasListener(request)
+    if (!hasListener && this.#submitters.size === 0) return NO_ANSWER
+    const key = replies.keyOf(request)
+    if (!hasListener && !this.#submitters.has(key)) return NO_ANSWER
+    // A retransmission shares the result of its first copy, which was also ordered within the call.
+    const earlier = this.#unfinished.get(key)
+    if (earlier !== undefined) {
+      earlier.orderedAt = clock.now()
+      return NO_ANSWER
+    }
+    const meter = { responseBytes: 0 }
+    const signer = { principal: principalOf(request.auth) }
+    const begun = machine.queryInSteps(request.command, signer, meter)
+    if (ArrayBuffer.isView(begun)) return encodeOk(begun)
+    if (this.#unfinished.size >= UNFINISHED_MAX) {
+      begun.return(NO_ANSWER)
+      queue.counts.rejected++
+      return NO_ANSWER
+    }
+    this.#unfinished.set(key, { orderedAt: clock.now() })
+    const job: Job = queue.open(this.#requesterOf(request, key, () => job.startedAt !== null))
+    void reads.continueOrdered(begun, meter, job).then(
+      (result) => {
+        const bytes = encodeOk(result)
+        replies.reply(request, bytes)
+        this.#endAll(key, { type: 'Answer', bytes })
+      },
+      () => this.#endAll(key, SKIPPED),
+    )
+    return NO_ANSWER
+  }
+
+  /** Stands for everybody who waits for the read. The queue polls it, so it reports no cancellation. */
+  #requesterOf(request: Request, key: string, isRunning: () => boolean): Requester {
+    const { replies, clock, listenerTimeoutMs } = this.#parts
+    const [first] = this.#submitters.get(key) ?? []
+    const remainingMs = (): number => {
+      let deadline = 0
+      if (replies.hasListener(request)) {
+        if (isRunning()) return Number.POSITIVE_INFINITY
+        deadline = (this.#unfinished.get(key)?.orderedAt ?? 0) + listenerTimeoutMs
+      }
+      for (const one of this.#submitters.get(key) ?? [])
+        if (!one.requester.cancelled) deadline = Math.max(deadline, one.deadline)
+      return Math.max(0, deadline - clock.now())
+    }
+    const { peer, path } = first?.requester ?? { peer: 'a client of another replica' }
+    // By then the reply is signed and counted by its stream, or its handler has asked for memory.
+    const holdUntilSent = ({ release }: Reservation): void => clock.soon(release)
+    return { ...THIS_NODE, peer, path, remainingMs, holdUntilSent }
+  }
+
+  #endAll(key: string, outcome: SubmitOutcome): void {
+    this.#unfinished.delete(key)
+    for (const submitter of [...(this.#submitters.get(key) ?? [])])
+      this.#end(key, submitter, outcome)
+  }
+
+  #end(key: string, submitter: Submitter, outcome: SubmitOutcome): void {
+    const all = this.#submitters.get(key)
+    if (all?.delete(submitter) !== true) return
+    if (all.size === 0) this.#submitters.delete(key)
+    submitter.done(outcome)
+  }
+}

@@ -1,0 +1,138 @@
+/**
+ * Runs queries so that cheap ones never wait for costly ones (docs/internals/overload.md). Every
+ * query starts at once. It needs a slot of the queue once it turns out to be long, and a reservation
+ * before it allocates a large response. If it gets neither, it waits.
+ */
+import { EMPTY } from '../../base/bytes.js'
+import { withKind } from '../../base/error-kind.js'
+import type { Steps } from '../../base/steps.js'
+import type { ApplyContext, QueryMeter } from '../../machine/state-machine.js'
+import { isAbandoned, type Job, type Requester, type WorkQueue } from '../../rpc/work-queue.js'
+import type { LocalReplica, Running } from '../local-replica.js'
+
+/** A query with more steps is long. The store visits 20 keys in a step. */
+const SHORT_STEPS_MAX = 100
+/** Reading the clock costs as much as a small step. */
+const STEPS_PER_CHECK = 16
+/** Upper bound of what a query has collected after SHORT_STEPS_MAX steps. */
+const SHORT_QUERY_BYTES = 1024 * 1024
+
+type Signer = Pick<ApplyContext, 'principal'>
+/** A result, or the remaining steps of a query that has pinned its revision. */
+type Begun = Uint8Array | Steps<Uint8Array>
+
+interface Read {
+  readonly job: Job
+  readonly meter: QueryMeter
+  /** Null if the read must keep its revision. */
+  readonly restart: { readonly query: Uint8Array; readonly signer: Signer } | null
+}
+
+export class Reads {
+  readonly #replica: Pick<LocalReplica, 'machine' | 'running' | 'why' | 'hasStopped'>
+  readonly #queue: WorkQueue
+
+  constructor(
+    replica: Pick<LocalReplica, 'machine' | 'running' | 'why' | 'hasStopped'>,
+    queue: WorkQueue,
+  ) {
+    this.#replica = replica
+    this.#queue = queue
+  }
+
+  /**
+   * Queries the state as of now or later. A query that has to wait is dropped, so that it holds no
+   * memory and no revision, and restarts as a whole. That is still within its call, and so linearizable.
+   */
+  query(query: Uint8Array, signer: Signer, requester: Requester): Uint8Array | Promise<Uint8Array> {
+    const meter = { responseBytes: 0 }
+    const begun = this.#begin(query, signer, meter)
+    if (ArrayBuffer.isView(begun)) return begun
+    const read = { job: this.#queue.open(requester), meter, restart: { query, signer } }
+    // Only this first slice is paced by the caller's turn. Others would run back to back.
+    if (!(begun instanceof Promise)) return this.#finish(begun, read, true)
+    return begun.then((late) => (ArrayBuffer.isView(late) ? late : this.#finish(late, read, false)))
+  }
+
+  /** Finishes a query at the revision at which it has begun, also if it has to wait. */
+  continueOrdered(steps: Steps<Uint8Array>, meter: QueryMeter, job: Job): Promise<Uint8Array> {
+    return this.#finish(steps, { job, meter, restart: null }, false)
+  }
+
+  /** Takes the first step between two entries: at once, or after those that are being applied. */
+  #begin(query: Uint8Array, signer: Signer, meter: QueryMeter): Begun | Promise<Begun> {
+    const { queue } = this.#running
+    const { machine } = this.#replica
+    if (machine.isBetweenEntries) return machine.queryInSteps(query, signer, meter)
+    return new Promise((resolve, reject) =>
+      queue.inOrder(() => {
+        try {
+          resolve(machine.queryInSteps(query, signer, meter))
+        } catch (error) {
+          reject(error)
+        }
+      }),
+    )
+  }
+
+  async #finish(first: Steps<Uint8Array>, read: Read, isImmediate: boolean): Promise<Uint8Array> {
+    let begun: Begun = first
+    try {
+      while (!ArrayBuffer.isView(begun)) {
+        const { result, isLong } = await this.#advance(begun, read, isImmediate)
+        begun = result ?? (await this.#wait(begun, read, isLong))
+        isImmediate = false
+      }
+      this.#queue.complete(read.job)
+      return begun
+    } catch (error) {
+      if (!ArrayBuffer.isView(begun)) begun.return(EMPTY)
+      this.#queue.abort(read.job)
+      throw error
+    }
+  }
+
+  /** The result is null if the query has to wait, or its caller has left. */
+  #advance(
+    steps: Steps<Uint8Array>,
+    { job, meter }: Read,
+    isImmediate: boolean,
+  ): Promise<{ readonly result: Uint8Array | null; readonly isLong: boolean }> {
+    const queue = this.#queue
+    let count = 0
+    const mayContinue = (): boolean => {
+      if (count++ % STEPS_PER_CHECK === 0 && isAbandoned(job.requester)) return false
+      // The rest only copies the response, and the budget limits that work.
+      if (meter.responseBytes > 0) return queue.tryReserve(job, meter.responseBytes)
+      return count <= SHORT_STEPS_MAX || queue.tryStart(job)
+    }
+    return new Promise((resolve, failed) => {
+      const ended = (result: Uint8Array | null): void =>
+        resolve({ result, isLong: count > SHORT_STEPS_MAX })
+      this.#running.queue.runQuery({ steps, mayContinue, ended, failed }, isImmediate)
+    })
+  }
+
+  /** Returns the query to continue with. */
+  async #wait(steps: Steps<Uint8Array>, read: Read, slot: boolean): Promise<Begun> {
+    const { job, meter, restart } = read
+    const { responseBytes } = meter
+    this.#queue.requireWanted(job)
+    if (restart === null) {
+      // A long query may have collected as much as its response will take.
+      const heldBytes = Math.max(SHORT_QUERY_BYTES, slot ? responseBytes : 0)
+      await this.#queue.wait(job, { slot, responseBytes, heldBytes })
+      return steps
+    }
+    steps.return(EMPTY)
+    await this.#queue.wait(job, { slot, responseBytes, heldBytes: restart.query.length })
+    meter.responseBytes = 0
+    return this.#begin(restart.query, restart.signer, meter)
+  }
+
+  get #running(): Running {
+    const { running, why, hasStopped } = this.#replica
+    if (running === null) throw withKind(hasStopped ? 'Closed' : 'Unavailable', new Error(why))
+    return running
+  }
+}

@@ -1,0 +1,36 @@
+/** Reports costly requests that arrive faster than the node can serve them. */
+import type { Problem } from '../../gen/quorate/v1/quorate.js'
+import { problem } from '../../replica/problems.js'
+import type { Node } from '../node.js'
+
+/** A shorter overload is a burst, such as the logins of instances that start together. */
+const LASTING_S = 15
+
+export function overloadProblems({ requests, members, name }: Node): Problem[] {
+  const waiting = Object.values(requests.queues)
+    .filter(({ busyMs }) => busyMs >= LASTING_S * 1_000)
+    .flatMap((queue) => queue.requesters())
+  if (waiting.length === 0) return []
+  const member = members.nameOf(name)
+  const calls = waiting.map(({ peer, path }) => ({
+    host: peer.replace(/:\d+$/, ''),
+    method: path ?? 'reads',
+  }))
+  const host = mostFrequent(calls.map((call) => call.host))
+  const ofHost = calls.filter((call) => call.host === host)
+  const method = mostFrequent(ofHost.map((call) => call.method))
+  return [
+    problem('overloaded', {
+      member,
+      what: `costly requests to ${member} have been queueing for more than ${LASTING_S} s`,
+      cause: `the busiest caller is ${host}, with ${ofHost.length} of ${calls.length} waiting requests, mostly ${method}`,
+      next: 'make that caller read in pages, reuse its login and back off between retries, or give the node more CPU and memory',
+    }),
+  ]
+}
+
+function mostFrequent(values: readonly string[]): string {
+  const counts = new Map<string, number>()
+  for (const value of values) counts.set(value, (counts.get(value) ?? 0) + 1)
+  return [...counts].reduce((most, one) => (one[1] > most[1] ? one : most))[0]
+}

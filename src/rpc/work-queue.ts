@@ -1,0 +1,311 @@
+/**
+ * Limits the costly work that runs for callers, and the memory of its responses
+ * (docs/internals/overload.md). A job may need one of a few slots, bytes for its response, or both.
+ * It gets whatever is free at once. Otherwise it waits, until its turn or until its caller leaves.
+ */
+import { answerNotBuffered, Code, callerDisconnected, RpcError } from './status.js'
+import type { CallContext } from './types.js'
+
+/** The caller for which a job runs. */
+export type Requester = Pick<
+  CallContext,
+  'peer' | 'path' | 'cancelled' | 'remainingMs' | 'onCancelled' | 'holdUntilSent'
+>
+
+/** The node's own work, which has no deadline. */
+export const THIS_NODE: Requester = {
+  peer: 'this node',
+  cancelled: false,
+  remainingMs: () => Number.POSITIVE_INFINITY,
+  onCancelled: () => {},
+}
+
+export interface WorkLimits {
+  /** Number of slots. */
+  readonly width: number
+  readonly waitersMax: number
+  /** The budget for responses. */
+  readonly responseBytesMax: number
+  /** Limits what waiters keep in memory. The waiter that exceeds it is still accepted. */
+  readonly heldBytesMax: number
+}
+
+/** The memory of the process. */
+export interface ResponseMemory {
+  /** Whether new large responses should be held back. */
+  readonly isShort: boolean
+  reserve(bytes: number): void
+  release(bytes: number): void
+}
+
+export interface Need {
+  readonly slot: boolean
+  readonly responseBytes: number
+  /** What the job keeps in memory while it waits, such as its request. */
+  readonly heldBytes: number
+  /** The request has been executed, and only its response is left to do. Such a job goes first. */
+  readonly isExecuted?: boolean
+}
+
+export interface Job {
+  readonly requester: Requester
+  /** Monotonic ms. */
+  readonly openedAt: number
+  /** Null without a slot. */
+  startedAt: number | null
+  reservedBytes: number
+}
+
+interface Waiter extends Need {
+  readonly job: Job
+  resolve(): void
+  reject(error: RpcError): void
+}
+
+/**
+ * No response counts for more than this share of the budget. So one of any size is served when it
+ * is alone, and smaller ones pass it if its client does not read.
+ */
+const LARGEST_SHARE = 3 / 4
+/** The share of the budget that is used while memory is short. */
+const SHORT_SHARE = 1 / 4
+/** How long a waiter stays after its client has closed its side of an HTTP/1.1 connection. */
+const HALF_CLOSED_MS = 1_000
+
+export class WorkQueue {
+  readonly counts = { abandoned: 0, rejected: 0 }
+  reservedBytes = 0
+  readonly #limits: WorkLimits
+  readonly #memory: ResponseMemory | undefined
+  readonly #waiters = new Set<Waiter>()
+  #running = 0
+  #chargedBytes = 0
+  #heldBytes = 0
+  #waitersForBytes = 0
+  /** Since when some job has been waiting (monotonic ms). */
+  #busySince = 0
+  /** How long a job keeps its slot, judging by the last ones. */
+  #runMs = 0
+  /** The age at which the last caller without a deadline left. It stands in for their deadlines. */
+  #assumedTimeoutMs = Number.POSITIVE_INFINITY
+
+  constructor(limits: WorkLimits, memory?: ResponseMemory) {
+    this.#limits = limits
+    this.#memory = memory
+  }
+
+  get waiting(): number {
+    return this.#waiters.size
+  }
+
+  /** For how long jobs have been waiting without a break. */
+  get busyMs(): number {
+    return this.#waiters.size === 0 ? 0 : performance.now() - this.#busySince
+  }
+
+  requesters(): Requester[] {
+    return Array.from(this.#waiters, ({ job }) => job.requester)
+  }
+
+  /** Runs work whose need is known in advance. Rejects as `wait` does. */
+  async run<T>(requester: Requester, need: Need, work: (job: Job) => Promise<T>): Promise<T> {
+    const job = this.open(requester)
+    try {
+      if (!this.#tryAdmit(job, need)) await this.wait(job, need)
+      const result = await work(job)
+      this.complete(job)
+      return result
+    } catch (error) {
+      this.abort(job)
+      throw error
+    }
+  }
+
+  /** Each job must end with `complete` or `abort`. */
+  open(requester: Requester): Job {
+    return { requester, openedAt: performance.now(), startedAt: null, reservedBytes: 0 }
+  }
+
+  /** Returns whether the job has a slot now. */
+  tryStart(job: Job): boolean {
+    if (job.startedAt !== null) return true
+    if (this.#running >= this.#limits.width) return false
+    this.#running++
+    job.startedAt = performance.now()
+    return true
+  }
+
+  /** Returns whether the job has at least this many bytes now. */
+  tryReserve(job: Job, bytes: number): boolean {
+    if (bytes <= job.reservedBytes) return true
+    if (!this.#fits(job, bytes)) return false
+    this.resize(job, bytes)
+    return true
+  }
+
+  /** Sets the job's reservation, even beyond the budget. */
+  resize(job: Job, bytes: number): void {
+    const added = bytes - job.reservedBytes
+    this.#chargedBytes += this.#chargeFor(bytes) - this.#chargeFor(job.reservedBytes)
+    this.reservedBytes += added
+    job.reservedBytes = bytes
+    if (added > 0) this.#memory?.reserve(added)
+    if (added < 0) this.#memory?.release(-added)
+  }
+
+  /**
+   * Gives up what the job has, so that no two jobs wait for each other, and resolves when it has what
+   * it needs. Rejects with RpcError if the queue is full or the caller leaves.
+   */
+  wait(job: Job, need: Need): Promise<void> {
+    this.abort(job)
+    return new Promise((resolve, reject) => {
+      const { waitersMax, heldBytesMax } = this.#limits
+      if (this.#waiters.size >= waitersMax || this.#heldBytes >= heldBytesMax) {
+        this.counts.rejected++
+        return reject(rejectionOf(need))
+      }
+      const waiter = { ...need, job, resolve, reject }
+      this.#add(waiter)
+      job.requester.onCancelled(() => this.#onCancelled(waiter))
+      this.#dispatch()
+    })
+  }
+
+  /** Frees the slot. The bytes stay reserved until the caller's response is sent. */
+  complete(job: Job): void {
+    if (job.startedAt !== null) this.#runMs = performance.now() - job.startedAt
+    const { requester, reservedBytes } = job
+    if (reservedBytes === 0 || requester.holdUntilSent === undefined) return this.abort(job)
+    this.#freeSlot(job)
+    requester.holdUntilSent({
+      isContended: () => this.#waitersForBytes > 0,
+      release: () => this.abort(job),
+    })
+    this.#dispatch()
+  }
+
+  /** Frees the slot and the bytes. */
+  abort(job: Job): void {
+    if (job.startedAt === null && job.reservedBytes === 0) return
+    this.#freeSlot(job)
+    this.resize(job, 0)
+    this.#dispatch()
+  }
+
+  /** Throws RpcError if nobody would receive the job's result. */
+  requireWanted(job: Job): void {
+    if (isAbandoned(job.requester)) throw this.#abandoned(job)
+  }
+
+  #abandoned({ requester }: Job): RpcError {
+    this.counts.abandoned++
+    if (requester.remainingMs() > 0) return callerDisconnected()
+    return new RpcError(Code.DEADLINE_EXCEEDED, 'context deadline exceeded')
+  }
+
+  #onCancelled(waiter: Waiter): void {
+    const { requester, openedAt } = waiter.job
+    if (!this.#waiters.has(waiter)) return
+    if (requester.remainingMs() === Number.POSITIVE_INFINITY)
+      this.#assumedTimeoutMs = performance.now() - openedAt
+    if (isAbandoned(requester)) return this.#drop(waiter, () => this.#abandoned(waiter.job))
+    // A client that has only finished sending looks the same as one that has left.
+    setTimeout(() => this.#drop(waiter, () => rejectionOf(waiter)), HALF_CLOSED_MS).unref()
+  }
+
+  #drop(waiter: Waiter, error: () => RpcError): void {
+    if (this.#remove(waiter)) waiter.reject(error())
+  }
+
+  #dispatch(): void {
+    for (let next = this.#next(); next !== null; next = this.#next()) {
+      this.#remove(next)
+      this.#tryAdmit(next.job, next)
+      next.resolve()
+    }
+  }
+
+  /**
+   * Returns the oldest waiter that has enough time left, or else the newest. In strict order of
+   * arrival, an overload would give each job its turn just before its deadline, and none would succeed.
+   */
+  #next(): Waiter | null {
+    if (this.#running >= this.#limits.width && this.#waitersForBytes === 0) return null
+    const now = performance.now()
+    let oldest: Waiter | null = null
+    let newest: Waiter | null = null
+    for (const waiter of this.#waiters) {
+      const { job } = waiter
+      if (isAbandoned(job.requester)) this.#drop(waiter, () => this.#abandoned(job))
+      else if (this.#canAdmit(job, waiter)) {
+        if (waiter.isExecuted === true) return waiter
+        newest = waiter
+        const isOlder = oldest === null || job.openedAt < oldest.job.openedAt
+        if (isOlder && this.#timeLeftMs(job, now) > 2 * this.#runMs) oldest = waiter
+      }
+    }
+    return oldest ?? newest
+  }
+
+  #timeLeftMs({ requester, openedAt }: Job, now: number): number {
+    const ms = requester.remainingMs()
+    return ms === Number.POSITIVE_INFINITY ? openedAt + this.#assumedTimeoutMs - now : ms
+  }
+
+  #canAdmit(job: Job, { slot, responseBytes }: Need): boolean {
+    if (slot && this.#running >= this.#limits.width) return false
+    return responseBytes === 0 || this.#fits(job, responseBytes)
+  }
+
+  #tryAdmit(job: Job, need: Need): boolean {
+    if (!this.#canAdmit(job, need)) return false
+    if (need.slot) this.tryStart(job)
+    this.resize(job, need.responseBytes)
+    return true
+  }
+
+  #fits(job: Job, bytes: number): boolean {
+    const others = this.#chargedBytes - this.#chargeFor(job.reservedBytes)
+    const share = this.#memory?.isShort === true ? SHORT_SHARE : 1
+    return others === 0 || others + this.#chargeFor(bytes) <= share * this.#limits.responseBytesMax
+  }
+
+  #chargeFor(bytes: number): number {
+    return Math.min(bytes, Math.ceil(LARGEST_SHARE * this.#limits.responseBytesMax))
+  }
+
+  #freeSlot(job: Job): void {
+    if (job.startedAt === null) return
+    // A job that was cut short would have needed at least this long.
+    this.#runMs = Math.max(this.#runMs, performance.now() - job.startedAt)
+    job.startedAt = null
+    this.#running--
+  }
+
+  #add(waiter: Waiter): void {
+    if (this.#waiters.size === 0) {
+      this.#busySince = performance.now()
+      this.#assumedTimeoutMs = Number.POSITIVE_INFINITY
+    }
+    this.#waiters.add(waiter)
+    this.#heldBytes += waiter.heldBytes
+    if (waiter.responseBytes > 0) this.#waitersForBytes++
+  }
+
+  #remove(waiter: Waiter): boolean {
+    if (!this.#waiters.delete(waiter)) return false
+    this.#heldBytes -= waiter.heldBytes
+    if (waiter.responseBytes > 0) this.#waitersForBytes--
+    return true
+  }
+}
+
+export function isAbandoned(requester: Requester): boolean {
+  return requester.cancelled || requester.remainingMs() <= 0
+}
+
+function rejectionOf({ isExecuted }: Need): RpcError {
+  if (isExecuted === true) return answerNotBuffered()
+  return new RpcError(Code.RESOURCE_EXHAUSTED, 'etcdserver: too many requests')
+}
