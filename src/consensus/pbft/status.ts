@@ -12,9 +12,11 @@ import { holdLogFor } from './compaction.js'
 import { helpIntoEpoch, helpToEnd } from './epochs.js'
 import { executeCommitted, fetchBatch } from './execution.js'
 import {
+  type Commit,
   type CommittedBatch,
   type FetchBatch,
   type FetchedBatch,
+  type Prepare,
   type Status,
   statementsOf,
 } from './messages.js'
@@ -202,8 +204,7 @@ function sendCommitted(s: State, to: NodeId, m: Status, out: PbftOut): void {
     const mayNotNeed = again === 0 && (isNear || (isFar && isPrimary(s)))
     if (!isCheapToCopy(size, s.options) && (m.wantsNoBatches === true || mayNotNeed)) {
       if (!isNear || s.mute || !mayResend(s, to)) return
-      chargeResend(s, to, 0)
-      for (const commit of slot.committed) out.send(to, commit)
+      for (const commit of slot.committed) resendVote(s, to, commit, out)
       continue
     }
     if (!mayServeBytes(s, to, size)) return
@@ -233,7 +234,6 @@ function repeatVotes(s: State, to: NodeId, executed: Index, out: PbftOut): void 
   for (let index = executed + 1; index <= through && mayResend(s, to); index++) {
     const slot = s.slots.get(index)
     if (slot === undefined) continue
-    chargeResend(s, to, 0)
     const { proposed } = slot
     const mayLack = isPrimary(s) && slot.prepares.get(to)?.view !== s.view
     const batch = mayLack ? batchAt(slot, proposed?.digest) : null
@@ -243,8 +243,13 @@ function repeatVotes(s: State, to: NodeId, executed: Index, out: PbftOut): void 
       chargeResend(s, to, size)
       bytes += size
     }
-    for (const vote of votesOf(slot, s.id)) if (vote.view === s.view) out.send(to, vote)
+    for (const vote of votesOf(slot, s.id)) if (vote.view === s.view) resendVote(s, to, vote, out)
   }
+}
+
+function resendVote(s: State, to: NodeId, vote: Prepare | Commit, out: PbftOut): void {
+  chargeResend(s, to, 0)
+  out.send(to, vote)
 }
 
 /** Executes a batch that Q have committed, whatever the current view. */
