@@ -41,6 +41,8 @@ const COUNTS = {
   'pbft-adversary': [4, 300],
   'pbft-deploys': [4, 30],
   'pbft-overload': [3, 200],
+  'pbft-cpu-overload': [1, 40],
+  'pbft-starvation': [3, 300],
 }
 const PROGRAM = resolve(import.meta.dirname, '../dist/cli/main.js')
 

@@ -10,6 +10,13 @@ export function appliedChecks(
   const saw = (...some: NodeMark[]): boolean => some.some((mark) => marks.has(mark))
   if (load === 'bulk') return { 'keeps-writing': saw('slowed-down') }
   if (load === 'overload') return { throughput: saw('load-shed'), admits: saw('burst-queued') }
+  if (load === 'cpu-overload') return { throughput: saw('load-shed') }
+  if (load === 'starvation')
+    return {
+      outage: saw('requests-delayed'),
+      'keeps-primary': saw('backlog-sent'),
+      retransmissions: saw('position-falsified'),
+    }
   if (load === 'tables')
     return {
       'finished-once': saw('claim-lost'),

@@ -53,6 +53,8 @@ export class Cluster {
   /** The members that should be running when the run ends. */
   readonly members: Member[] = []
   readonly marks: Map<string, number> = new Map()
+  /** Results of the run for its summary, by name. */
+  readonly measures: Map<string, number> = new Map()
   readonly clientMachines: Set<string> = new Set()
   /** When fault injection stopped. Clients still complete their current operations. */
   healedAt: number | null = null
@@ -132,7 +134,9 @@ export class Cluster {
         ...DEFAULT_LIMITS,
         snapshotEntries: plan.snapshotEntries,
         keepEntries: plan.snapshotEntries / 4,
-        segmentBytes: plan.load === 'bulk' || plan.load === 'overload' ? 1024 * 1024 : 64 * 1024,
+        segmentBytes: ['bulk', 'overload', 'starvation'].includes(plan.load)
+          ? 1024 * 1024
+          : 64 * 1024,
         quotaBytes: plan.load === 'quota' || plan.load === 'emptied' ? QUOTA_BYTES : null,
         recorderBytes: 0,
       },

@@ -164,6 +164,22 @@ export const ADVERSARY_MARKS = {
   'member-replaced': PBFT_NODE_MARKS['member-replaced'],
 } as const
 
+export const STARVATION_MARKS = {
+  'requests-delayed': 'a faulty primary delayed or ignored a request',
+  'messages-delayed': 'a faulty replica delayed or withheld a message',
+  'messages-replayed': 'a faulty replica replayed a message or its requests',
+  'junk-ordered': 'a faulty primary ordered requests of its own',
+  'backlog-sent': 'a faulty replica forwarded a backlog of its own requests',
+  'position-falsified': 'a faulty replica reported a false position',
+  'primary-accused': 'a faulty backup left its view without a timeout',
+} as const
+
+export type StarvationMark = keyof typeof STARVATION_MARKS
+
+export const CPU_OVERLOAD_MARKS = {
+  'load-shed': 'a write was rejected or timed out',
+} as const
+
 export const OVERLOAD_MARKS = {
   'load-shed': 'a member rejected a write that could not finish in time',
   'burst-queued': 'seconds of work arrived at once',
@@ -175,6 +191,7 @@ export const RAFT_OVERLOAD_MARKS = {
 } as const
 
 export type NodeMark =
+  | StarvationMark
   | keyof typeof RAFT_OVERLOAD_MARKS
   | `mutated-${Message['type']}`
   | keyof typeof ADVERSARY_MARKS

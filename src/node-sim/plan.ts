@@ -38,6 +38,10 @@ export const FALSE_VOTES = 'false-votes'
 export const ADVERSARY = 'adversary'
 /** The same for the folder overload. */
 export const OVERLOAD = 'overload'
+/** The same for overload/cpu-load.ts. */
+export const CPU_OVERLOAD = 'cpu-overload'
+/** The same for the folder starvation. */
+export const STARVATION = 'starvation'
 /** The size up to which a cluster of nodes that join by themselves is scaled. */
 export const JOINING_MACHINES = 5
 
@@ -53,6 +57,7 @@ export interface Plan {
    * `reads`: tables in each member, while the members change. `writers`: lone nodes share an archive.
    * `votes`: replicas without client keys maintain the store. `adversary`: a replica mutates messages.
    * `overload`: clients write more than the links or disks can carry, and nothing fails.
+   * `cpu-overload`: the same for the CPUs. `starvation`: faulty replicas delay and flood.
    */
   readonly load:
     | 'mixed'
@@ -70,6 +75,8 @@ export interface Plan {
     | 'votes'
     | 'adversary'
     | 'overload'
+    | 'cpu-overload'
+    | 'starvation'
   /** Null: users are off. */
   readonly tokens: 'simple' | 'jwt' | null
   readonly hasSecret: boolean
@@ -247,4 +254,14 @@ export function withOverload(plan: Plan, random: RandomState): Plan {
     hasPriorities: false,
     nameLength: 0,
   }
+}
+
+/** `nodes`: as requested. Seven replicas cost three times as much as four, so they are rarer. */
+export function withStarvation(plan: Plan, random: RandomState, nodes: number | null): Plan {
+  const members = nodes ?? pick(random, [4, 4, 4, 4, 4, 4, 4, 7])
+  return { ...withOverload(plan, random), load: 'starvation', members }
+}
+
+export function withCpuOverload(plan: Plan, random: RandomState): Plan {
+  return { ...withOverload(plan, random), load: 'cpu-overload' }
 }

@@ -4,6 +4,7 @@
  * history on every version of Node.
  */
 import { setImmediate as realImmediate } from 'node:timers'
+import { present } from '../base/assert.js'
 import { Violation } from '../sim/checkers/violation.js'
 import type { World } from '../sim/world.js'
 
@@ -90,6 +91,8 @@ export class Runtime {
 
 export class SimProcess {
   isAlive = true
+  /** Multiplies the durations that `compute` gets. With 0, computing takes no time. */
+  slowdown = 0
   /** The duration of one turn of the event loop. */
   readonly turnMs = 0.01
   readonly #runtime: Runtime
@@ -97,6 +100,9 @@ export class SimProcess {
   readonly #wallOffsetMs: number
   /** What happened while it was suspended. Null while it runs. */
   #held: (() => void)[] | null = null
+  #busyUntil = 0
+  /** Tasks that wait for the CPU, oldest first. */
+  readonly #runQueue: (() => void)[] = []
 
   constructor(runtime: Runtime, wallOffsetMs = 0) {
     this.#runtime = runtime
@@ -106,7 +112,7 @@ export class SimProcess {
 
   /** Monotonic ms since its start. */
   get now(): number {
-    return this.#runtime.world.now - this.#startedAt
+    return Math.max(this.#runtime.world.now, this.#busyUntil) - this.#startedAt
   }
 
   get wall(): number {
@@ -117,8 +123,31 @@ export class SimProcess {
     this.#runtime.world.after(ms, () => this.enter(() => isDue?.() !== false && task()))
   }
 
-  /** Runs the task as the rest of the current event, or once the process is resumed. */
+  /** Occupies the CPU. The current task continues at once, but later ones wait. */
+  compute(ms: number): void {
+    this.#busyUntil = Math.max(this.#runtime.world.now, this.#busyUntil) + ms * this.slowdown
+  }
+
+  /** Runs the task as the rest of the current event, or later if the process is busy or suspended. */
   enter(task: () => void): void {
+    if (this.#runQueue.length === 0 && this.#busyMs === 0) this.#run(task)
+    else if (this.#runQueue.push(task) === 1) this.#runtime.world.after(0, this.#runNext)
+  }
+
+  /** Rounded up to the resolution of the world's clock. */
+  get #busyMs(): number {
+    return Math.max(0, Math.ceil(1_024 * (this.#busyUntil - this.#runtime.world.now)) / 1_024)
+  }
+
+  readonly #runNext = (): void => {
+    const { world } = this.#runtime
+    if (this.#busyMs > 0) return world.after(this.#busyMs, this.#runNext)
+    const task = present(this.#runQueue.shift())
+    if (this.#runQueue.length > 0) world.after(0, this.#runNext)
+    this.#run(task)
+  }
+
+  #run(task: () => void): void {
     if (!this.isAlive) return
     if (this.#held !== null) this.#held.push(task)
     else {

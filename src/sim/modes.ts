@@ -104,6 +104,8 @@ const TABLE = {
   'pbft-adversary': { ...PBFT, wholeNodes: true, forMs: 8_000, faults: ADVERSARY },
   'pbft-deploys': { ...PBFT, wholeNodes: true, forMs: 8_000, faults: DEPLOYS },
   'pbft-overload': { ...PBFT, wholeNodes: true, forMs: 12_000, faults: ['overload'] },
+  'pbft-cpu-overload': { ...PBFT, wholeNodes: true, forMs: 5_000, faults: ['cpu-overload'] },
+  'pbft-starvation': { ...PBFT, wholeNodes: true, forMs: 8_000, faults: ['starvation'] },
 } satisfies Record<string, Mode>
 
 export type ModeName = keyof typeof TABLE

@@ -9,6 +9,7 @@ import {
   ADVERSARY_MARKS,
   ARCHIVE_MARKS,
   AUTO_JOIN_MARKS,
+  CPU_OVERLOAD_MARKS,
   DEPLOY_MARKS,
   MOVES_MARKS,
   OVERLOAD_MARKS,
@@ -17,6 +18,7 @@ import {
   RAFT_NODE_MARKS,
   RAFT_OVERLOAD_MARKS,
   READS_MARKS,
+  STARVATION_MARKS,
   TABLES_MARKS,
   VOTES_MARKS,
   WHOLE_ARCHIVE_MARKS,
@@ -26,6 +28,7 @@ import {
   ADVERSARY,
   ARCHIVE,
   AUTO_JOIN,
+  CPU_OVERLOAD,
   DEPLOY,
   FALSE_VOTES,
   FIRST_START,
@@ -33,6 +36,7 @@ import {
   NODE_FAULTS,
   OVERLOAD,
   SECOND_WRITER,
+  STARVATION,
 } from '../../node-sim/plan.js'
 import type { Recorded, SeedReport, SimProtocolName } from '../../sim/index.js'
 import type { Job, SimMachineName } from '../../sim/job.js'
@@ -59,6 +63,7 @@ import {
   addReport,
   idleKinds,
   isGood,
+  measuresOf,
   newSummary,
   rareChecks,
   type Summary,
@@ -76,6 +81,8 @@ const OWN_LOADS = [
   FALSE_VOTES,
   ADVERSARY,
   OVERLOAD,
+  CPU_OVERLOAD,
+  STARVATION,
 ] as const
 
 export interface SimFlags {
@@ -127,7 +134,7 @@ export async function sim(flags: SimFlags): Promise<number> {
     (flags.tables !== true || flags.progress || flags.protocol !== 'raft')
   )
     throw usageError('--reads: needs --tables and --protocol raft, without --progress')
-  const ownLoad = OWN_LOADS.find((kind) => flags.faults?.includes(kind))
+  const ownLoad = OWN_LOADS.find((kind) => kindsIn(flags.faults ?? 'none').includes(kind))
   if (flags.tables === true && ownLoad !== undefined)
     throw usageError(`--tables: not together with the fault ${ownLoad}`)
   if (flags.shrink === true || flags.recipe !== undefined || flags.diagram !== undefined)
@@ -151,6 +158,8 @@ export async function sim(flags: SimFlags): Promise<number> {
           [FALSE_VOTES]: VOTES_MARKS,
           [ADVERSARY]: ADVERSARY_MARKS,
           [OVERLOAD]: plan.protocol === 'raft' ? RAFT_OVERLOAD_MARKS : OVERLOAD_MARKS,
+          [CPU_OVERLOAD]: CPU_OVERLOAD_MARKS,
+          [STARVATION]: STARVATION_MARKS,
         }[ownLoad]
   const hasPages = plan.protocol === 'raft' && plan.machine === 'etcd'
   const others = { ...simProtocols[plan.protocol].marks, ...(hasPages ? CHECKPOINT_MARKS : {}) }
@@ -226,9 +235,9 @@ function parseNodeFaults(text: string, protocol: SimProtocolName): string[] {
     OVERLOAD,
     ...(protocol === 'raft'
       ? [FIRST_START, AUTO_JOIN, MOVES, SECOND_WRITER]
-      : [FALSE_VOTES, ADVERSARY]),
+      : [FALSE_VOTES, ADVERSARY, STARVATION, CPU_OVERLOAD]),
   ]
-  const kinds = text === 'none' ? [] : text.split(',').map((kind) => kind.trim())
+  const kinds = kindsIn(text)
   const [one, another] = [FIRST_START, ...OWN_LOADS].filter((kind) => kinds.includes(kind))
   if (another !== undefined) throw usageError(`--faults: ${one} not together with ${another}`)
   const unknown = kinds.find((kind) => !known.includes(kind))
@@ -236,6 +245,10 @@ function parseNodeFaults(text: string, protocol: SimProtocolName): string[] {
   throw usageError(
     `--faults: ${JSON.stringify(unknown)} does not strike whole nodes; expected none, or some of ${known.join()}`,
   )
+}
+
+function kindsIn(text: string): string[] {
+  return text === 'none' ? [] : text.split(',').map((kind) => kind.trim())
 }
 
 function planned(flags: SimFlags): Plan {
@@ -341,6 +354,7 @@ function asJson(summary: Summary, { first, last }: Plan, flags: SimFlags): objec
     unreachedMarks: unreachedMarks(summary),
     checks: Object.fromEntries([...summary.checks].sort()),
     rareChecks: rareChecks(summary),
+    measures: Object.fromEntries(measuresOf(summary)),
     idleKinds: idleKinds(summary),
   }
 }

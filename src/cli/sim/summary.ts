@@ -1,4 +1,5 @@
 /** Summarizes the results of many seeds. */
+import { present } from '../../base/assert.js'
 import { type SeedReport, type SimProtocolName, simProtocols } from '../../sim/index.js'
 
 /** From this number of seeds on, each enabled kind of fault must have occurred. */
@@ -30,6 +31,8 @@ export interface Summary {
   readonly marks: Map<string, number>
   /** For each conditional check, the seeds that it was meant for and those to which it applied. */
   readonly checks: Map<string, { readonly meant: number; readonly applied: number }>
+  /** For each measure, its value in each seed that has one. */
+  readonly measures: Map<string, { readonly seed: number; readonly value: number }[]>
 }
 
 export function newSummary(
@@ -51,6 +54,7 @@ export function newSummary(
     struck: new Map(),
     marks: new Map(),
     checks: new Map(),
+    measures: new Map(),
   }
 }
 
@@ -70,6 +74,11 @@ export function addReport(summary: Summary, report: SeedReport): void {
   for (const [check, hasApplied] of Object.entries(report.checks ?? {})) {
     const { meant = 0, applied = 0 } = summary.checks.get(check) ?? {}
     summary.checks.set(check, { meant: meant + 1, applied: applied + (hasApplied ? 1 : 0) })
+  }
+  for (const [name, value] of Object.entries(report.measures ?? {})) {
+    const samples = summary.measures.get(name) ?? []
+    samples.push({ seed: report.seed, value })
+    summary.measures.set(name, samples)
   }
 }
 
@@ -103,6 +112,33 @@ export function rareChecks({ checks }: Summary): string[] {
     .sort()
 }
 
+interface Distribution {
+  readonly min: number
+  readonly median: number
+  readonly mean: number
+  readonly max: number
+  readonly seedOfMin: number
+  readonly seedOfMax: number
+}
+
+/** Returns the distribution of each measure over the seeds, rounded to one decimal. */
+export function measuresOf({ measures }: Summary): [string, Distribution][] {
+  const round = (value: number): number => Math.round(10 * value) / 10
+  return [...measures.keys()].sort().map((name) => {
+    const sorted = present(measures.get(name)).toSorted(
+      (a, b) => a.value - b.value || a.seed - b.seed,
+    )
+    const [first, last] = [present(sorted[0]), present(sorted.at(-1))]
+    const distribution = {
+      min: round(first.value),
+      median: round(present(sorted[sorted.length >> 1]).value),
+      mean: round(sorted.reduce((sum, { value }) => sum + value, 0) / sorted.length),
+      max: round(last.value),
+    }
+    return [name, { ...distribution, seedOfMin: first.seed, seedOfMax: last.seed }]
+  })
+}
+
 /** A long run without flags must have reached every mark. */
 function lacksMarks(summary: Summary): boolean {
   if (summary.adjusted || seedsOf(summary) < MARKS_JUDGED_FROM_SEEDS) return false
@@ -125,6 +161,10 @@ export function summaryLines(name: string, summary: Summary): string[] {
   ]
   const checks = [...summary.checks].map(([check, n]) => `${check} ${n.applied} of ${n.meant}`)
   if (checks.length > 0) lines.push(`checks applied: ${checks.sort().join(', ')}`)
+  for (const [measure, { min, median, mean, max, seedOfMin, seedOfMax }] of measuresOf(summary))
+    lines.push(
+      `${measure}: min ${min} (seed ${seedOfMin}), median ${median}, mean ${mean}, max ${max} (seed ${seedOfMax})`,
+    )
   const rare = rareChecks(summary)
   if (rare.length > 0) lines.push(`checks rarely applied: ${rare.join(', ')}`)
   const unreached = unreachedMarks(summary)

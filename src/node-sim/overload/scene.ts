@@ -12,11 +12,11 @@ export interface Scene {
   readonly load: number | 'burst'
 }
 
-const BYTES_PER_MS_PER_MBIT = 125
+export const BYTES_PER_MS_PER_MBIT = 125
 const VALUE_BYTES = [3_000, 20_000, 50_000, 150_000, 500_000, 1_400_000]
 /** The longest times that links and disks may need for a value (docs/sizing.md#network). */
 const VALUES_MS_MAX = 2_500
-const PBFT_VALUE_MS_MAX = 700
+export const PBFT_VALUE_MS_MAX = 700
 const DISK_MS_MAX = 250
 /** Above this time per value, a member admits too few values to pipeline them. */
 const PIPELINED_MS_MAX = 200

@@ -103,6 +103,8 @@ export interface SeedReport {
   readonly quorum: readonly string[] | null
   /** For each conditional check that is meant for this run, whether it applied. */
   readonly checks?: { readonly [check: string]: boolean }
+  /** What the workload has measured, by name, such as `longest-outage-ms`. */
+  readonly measures?: { readonly [name: string]: number }
   /** How often each situation in the protocol's table occurred. */
   readonly marks: { readonly [mark: string]: number }
   /** How often the nodes have noted each event, such as `became-leader`. */

@@ -48,6 +48,13 @@ describe('a summary of seeds', () => {
     expect(lines.join()).toContain('message-lost 6')
   })
 
+  it('gives the distribution of each measure, with the seeds of its extremes', () => {
+    const reports = [30, 10, 80.25].map((ms, at) => report(at + 1, { measures: { 'wait-ms': ms } }))
+    expect(summaryLines('sim-pbft', summaryOf([...reports, report(4)]))).toContain(
+      'wait-ms: min 10 (seed 2), median 30, mean 40.1, max 80.3 (seed 3)',
+    )
+  })
+
   it('is bad with a failure, or if nothing was tested', () => {
     const failure = { invariant: 'x', message: 'y', atMs: 1, atStep: 1 }
     expect(isGood(summaryOf([report(1), report(2, { verdict: 'failed', failure })]))).toBe(false)

@@ -6,7 +6,7 @@ import { expect, test } from 'vitest'
 const sim = (...flags: string[]) =>
   promisify(execFile)(process.execPath, ['bin/quorate.js', 'sim', '--whole-nodes', ...flags])
 
-test.each(['raft', 'pbft', 'pbft --faults adversary'])(
+test.each(['raft', 'pbft', 'pbft --faults adversary', 'pbft --faults starvation'])(
   'a seed gives the same run in two processes: %s',
   { tags: 'slow' },
   async (protocol) => {

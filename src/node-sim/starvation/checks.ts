@@ -1,0 +1,105 @@
+/** What faulty replicas may cost the correct ones: time, views and retransmissions. */
+import { present } from '../../base/assert.js'
+import { crc32c } from '../../base/crc32c.js'
+import { faultsMax } from '../../consensus/pbft/quorum.js'
+import { check } from '../../sim/checkers/violation.js'
+import type { Cluster } from '../cluster.js'
+import type { Member } from '../member.js'
+
+const POLL_INTERVAL_MS = 50
+/** The budget for one peer allows 512 messages at once, and 800 more in each second. */
+const RESENT_PER_SECOND_MAX = 2_000
+
+// These are in request timeouts. They repeat docs/internals/pbft.md#timeouts instead of importing
+// the core's constants, so that a wrong constant fails the checks.
+/** A client broadcasts a request after half of its own timeout at the latest. */
+const CLIENT_BROADCAST = 2.5
+const WORKING_PRIMARY = 3
+const IDLE_PRIMARY = 2
+const VIEW_CHANGE = 2
+const TRIAL = 30
+const LEFT_ALONE = 2
+/** Covers the messages of one view change, and the client's next write. */
+const MARGIN = 1
+
+export interface Conditions {
+  /** The client talks to one backup only, which has to broadcast its requests. */
+  readonly isThroughNode: boolean
+  /** Junk can saturate the links, so a correct primary may be rotated and the limit may double. */
+  readonly hasSlowLinks: boolean
+}
+
+/**
+ * Returns the longest outage that the timeouts allow if all faulty replicas lead in turn. Each opens
+ * its view just in time, and then stalls for as long as it may. Each timeout doubles the next ones.
+ */
+export function outageMsMax({ plan }: Cluster, conditions: Conditions): number {
+  const working = WORKING_PRIMARY * (conditions.hasSlowLinks ? 2 : 1)
+  // The client's wait overlaps with the first view change.
+  let timeouts = Math.max(CLIENT_BROADCAST, VIEW_CHANGE) + (conditions.isThroughNode ? working : 0)
+  for (let turn = 0; turn < faultsMax(plan.members); turn++) {
+    if (turn > 0) timeouts += VIEW_CHANGE * 2 ** turn
+    timeouts += Math.max(working, IDLE_PRIMARY * 2 ** turn) + MARGIN
+  }
+  return timeouts * plan.timing.electionTimeoutMs
+}
+
+/**
+ * Reports each view of a correct primary that a correct replica leaves early. A view may end at a
+ * trial, or for a replica that has left it alone.
+ */
+export async function watchPrimaries(
+  cluster: Cluster,
+  onDeposed: (description: string) => void,
+): Promise<never> {
+  const { world, members, plan } = cluster
+  const timeoutMs = plan.timing.electionTimeoutMs
+  const correct = members.filter(({ isByzantine }) => !isByzantine)
+  const viewOf = ({ node }: Member): number => node?.replica.term ?? 0
+  // The first view's trial may have begun at any time before this call.
+  let slackMs = world.now
+  let led: { view: number; primary: Member; mayEndAt: number } | null = null
+  for (; ; slackMs = 0) {
+    const view = Math.max(...correct.map(viewOf))
+    if (led !== null && view > led.view) {
+      const leaver = present(correct.find((one) => viewOf(one) === view))
+      if (world.now < led.mayEndAt)
+        onDeposed(`${leaver.label} left view ${led.view} of the correct ${led.primary.label}`)
+      led = null
+    }
+    const primary = correct.find((one) => one.node?.replica.leads && viewOf(one) === view)
+    if (primary !== undefined)
+      led ??= { view, primary, mayEndAt: world.now + (TRIAL - MARGIN) * timeoutMs - slackMs }
+    if (led !== null && members.some((one) => viewOf(one) > view))
+      led.mayEndAt = Math.min(led.mayEndAt, world.now + (LEFT_ALONE - MARGIN / 4) * timeoutMs)
+    await cluster.sleep(POLL_INTERVAL_MS)
+  }
+}
+
+/** Limits the identical messages that a correct replica sends to a faulty one. */
+export class Retransmissions {
+  perSecondMax = 0
+  readonly #cluster: Cluster
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster
+  }
+
+  watch(sender: Member, receiver: Member): void {
+    const { world } = this.#cluster
+    const { communicator } = present(sender.node)
+    const send = communicator.send.bind(communicator)
+    const sent = new Set<number>()
+    let [second, count] = [0, 0]
+    communicator.send = (to, bytes) => {
+      send(to, bytes)
+      if (to !== receiver.config.name) return
+      const checksum = crc32c(bytes)
+      if (!sent.has(checksum)) return void sent.add(checksum)
+      if (world.now >= second + 1_000) [second, count] = [world.now, 0]
+      this.perSecondMax = Math.max(this.perSecondMax, ++count)
+      const text = () => `${sender.label} sent ${count} messages to ${to} again within a second`
+      check(count <= RESENT_PER_SECOND_MAX, 'retransmissions', text)
+    }
+  }
+}

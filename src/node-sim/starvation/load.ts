@@ -1,0 +1,181 @@
+/**
+ * Up to f faulty replicas try to starve a PBFT cluster, with random combinations of tactics. Nothing
+ * else fails, so they alone are responsible for each outage and each view change.
+ */
+import { randomBytes } from 'node:crypto'
+import { inspect } from 'node:util'
+import { present } from '../../base/assert.js'
+import { EtcdClient } from '../../client/etcd/client.js'
+import { pbft } from '../../consensus/pbft/index.js'
+import { faultsMax } from '../../consensus/pbft/quorum.js'
+import { nodeSuite } from '../../crypto/node.js'
+import { check } from '../../sim/checkers/violation.js'
+import type { Replacements } from '../../tables/simulation/replace.js'
+import { observe, write } from '../clients/keys.js'
+import type { Cluster } from '../cluster.js'
+import type { Member } from '../member.js'
+import { BYTES_PER_MS_PER_MBIT, PBFT_VALUE_MS_MAX } from '../overload/scene.js'
+import { STARVATION } from '../plan.js'
+import { Uplink } from '../uplink.js'
+import { type Conditions, outageMsMax, Retransmissions, watchPrimaries } from './checks.js'
+import { FaultyCore } from './faulty-core.js'
+import { ModestClient } from './modest-client.js'
+import { TACTICS } from './tactics.js'
+
+/** The faulty replicas draw new tactics after this time, but not during an outage. */
+const ROUND_MS = 4_000
+/** The least that docs/sizing.md#network allows. */
+const MBIT_PER_PEER_MIN = 2
+/** With this much memory the log has its default limits. */
+const MEMORY_BYTES = 4 * 1024 ** 3
+
+interface Scene extends Conditions {
+  /** The position of the first faulty replica in the order of primaries. The others follow it. */
+  readonly firstFaulty: number
+  /** Each replica's uplink, divided by the number of its peers. */
+  readonly mbitPerPeer: number
+  /** Multiplies the cost of cryptography on the correct replicas. */
+  readonly slowdown: number
+  /** Writes before the attack. They give the faulty replicas a log to ask for. */
+  readonly earlierWrites: number
+  readonly valueBytes: number
+}
+
+export class Starvation {
+  readonly #cluster: Cluster
+  readonly #struck: Map<string, number>
+  readonly #scene: Scene
+  readonly #correct: readonly Member[]
+  readonly #faulty: readonly Member[]
+  readonly #cores = new Map<Member, FaultyCore>()
+
+  constructor(cluster: Cluster, struck: Map<string, number>, replacements: Replacements) {
+    const { members, world } = cluster
+    const f = faultsMax(members.length)
+    const mbitPerPeer = cluster.one(MBIT_PER_PEER_MIN, 6, 30, 300)
+    const scene: Scene = {
+      firstFaulty: cluster.one(0, 0, 1, members.length - f),
+      mbitPerPeer,
+      hasSlowLinks: mbitPerPeer === MBIT_PER_PEER_MIN,
+      slowdown: cluster.one(1, 3, 10),
+      earlierWrites: cluster.one(4, 20, 60),
+      isThroughNode: world.chance(0.25),
+      valueBytes: cluster.one(0, 0, 0, 6_000),
+    }
+    world.tell(() => JSON.stringify(scene))
+    this.#cluster = cluster
+    this.#struck = struck
+    this.#scene = scene
+    this.#faulty = members.slice(scene.firstFaulty, scene.firstFaulty + f)
+    this.#correct = members.filter((one) => !this.#faulty.includes(one))
+    const { recover } = pbft
+    replacements.set(pbft, {
+      recover: (records, self, options) => {
+        const recovered = recover(records, self, options)
+        const member = this.#faulty.find(({ config }) => config.name === self.id)
+        if (member) this.#cores.set(member, new FaultyCore(cluster, member, recovered.core))
+        return recovered
+      },
+    } satisfies Pick<typeof pbft, 'recover'>)
+  }
+
+  async run(forMs: number): Promise<void> {
+    const cluster = this.#cluster
+    const { world, runtime, measures } = cluster
+    const client = await this.#start()
+    const retransmissions = new Retransmissions(cluster)
+    for (const sender of this.#correct)
+      for (const receiver of this.#faulty) retransmissions.watch(sender, receiver)
+    let deposed = 0
+    watchPrimaries(cluster, (description) => {
+      check(this.#scene.hasSlowLinks, 'keeps-primary', () => description)
+      deposed++
+    }).catch(runtime.fail)
+    const writes = client.run(outageMsMax(cluster, this.#scene)).catch(runtime.fail)
+
+    for (const endsAt = world.now + forMs; world.now < endsAt; ) {
+      const endRound = this.#beginRound()
+      await cluster.sleep(Math.min(ROUND_MS, endsAt - world.now))
+      await client.served()
+      endRound()
+    }
+    client.stop()
+    await writes
+    measures.set('longest-outage-ms', client.longestOutageMs)
+    measures.set('failed-writes-percent', 100 * client.failedShare)
+    measures.set('primaries-deposed', deposed)
+    measures.set('resent-per-second', retransmissions.perSecondMax)
+    await this.#requireSameState()
+  }
+
+  async #start(): Promise<ModestClient> {
+    const cluster = this.#cluster
+    const { world, network } = cluster
+    const { mbitPerPeer, slowdown, earlierWrites, isThroughNode, valueBytes } = this.#scene
+    const uplinkBytesPerMs = mbitPerPeer * BYTES_PER_MS_PER_MBIT * (cluster.members.length - 1)
+    cluster.healedAt = world.now
+    for (const member of cluster.members) {
+      network.uplinks.set(member.machine, new Uplink(world, uplinkBytesPerMs))
+      member.memoryBytes = MEMORY_BYTES
+      member.isByzantine = this.#faulty.includes(member)
+      member.start()
+      if (!member.isByzantine) present(member.process).slowdown = slowdown
+    }
+    const etcd = (machine: string): EtcdClient => {
+      const endpoints = [cluster.one(...this.#correct).endpoint]
+      return new EtcdClient({ endpoints, dial: cluster.dialFrom(machine) })
+    }
+    void observe(cluster, etcd('observer'))
+    const client = isThroughNode
+      ? etcd('modest')
+      : await cluster.loadedQuorate('modest', undefined, nodeSuite.signer(randomBytes(32)))
+    for (let i = 0; i < earlierWrites; i++)
+      await cluster.until('a write succeeds', async () => {
+        return (await write(cluster, '/earlier', (value) => client.put('/earlier', value))) ?? true
+      })
+    await cluster.until('all replicas run', () => cluster.members.every(({ node }) => node))
+    return new ModestClient(cluster, (key, value) => client.put(key, value.padEnd(valueBytes)))
+  }
+
+  /** Returns a function that ends the round. */
+  #beginRound(): () => void {
+    const cluster = this.#cluster
+    const { world, network } = cluster
+    const victims = this.#correct.map(({ config }) => config.name)
+    const requestBytesMax = PBFT_VALUE_MS_MAX * this.#scene.mbitPerPeer * BYTES_PER_MS_PER_MBIT
+    const drawn = TACTICS.filter(({ share }) => world.chance(share))
+    const ignoresClient = world.chance(0.2)
+    world.tell(() => `fault: a new round ${JSON.stringify({ ignoresClient })}`)
+    this.#struck.set(STARVATION, (this.#struck.get(STARVATION) ?? 0) + 1)
+    for (const [{ label }, core] of this.#cores)
+      core.tactics = drawn.map(({ mark, create }) =>
+        create({
+          ...{ cluster, core, victims, requestBytesMax },
+          acted: () => cluster.mark(mark),
+          describe: (parameters) =>
+            world.tell(
+              () =>
+                `fault: ${label} ${mark} ${inspect(parameters, { breakLength: Infinity, compact: true })}`,
+            ),
+        }),
+      )
+    if (ignoresClient) for (const { machine } of this.#faulty) network.cut(machine, 'modest')
+    return () => {
+      for (const core of this.#cores.values()) core.tactics = []
+      network.heal()
+    }
+  }
+
+  async #requireSameState(): Promise<void> {
+    const cluster = this.#cluster
+    const { history } = cluster
+    await cluster.until(
+      'the watch reaches the last write',
+      () => history.revision >= history.highest,
+    )
+    await cluster.until('the correct replicas have the same state', () => {
+      const hashes = this.#correct.map(({ node }) => node?.replica.running?.machine.fullHash())
+      return hashes.every((hash) => hash !== undefined && hash === hashes[0])
+    })
+  }
+}

@@ -1,0 +1,69 @@
+/** A client that writes every 400 ms with default timeouts, and measures its outages. */
+import { check } from '../../sim/checkers/violation.js'
+import { write } from '../clients/keys.js'
+import type { Cluster } from '../cluster.js'
+
+const INTERVAL_MS = 400
+const KEY = '/modest'
+
+type Put = (key: string, value: string) => ReturnType<Parameters<typeof write>[2]>
+
+export class ModestClient {
+  /** An outage lasts from the start of a write until that write or a later one succeeds. */
+  longestOutageMs = 0
+  readonly #cluster: Cluster
+  readonly #put: Put
+  /** When each write started. */
+  readonly #starts: number[] = []
+  /** The number of the first write after the newest successful one. */
+  #firstUnserved = 0
+  #failures = 0
+  #isStopped = false
+
+  constructor(cluster: Cluster, put: Put) {
+    this.#cluster = cluster
+    this.#put = put
+  }
+
+  get failedShare(): number {
+    return this.#failures / Math.max(1, this.#starts.length)
+  }
+
+  /** Starts writes without waiting for responses. Resolves when the last one has ended. */
+  async run(outageMsMax: number): Promise<void> {
+    const cluster = this.#cluster
+    const writes: Promise<void>[] = []
+    for (; !this.#isStopped; await cluster.sleep(INTERVAL_MS)) {
+      const ms = this.#measureOutage()
+      check(ms <= outageMsMax, 'outage', () => `no write succeeded for ${outageMsMax} ms`)
+      writes.push(this.#write())
+    }
+    await Promise.all(writes)
+  }
+
+  stop(): void {
+    this.#isStopped = true
+  }
+
+  /** Resolves when a write that starts after this call has succeeded. */
+  async served(): Promise<void> {
+    const next = this.#starts.length
+    while (this.#firstUnserved <= next) await this.#cluster.sleep(INTERVAL_MS / 4)
+  }
+
+  async #write(): Promise<void> {
+    const cluster = this.#cluster
+    const count = this.#starts.push(cluster.world.now)
+    const error = await write(cluster, KEY, (value) => this.#put(KEY, value))
+    if (error !== null) return void this.#failures++
+    this.#measureOutage()
+    this.#firstUnserved = Math.max(this.#firstUnserved, count)
+  }
+
+  #measureOutage(): number {
+    const { now } = this.#cluster.world
+    const ms = now - (this.#starts[this.#firstUnserved] ?? now)
+    this.longestOutageMs = Math.max(this.longestOutageMs, ms)
+    return ms
+  }
+}
