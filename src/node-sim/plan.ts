@@ -1,4 +1,4 @@
-/** What a seed draws before its run: the cluster, its settings, and which clients and faults there are. */
+/** The plan that a seed draws for a run: the cluster, its settings, the workload and the faults. */
 import { chance, nextInt, pick, type RandomState } from '../base/random.js'
 import type { ProtocolName } from '../consensus/protocols.js'
 import type { Timing } from '../node/config.js'
@@ -20,44 +20,32 @@ export const NODE_FAULTS = [
 ] as const
 export type NodeFault = (typeof NODE_FAULTS)[number]
 
-/** Among the faults, it asks for first-start.ts. No seed draws it. */
+/** Each of these names selects a workload when it is given as a fault. No seed draws them. */
 export const FIRST_START = 'first-start'
-/** The same for deploys.ts. */
 export const DEPLOY = 'deploy'
-/** The same for the folder auto-join. */
 export const AUTO_JOIN = 'auto-join'
-/** The same for the folder moves. */
 export const MOVES = 'moves'
-/** The same for the folder archive. */
 export const ARCHIVE = 'archive'
-/** The same for archive/writers.ts. */
 export const SECOND_WRITER = 'second-writer'
-/** The same for false-votes.ts. */
 export const FALSE_VOTES = 'false-votes'
-/** The same for the folder adversary. */
 export const ADVERSARY = 'adversary'
-/** The same for the folder overload. */
 export const OVERLOAD = 'overload'
-/** The same for overload/cpu-load.ts. */
 export const CPU_OVERLOAD = 'cpu-overload'
-/** The same for the folder starvation. */
 export const STARVATION = 'starvation'
-/** The size up to which a cluster of nodes that join by themselves is scaled. */
+/** The largest size to which an auto-join cluster is scaled. */
 export const JOINING_MACHINES = 5
 
 export interface Plan {
   readonly protocol: ProtocolName
   readonly members: number
   /**
-   * `quota`: a client fills the store. `emptied`: it also gets the space back. `bulk`: clients
-   * write large values while snapshots are slow, and nothing else goes wrong. `journal`: a program's
-   * machine instead of the store. `light`: one client, while nodes join by themselves.
-   * `sparse`: one client with long pauses, while members move and are copied.
-   * `progress`: tables that have to get their work done in time. `archive`: few keys, leases and users.
-   * `reads`: tables in each member, while the members change. `writers`: lone nodes share an archive.
-   * `votes`: replicas without client keys maintain the store. `adversary`: a replica mutates messages.
-   * `overload`: clients write more than the links or disks can carry, and nothing fails.
-   * `cpu-overload`: the same for the CPUs. `starvation`: faulty replicas delay and flood.
+   * The workload. `quota`: a client fills the store. `emptied`: it also reclaims the space. `bulk`:
+   * large writes during slow snapshots, without faults. `journal`: a custom state machine. `light`:
+   * one client of an auto-join cluster. `sparse`: one slow client while members move. `progress`:
+   * liveness of tables. `reads`: tables read local stores while the members change. `archive`: few
+   * keys, leases and users. `writers`: single nodes share an archive. `votes`: false maintenance
+   * votes. `adversary`: mutated messages. `starvation`: faulty replicas delay and flood. `overload`
+   * and `cpu-overload`: saturated links, disks or CPUs.
    */
   readonly load:
     | 'mixed'
@@ -77,13 +65,13 @@ export interface Plan {
     | 'overload'
     | 'cpu-overload'
     | 'starvation'
-  /** Null: users are off. */
+  /** The kind of token, or null if authentication is disabled. */
   readonly tokens: 'simple' | 'jwt' | null
   readonly hasSecret: boolean
-  /** Of the machines' names. */
+  /** The length to which host names are padded. */
   readonly nameLength: number
   readonly changesMembers: boolean
-  /** The initial members start up to this much later than the clients. */
+  /** The longest delay between the start of the clients and that of an initial member. */
   readonly lateMsMax: number
   readonly faults: readonly NodeFault[]
   /** Mean time between two faults. */
@@ -102,7 +90,7 @@ export interface Wishes {
   readonly nodes: number | null
   /** Null: as drawn. */
   readonly faults: readonly string[] | null
-  /** No seed draws this load. */
+  /** Selects the tables workload, which no seed draws. */
   readonly tables?: boolean
 }
 
@@ -153,7 +141,7 @@ export function withProgress(plan: Plan): Plan {
   return { ...plan, load: 'progress', network, timing: { ...plan.timing, tickMs: 50 } }
 }
 
-/** `nodes`: as wished. Short ticks, small buffers, long names and five members only cost time here. */
+/** Avoids short ticks, small buffers and long names, which only slow these runs down. */
 export function withReads(plan: Plan, nodes: number | null): Plan {
   const isCostly = plan.members === 5 && plan.nameLength > 0
   return {
@@ -171,9 +159,9 @@ export function withReads(plan: Plan, nodes: number | null): Plan {
 
 export function withAutoJoin(plan: Plan, wished: readonly string[]): Plan {
   const faults = NODE_FAULTS.filter((kind) => wished.includes(kind))
-  // The cluster needs calm moments to admit a node.
+  // The cluster needs periods without faults to admit a node.
   const faultMs = 2 * plan.faultMs
-  // Short ticks and small buffers only cost time here.
+  // Short ticks and small buffers would only slow these runs down.
   const timing = { ...plan.timing, tickMs: 50 }
   const network = { ...plan.network, bufferBytes: 256 * 1024, splitRate: 0 }
   return {
@@ -188,7 +176,7 @@ export function withAutoJoin(plan: Plan, wished: readonly string[]): Plan {
   }
 }
 
-/** `nodes`: as wished. One member cannot lose its disk, and five cost twice the time. */
+/** By default there are three members: one could not lose its disk, and five are slow. */
 export function withMoves(plan: Plan, wished: readonly string[], nodes: number | null): Plan {
   const usual = withAutoJoin(plan, wished)
   const members = Math.max(3, nodes ?? (plan.nameLength === 0 ? plan.members : 3))
@@ -197,7 +185,7 @@ export function withMoves(plan: Plan, wished: readonly string[], nodes: number |
   return { ...usual, load: 'sparse', members, timing, network, tokens: null, nameLength: 0 }
 }
 
-/** The faults are as drawn among those that are wished. */
+/** Draws a subset of the requested faults. */
 export function withArchive(plan: Plan, random: RandomState, nodes: number | null): Plan {
   return {
     ...plan,
@@ -213,7 +201,7 @@ export function withArchive(plan: Plan, random: RandomState, nodes: number | nul
   }
 }
 
-/** The run makes its own nodes and faults. Long ticks make minutes of waiting cheap. */
+/** This workload creates its own nodes and faults. Long ticks make minutes of waiting cheap. */
 export function withWriters(plan: Plan, random: RandomState): Plan {
   const timing = { electionTimeoutMs: 5_000, heartbeatMs: 500, tickMs: 500 }
   return { ...withArchive(plan, random, 0), load: 'writers', faults: [], tokens: null, timing }
@@ -231,7 +219,7 @@ export function withAdversary(plan: Plan, random: RandomState): Plan {
   return { ...withArchive(plan, random, null), load: 'adversary', lateMsMax: 0, snapshotEntries }
 }
 
-/** Nothing but the load may explain a timeout, so there are no faults and the timing is the default. */
+/** Only the load may explain a timeout, so there are no faults and the timing is the default. */
 export function withOverload(plan: Plan, random: RandomState): Plan {
   const latencyMs = pick(random, [1, 10, 40])
   const bufferBytes = 1024 * pick(random, [512, 4_096])
@@ -256,7 +244,7 @@ export function withOverload(plan: Plan, random: RandomState): Plan {
   }
 }
 
-/** `nodes`: as requested. Seven replicas cost three times as much as four, so they are rarer. */
+/** Seven replicas cost three times as much as four, so few seeds draw them. */
 export function withStarvation(plan: Plan, random: RandomState, nodes: number | null): Plan {
   const members = nodes ?? pick(random, [4, 4, 4, 4, 4, 4, 4, 7])
   return { ...withOverload(plan, random), load: 'starvation', members }

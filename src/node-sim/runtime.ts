@@ -8,16 +8,16 @@ import { present } from '../base/assert.js'
 import { Violation } from '../sim/checkers/violation.js'
 import type { World } from '../sim/world.js'
 
-/** Node drains the microtasks between two immediates. Many in one turn save its system calls. */
+/** Node drains microtasks between immediates. Queueing many in one turn saves system calls. */
 const EVENTS_PER_TURN = 256
-/** More events than this within a simulated second mean that something spins. */
+/** More events than this in a simulated second indicate a busy loop. */
 const EVENTS_PER_SECOND_MAX = 300_000
-/** A new process has not compiled its code yet: for so long, each of its events takes time. */
+/** A new process runs uncompiled code, so each event takes time during its first `COLD_MS`. */
 const COLD_MS = 200
 const COLD_EVENT_MS = 0.3
 /** The date at which each run begins: 2030-01-01. */
 const FIRST_WALL_MS = 1_893_456_000_000
-/** Taken before a run replaces it. */
+/** The real function, saved before a run replaces it. */
 const immediate = realImmediate
 
 export class Runtime {
@@ -26,7 +26,7 @@ export class Runtime {
   current: SimProcess
   /** The process of the clients, the operator and the faults. It never stops. */
   readonly outside: SimProcess
-  /** The first error that nothing caught. It ends the run. */
+  /** The first uncaught error, which ends the run. */
   failure: { readonly error: unknown } | null = null
   #awaited = 0
   #second = { endsAt: 0, events: 0 }
@@ -41,19 +41,19 @@ export class Runtime {
     this.failure ??= { error }
   }
 
-  /** Runs real work. Time stands still until it is over, and its result is an event. */
+  /** Runs real asynchronous work while simulated time is frozen. Its result becomes an event. */
   real<T>(work: () => Promise<T>, ms = 0): Promise<T> {
     const process = this.current
     this.#awaited++
     const result = work()
-    // The event is added now: of two pieces of work, either may be over first.
+    // The event is scheduled now, because real completions come in a nondeterministic order.
     const ended = new Promise<T>((resolve) => process.after(ms, () => resolve(result)))
     const over = (): void => void this.#awaited--
     result.then(over, over)
     return ended
   }
 
-  /** Runs `main` in the process outside, and resolves when it has ended or something has failed. */
+  /** Runs `main` in the `outside` process. Resolves when it has ended or the run has failed. */
   run(main: () => Promise<void>): Promise<void> {
     let isOver = false
     this.outside.after(0, () => {
@@ -98,7 +98,7 @@ export class SimProcess {
   readonly #runtime: Runtime
   readonly #startedAt: number
   readonly #wallOffsetMs: number
-  /** What happened while it was suspended. Null while it runs. */
+  /** The tasks that became due during a suspension, or null if the process is running. */
   #held: (() => void)[] | null = null
   #busyUntil = 0
   /** Tasks that wait for the CPU, oldest first. */
@@ -157,7 +157,7 @@ export class SimProcess {
     }
   }
 
-  /** As SIGSTOP, and SIGCONT after this time. */
+  /** Simulates SIGSTOP, followed by SIGCONT after this time. */
   suspend(ms: number): void {
     if (this.#held !== null) return
     const held: (() => void)[] = []
