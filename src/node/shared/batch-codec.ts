@@ -85,7 +85,7 @@ function textOf(value: unknown): string {
 
 function countOf(value: unknown): number {
   if (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0) return value
-  throw new Error('a batch has something else in place of a whole number')
+  throw new Error('a batch has a value that is not a non-negative integer')
 }
 
 function framed(text: string): Buffer {

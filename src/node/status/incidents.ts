@@ -78,7 +78,10 @@ export class Incidents implements IncidentSource {
       triggered: (reason) => this.#triggered(reason),
       failed: (error) => {
         this.#hasFailed = true
-        this.#parts.log.warn({ err: error }, 'the recorder has failed; the node goes on without it')
+        this.#parts.log.warn(
+          { err: error },
+          'the recorder has failed; the node continues without it',
+        )
       },
     }
   }
