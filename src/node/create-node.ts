@@ -25,16 +25,16 @@ import { isSole, type SoleNodeOptions, soleConfig } from './sole-node.js'
 import { type NodeParts, type RunningNode, startNode } from './start-node.js'
 
 /**
- * A program may open the directory again as soon as its node has ended, so the end waits for the
- * lock. Only a disk that hangs takes so long.
+ * How long `close` waits for the lock's release, since an application may reopen the directory at
+ * once. Only a hung disk takes this long.
  */
 const FILES_MS_MAX = 30_000
 
 /**
- * Starts a node. Resolves once it listens; commands wait until the cluster has formed.
- * `status().ready` says when the cluster can count on the node. Throws NodeError.
+ * Starts a node. Resolves once it listens; commands wait until the cluster has bootstrapped.
+ * `status().ready` becomes true once the cluster can rely on the node. Throws NodeError.
  *
- * Without `peers` the node is a cluster of its own, and without `machine` it runs the key-value
+ * Without `peers` the node is a single-node cluster, and without `machine` it runs the key-value
  * store.
  *
  *     await using node = await createNode({ dataDir: '.data' })
@@ -54,7 +54,7 @@ export async function createNode(options: NodeOptions | SoleNodeOptions): Promis
   return embedded
 }
 
-/** Returns what a program gets of its node, on whichever host that runs. */
+/** Wraps a running node, on a real or simulated host, in the public API. */
 export function embed(node: RunningNode, options: NodeOptions | SoleNodeOptions): EmbeddedNode {
   let isHeard = options.log !== undefined
   node.closed.catch((error: Error) => isHeard || reportFailure(node, error))
@@ -106,7 +106,7 @@ export function embed(node: RunningNode, options: NodeOptions | SoleNodeOptions)
   return embedded
 }
 
-/** Starts a node whose errors and warnings name the options of a program. Throws NodeError. */
+/** Starts a node whose errors and warnings name options instead of flags. Throws NodeError. */
 export async function startForProgram(
   options: NodeOptions | SoleNodeOptions,
   more: Pick<NodeParts, 'host' | 'signal' | 'onWaiting'> & { config?: Partial<NodeConfig> } = {},
@@ -170,7 +170,7 @@ function statusOf({ replica, protocol, members, status, data }: Node): QuorateNo
 
 const taken = new WeakSet<StateMachine>()
 
-/** Those that each machine needs. */
+/** The methods that every state machine must have. */
 const METHODS = ['apply', 'query', 'snapshot', 'restore', 'hash'] as const
 
 /**

@@ -18,7 +18,7 @@ export function replicaEvents(node: Node): ReplicaEvents {
     note: (note: Note) => {
       if (LOGGED_NOTES.has(note.event))
         log.info({ ...note, memberId: notices.idOf() }, note.event.replaceAll('-', ' '))
-      // The replica may have fetched the right state by the next tick.
+      // Report now, because the replica may have fetched the correct state by the next tick.
       if (note.event === 'state-diverged') data.reportCheckpoints()
       if (note.event === 'new-view-refused') status.newViewsRefused++
     },

@@ -1,4 +1,4 @@
-/** All that a node does with files. Errors are the system's, with their `code`. */
+/** A node's file operations. They throw the system's errors, with their `code`. */
 import { readdirSync, type StatsFs } from 'node:fs'
 import { readdir, readFile, stat, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -25,29 +25,29 @@ export interface Disk {
   /** Replaces a small file as a whole, and resolves once it is on disk. */
   replace(file: string, text: string): Promise<void>
   replaceNow(file: string, text: string): void
-  /** Resolves once that is on disk. Of several concurrent calls for one file, only one succeeds. */
+  /** Resolves once the removal is synced. Of concurrent calls for one file, only one succeeds. */
   remove(file: string): Promise<void>
   /** Moves a file or a folder to a name that is free, and resolves once that is on disk. */
   rename(from: string, to: string): Promise<void>
-  /** Throws NodeError if that cannot be determined. */
+  /** Throws NodeError if the file's existence cannot be determined. */
   exists(path: string): Promise<boolean>
   list(directory: string): Promise<string[]>
   listNow(directory: string): string[]
   /** Creates the directory and its missing parents, and resolves once they are on disk. */
   makeDirectory(path: string): Promise<void>
-  /** Null if that is unknown. The next write then shows whether there is space. */
+  /** Returns null if the free space is unknown. The next write then shows whether there is any. */
   freeBytes(path: string): Promise<number | null>
   /** The size of the files in a directory, as far as they can be seen. */
   usedBytes(directory: string): Promise<number>
   /** Replaces the lock of directory/lock.ts: in a simulation, or if the caller already holds it. */
   lock?(directory: string): Promise<Lock>
-  /** Replaces the function of directory/lock.ts in a simulation. */
+  /** Replaces `lockIdOf` of directory/lock.ts in a simulation. */
   lockIdOf?(directory: string): string
 }
 
 export interface Lock {
   release(): Promise<void>
-  /** Creates and locks a deleted file again, and returns whether it did. Absent: it never does. */
+  /** Recreates and locks a deleted lock file, and returns whether that succeeded. */
   renew?(): boolean
   /** Checks whether another process has opened the same files despite the lock. Absent: none can. */
   isTakenOver?(): boolean
@@ -101,7 +101,7 @@ function serialRemove(): Disk['remove'] {
 
 async function usedBytes(directory: string): Promise<number> {
   let bytes = 0
-  // One by one, as the log needs the same threads. A file may be deleted meanwhile.
+  // Stat one by one, as the log needs the same thread pool. A file may be deleted meanwhile.
   for (const name of await readdir(directory).catch(() => []))
     bytes += (await stat(join(directory, name)).catch(() => null))?.size ?? 0
   return bytes

@@ -1,4 +1,4 @@
-/** Finds who led when, and why each leadership ended. */
+/** Finds which node led when, and why each leadership ended. */
 import type { NodeId } from '../../consensus/ids.js'
 import { faultsMax } from '../../consensus/pbft/quorum.js'
 import {
@@ -19,18 +19,18 @@ import { duration, listed } from './words.js'
 export interface Leadership {
   readonly term: number
   readonly leader: History
-  /** When the first recorded node knew of it. */
+  /** When the first recorded node learned of this leader. */
   readonly atMs: number
 }
 
 export interface Ending {
   readonly cause: Cause
-  /** From when the leader could not do its work. */
+  /** When the leader stopped being able to do its work. */
   readonly fromMs: number
   readonly sentence: string
 }
 
-/** Returns them by term. */
+/** Returns the leaderships, sorted by term. */
 export function leadershipsIn({ nodes }: Cluster): Leadership[] {
   const byTerm = new Map<number, Leadership>()
   for (const { term, leader: id, atMs } of nodes.flatMap((node) => node.all('standing'))) {
@@ -39,7 +39,7 @@ export function leadershipsIn({ nodes }: Cluster): Leadership[] {
       byTerm.set(term, { term, leader, atMs })
   }
   const all = [...byTerm.values()].sort((a, b) => a.term - b.term)
-  // A replica that restarts believes in its old view at first.
+  // Drop stale entries: a restarted replica initially reports its old view.
   return all.filter((one, i) => all.slice(i + 1).every((later) => one.atMs <= later.atMs))
 }
 
@@ -99,7 +99,7 @@ function lastBefore(causes: readonly Cause[], atMs: number, withinMs: number): C
   return recent.sort((a, b) => b.fromMs - a.fromMs)[0]
 }
 
-/** The leader has measured that it was slow again and again, and has handed over for that. */
+/** The leader transferred its leadership because it measured that it was repeatedly slow. */
 function bySlowness(c: Cluster, leader: History, atMs: number, isDisk: boolean): Ending {
   const { name } = leader
   const causes = isDisk ? leader.slowSyncs.map((one) => slowDisk(leader, one)) : slowProcess(leader)
@@ -176,7 +176,7 @@ function bySilence(c: Cluster, leader: History, tenure: Span, next: History | nu
       if (atMs === undefined) return []
       const probed = probedSilence(c, node, leader.id, atMs)
       const silence = probed ?? silenceAt(c, node, leader, atMs)
-      // A leader that has stepped down sends nothing, and that needs no other cause.
+      // A leader that has stepped down sends nothing, so that silence needs no other cause.
       const ledMsMin = c.electionTimeoutMs / (probed === undefined ? 2 : 4)
       const isLeading = silence !== undefined && silence.fromMs + ledMsMin < ownEndMs
       return isLeading ? [{ node, silence }] : []
@@ -186,7 +186,7 @@ function bySilence(c: Cluster, leader: History, tenure: Span, next: History | nu
   const why = ({ node, silence }: typeof first): Cause => whySilent(c, leader, node, silence)
   const own = why(first)
   const isAtLeader = own.nodes[0] === leader
-  // The leader knows best which of its followers have failed.
+  // Prefer the leader's own record of which followers have failed.
   const lostQuorum = isAtLeader ? null : byLostQuorum(c, leader, tenure)
   if (lostQuorum !== null) return lostQuorum
   const cause = isAtLeader ? own : together([own, ...others.map(why)])
@@ -255,7 +255,7 @@ function bySlowPrimary(c: Cluster, leader: History, tenure: Span): Ending | null
     const cause = explaining([...syncs, ...slowProcess(node)], waited)
     return cause === undefined ? [] : [cause]
   }
-  // A quorum does not need f of the backups.
+  // Up to f slow backups cannot delay a quorum.
   const backups = c.nodes.filter((node) => node !== leader).flatMap(slownessOf)
   const [first, ...others] = [
     ...slownessOf(leader),

@@ -1,20 +1,20 @@
-/** Finds what is worth recording beside the inputs of a core, and what counts as an incident. */
+/** Records observations besides a core's inputs, and decides what counts as an incident. */
 import type { Note } from '../../consensus/contract.js'
 import type { Index, NodeId } from '../../consensus/ids.js'
 import type { Delays } from '../delays.js'
 import type { Observation, Reason, Standing } from './format.js'
 import type { Recordable } from './recordable.js'
 
-/** A sync, an apply or a request is slow if it takes this part of the election timeout. */
+/** A sync, an apply or a request is slow if it takes this fraction of the election timeout. */
 export const SLOW_SHARE = 1 / 4
-/** A delay of the event loop is recorded from this part on, as many short ones add up. */
+/** Event loop delays are recorded from this smaller fraction, since many short ones add up. */
 const DELAY_SHARE = 1 / 25
-/** After a slow sync the disk counts as slow for so many election timeouts. */
+/** After a slow sync, the disk counts as slow for this many election timeouts. */
 const RECOVERY_TIMEOUTS = 5
 /** How often a growing commit index is recorded. */
 const COMMIT_EVERY_MS = 1_000
 
-/** A replay has all notes. These are recorded too, as they explain an incident without one. */
+/** Notes that are recorded, so that an incident can be explained without a replay. */
 const RECORDED_NOTES: ReadonlySet<string> = new Set([
   ...['became-follower', 'became-pre-candidate', 'became-candidate', 'became-leader'],
   ...['stepped-down-without-quorum', 'stepped-down-slow-disk', 'stepped-down-removed'],
@@ -36,7 +36,7 @@ export interface ObserverSetup<M> {
   /** Returns the CPU time of the process so far (ms). */
   readonly cpuMs?: (() => number) | undefined
   connected(id: NodeId): boolean
-  /** Something has happened that is worth a file. It is called within a turn, and must not throw. */
+  /** Called within a driver turn when a recording should be saved. It must not throw. */
   triggered(reason: Reason): void
 }
 
@@ -51,15 +51,15 @@ export class Observer<M> {
   /** Whether there may be something to record after this step. */
   #hasNews = true
   readonly #connections = new Map<NodeId, boolean>()
-  /** The last batch that something waits for, and since when the disk is working, if it is. */
+  /** The last batch that something waits for, and when the running sync began, if any. */
   #urgentBatch = 0
   #syncSinceMs = Number.POSITIVE_INFINITY
   #slowSyncAtMs = Number.NEGATIVE_INFINITY
-  /** The sum of the event loop's delays when the disk began to work, and at the last tick. */
+  /** The total event loop delay when the sync began, and at the last tick. */
   #loopMsAtSync = 0
   #loopMsAtTick = 0
   #cpuMsAtTick: number
-  /** Long ones since the last tick. */
+  /** The long applies since the last tick. */
   readonly #applies: { readonly index: Index; readonly ms: number; readonly endMs: number }[] = []
   /** To be recorded after this step. */
   readonly #ended: Observation[] = []
@@ -86,7 +86,7 @@ export class Observer<M> {
       this.#ended.push({ type: 'apply', ...apply, agoMs: Math.round(this.nowMs - endMs) })
   }
 
-  /** Only an input gives a record its time, so this one waits for the next tick. */
+  /** Notes a long apply. It is recorded at the next tick, as only inputs carry timestamps. */
   applied(index: Index, ms: number, clock: { now(): number }): void {
     if (ms >= this.#slowMs) this.#applies.push({ index, ms: Math.round(ms), endMs: clock.now() })
   }
@@ -115,7 +115,7 @@ export class Observer<M> {
     if (note.event === 'state-diverged') this.#setup.triggered('corrupt')
   }
 
-  /** To be called between two steps. Nothing may come between an input and the digests of its step. */
+  /** Call this between steps. No record may come between an input and its step's digests. */
   stepped(): void {
     if (this.#hasNews) this.flush()
   }
@@ -145,7 +145,7 @@ export class Observer<M> {
     if (ms > this.#setup.timing.electionTimeoutMs) this.#setup.triggered('wait')
   }
 
-  /** Records again what is otherwise recorded when it changes, as older records will be dropped. */
+  /** Records the current status and connections again, because older records will be dropped. */
   repeat(): void {
     this.#recordStanding(this.#setup.core.standing())
     this.#connections.clear()

@@ -1,6 +1,6 @@
 /**
- * PBFT in a recording. The core computes digests from commands, which a replay does not have. So
- * each digest that it computes is recorded as an input, and given to it again.
+ * Records and replays a PBFT core. The core computes digests from commands, which a replay does not
+ * have. So each computed digest is recorded as an input, and fed back during the replay.
  */
 import { present } from '../../base/assert.js'
 import { EMPTY } from '../../base/bytes.js'
@@ -23,12 +23,12 @@ import type { Recordable, Replayable } from './recordable.js'
 const FORM = { plain: 0, vote: 1, prePrepare: 2, forward: 3 } as const
 /** How a batch is written. */
 const BATCH = { null: 0, whole: 1, size: 2 } as const
-/** So many batches below the stable checkpoint are written whole, for a page that shows the log. */
+/** This many batches below the stable checkpoint are written in full, for the log viewer. */
 const STABLE_BATCHES_SHOWN = 16
 const NO_HASH = new Uint8Array(32)
 
 export function recordablePbft({ state: s }: Pbft): Recordable<Message> {
-  /** Of executed batches, so that each is read for one state only. */
+  /** Caches the sizes of executed batches, so that each is decoded only once. */
   const sizes = new WeakMap<Uint8Array, number>()
   return {
     protocol: 'pbft',
@@ -89,7 +89,7 @@ export const replayablePbft: Replayable<Message, Pbft> = {
     `${time} ${requests.map(({ session, seq, command }) => [session, seq, command.length])}`,
 }
 
-/** Earlier builds recorded none, as their primary waited for no client. */
+/** Adds the lockstep state that earlier builds lack, as their primary waited for no client. */
 function withLockstep(s: State): State {
   if (s.options.lockstepClientsMin !== undefined) return s
   return {
