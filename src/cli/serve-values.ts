@@ -1,7 +1,7 @@
 /** Reads what was written for each setting. node/rules checks combinations. */
 import { resolve } from 'node:path'
 import { present } from '../base/assert.js'
-import type { Asked } from '../node/rules/asked.js'
+import type { RawSettings } from '../node/rules/raw-settings.js'
 import { usageError } from './errors.js'
 import { isEtcdFlag, judge, plainName } from './etcd-flags.js'
 import { type Reader, text } from './parse/values.js'
@@ -30,7 +30,7 @@ export function dataDirOf(values: Values): string {
 }
 
 /** Returns the values of the settings that have a key in this part of the configuration. */
-export function sectionOf<S extends Section>(values: Values, section: S): Asked[S] {
+export function sectionOf<S extends Section>(values: Values, section: S): RawSettings[S] {
   const given = Object.entries(values).flatMap(([name, value]) => {
     const [of, field] = ROWS[name]?.key?.split('.') ?? []
     return of === section ? [[field, value]] : []

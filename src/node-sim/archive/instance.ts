@@ -15,7 +15,7 @@ import { retryIfPruned, sourceIn } from '../../node/archive/sources.js'
 import type { ArchiveConfig, Restore } from '../../node/config.js'
 import { type Target, writeParts } from '../../node/restore/data-dir.js'
 import { restoreOf } from '../../node/rules/archive.js'
-import type { Asked } from '../../node/rules/asked.js'
+import type { RawSettings } from '../../node/rules/raw-settings.js'
 import { attempt, type Cluster, DATA_DIR } from '../cluster.js'
 import { Journal } from '../journal.js'
 import { type Member, PEER_PORT } from '../member.js'
@@ -31,7 +31,7 @@ const TARGET: Target = {
   owner: { clusterId: clusterIdOf(TOKEN, [NAME]), nodeId: NAME, protocol: 'raft' },
 }
 
-export type Settings = Pick<Asked, 'restoreAt' | 'restoreRevision'>
+export type Settings = Pick<RawSettings, 'restoreAt' | 'restoreRevision'>
 
 export interface Site {
   readonly cluster: Cluster

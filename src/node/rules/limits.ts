@@ -11,7 +11,13 @@ import {
   type Timing,
   tickOf,
 } from '../config.js'
-import { type Asked, type Caller, objectTo, refusal, withDefaults } from './asked.js'
+import {
+  type Caller,
+  type RawSettings,
+  refusal,
+  rejectOrWarn,
+  withDefaults,
+} from './raw-settings.js'
 
 /**
  * Maximum size of a command. With its framing it still fits into a message between members
@@ -20,7 +26,7 @@ import { type Asked, type Caller, objectTo, refusal, withDefaults } from './aske
 const REQUEST_BYTES_MAX = 6 * 1024 * 1024
 const RECORDER_BYTES_MIN = 64 * 1024
 
-export function timingOf({ timing }: Asked, caller: Caller): Timing {
+export function timingOf({ timing }: RawSettings, caller: Caller): Timing {
   const { heartbeatMs, electionTimeoutMs } = withDefaults(DEFAULT_TIMING, timing)
   const tickMs = timing?.tickMs ?? tickOf(heartbeatMs)
   if (!(tickMs >= 1 && heartbeatMs >= tickMs))
@@ -39,7 +45,7 @@ export function timingOf({ timing }: Asked, caller: Caller): Timing {
 }
 
 /** As in etcd, 0 means the default for the values with `||`, and a negative quota means none. */
-export function limitsOf(asked: Asked, caller: Caller): NodeLimits {
+export function limitsOf(asked: RawSettings, caller: Caller): NodeLimits {
   const limits = withDefaults(DEFAULT_LIMITS, asked.limits)
   const { requestBytesMax, recorderBytes = 0, quotaBytes } = limits
   if (!(requestBytesMax >= 1 && requestBytesMax <= REQUEST_BYTES_MAX))
@@ -63,7 +69,7 @@ export function limitsOf(asked: Asked, caller: Caller): NodeLimits {
   }
 }
 
-export function slowOf({ slow }: Asked): SlowWork {
+export function slowOf({ slow }: RawSettings): SlowWork {
   return {
     applyMs: slow?.applyMs || DEFAULT_SLOW.applyMs,
     requestMs: slow?.requestMs || DEFAULT_SLOW.requestMs,
@@ -83,7 +89,7 @@ function retentionOf(given: Retention | null, caller: Caller): Retention | null 
   if (!given) return null
   const kept = given.mode === 'revision' ? given.revisions : given.ms
   if (kept >= 0) return given
-  objectTo(
+  rejectOrWarn(
     caller,
     `--auto-compaction-retention has no effect: expected { mode: 'periodic', ms } or { mode: 'revision', revisions }, got ${inspect(given)}`,
   )

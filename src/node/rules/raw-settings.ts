@@ -17,7 +17,7 @@ export type Given<T> = { readonly [K in keyof T]?: T[K] | undefined }
 
 type Placed = 'name' | 'dataDir' | 'listenPeers' | 'listenClients' | 'listenMetrics'
 
-export interface Asked
+export interface RawSettings
   extends Pick<NodeConfig, Placed | 'initialCluster' | 'tls' | 'peerTls'>,
     Given<Optional> {}
 
@@ -77,7 +77,7 @@ export function refusal(text: string): NodeError {
  * Reports a mistake that a node can run with. `serve` rejects it. An application only gets a
  * warning, since an earlier release accepted it and an upgrade must not break its startup.
  */
-export function objectTo(caller: Caller, text: string, exitCode = USAGE): void {
+export function rejectOrWarn(caller: Caller, text: string, exitCode = USAGE): void {
   if (!caller.isProgram) throw new NodeError(exitCode, text)
   caller.warn(text)
 }
