@@ -82,18 +82,23 @@ console.log(
 )
 
 const hash = large.machine.hash()
-const [pieces, stepsMs] = [[], []]
-let began = performance.now()
-for (const piece of large.machine.snapshot()) {
+const [pieces, stepsMs, stepsCpuMs] = [[], [], []]
+for (let snapshot, step; ; ) {
+  const began = performance.now()
+  const pull = () => {
+    snapshot ??= large.machine.snapshot()
+    step = snapshot.next()
+  }
+  stepsCpuMs.push(cpuMs(pull))
   stepsMs.push(performance.now() - began)
-  pieces.push(new Uint8Array(piece))
+  if (step.done) break
+  pieces.push(new Uint8Array(step.value))
   large.sales(COMMANDS_PER_STEP).forEach(large.apply)
-  began = performance.now()
 }
 const bytes = pieces.reduce((sum, piece) => sum + piece.length, 0)
 const stepMs = (share) => quantile(stepsMs, share).toFixed(1)
 console.log(
-  `snapshot: ${(bytes / 1e6).toFixed(0)} MB in ${stepsMs.length} steps, median ${stepMs(0.5)} ms, longest ${stepMs(1)} ms (aim: at most 20)`,
+  `snapshot: ${(bytes / 1e6).toFixed(0)} MB in ${stepsMs.length} steps, median ${stepMs(0.5)} ms, longest ${stepMs(1)} ms (aim: at most 20), most CPU ${quantile(stepsCpuMs, 1).toFixed(1)} ms`,
 )
 
 const restored = newMachine()
