@@ -18,7 +18,7 @@ export const BUGS: Bugs = {
     },
   },
   'epochs-last-state-offered-early': {
-    file: 'consensus/pbft/execution.ts',
+    file: 'consensus/pbft/snapshot-schedule.ts',
     find: 's.takingSnapshot !== null || s.ending !== null',
     replace: 's.takingSnapshot !== null',
     why: 'A replica sends the last state of an epoch before the next one has begun, so the receiver does not know that the epoch has ended.',
@@ -627,7 +627,7 @@ export const BUGS: Bugs = {
     attack: { numbers: [2], defence: 'a certificate needs distinct signers' },
   },
   'pbft-snapshots-by-index-alone': {
-    file: 'consensus/pbft/execution.ts',
+    file: 'consensus/pbft/snapshot-schedule.ts',
     find: ` || s.executedBytes >= snapshotBytes`,
     replace: ``,
     why: 'Snapshots are due by the number of indices only, so large batches since the last one can use up the memory.',

@@ -13,10 +13,11 @@
  */
 import type { Index, NodeId } from '../ids.js'
 import { type KeyChange, kindOf } from '../key-change.js'
-import { executeCommitted, takeSnapshot } from './execution.js'
+import { executeCommitted } from './execution.js'
 import type { Status } from './messages.js'
 import { epochOf, quorum, weakQuorum } from './quorum.js'
 import { agreeing } from './snapshot.js'
+import { takeSnapshot } from './snapshot-schedule.js'
 import { others, type PbftOut, type State } from './state.js'
 import { broadcastStatus } from './status.js'
 import { isUnfit } from './tenure.js'

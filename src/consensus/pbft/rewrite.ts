@@ -3,10 +3,10 @@
  * has to remember its votes above the stable checkpoint, which does not move while it is idle.
  */
 import { REWRITTEN_BYTES_MAX } from '../out.js'
-import { takeSnapshot } from './execution.js'
 import type { WalRecord } from './records.js'
 import { bytesOf } from './requests/size.js'
 import { batchAt, type Slot } from './slot.js'
+import { takeSnapshot } from './snapshot-schedule.js'
 import type { PbftOut, State } from './state.js'
 
 /** More than a signed vote takes on disk. */

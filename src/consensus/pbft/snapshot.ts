@@ -5,10 +5,11 @@
 import type { SnapshotMeta } from '../contract.js'
 import type { Index, NodeId } from '../ids.js'
 import { compactionPoint, release } from './compaction.js'
-import { executeCommitted, takeSnapshot } from './execution.js'
+import { executeCommitted } from './execution.js'
 import type { SnapshotVote } from './messages.js'
 import { areDistinctReplicas, weakQuorum } from './quorum.js'
 import { ticksFor } from './requests/size.js'
+import { takeSnapshot } from './snapshot-schedule.js'
 import { isReplica, others, type PbftOut, type State } from './state.js'
 import { countOnceDurable, signSnapshotVote } from './statements.js'
 
