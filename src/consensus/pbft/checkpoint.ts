@@ -13,8 +13,29 @@ import { advance, inWindow, prepare, proposeQueued } from './ordering.js'
 import { type Rules, stableProblem } from './proofs.js'
 import { quorum } from './quorum.js'
 import { forgetRest } from './slot.js'
+import type { Stable } from './state.js'
 import { others, type PbftOut, type State } from './state.js'
 import { countOnceDurable, digestOfBytes, signCheckpoint } from './statements.js'
+
+/** Checkpoints. Only `stable` is on disk. */
+export interface CheckpointState {
+  stable: Stable
+  /** By index, the first checkpoint of each replica. */
+  readonly checkpoints: Map<Index, Map<NodeId, Checkpoint>>
+  /** Digest of this replica's state at each checkpoint. */
+  readonly ownDigests: Map<Index, Digest>
+  /** Digest of the history at each checkpoint and snapshot that the machine is working on. */
+  readonly histories: Map<Index, Digest>
+}
+
+export function newCheckpointState(): CheckpointState {
+  return {
+    stable: { index: 0, digest: '', checkpoints: [] },
+    checkpoints: new Map(),
+    ownDigests: new Map(),
+    histories: new Map(),
+  }
+}
 
 export function rulesOf(s: State): Rules {
   const { replicas, epoch, options } = s

@@ -16,10 +16,34 @@
  * - A replica that does not hear from Q takes no part in what is committed meanwhile. Where Q could
  *   agree in another view, each of them hears from the others, so the timers of all of them run.
  */
+
 import type { NodeId } from '../ids.js'
 import type { Status } from './messages.js'
+import type { Options } from './options.js'
 import { primaryOf, quorum } from './quorum.js'
 import { isReplica, primary, type State } from './state.js'
+
+/** Which replicas are heard, and in which views. */
+export interface ContactState {
+  /**
+   * Replicas heard from in this round and in the last one, and how many ticks this round has lasted.
+   */
+  readonly heard: Set<NodeId>
+  heardBefore: ReadonlySet<NodeId>
+  heardElapsed: number
+  /** The view that each other replica reports to be active in. */
+  readonly activeIn: Map<NodeId, number>
+}
+
+export function newContactState(options: Options): ContactState {
+  return {
+    heard: new Set(),
+    heardBefore: new Set(),
+    // The first round begins without any contact, so the timers wait for Q replicas.
+    heardElapsed: options.statusTicks,
+    activeIn: new Map(),
+  }
+}
 
 /** Records that a message of any kind came from this replica. */
 export function heardFrom(s: State, from: NodeId): void {

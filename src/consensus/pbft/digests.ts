@@ -7,6 +7,9 @@ import { toHexBetween } from '../../base/bytes.js'
 import type { Reader, Writer } from '../../base/varint.js'
 import type { Digest } from './messages.js'
 
+/** The history before the first execution. */
+export const NO_HISTORY: string = '00'.repeat(32)
+
 const DIGEST_BYTES = 32
 
 interface CachedDigest {

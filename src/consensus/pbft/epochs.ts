@@ -16,9 +16,11 @@
  * checkpoint of step 2, for which Q may need that replica. So the change is executed only when every
  * correct replica has the state before it, or can fetch it (change-barrier.ts).
  */
+
 import { assert } from '../../base/assert.js'
-import type { Request, Voters } from '../contract.js'
+import type { Configuration, Request, Voters } from '../contract.js'
 import type { Index, NodeId } from '../ids.js'
+import { FIRST_EPOCH } from '../ids.js'
 import {
   decodeKeyChange,
   fits,
@@ -26,6 +28,7 @@ import {
   membersAfter,
   replicasBefore,
 } from '../key-change.js'
+import type { Barrier } from './change-barrier.js'
 import { rulesOf } from './checkpoint.js'
 import { lastStateBytes } from './encoding.js'
 import { executeCommitted } from './execution.js'
@@ -38,7 +41,15 @@ import { restartTimers } from './requests/timers.js'
 import { enterView, forgetRest } from './slot.js'
 import { agreeing, voteForSnapshot } from './snapshot.js'
 import { takeSnapshot } from './snapshot-schedule.js'
-import { isPrimary, isReplica, type PbftOut, primary, type State, setMembers } from './state.js'
+import {
+  configurationOf,
+  isPrimary,
+  isReplica,
+  type PbftOut,
+  primary,
+  type State,
+  setMembers,
+} from './state.js'
 import { digestOfBytes } from './statements.js'
 import { newTenure } from './tenure.js'
 import { startViewChange } from './view-change.js'
@@ -57,6 +68,40 @@ export interface Ending {
   state: Digest | null
   /** Ticks since the last index was executed. */
   elapsed: number
+}
+
+/** The replicas and their changes. `configuration` and `epochs` are on disk. */
+export interface EpochState {
+  configuration: Configuration
+  /** Sorted by the bytes of their names. primary(v) is number v mod n. */
+  replicas: readonly NodeId[]
+  epoch: number
+  /** Why each epoch after the first one began. */
+  epochs: readonly EpochProof[]
+  /** Not null if `lastExecuted` is the last index of its epoch, until the next one begins. */
+  ending: Ending | null
+  /** Ticks since this replica last tried to write the state before a change; null if none waits. */
+  changeWaitsElapsed: number | null
+  /** Absent or null: this replica has not stopped at a change in this epoch. */
+  barrier?: Barrier | null
+  /** The last executed index of each replica that reports its arrival at the barrier. */
+  arrivals?: Map<NodeId, Index> | null
+  /** The batch with the proof of this epoch; 0 if it was there at the start. */
+  epochBatch: number
+}
+
+export function newEpochState(): EpochState {
+  return {
+    configuration: configurationOf([]),
+    replicas: [],
+    epoch: FIRST_EPOCH,
+    epochs: [],
+    ending: null,
+    changeWaitsElapsed: null,
+    barrier: null,
+    arrivals: null,
+    epochBatch: 0,
+  }
 }
 
 /**

@@ -2,11 +2,13 @@
  * Snapshots and their certificates (TOCS 2002 §5.3). Each replica signs the digest of its file at
  * an index. W equal votes certify the file, so it can be fetched from any replica.
  */
+
 import type { SnapshotMeta } from '../contract.js'
 import type { Index, NodeId } from '../ids.js'
 import { compactionPoint, release } from './compaction.js'
+import { NO_HISTORY } from './digests.js'
 import { executeCommitted } from './execution.js'
-import type { SnapshotVote } from './messages.js'
+import type { Digest, SnapshotVote } from './messages.js'
 import { areDistinctReplicas, weakQuorum } from './quorum.js'
 import { ticksFor } from './requests/size.js'
 import { takeSnapshot } from './snapshot-schedule.js'
@@ -15,6 +17,40 @@ import { countOnceDurable, signSnapshotVote } from './statements.js'
 
 /** Maximum number of indices for which one sender's votes are kept. */
 const VOTES_OF_SENDER_MAX = 3
+
+/** This replica's snapshots, and the log below them. `snapshot` and `snapshotHistory` are on disk. */
+export interface SnapshotState {
+  snapshot: SnapshotMeta | null
+  /** Digest of the history that the snapshot covers. */
+  snapshotHistory: Digest
+  /** From the last Tick: the first checkpoint from this index on gets a snapshot. */
+  snapshotWanted?: Index | undefined
+  takingSnapshot: SnapshotMeta | null
+  /** Indices that were executed while the last snapshot was written. */
+  indicesWhileWriting?: number
+  /** By index, the first vote of each replica. */
+  readonly snapshotVotes: Map<Index, Map<NodeId, SnapshotVote>>
+  /** W votes for this replica's snapshot file. */
+  snapshotProof: readonly SnapshotVote[] | null
+  /** The batches after this index are kept although the snapshot covers them. Absent: none are. */
+  keptAfter?: Index
+  /** Since this replica took its snapshot, a peer has reported an index far below it. */
+  isLogHeld?: true | undefined
+}
+
+export function newSnapshotState(): SnapshotState {
+  return {
+    snapshot: null,
+    snapshotHistory: NO_HISTORY,
+    snapshotWanted: undefined,
+    takingSnapshot: null,
+    indicesWhileWriting: 0,
+    snapshotVotes: new Map(),
+    snapshotProof: null,
+    keptAfter: 0,
+    isLogHeld: undefined,
+  }
+}
 
 export function onSnapshotTaken(s: State, snapshot: SnapshotMeta, out: PbftOut): void {
   const wasAwaited = s.takingSnapshot?.index === snapshot.index

@@ -2,15 +2,20 @@
  * How a replica that was left behind gets the state (TOCS 2002 §5.3). It fetches a certified
  * snapshot from one replica after the other. A faulty or silent one costs one attempt.
  */
+
 import type { SnapshotMeta } from '../contract.js'
 import type { Index, NodeId } from '../ids.js'
+import type { BatchSource } from './batch-source.js'
 import { settle, takeRestoredCheckpoint } from './checkpoint.js'
 import { heldIndicesMax, keptIndicesMax, release } from './compaction.js'
 import { executeCommitted } from './execution.js'
 import type { SnapshotVote } from './messages.js'
+import type { Reports } from './reports.js'
 import { clearWaiting } from './requests/quota.js'
+import type { ResendBudget } from './resend-budget.js'
 import { markExecuted } from './slot.js'
 import { agreeing, onSnapshotVotes, voteForSnapshot } from './snapshot.js'
+import type { Lagging } from './state.js'
 import { type Fetching, others, type PbftOut, type State } from './state.js'
 import { mayServe, sendStatus } from './status.js'
 
@@ -22,6 +27,64 @@ const BEHIND_TICKS_MAX = 25
 
 /** A cautious estimate of how fast a snapshot is fetched and restored: about 3 MB a second. */
 const RESTORED_BYTES_PER_TICK = 64 * 1024
+
+/** How this replica catches up, and helps its peers to do so. A restart erases it. */
+export interface CatchUpState {
+  /**
+   * Up to this index the state was fetched from others, and this replica has no digests of its own.
+   */
+  restoredThrough: Index
+  /** It has installed a peer's snapshot since its start, so its peers may hold their logs for it. */
+  hasFetchedState?: true | undefined
+  fetching: Fetching | null
+  /** How often each replica has failed as a source since it last succeeded. */
+  readonly sourceFailures: Map<NodeId, number>
+  /** Ticks behind a certified snapshot, since this replica last decided whether to fetch it. */
+  behindElapsed: number
+  /** `lastExecuted` when those ticks began. Absent while no certified snapshot is ahead. */
+  behindFrom?: Index | undefined
+  /** Absent while the primary's proposals arrive. */
+  batchSource?: BatchSource | undefined
+  /** Absent or null: no Status has come yet. */
+  reports?: Reports | null
+  statusElapsed: number
+  /** lastExecuted when this replica last sent its status. */
+  statusExecuted: Index
+  /** Bytes of the committed batches that it was sent since then. */
+  statusBytes?: number
+  /**
+   * Ticks since a replica repeated a request that could not be served, without any progress; null
+   * if none did.
+   */
+  askedInVainElapsed: number | null
+  /** The replicas whose last Status was behind this one. */
+  readonly servedFrom: Map<NodeId, Lagging>
+  /** Batches sent to each replica in this tick. */
+  readonly served: Map<NodeId, number>
+  /** Bytes sent to each replica in this tick. */
+  readonly servedBytes: Map<NodeId, number>
+  resendBudgets?: Map<NodeId, ResendBudget> | undefined
+}
+
+export function newCatchUpState(): CatchUpState {
+  return {
+    restoredThrough: 0,
+    hasFetchedState: undefined,
+    fetching: null,
+    sourceFailures: new Map(),
+    behindElapsed: 0,
+    behindFrom: undefined,
+    reports: null,
+    statusElapsed: 0,
+    statusExecuted: 0,
+    statusBytes: 0,
+    askedInVainElapsed: null,
+    servedFrom: new Map(),
+    served: new Map(),
+    servedBytes: new Map(),
+    resendBudgets: undefined,
+  }
+}
 
 /** Fetches a certified snapshot that is ahead, unless batches close the gap at a useful rate. */
 export function tickBehind(s: State, out: PbftOut): void {

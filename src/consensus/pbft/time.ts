@@ -22,6 +22,29 @@ const DELAY_MS_MIN = 500
 const RECENT_TICKS = 16
 const TICK_MS_MAX = 2 * LATE_MS_MAX
 
+/** This replica's clock, and the delay of its links. */
+export interface ClockState {
+  /** This replica's wall clock (ms). */
+  now: number
+  /** How long the last ticks have taken by it. Absent in recordings up to 0.5.0. */
+  recentTicksMs?: number
+  nextDeadline: number | null
+  /** The time that a proposal takes to arrive. Absent or 0: the links are fast. */
+  delayMs?: number
+  /** The last view in which one came late. */
+  lateIn?: number | null
+}
+
+export function newClockState(): ClockState {
+  return {
+    now: 0,
+    recentTicksMs: 0,
+    nextDeadline: null,
+    delayMs: 0,
+    lateIn: null,
+  }
+}
+
 /**
  * Takes the wall clock of a tick, which may go back when it is set. An overloaded host drops ticks,
  * so their length is measured.

@@ -6,10 +6,10 @@
 import { present } from '../../../base/assert.js'
 import { toHex } from '../../../base/bytes.js'
 import type { NodeId } from '../../../consensus/ids.js'
+import { NO_HISTORY } from '../../../consensus/pbft/digests.js'
 import { historyBytes, stateBytes } from '../../../consensus/pbft/encoding.js'
 import type { Checkpoint, Commit, Message } from '../../../consensus/pbft/messages.js'
 import { epochOf, firstView } from '../../../consensus/pbft/quorum.js'
-import { NO_HISTORY } from '../../../consensus/pbft/recovery.js'
 import { choicesOf } from './choices.js'
 import { by, type NamedBatch, replicasIn, type Setting } from './setting.js'
 
