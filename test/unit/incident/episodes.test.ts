@@ -335,3 +335,11 @@ describe('the cause of an incident', () => {
     expect(textsOf(cluster.files)).toEqual([expect.stringContaining(words)])
   })
 })
+
+it.each([false, true])('opens a PBFT recording of 0.7.0, with a replay: %s', (replaysAll) => {
+  const dir = join(import.meta.dirname, 'pbft-0.7.0')
+  const files = readdirSync(dir).map((name) => ({ name, bytes: readFileSync(join(dir, name)) }))
+  const { tracks, episodes } = openIncident(files, { replaysAll })
+  expect(episodes.length).toBeGreaterThan(0)
+  expect(tracks[0]!.survey.replayedInputs).toBe(replaysAll ? 601 : 0)
+})
