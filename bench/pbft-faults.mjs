@@ -1,0 +1,180 @@
+// What one faulty PBFT replica of four costs the clients, in simulated time. Prints the table of
+// docs/internals/pbft-security.md#availability. The results do not depend on the machine.
+//
+//     npm run build && node bench/pbft-faults.mjs [--seconds 40] [--only TEXT]
+import { randomBytes } from 'node:crypto'
+import { parseArgs } from 'node:util'
+import { seededRandom } from '../dist/base/random.js'
+import { pbft } from '../dist/consensus/pbft/index.js'
+import { nodeSuite } from '../dist/crypto/node.js'
+import { Cluster } from '../dist/node-sim/cluster.js'
+import { simulateCrypto } from '../dist/node-sim/cpu.js'
+import { replaceGlobals } from '../dist/node-sim/globals.js'
+import { drawPlan, withOverload } from '../dist/node-sim/plan.js'
+// Loads the protocols before time is simulated.
+import '../dist/node-sim/run.js'
+import { Runtime } from '../dist/node-sim/runtime.js'
+import { FaultyCore } from '../dist/node-sim/starvation/faulty-core.js'
+import { ModestClient } from '../dist/node-sim/starvation/modest-client.js'
+import { Uplink } from '../dist/node-sim/uplink.js'
+import { World } from '../dist/sim/world.js'
+import { Replacements } from '../dist/tables/simulation/replace.js'
+
+const ROUND_TRIP_MS = 80
+const UPLINK_BYTES_PER_MS = 12_500
+const BUSY_WRITERS = 8
+const BUSY_VALUE = new Uint8Array(20_000)
+const WARM_UP_MS = 2_000
+const BASELINE_MS = 3_000
+const TRIAL_MS = 30_000
+/** A faulty backup has no trial, so a shorter time shows its effect. */
+const BACKUP_MS = 10_000
+const NEVER = Number.POSITIVE_INFINITY
+
+const silence = () => ({ sendDelay: () => NEVER })
+
+const delay = (ms) => (core) => ({
+  inputDelay: ({ type, message }) =>
+    core.state.primary !== null && (type === 'Propose' || message?.type === 'Forward') ? ms : 0,
+})
+
+/** 50 requests a second, which is more than the clients write. */
+const junk = (core) => {
+  let ticks = 0
+  return {
+    tick: () => {
+      if (core.state.primary !== null && ticks++ % 10 === 0)
+        core.inject({ type: 'Propose', requests: core.junk(10, 6_000, 10) })
+    },
+  }
+}
+
+const backlog = (core) => {
+  let left = 2_000
+  return {
+    tick: () => {
+      if (left > 0) core.send(['n3'], { type: 'Forward', requests: core.junk(100, 3_900, 100) })
+      left -= 100
+    },
+  }
+}
+
+const falseLag = (core) => ({
+  tick: () => {
+    const { view, stable, lastExecuted } = core.state
+    const status = { type: 'Status', view, active: true, isOver: false, isUnfit: false }
+    const executed = Math.max(0, lastExecuted - 17)
+    for (let i = 0; i < 4; i++)
+      core.send(['n1', 'n2', 'n3'], { ...status, stable: stable.index, executed })
+  },
+})
+
+const SCENES = [
+  ['n1', 'is a silent primary', silence],
+  ['n1', 'is a primary that orders nothing', delay(NEVER)],
+  ['n1', 'is a primary that orders only junk', delay(NEVER), junk],
+  ['n1', 'orders junk, and other requests 3.2 s late', delay(3_200), junk],
+  ['n1', 'orders junk, and other requests 1.1 s late', delay(1_100), junk],
+  ['n4', 'is a backup that sends one peer 2,000 requests', backlog],
+  ['n4', 'is a backup that reports a false lag 200 times a second', falseLag],
+]
+
+/** Resolves when all replicas run, with the state of each core and the faulty one. */
+async function start(cluster, replacements, faultyName) {
+  const { recover } = pbft
+  const started = { states: new Map(), faulty: null }
+  replacements.set(pbft, {
+    recover: (records, self, options) => {
+      const recovered = recover(records, self, options)
+      const member = cluster.members.find(({ label }) => label === self.id)
+      started.states.set(self.id, recovered.core.state)
+      if (self.id === faultyName) started.faulty = new FaultyCore(cluster, member, recovered.core)
+      return recovered
+    },
+  })
+  cluster.healedAt = cluster.world.now
+  for (const member of cluster.members) {
+    cluster.network.uplinks.set(member.machine, new Uplink(cluster.world, UPLINK_BYTES_PER_MS))
+    member.memoryBytes = 2 ** 32
+    member.isByzantine = member.label === faultyName
+    member.start()
+  }
+  await cluster.until('all replicas run', () => started.states.size === 4)
+  return started
+}
+
+async function measure(cluster, replacements, [name, title, ...tactics], forMs) {
+  const { world } = cluster
+  const { states, faulty } = await start(cluster, replacements, name)
+  const connect = async (machine) => {
+    const signer = nodeSuite.signer(randomBytes(32))
+    const client = await cluster.loadedQuorate(machine, undefined, signer)
+    await cluster.until('a write succeeds', () => client.put('/first', ''))
+    return client
+  }
+  const [busy, light] = [await connect('busy'), await connect('modest')]
+  let written = 0
+  const write = () =>
+    busy.put('/busy', BUSY_VALUE).then(
+      () => written++,
+      () => cluster.sleep(10),
+    )
+  const keepWriting = () => write().then(keepWriting)
+  for (let i = 0; i < BUSY_WRITERS; i++) void keepWriting()
+  const modest = new ModestClient(cluster, (key, value) => light.put(key, value))
+  const modestWrites = modest.run(NEVER)
+  await cluster.sleep(WARM_UP_MS)
+  written = 0
+  await cluster.sleep(BASELINE_MS)
+  const usualPerMs = written / BASELINE_MS
+  // As in a cluster that has run for long: every primary has a rate, and this tenure begins now.
+  for (const state of states.values()) {
+    for (const id of state.replicas) state.rates.set(id, usualPerMs * TRIAL_MS)
+    Object.assign(state.tenure, { elapsed: 0, requests: 0 })
+  }
+
+  written = 0
+  faulty.tactics = tactics.map((create) => create(faulty))
+  const [beganAt, correct] = [world.now, states.get('n2')]
+  const endsAt = beganAt + (name === 'n1' ? forMs : BACKUP_MS)
+  while (correct.view === 0 && world.now < endsAt) await cluster.sleep(20)
+  const ms = world.now - beganAt
+  const percent = Math.round((100 * written) / (usualPerMs * ms))
+  const viewEnded = correct.view === 0 ? 'no' : `after ${seconds(ms)}`
+  await modest.served()
+  modest.stop()
+  await modestWrites
+  const failed = `${Math.round(100 * modest.failedShare)} %`
+  return [title, seconds(modest.longestOutageMs), failed, `${percent} %`, viewEnded]
+}
+
+function seconds(ms) {
+  return `${(ms / 1_000).toFixed(1)} s`
+}
+
+async function simulate(scene, forMs) {
+  const random = seededRandom(1)
+  const drawn = withOverload(drawPlan(random, { protocol: 'pbft', nodes: 4, faults: [] }), random)
+  const network = { ...drawn.network, latencyMs: ROUND_TRIP_MS / 2, jitterMs: 2 }
+  const runtime = new Runtime(new World(1))
+  const restore = replaceGlobals(runtime, seededRandom(1))
+  const replacements = new Replacements()
+  simulateCrypto(runtime, replacements)
+  const cluster = new Cluster(runtime, { ...drawn, syncMs: 1, network })
+  let row
+  await runtime.run(async () => {
+    row = await measure(cluster, replacements, scene, forMs)
+  })
+  replacements.undo()
+  restore()
+  if (runtime.failure !== null) throw runtime.failure.error
+  return row
+}
+
+const { values } = parseArgs({
+  options: { seconds: { type: 'string', default: '40' }, only: { type: 'string', default: '' } },
+})
+console.log('| the faulty replica | longest outage | failed writes | throughput | view change |')
+console.log('|---|---:|---:|---:|---|')
+for (const scene of SCENES.filter(([, title]) => title.includes(values.only)))
+  console.log(`| ${(await simulate(scene, 1_000 * Number(values.seconds))).join(' | ')} |`)
