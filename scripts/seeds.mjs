@@ -27,6 +27,7 @@ const COUNTS = {
   'raft-progress': [2, 200],
   'raft-reads': [5, 1_000],
   'raft-deploys': [10, 100],
+  'raft-costly-reads': [3, 200],
   'raft-overload': [5, 200],
   pbft: [40, 2_000],
   'pbft-small': [10, 200],
@@ -42,6 +43,7 @@ const COUNTS = {
   'pbft-deploys': [4, 30],
   'pbft-overload': [3, 200],
   'pbft-cpu-overload': [1, 40],
+  'pbft-costly-reads': [2, 100],
   'pbft-starvation': [3, 300],
 }
 const PROGRAM = resolve(import.meta.dirname, '../dist/cli/main.js')

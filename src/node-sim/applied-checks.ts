@@ -11,6 +11,8 @@ export function appliedChecks(
   if (load === 'bulk') return { 'keeps-writing': saw('slowed-down') }
   if (load === 'overload') return { throughput: saw('load-shed'), admits: saw('burst-queued') }
   if (load === 'cpu-overload') return { throughput: saw('load-shed') }
+  if (load === 'costly-reads')
+    return { read: saw('read-across-compaction'), recovers: saw('read-dropped') }
   if (load === 'starvation')
     return {
       outage: saw('requests-delayed'),

@@ -176,6 +176,12 @@ export const STARVATION_MARKS = {
 
 export type StarvationMark = keyof typeof STARVATION_MARKS
 
+export const COSTLY_READS_MARKS = {
+  'read-dropped': 'a member dropped a query before its last step',
+  'read-across-compaction': 'a query ran while a compaction passed its revision',
+  'leader-changed-under-reads': 'a leader handed over while reads waited',
+} as const
+
 export const CPU_OVERLOAD_MARKS = {
   'load-shed': 'a write was rejected or timed out',
 } as const
@@ -192,6 +198,7 @@ export const RAFT_OVERLOAD_MARKS = {
 
 export type NodeMark =
   | StarvationMark
+  | keyof typeof COSTLY_READS_MARKS
   | keyof typeof RAFT_OVERLOAD_MARKS
   | `mutated-${Message['type']}`
   | keyof typeof ADVERSARY_MARKS

@@ -32,6 +32,7 @@ export const ADVERSARY = 'adversary'
 export const OVERLOAD = 'overload'
 export const CPU_OVERLOAD = 'cpu-overload'
 export const STARVATION = 'starvation'
+export const COSTLY_READS = 'costly-reads'
 /** The largest size to which an auto-join cluster is scaled. */
 export const JOINING_MACHINES = 5
 
@@ -45,7 +46,7 @@ export interface Plan {
    * liveness of tables. `reads`: tables read local stores while the members change. `archive`: few
    * keys, leases and users. `writers`: single nodes share an archive. `votes`: false maintenance
    * votes. `adversary`: mutated messages. `starvation`: faulty replicas delay and flood. `overload`
-   * and `cpu-overload`: saturated links, disks or CPUs.
+   * and `cpu-overload`: saturated links, disks or CPUs. `costly-reads`: callers abandon long reads.
    */
   readonly load:
     | 'mixed'
@@ -65,6 +66,7 @@ export interface Plan {
     | 'overload'
     | 'cpu-overload'
     | 'starvation'
+    | 'costly-reads'
   /** The kind of token, or null if authentication is disabled. */
   readonly tokens: 'simple' | 'jwt' | null
   readonly hasSecret: boolean
@@ -248,6 +250,10 @@ export function withOverload(plan: Plan, random: RandomState): Plan {
 export function withStarvation(plan: Plan, random: RandomState, nodes: number | null): Plan {
   const members = nodes ?? pick(random, [4, 4, 4, 4, 4, 4, 4, 7])
   return { ...withOverload(plan, random), load: 'starvation', members }
+}
+
+export function withCostlyReads(plan: Plan, random: RandomState, nodes: number | null): Plan {
+  return { ...withArchive(plan, random, nodes ?? 3), load: 'costly-reads', lateMsMax: 0 }
 }
 
 export function withCpuOverload(plan: Plan, random: RandomState): Plan {

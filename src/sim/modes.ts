@@ -25,6 +25,8 @@ const ARCHIVE = ['archive', 'kill', 'power-loss', 'stop', 'suspend', 'partition'
 const VOTES = ['false-votes', 'kill', 'power-loss', 'restart-all', 'suspend', 'partition']
 const ADVERSARY = ['adversary', 'kill', 'power-loss', 'stop', 'restart-all', 'partition', 'reset']
 
+const COSTLY_READS = ['costly-reads', 'kill', 'suspend', 'partition', 'reset']
+
 const CLOCKS = [
   ...WALL_CLOCK_KINDS,
   'byzantine-wrong-time',
@@ -84,6 +86,7 @@ const TABLE = {
   'raft-progress': { ...RAFT_NODES, tables: true, progress: true, forMs: 5_000 },
   'raft-reads': { ...RAFT_NODES, tables: true, reads: true, forMs: 5_000 },
   'raft-deploys': { ...RAFT_NODES, faults: DEPLOYS },
+  'raft-costly-reads': { ...RAFT_NODES, forMs: 4_000, faults: COSTLY_READS },
   'raft-overload': { ...RAFT_NODES, forMs: 12_000, faults: ['overload'] },
   pbft: PBFT,
   'pbft-small': { ...PBFT, smallLimits: true },
@@ -105,6 +108,7 @@ const TABLE = {
   'pbft-deploys': { ...PBFT, wholeNodes: true, forMs: 8_000, faults: DEPLOYS },
   'pbft-overload': { ...PBFT, wholeNodes: true, forMs: 12_000, faults: ['overload'] },
   'pbft-cpu-overload': { ...PBFT, wholeNodes: true, forMs: 5_000, faults: ['cpu-overload'] },
+  'pbft-costly-reads': { ...PBFT, wholeNodes: true, forMs: 4_000, faults: COSTLY_READS },
   'pbft-starvation': { ...PBFT, wholeNodes: true, forMs: 8_000, faults: ['starvation'] },
 } satisfies Record<string, Mode>
 

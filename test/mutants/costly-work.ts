@@ -18,7 +18,18 @@ export const BUGS: Bugs = {
     find: '    steps.return(EMPTY)\n    await',
     replace: '    await',
     why: 'A dropped query pins its revision for ever, so compactions free nothing.',
-    caughtBy: { test: { file: READS, title: 'holds no revision while it waits' } },
+    caughtBy: {
+      mode: 'raft-costly-reads',
+      test: { file: READS, title: 'holds no revision while it waits' },
+    },
+  },
+  'query-pins-nothing': {
+    file: 'machine/kv/kv-machine.ts',
+    find: 'store.pin(compactRevision)',
+    replace: '',
+    also: [{ find: '() => store.unpin(compactRevision)', replace: '() => {}' }],
+    why: 'A compaction removes the versions that a running or waiting read has yet to return.',
+    caughtBy: { mode: 'pbft-costly-reads' },
   },
   'unstarted-query-keeps-its-pin': {
     file: 'machine/kv/kv-machine.ts',

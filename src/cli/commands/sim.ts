@@ -9,6 +9,7 @@ import {
   ADVERSARY_MARKS,
   ARCHIVE_MARKS,
   AUTO_JOIN_MARKS,
+  COSTLY_READS_MARKS,
   CPU_OVERLOAD_MARKS,
   DEPLOY_MARKS,
   MOVES_MARKS,
@@ -28,6 +29,7 @@ import {
   ADVERSARY,
   ARCHIVE,
   AUTO_JOIN,
+  COSTLY_READS,
   CPU_OVERLOAD,
   DEPLOY,
   FALSE_VOTES,
@@ -83,6 +85,7 @@ const OWN_LOADS = [
   OVERLOAD,
   CPU_OVERLOAD,
   STARVATION,
+  COSTLY_READS,
 ] as const
 
 export interface SimFlags {
@@ -160,6 +163,7 @@ export async function sim(flags: SimFlags): Promise<number> {
           [OVERLOAD]: plan.protocol === 'raft' ? RAFT_OVERLOAD_MARKS : OVERLOAD_MARKS,
           [CPU_OVERLOAD]: CPU_OVERLOAD_MARKS,
           [STARVATION]: STARVATION_MARKS,
+          [COSTLY_READS]: COSTLY_READS_MARKS,
         }[ownLoad]
   const hasPages = plan.protocol === 'raft' && plan.machine === 'etcd'
   const others = { ...simProtocols[plan.protocol].marks, ...(hasPages ? CHECKPOINT_MARKS : {}) }
@@ -233,6 +237,7 @@ function parseNodeFaults(text: string, protocol: SimProtocolName): string[] {
     DEPLOY,
     ARCHIVE,
     OVERLOAD,
+    COSTLY_READS,
     ...(protocol === 'raft'
       ? [FIRST_START, AUTO_JOIN, MOVES, SECOND_WRITER]
       : [FALSE_VOTES, ADVERSARY, STARVATION, CPU_OVERLOAD]),
