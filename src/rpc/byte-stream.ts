@@ -23,6 +23,8 @@ export interface ByteStream {
   readonly isResolving?: boolean
   /** DNS does not answer, so it was dialled at the last address of its host name. */
   readonly hasStaleAddress?: boolean
+  /** Its host name has several addresses of one IP version. Absent: it has not. */
+  readonly hasAlternatives?: boolean
   /** Null until the other machine has answered the dial, and for a Unix socket. Absent: null. */
   readonly reached?: Reached | null
   /** A write is pending. Write again after `onDrain`. */
@@ -66,6 +68,8 @@ export interface Target {
   readonly path?: string
   /** Null: plaintext. */
   readonly tls: ClientTls | null
+  /** Addresses to try last and in this order, each as in `Reached`. */
+  readonly avoided?: readonly string[]
 }
 
 /** Where streams come from. */

@@ -154,6 +154,10 @@ class LinkedChannel implements Channel {
     return stream
   }
 
+  redial(): void {
+    if (!this.#closed) this.#link.redial()
+  }
+
   close(): void {
     if (this.#closed) return
     this.#closed = true

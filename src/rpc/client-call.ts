@@ -124,11 +124,12 @@ export class ClientCall implements StreamUser, RawStream {
 
   onHeaders(headers: HeaderList): void {
     this.#response = headers
+    // The body is a proxy's error page, for example.
+    if (!isGrpc(headers)) this.#fail(statusOf(headers, null) ?? httpError(headers))
   }
 
   onData(bytes: Buffer): void {
     if (this.#isOver) return
-    this.#link.receivedBytes += bytes.length
     this.#options.observer?.received()
     this.#reader.push(bytes)
     this.#read()
@@ -149,6 +150,10 @@ export class ClientCall implements StreamUser, RawStream {
 
   onSent(): void {
     if (this.#stream?.data === null) this.#written()
+  }
+
+  onAcknowledged(): void {
+    this.#options.observer?.uploaded?.()
   }
 
   /** The stream ended without a status, or the server needs no more of the request. */
@@ -276,16 +281,25 @@ const OF_HTTP: ReadonlyMap<string, Code> = new Map([
 function statusOf(response: HeaderList | null, trailers: HeaderList | null): RpcError | null {
   const last = trailers ?? response
   const code = last?.get('grpc-status')
-  if (last === null || code === undefined) return httpError(response?.get(':status') ?? '')
+  if (last === null || code === undefined) return httpError(response)
   if (code === '0') return null
   return new RpcError(toCode(Number(code)), decoded(last.get('grpc-message')), trailersOf(last))
 }
 
-function httpError(status: string): RpcError {
+function isGrpc(response: HeaderList): boolean {
+  const type = response.get('content-type') ?? 'application/grpc'
+  return response.get(':status') === '200' && type.startsWith('application/grpc')
+}
+
+/** No 5xx proves that the request was not executed, since a proxy may have passed it on. */
+function httpError(response: HeaderList | null): RpcError {
+  if (response === null || isGrpc(response))
+    return new RpcError(Code.INTERNAL, 'the response ended without a status')
+  const status = response.get(':status') ?? ''
   const text = `Received HTTP status code ${status}`
   if (status === '404')
     return new RpcError(Code.UNIMPLEMENTED, `no gRPC there (${text})`, {}, 'unsent')
-  if (status === '200') return new RpcError(Code.INTERNAL, 'the response ended without a status')
+  if (status === '200') return new RpcError(Code.UNKNOWN, `the response is not gRPC (${text})`)
   return new RpcError(OF_HTTP.get(status) ?? Code.UNKNOWN, text)
 }
 

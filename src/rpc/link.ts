@@ -25,7 +25,13 @@ const SOCKET = /^unix(s?):\/\/(.+)$/
 const HEADER_BYTES_MAX = 64 * 1024
 /** From the start of the connection until HTTP/2 is ready. */
 const DIAL_MS_MAX = 20_000
+/** The time for a first handshake if the host name has another address. It doubles with each attempt. */
+const HANDSHAKE_MS_MIN = 2_000
+/** Beyond this number, the address that was avoided first is tried like any other. */
+const AVOIDED_MAX = 16
 const PING_BYTES = 8
+/** Limits the interval of pings, which doubles whenever a server reports too many of them. */
+const KEEPALIVE_MS_MAX = 2 * 60 * 60 * 1_000
 
 /** Why there is no connection. */
 export const REFUSED = 'connection refused'
@@ -50,14 +56,16 @@ export class Link {
   readonly #limits: ChannelLimits
   readonly #buffers = new OutputBuffers()
   state: ChannelState = 'idle'
-  /** Of all answers. Its calls count them. */
-  receivedBytes = 0
   #session: Session | null = null
   /** The stream that is connecting. */
   #dialled: ByteStream | null = null
   /** Why the last attempt failed. */
   #error: RpcError | null = null
   #backoffMs: number
+  #keepaliveMs: number
+  #handshakeMs = HANDSHAKE_MS_MIN
+  /** Addresses that have failed, the most recent one last. */
+  #avoided: readonly string[] = []
   readonly #waiting = new Set<OnLink>()
   /**
    * Sends the ping that was due while there was no call. Otherwise short calls never notice a dead
@@ -85,6 +93,7 @@ export class Link {
     this.#network = network ?? { dial: dialSocket }
     this.#limits = limits
     this.#backoffMs = limits.backoffMsMin
+    this.#keepaliveMs = limits.keepaliveMs
   }
 
   /** The server's certificate; null without a connection, or if it was not verified. */
@@ -106,6 +115,7 @@ export class Link {
    * Returns a function that stops waiting.
    */
   open(onLink: OnLink): () => void {
+    if (this.#session?.connection.streams.isExhausted === true) this.#drain(this.#session)
     if (this.state === 'idle') this.#dial()
     if (this.#session !== null) {
       onLink(this.#session)
@@ -124,6 +134,13 @@ export class Link {
     if (before === 0 || this.#users === 0) this.#session?.stream.holdProcess(this.#users > 0)
   }
 
+  /** As in `Channel`. */
+  redial(): void {
+    if (this.#session === null) return
+    this.#avoid(this.#session.stream)
+    this.#drain(this.#session)
+  }
+
   close(): void {
     this.state = 'closed'
     if (this.#redial !== null) clearTimeout(this.#redial)
@@ -140,10 +157,13 @@ export class Link {
     if (this.state === 'idle') this.state = 'connecting'
     const tls = this.#tls
     let session: Session | null = null
-    const socket = this.#path === null ? {} : { path: this.#path }
+    const socket = this.#path === null ? { avoided: this.#avoided } : { path: this.#path }
     const stream = this.#network.dial({ authority: this.authority, tls, ...socket }, () => {
       clearTimeout(connecting)
-      session = this.#open(stream, timer)
+      session = this.#open(stream, () => {
+        clearTimeout(timer)
+        clearInterval(handshake)
+      })
     })
     this.#dialled = stream
     stream.holdProcess(this.#users > 0)
@@ -154,22 +174,45 @@ export class Link {
       () => setImmediate(() => stream.isConnecting && giveUp()),
       this.#limits.connectMsMax,
     )
+    const handshake = setInterval(
+      () => setImmediate(() => this.#tryNextAddress(stream)),
+      this.#handshakeMs,
+    ).unref()
     stream.onClose((error) => {
       clearTimeout(timer)
       clearTimeout(connecting)
+      clearInterval(handshake)
       if (session !== null && this.#session === session) this.#lost(session)
       // After GOAWAY, the next connection may be opening already.
-      else if (this.#dialled === stream && this.state !== 'closed')
+      else if (this.#dialled === stream && this.state !== 'closed') {
+        this.#avoid(stream)
         this.#failed(
           whyNot(error ?? session?.connection.error ?? null, {
             isShaken: tls !== null && session !== null,
             isStale: stream.hasStaleAddress === true,
           }),
         )
+      }
     })
   }
 
-  #open(stream: ByteStream, timer: NodeJS.Timeout): Session {
+  /** The system of a frozen process still accepts connections. Waiting calls continue to wait. */
+  #tryNextAddress(stream: ByteStream): void {
+    if (this.#dialled !== stream || stream.isClosed) return
+    if (stream.hasAlternatives !== true || !stream.reached) return
+    this.#handshakeMs = Math.min(2 * this.#handshakeMs, 2 * DIAL_MS_MAX)
+    this.#avoid(stream)
+    this.#dial()
+    stream.destroy()
+  }
+
+  #avoid({ reached }: ByteStream): void {
+    if (!reached) return
+    const others = this.#avoided.filter((one) => one !== reached.authority)
+    this.#avoided = [...others, reached.authority].slice(-AVOIDED_MAX)
+  }
+
+  #open(stream: ByteStream, stopTimers: () => void): Session {
     const { windowBytes } = this.#limits
     const session: Session = new Session('client', stream, {
       settings: { streamsMax: 0, windowBytes, headerBytesMax: HEADER_BYTES_MAX },
@@ -178,12 +221,15 @@ export class Link {
       windowBytes: WINDOW_BYTES_MAX,
       buffers: this.#buffers,
       onReady: () => {
-        clearTimeout(timer)
+        stopTimers()
         this.#dialled = null
         this.#ready(session)
       },
       // The next call uses a new connection. Running calls continue on this one.
-      onGoAway: () => this.#lost(session),
+      onGoAway: (hasTooManyPings) => {
+        if (hasTooManyPings) this.#keepaliveMs = Math.min(2 * this.#keepaliveMs, KEEPALIVE_MS_MAX)
+        this.#lost(session)
+      },
     })
     return session
   }
@@ -193,6 +239,7 @@ export class Link {
     this.state = 'ready'
     this.#error = null
     this.#backoffMs = this.#limits.backoffMsMin
+    this.#handshakeMs = HANDSHAKE_MS_MIN
     let unanswered: NodeJS.Timeout | null = null
     this.#missedPing = null
     const ping = (): void => {
@@ -201,14 +248,13 @@ export class Link {
       if (this.#session === session) this.#missedPing = isIdle ? ping : null
       if (isIdle || unanswered !== null) return
       asks.refresh()
-      let before = { answers: this.receivedBytes, own: session.receivedBytes }
+      let before = session.receivedBytes
       const judge = (): void => {
         if (unanswered !== timer) return
-        // On a slow link the answer to the ping waits behind the data that is arriving. After GOAWAY,
-        // that data may belong to another connection.
-        const now = { answers: this.receivedBytes, own: session.receivedBytes }
-        if (now.answers === before.answers || now.own === before.own) return session.destroy()
-        before = now
+        // On a slow link the ping waits behind an upload, which the server acknowledges with
+        // WINDOW_UPDATE. Its response waits behind a download.
+        if (session.receivedBytes === before) return session.destroy()
+        before = session.receivedBytes
         timer.refresh()
       }
       // An answer that came while this process stood still is read first.
@@ -219,12 +265,17 @@ export class Link {
         unanswered = null
       })
     }
-    const asks = setInterval(ping, this.#limits.keepaliveMs).unref()
+    const asks = setInterval(ping, this.#keepaliveMs).unref()
     session.stream.onClose(() => {
       clearInterval(asks)
       if (unanswered !== null) clearTimeout(unanswered)
     })
     this.#settle(session)
+  }
+
+  #drain(session: Session): void {
+    this.#lost(session)
+    session.connection.drain()
   }
 
   #lost(session: Session): void {

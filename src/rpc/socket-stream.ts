@@ -29,16 +29,23 @@ const CLOCK: StreamClock = {
   after: (ms, task) => setTimeout(task, ms).unref(),
 }
 
-export function dialSocket({ authority, path, tls }: Target, onOpen: () => void): ByteStream {
+export function dialSocket(target: Target, onOpen: () => void): ByteStream {
+  const { authority, path, tls, avoided = [] } = target
   const at = authority.lastIndexOf(':')
   const host = authority.slice(0, at).replace(/^\[(.*)\]$/, '$1')
   const port = Number(authority.slice(at + 1))
   const to = path === undefined ? { host, port } : { path }
+  const withPort = (address: string): string =>
+    isIP(address) === 6 ? `[${address}]:${port}` : `${address}:${port}`
+  const rank = (address: string): number => avoided.indexOf(withPort(address))
   const lookup: LookupFunction = (name, { all }, done) =>
     SYSTEM_RESOLVER.find(name).then(
       ({ addresses, isStale }) => {
         stream.hasStaleAddress = isStale
-        const found = addresses.map((address) => ({ address, family: isIP(address) }))
+        const found = addresses
+          .toSorted((a, b) => rank(a) - rank(b))
+          .map((address) => ({ address, family: isIP(address) }))
+        stream.hasAlternatives = new Set(found.map(({ family }) => family)).size < found.length
         if (all === true) done(null, found)
         else done(null, found[0]?.address ?? '', found[0]?.family)
       },
@@ -60,8 +67,7 @@ export function dialSocket({ authority, path, tls }: Target, onOpen: () => void)
   socket.prependOnceListener('connect', () => {
     const { remoteAddress: address } = socket
     if (path !== undefined || address === undefined) return
-    const authority = isIP(address) === 6 ? `[${address}]:${port}` : `${address}:${port}`
-    stream.reached = { authority, connectMs: performance.now() - since }
+    stream.reached = { authority: withPort(address), connectMs: performance.now() - since }
   })
   return stream
 }
@@ -86,6 +92,7 @@ export class SocketStream implements ByteStream {
   isBlocked = false
   isResolving = false
   hasStaleAddress = false
+  hasAlternatives = false
   reached: Reached | null = null
   drains = 0
   readonly #socket: Socket

@@ -208,6 +208,8 @@ export interface CallObserver {
   began(cancel: () => void, requestBytes?: number): void
   /** Some bytes of the answer have arrived. */
   received(): void
+  /** The server has consumed data that was sent no later than the end of the request. */
+  uploaded?(): void
 }
 
 export type ChannelState = 'idle' | 'connecting' | 'ready' | 'failed' | 'closed'
@@ -231,6 +233,11 @@ export interface Channel {
   /** Rejects only with RpcError. */
   unary<Req, Res>(method: UnaryMethod<Req, Res>, request: Req, options?: CallOptions): Promise<Res>
   stream<Req, Res>(method: StreamMethod<Req, Res>, options?: CallOptions): ClientStream<Res, Req>
+  /**
+   * Sends later calls on a new connection, to the next address of the endpoint. Calls in flight
+   * finish on the old one. Absent: it has no network.
+   */
+  redial?(): void
   /** Ends every call. */
   close(): void
 }

@@ -76,6 +76,7 @@ export class ClientSteps {
         return channel.heardAt
       },
       connected: (timeoutMs) => channel.connected(timeoutMs),
+      redial: () => channel.redial?.(),
       close: () => channel.close(),
       unary: (method, request, options) => {
         const id = method.path === SUBMIT_COMMAND.path && (request as SubmitCommandRequest).command

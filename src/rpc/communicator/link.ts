@@ -32,8 +32,13 @@ export const PEER_CHANNEL = {
   streamHighWaterBytes: 1,
 } as const
 
+/**
+ * An open stream ends if a Hello is outstanding and nothing arrives for this time. Pings cannot
+ * detect that, because a proxy responds to them itself.
+ */
+const SILENCE_MS_MAX = PEER_CHANNEL.keepaliveMs + PEER_CHANNEL.keepaliveTimeoutMs
 /** A stream that is open for so long has answered a ping that was sent behind its first data. */
-const PROVEN_MS = 2 * (PEER_CHANNEL.keepaliveMs + PEER_CHANNEL.keepaliveTimeoutMs)
+const PROVEN_MS = 2 * SILENCE_MS_MAX
 
 /**
  * The peer needs some round trips to call a start back, or to learn that a member was added. So many
@@ -73,7 +78,8 @@ interface Connection {
   returnsProbes: boolean
   /** A frame is being written to the socket. */
   writing: boolean
-  timer: NodeJS.Timeout
+  /** The deadline of an outstanding Hello. */
+  timer: NodeJS.Timeout | undefined
 }
 
 export class PeerLink {
@@ -199,6 +205,7 @@ export class PeerLink {
       return
     }
     this.#stale = false
+    if (connection.helloAt === null) this.#awaitReply(connection, SILENCE_MS_MAX)
     connection.hello = this.#hello()
     connection.helloAt = performance.now()
     connection.stream.write({ content: { $case: 'hello', value: connection.hello } })
@@ -266,12 +273,9 @@ export class PeerLink {
       peerUid: '',
       returnsProbes: false,
       writing: false,
-      timer: setTimeout(
-        // An answer that came while this process stood still is handled first.
-        () => setImmediate(() => this.#unanswered(connection)),
-        this.#host.limits.handshakeMsMax,
-      ),
+      timer: undefined,
     }
+    this.#awaitReply(connection, this.#host.limits.handshakeMsMax)
     this.#connection = connection
     this.#stale = false
     stream.onMessage((response) => this.#onReply(connection, response))
@@ -287,6 +291,8 @@ export class PeerLink {
 
   #onReply(connection: Connection, response: ExchangeResponse): void {
     if (this.#connection !== connection) return
+    // On a slow link the Hello waits behind frames, whose progress the peer confirms.
+    if (connection.helloAt !== null) this.#awaitReply(connection, SILENCE_MS_MAX)
     const reply = response.hello
     if (reply === undefined) return
     const { options, counters, log } = this.#host
@@ -335,8 +341,9 @@ export class PeerLink {
     this.#answeredBy(reply)
     this.#readClock(connection, reply)
     this.#answered(connection)
+    clearTimeout(connection.timer)
+    connection.timer = undefined
     if (!connection.up) {
-      clearTimeout(connection.timer)
       connection.up = true
       connection.upAt = performance.now()
       connection.peerUid = reply.uid
@@ -384,8 +391,14 @@ export class PeerLink {
     this.#host.options.onRoundTrip?.(this.#id, ms / 1_000)
   }
 
-  #unanswered(connection: Connection): void {
-    if (!connection.up) this.#failed(connection, 'no answer to the handshake')
+  #awaitReply(connection: Connection, ms: number): void {
+    clearTimeout(connection.timer)
+    const judge = (): void => {
+      if (connection.timer === timer) this.#failed(connection, 'no answer to the handshake')
+    }
+    // A reply that arrived while this process stalled is handled first.
+    const timer = setTimeout(() => setImmediate(judge), ms)
+    connection.timer = timer
   }
 
   #failed(connection: Connection, reason: string): void {

@@ -27,11 +27,11 @@ export function receive(window: ReceiveWindow, bytes: number, stream = 0): void 
 
 /**
  * Counts consumed bytes. Returns the increment to announce now, or 0 while half of the window is
- * open.
+ * open and no announcement is due.
  */
-export function consume(window: ReceiveWindow, bytes: number): number {
+export function consume(window: ReceiveWindow, bytes: number, isDue = false): number {
   window.consumed += bytes
-  if (2 * window.consumed < window.windowBytes) return 0
+  if (!isDue && 2 * window.consumed < window.windowBytes) return 0
   const increment = window.consumed
   window.consumed = 0
   window.receivable += increment

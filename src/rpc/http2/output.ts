@@ -131,6 +131,7 @@ export class Output {
     stream.sendable -= length
     this.#sendable -= length
     this.dataBytes += length
+    stream.sentThrough = this.dataBytes
     stream.sent += length
     if (length === left) {
       stream.data = stream.rest?.shift() ?? null

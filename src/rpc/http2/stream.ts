@@ -27,6 +27,8 @@ export interface StreamUser {
    * called again.
    */
   onSent(bytes: number): void
+  /** Client: the server has consumed DATA that was sent no later than this stream's last frame. */
+  onAcknowledged?(): void
   /**
    * The last event, called once. NO_ERROR: both sides have sent everything, or the server needs no
    * more. Null: the connection is lost.
@@ -74,6 +76,8 @@ export class Stream implements ReceiveWindow {
   rest: Uint8Array[] | null = null
   /** Bytes of `data` that were sent. */
   sent = 0
+  /** The size of the connection's DATA up to this stream's last frame. */
+  sentThrough = 0
   trailers: Block | null = null
   isEnding = false
   isLocalDone = false

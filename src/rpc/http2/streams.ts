@@ -30,6 +30,11 @@ export class Streams {
     return this.open.size + this.waiting.size
   }
 
+  /** Client: a further request would get no id. */
+  get isExhausted(): boolean {
+    return this.last + 2 * (this.waiting.size + 1) >= STREAM_ID_MAX
+  }
+
   /** The last GOAWAY was sent or received, and all streams that are still served have ended. */
   get isDone(): boolean {
     return this.lastServed !== STREAM_ID_MAX && this.size === 0

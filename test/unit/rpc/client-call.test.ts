@@ -225,3 +225,36 @@ test('a call to a port that is out of range fails as unsent', async () => {
     undelivered: 'unsent',
   })
 })
+
+test.each([
+  [502, Code.UNAVAILABLE, undefined],
+  [503, Code.UNAVAILABLE, undefined],
+  [500, Code.UNKNOWN, undefined],
+  [403, Code.PERMISSION_DENIED, undefined],
+  [404, Code.UNIMPLEMENTED, 'unsent'],
+  [200, Code.UNKNOWN, undefined],
+])("a proxy's page is reported with its status %i", async (status, code, undelivered) => {
+  const channel = await served((stream) => {
+    stream.respond({ ':status': status, 'content-type': 'text/html' })
+    stream.end('<html><body>Not available</body></html>')
+  })
+  const message = expect.stringContaining(`HTTP status code ${status}`)
+  expect(await failure(channel.unary(echo, ''))).toMatchObject({ code, message, undelivered })
+})
+
+test('after a redial calls in flight finish, and then their connection closes', async () => {
+  const held = deferred<ServerHttp2Stream>()
+  const sessions = new Set<unknown>()
+  const channel = await served((stream) => {
+    if (sessions.add(stream.session).size === 1) held.resolve(stream)
+    else answer(stream, message('second'))
+  })
+  const first = channel.unary(echo, '')
+  const stream = await held.promise
+  const closed = once(stream.session!, 'close')
+  channel.redial?.()
+  expect(await channel.unary(echo, '')).toBe('second')
+  answer(stream, message('first'))
+  expect(await first).toBe('first')
+  await closed
+})
