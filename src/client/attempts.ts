@@ -32,12 +32,17 @@ export class Attempts {
   command(to: NodeId, request: Request, options: AttemptOptions, settle: Settle): void {
     // Metadata belongs to a whole call, so such a command cannot share the stream.
     if (this.#transport === 'stream' && options.metadata === undefined) {
+      const channel = this.channels.to(to)
       let stream = this.#streams.get(to)
       if (stream === undefined) {
-        stream = new CommandStream(this.channels.to(to))
+        stream = new CommandStream(channel)
         this.#streams.set(to, stream)
       }
-      stream.send(request, options.timeoutMs, settle, options.observer)
+      const onVerdict: Settle = (verdict) => {
+        if (this.channels.outages.note(channel, verdict)) this.#closeStream(to)
+        settle(verdict)
+      }
+      stream.send(request, options.timeoutMs, onVerdict, options.observer)
       return
     }
     const { session, seq, ackedThrough, command } = request
@@ -62,14 +67,24 @@ export class Attempts {
 
   /** The node is not used any more. The outcome of its pending attempts is unknown. */
   forget(node: NodeId): void {
-    this.#streams.get(node)?.close()
-    this.#streams.delete(node)
+    this.#closeStream(node)
     this.channels.forget(node)
+  }
+
+  /** Called when an attempt has had no response in time. */
+  timedOut(node: NodeId): void {
+    if (this.channels.timedOut(node)) this.#closeStream(node)
   }
 
   close(): void {
     for (const stream of this.#streams.values()) stream.close()
     this.#streams.clear()
+  }
+
+  /** After a redial, the stream would remain on the old connection. Its commands are sent again. */
+  #closeStream(node: NodeId): void {
+    this.#streams.get(node)?.close()
+    this.#streams.delete(node)
   }
 }
 

@@ -1,18 +1,15 @@
-/** Keeps one channel per endpoint, opened when first needed, and more if there are many streams. */
+/** Keeps one channel per endpoint, opened when first needed. */
+import { RpcError } from '../rpc/status.js'
 import type { CallOptions, Channel, UnaryMethod } from '../rpc/types.js'
 import { ClientError } from './errors.js'
 import { Liveness, type Waiter } from './liveness.js'
 import type { Dial } from './options.js'
-
-/**
- * Maximum number of calls on a channel before another one is opened for streams. A node serves
- * 1,024 calls per connection, and further ones wait. Behind endless watches they would wait
- * indefinitely, even the renewal of a lease.
- */
-const STREAMS_MAX = 512
+import { Outages } from './outages.js'
+import { verdictOfError } from './verdict.js'
 
 export class Channels {
   readonly liveness: Liveness = new Liveness((endpoint) => this.to(endpoint))
+  readonly outages: Outages = new Outages()
   readonly #channels = new Map<string, Channel>()
   readonly #dial: Dial
   readonly #dialTimeoutMs: number
@@ -23,17 +20,13 @@ export class Channels {
     this.#dialTimeoutMs = dialTimeoutMs
   }
 
-  /**
-   * Returns the channel to this endpoint, or one of its further channels. Throws ClientError
-   * `Closed` after `close`.
-   */
-  to(endpoint: string, further = 0): Channel {
+  /** Returns the channel to this endpoint. Throws ClientError `Closed` after `close`. */
+  to(endpoint: string): Channel {
     if (this.#closed) throw new ClientError('Closed', 'the client is closed')
-    const name = further === 0 ? endpoint : `${endpoint} ${further}`
-    let channel = this.#channels.get(name)
+    let channel = this.#channels.get(endpoint)
     if (channel === undefined) {
       channel = this.#dial(endpoint)
-      this.#channels.set(name, channel)
+      this.#channels.set(endpoint, channel)
     }
     return channel
   }
@@ -55,12 +48,16 @@ export class Channels {
     return this.liveness.wait(this.to(endpoint), 'call', waiter)
   }
 
-  /** Returns a channel for a long-lived stream. Throws like `to`. */
+  /** The same as `to`. Released types have this name. */
   forStream(endpoint: string): Channel {
-    for (let n = 0; ; n++) {
-      const channel = this.to(endpoint, n)
-      if (channel.calls < STREAMS_MAX) return channel
-    }
+    return this.to(endpoint)
+  }
+
+  /** Called when a request has had no response in time. Returns whether the endpoint is redialled. */
+  timedOut(endpoint: string): boolean {
+    const channel = this.#channels.get(endpoint)
+    // While another endpoint responds, a silent one is avoided and keeps its connection.
+    return channel !== undefined && !this.avoids(endpoint) && this.outages.redialIfQuiet(channel)
   }
 
   /**
@@ -73,14 +70,23 @@ export class Channels {
     request: Req,
     options: CallOptions & { readonly timeoutMs: number },
   ): Promise<Res> {
-    const { state } = channel
-    if (state === 'ready') return channel.unary(method, request, options)
+    try {
+      if (channel.state === 'ready') return await channel.unary(method, request, options)
+      const timeoutMs = await this.#connect(channel, options.timeoutMs)
+      return await channel.unary(method, request, { ...options, timeoutMs })
+    } catch (error) {
+      if (error instanceof RpcError) this.outages.note(channel, verdictOfError(error))
+      throw error
+    }
+  }
+
+  /** Returns the time that is left for the call. */
+  async #connect(channel: Channel, timeoutMs: number): Promise<number> {
     const from = performance.now()
-    const dialMs = Math.min(options.timeoutMs, this.#dialTimeoutMs)
+    const dialMs = Math.min(timeoutMs, this.#dialTimeoutMs)
     await channel.connected(dialMs)
-    const whole = channel.state === 'ready' ? options.timeoutMs : dialMs
-    const timeoutMs = Math.max(1, whole - (performance.now() - from))
-    return channel.unary(method, request, { ...options, timeoutMs })
+    const whole = channel.state === 'ready' ? timeoutMs : dialMs
+    return Math.max(1, whole - (performance.now() - from))
   }
 
   /** Returns the names, for `forget`, of the channels without calls to other endpoints than these. */

@@ -224,6 +224,10 @@ class ConnectionShare implements SharedChannel {
     return this.#dialed().stream(method, options)
   }
 
+  redial(): void {
+    this.#channel?.redial?.()
+  }
+
   replicaReport(timeoutMs: number): Promise<ReplicaReport> {
     return this.#connection.replicaReport(timeoutMs)
   }

@@ -206,13 +206,14 @@ export class Engine {
       return this.#runner.feed({ type: 'Reply', attempt: effect.attempt, id, outcome })
     }
     const isQuery = effect.type === 'SendQuery'
+    const overdue = call?.open.at(-1)?.observer.endpoint
+    if (overdue !== undefined) this.#attempts.timedOut(overdue)
     if (call !== undefined && isQuery && this.#waitsForOpen(call, to, effect.attempt)) return
     const timeoutMs = Math.max(1, Math.min(Math.ceil(effect.deadline - now()), TIMER_MS_MAX))
     const isForwarded = !isQuery && this.#core.now < (this.#forwardUntil.get(to) ?? 0)
     const sent = { observer: new OpenAttempt(to), isForwarded, latest: effect.attempt }
     if (call !== undefined) {
-      const silent = call.open.at(-1)?.observer.endpoint
-      if (silent !== undefined) publish('failure', { endpoint: silent, reason: NO_ANSWER_YET })
+      if (overdue !== undefined) publish('failure', { endpoint: overdue, reason: NO_ANSWER_YET })
       if (call.open.length >= OPEN_ATTEMPTS_MAX) call.open.splice(1, 1)[0]?.observer.cancel()
       call.open.push(sent)
       if (!isQuery) call.unknown++

@@ -55,6 +55,7 @@ const KNOWN = {
 const OWN: Record<Exclude<keyof OwnCallOptions, keyof CallTimeout>, true> = {
   endsIfSilent: true,
   answerBytesMax: true,
+  uploadMsMax: true,
 }
 
 /** One for the process, since a program may make a client for each request. */

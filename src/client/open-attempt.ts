@@ -12,11 +12,15 @@ export const NO_ANSWER_YET = 'no answer yet'
  */
 export const OPEN_ATTEMPTS_MAX = 3
 
+/** A smaller request is not postponed by the progress of uploads. */
+export const UPLOAD_BYTES_MIN: number = 16 * 1024
+
 export class OpenAttempt implements CallObserver, Waiter {
   readonly endpoint: string
   readonly #sentAt = performance.now()
   #channels: Channels | undefined
-  #receivedAt = Number.NEGATIVE_INFINITY
+  /** When a part of its response has arrived, or the server has consumed a part of its request. */
+  progressAt: number = Number.NEGATIVE_INFINITY
   #cancel: (() => void) | null = null
   #stopWaiting: (() => void) | null = null
   #onSilent: (() => void) | null = null
@@ -41,7 +45,7 @@ export class OpenAttempt implements CallObserver, Waiter {
   }
 
   onSilent(): void {
-    this.#receivedAt = Number.NEGATIVE_INFINITY
+    this.progressAt = Number.NEGATIVE_INFINITY
     this.#onSilent?.()
   }
 
@@ -53,18 +57,22 @@ export class OpenAttempt implements CallObserver, Waiter {
   }
 
   received(): void {
-    this.#receivedAt = performance.now()
+    this.progressAt = performance.now()
     const channel = this.#channels?.existing(this.endpoint)
-    if (channel) this.#channels?.liveness.responded(channel, this.#sentAt, this.#receivedAt)
+    if (channel) this.#channels?.liveness.responded(channel, this.#sentAt, this.progressAt)
+  }
+
+  uploaded(): void {
+    if (this.requestBytes >= UPLOAD_BYTES_MIN) this.progressAt = performance.now()
   }
 
   /**
-   * Whether a part of its response has arrived within the last `ms`, or the queue ahead of it moves.
+   * Whether it has made progress within the last `ms`, or the queue ahead of it moves.
    * The queue gets half of the time, so that the last responses before a failure delay no retry.
    */
   hasProgress(ms: number): boolean {
     const now = performance.now()
-    if (now - this.#receivedAt < ms) return true
+    if (now - this.progressAt < ms) return true
     const channel = this.#channels?.existing(this.endpoint)
     if (this.#channels === undefined || channel === undefined) return false
     return now - this.#channels.liveness.progressAt(channel, this.#sentAt) < ms / 2

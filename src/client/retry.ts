@@ -46,6 +46,8 @@ export interface Retries {
   readonly channels?: Channels
   /** A write ends as Indeterminate then, instead of using its time. */
   readonly endsIfSilent?: boolean | undefined
+  /** For a write: its timeout restarts whenever its upload makes progress, for this much longer. */
+  readonly uploadMsMax?: number | undefined
 }
 
 /** Returns an attempt at another endpoint than those that are `asked` now, or null if there is none. */
@@ -103,8 +105,20 @@ class Request<T> {
       return this.#fail(error)
     }
     if (this.#open.length === 0) return this.#giveUp()
-    if (repeat !== 'write' && performance.now() + attemptTimeoutMs < this.#endsAt)
+    if (sent !== null && this.#retries.uploadMsMax) this.#awaitUpload(sent)
+    else if (repeat !== 'write' && performance.now() + attemptTimeoutMs < this.#endsAt)
       this.#timer = setTimeout(() => this.#onSlow(sent), attemptTimeoutMs)
+  }
+
+  #awaitUpload(sent: OpenAttempt): void {
+    const endsAt = Math.max(this.#endsAt, sent.progressAt + this.#retries.timeoutMs)
+    const leftMs = Math.ceil(endsAt - performance.now())
+    const text = `${shownEndpoint(sent.endpoint)}: DEADLINE_EXCEEDED: Deadline exceeded`
+    if (leftMs > 0) this.#timer = setTimeout(() => this.#awaitUpload(sent), leftMs)
+    else {
+      this.#retries.onSlow?.(sent.endpoint)
+      this.#fail(new ClientError('Indeterminate', text, Code.DEADLINE_EXCEEDED))
+    }
   }
 
   /**
@@ -132,7 +146,8 @@ class Request<T> {
       sent.end()
       this.#open = this.#open.filter((one) => one !== sent)
     }
-    const leftMs = Math.min(this.#endsAt - performance.now(), TIMER_MS_MAX)
+    const { uploadMsMax = 0 } = this.#retries
+    const leftMs = Math.min(this.#endsAt + uploadMsMax - performance.now(), TIMER_MS_MAX)
     attempt
       .send(Math.max(1, leftMs), sent)
       .then(

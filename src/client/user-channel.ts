@@ -32,6 +32,7 @@ export function asUser(channel: Channel, login: Login): Channel {
               channel.unary(method, request, token === null ? options : withToken(options, token)),
           ),
     stream: (method, options) => channel.stream(method, options),
+    redial: () => channel.redial?.(),
     close: () => channel.close(),
   }
 }

@@ -24,12 +24,14 @@ import { endpointOf } from '../endpoints.js'
 import { ClientError, ofRead } from '../errors.js'
 import { KeyPrefix } from '../key-prefix.js'
 import { failureOf, retried } from '../retry.js'
+import { verdictOfError } from '../verdict.js'
 import { Login, type LoginMember } from './login.js'
 import { AUTHENTICATE, DEFRAGMENT, HASH_KV, MEMBER_LIST, REPORT_BACKUP, STATUS } from './methods.js'
 import type { EtcdClientOptions, EtcdSettings } from './options.js'
 import { type Prefixed, prefixedMethods } from './prefixed-methods.js'
 import { isOfLearner, LastingRefusals } from './refusals.js'
 import { Responses } from './responses.js'
+import { WatchPool } from './watch-pool.js'
 
 /** A member answers these by itself. Operators need them most when it has no leader. */
 const LOCAL_PATHS: readonly string[] = [STATUS, HASH_KV, DEFRAGMENT, REPORT_BACKUP].map(
@@ -47,6 +49,7 @@ export interface Call {
   readonly serializable?: boolean
   readonly endsIfSilent?: boolean | undefined
   readonly answerBytesMax?: number | undefined
+  readonly uploadMsMax?: number | undefined
 }
 
 /** For tables, which can send a write again without harm. Programs cannot. */
@@ -55,17 +58,20 @@ export interface OwnCallOptions extends CallTimeout {
   readonly endsIfSilent?: boolean
   /** For a read: a larger answer is refused before it is received. */
   readonly answerBytesMax?: number
+  /** For a write: its timeout restarts whenever its upload makes progress, for this much longer. */
+  readonly uploadMsMax?: number
 }
 
 export function callOf(repeat: Repeat, options: OwnCallOptions): Call {
-  const { timeoutMs, signal, endsIfSilent, answerBytesMax } = options
-  return { repeat, timeoutMs, signal, endsIfSilent, answerBytesMax }
+  const { timeoutMs, signal, endsIfSilent, answerBytesMax, uploadMsMax } = options
+  return { repeat, timeoutMs, signal, endsIfSilent, answerBytesMax, uploadMsMax }
 }
 
 export class Calls {
   endpoints: readonly string[]
   readonly #settings: EtcdSettings
   readonly refusals: LastingRefusals = new LastingRefusals(() => this.endpoints)
+  readonly watches: WatchPool = new WatchPool(this)
   readonly #channels: Channels
   readonly #onClose = new Set<() => void>()
   readonly #login: Login | null
@@ -104,6 +110,11 @@ export class Calls {
 
   get settings(): EtcdSettings {
     return this.#settings
+  }
+
+  /** The token with which a stream would be opened now. */
+  get token(): string | null {
+    return this.#login?.token ?? null
   }
 
   /** Throws ClientError, or the reason of `signal`. */
@@ -175,7 +186,11 @@ export class Calls {
           observer,
         })
         const responses = new Responses(stream, signal)
-        return { endpoint, responses, first: await responses.next(ms) }
+        const first = await responses.next(ms).catch((error: unknown) => {
+          this.#channels.outages.note(channel, verdictOfError(asRpcError(error)))
+          throw error
+        })
+        return { endpoint, responses, first }
       }
       return this.#login?.call(this.#loginAt(channel, ms), open) ?? open()
     }
@@ -196,9 +211,9 @@ export class Calls {
   }
 
   /** Opens a stream to the next endpoint and sends `first`. Throws ClientError. */
-  stream<Req, Res>(method: StreamMethod<Req, Res>, first: Req) {
+  stream<Req, Res>(method: StreamMethod<Req, Res>, first: Req, options?: CallOptions) {
     this.#throwIfClosed()
-    return this.streamAt(this.#next().endpoint, method, first)
+    return this.streamAt(this.#next().endpoint, method, first, options)
   }
 
   /** Opens a stream to this endpoint and sends `first`. */
@@ -206,12 +221,12 @@ export class Calls {
     endpoint: string,
     method: StreamMethod<Req, Res>,
     first: Req,
-    { metadata = METADATA, observer }: Pick<CallOptions, 'metadata' | 'observer'> = {},
+    { metadata = METADATA, ...options }: CallOptions = {},
   ) {
-    const channel = this.#channels.forStream(endpoint)
+    const channel = this.#channels.to(endpoint)
     const stream = channel.stream(this.#prefixed(method), {
-      metadata: withToken(metadata, this.#login?.token ?? null),
-      observer,
+      ...options,
+      metadata: withToken(metadata, this.token),
     })
     try {
       stream.write(first)
@@ -237,9 +252,16 @@ export class Calls {
     return this.#login?.renew(reason, this.#loginAt(this.#next())) ?? false
   }
 
+  /** As `Login.replace`. Only for a client with a user. */
+  async replaceToken(outdated: string | null): Promise<void> {
+    await present(this.#login, 'the login').replace(outdated, this.#loginAt(this.#next()))
+  }
+
   /** Called when an endpoint did not answer in time. Released types have this name. */
   readonly wasSilent = (endpoint: string): void => {
-    if (!this.closed) this.#channels.liveness.wasSlow(this.#channels.to(endpoint))
+    if (this.closed) return
+    this.#channels.liveness.wasSlow(this.#channels.to(endpoint))
+    this.#channels.timedOut(endpoint)
   }
 
   /** Calls back when the client is closed. */
@@ -262,6 +284,7 @@ export class Calls {
       signal,
       endsIfSilent,
       answerBytesMax,
+      uploadMsMax,
     }: Call,
     attempt: (channel: Channel, timeoutMs: number, observer: CallObserver) => Promise<Res>,
   ): Promise<Res> {
@@ -276,6 +299,7 @@ export class Calls {
       onSlow: this.wasSilent,
       channels: this.#channels,
       endsIfSilent,
+      uploadMsMax,
     }
     return retried(retries, (asked) => {
       signal?.throwIfAborted()
@@ -333,12 +357,12 @@ export class Calls {
   }
 
   /**
-   * Returns the channel of the next endpoint that is not `asked` or silent, or null. Slow ones
-   * come last, and those that cannot be reached at the moment after them.
+   * Returns the channel of the next endpoint that is not `asked` or silent, or null. Slow and
+   * unavailable ones come last, and those that cannot be reached at the moment after them.
    */
   nextBesides(asked: readonly string[]): Channel | null {
     const { endpoints } = this
-    const { liveness } = this.#channels
+    const { liveness, outages } = this.#channels
     let slow: Channel | null = null
     let failed: Channel | null = null
     for (let i = 0; i < endpoints.length; i++) {
@@ -347,7 +371,7 @@ export class Calls {
       const channel = this.#channels.to(endpoint)
       if (liveness.avoids(channel)) continue
       if (channel.state === 'failed') failed ??= channel
-      else if (liveness.isSlow(channel)) slow ??= channel
+      else if (outages.isUsedLast(channel) || liveness.isSlow(channel)) slow ??= channel
       else return channel
     }
     // All were skipped, so the next call begins with another one.

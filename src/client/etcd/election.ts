@@ -37,7 +37,7 @@ export class Leadership {
 
   /** Aborted when the leadership is or may be lost. Stop all work at once. */
   get lost(): AbortSignal {
-    return this.#held.lease.lost
+    return this.#held.lost ?? this.#held.lease.lost
   }
 
   /** Changes the value that observers see. Throws `LeaseLost` if the leadership is lost. */

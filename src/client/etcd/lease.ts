@@ -23,6 +23,7 @@ import { shownEndpoint } from '../endpoints.js'
 import { ClientError } from '../errors.js'
 import { checkOptions } from '../known-options.js'
 import { type Attempt, type Failure, failureOf, retried } from '../retry.js'
+import { verdictOfError } from '../verdict.js'
 import { type Calls, callOf } from './calls.js'
 import { LockQueues } from './lock-queue.js'
 import { LEASE_GRANT, LEASE_KEEP_ALIVE, LEASE_REVOKE, LEASE_TIME_TO_LIVE } from './methods.js'
@@ -73,6 +74,7 @@ export class Lease {
   readonly turns: LockQueues = new LockQueues()
   readonly #calls: Calls
   readonly #lost = new AbortController()
+  readonly #released = new AbortController()
   readonly #forget: () => void
   readonly #keeps: boolean
   #state: KeepAlive
@@ -99,6 +101,14 @@ export class Lease {
    */
   get lost(): AbortSignal {
     return this.#lost.signal
+  }
+
+  /** For the locks that a lease holds. `released` is aborted when it is revoked, released or lost. */
+  static lifeOf(lease: Lease): { readonly released: AbortSignal; readonly isRenewed: boolean } {
+    // Static, since a further member would break applications that pass an object in a lease's place.
+    return #released in lease
+      ? { released: lease.#released.signal, isRenewed: lease.#keeps }
+      : { released: AbortSignal.abort(), isRenewed: false }
   }
 
   /**
@@ -145,6 +155,7 @@ export class Lease {
   release(): void {
     this.#done = true
     this.#forget()
+    this.#released.abort(RELEASED)
     if (this.#timer !== null) clearTimeout(this.#timer)
     this.#timer = null
   }
@@ -205,6 +216,9 @@ export class Lease {
     publish('lease-lost', { id: this.id, error })
   }
 }
+
+/** Without a reason, each abort would create an exception. */
+const RELEASED = 'released'
 
 function lost(id: string, why: string): ClientError {
   return new ClientError('LeaseLost', `lease ${hexOf(id)} is lost: ${why}`)
@@ -277,7 +291,7 @@ function keepAlive(
 ): Promise<KeepAliveResult> {
   return new Promise((resolve, reject) => {
     const sentAt = performance.now()
-    const { endpoint, stream } =
+    const { endpoint, channel, stream } =
       at === undefined
         ? calls.stream(LEASE_KEEP_ALIVE, { ID: id })
         : calls.streamAt(at.endpoint, LEASE_KEEP_ALIVE, { ID: id }, at)
@@ -295,7 +309,10 @@ function keepAlive(
       stopWaiting?.()
       clearTimeout(silent)
       clearTimeout(limit)
-      if (error !== null) publish('failure', { endpoint, reason: error.message })
+      if (error !== null) {
+        publish('failure', { endpoint, reason: error.message })
+        calls.channels.outages.note(channel, verdictOfError(error))
+      }
       const why = error ?? new RpcError(Code.UNAVAILABLE, 'the stream ended without a response')
       const again = new ClientError('Unavailable', `${shownEndpoint(endpoint)}: ${why.message}`)
       reject(calls.renewsLogin(why.message) ? again : failureOf(why, endpoint).error)

@@ -4,6 +4,7 @@
  * whose key was created first is next.
  */
 import { randomUUID } from 'node:crypto'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { RangeResponse, TxnResponse } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { ClientError, CompactedError } from '../errors.js'
 import type { Bytes } from '../kv.js'
@@ -12,7 +13,10 @@ import type { Calls } from './calls.js'
 import { hexOf, type Lease } from './lease.js'
 import { TXN } from './methods.js'
 import { compare, op, Txn } from './txn.js'
-import { Watch } from './watch.js'
+import { type OwnWatchOptions, Watch } from './watch.js'
+
+/** The pause after a failed read of a holder's key. */
+const RECHECK_MS = 1_000
 
 export interface LinePosition {
   /** The name of the queue with a slash at the end. */
@@ -145,7 +149,7 @@ export async function awaitTurn(
   for (;;) {
     const before = await predecessor(calls, place, signal)
     if (before === null) return
-    await deletionOf(calls, before.key, before.seenAt + 1, signal)
+    await deletionOf(calls, before.key, { startRevision: before.seenAt + 1, signal })
   }
 }
 
@@ -175,23 +179,42 @@ export async function predecessor(
   return { key: before.key, seenAt: ahead.header?.revision ?? 0 }
 }
 
+/** Resolves with `LeaseLost` when the position's key is deleted. Throws like a watch or the signal. */
+export async function lossOf(
+  calls: Calls,
+  { key, revision }: LinePosition,
+  scope: Pick<OwnWatchOptions, 'isBackground'> & { readonly signal: AbortSignal },
+): Promise<ClientError> {
+  const { signal } = scope
+  for (let seenAt = revision; ; ) {
+    if (await deletionOf(calls, key, { ...scope, startRevision: seenAt + 1 })) break
+    const exists = txn(calls, signal).if(compare.createRevision(key, '=', revision))
+    // After a failure the watch reports the same compaction, once a member responds.
+    const response = await exists.commit().catch(() => sleep(RECHECK_MS, null, { ref: false }))
+    if (response?.succeeded === false) break
+    seenAt = response?.header?.revision ?? seenAt
+  }
+  return new ClientError('LeaseLost', `${key} was deleted`)
+}
+
+/** Returns false if the history is compacted, so that the caller has to read again. */
 async function deletionOf(
   calls: Calls,
-  key: Uint8Array,
-  startRevision: number,
-  signal: AbortSignal,
-): Promise<void> {
-  const watch = new Watch(calls, key, { startRevision, only: 'delete', signal })
+  key: Bytes,
+  options: OwnWatchOptions & { readonly signal: AbortSignal },
+): Promise<boolean> {
+  const watch = new Watch(calls, key, { ...options, only: 'delete' })
+  let isDeleted = false
   try {
-    await watch.next()
+    isDeleted = (await watch.next()).done !== true
   } catch (error) {
-    // Looks again, as the history since the last look is compacted.
     if (!(error instanceof CompactedError)) throw error
   } finally {
     watch.close()
   }
-  signal.throwIfAborted()
+  options.signal.throwIfAborted()
   if (calls.closed) throw new ClientError('Closed', 'the client is closed')
+  return isDeleted
 }
 
 /** A transaction that may be repeated, since it names the revision that it changes. */

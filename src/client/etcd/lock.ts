@@ -1,17 +1,18 @@
 /** Takes and releases locks. */
 
-import { abortable, throwIfAborted } from '../abort.js'
+import { abortable, onAbort, throwIfAborted } from '../abort.js'
 import { invalid } from '../arguments.js'
 import type { CallTimeout } from '../client.js'
 import { checkOptions } from '../known-options.js'
 import { type Bytes, toBytes } from '../kv.js'
 import type { Calls } from './calls.js'
-import { grantLease, type Lease } from './lease.js'
+import { grantLease, Lease } from './lease.js'
 import {
   awaitTurn,
   type Line,
   type LinePosition,
   leavePlace,
+  lossOf,
   predecessor,
   takePlace,
   takeTicket,
@@ -20,6 +21,8 @@ import type { LockTurn } from './lock-queue.js'
 
 /** Lease time in seconds, as in etcd's sessions. */
 const TTL_S = 10
+/** A holder starts to watch its key after this time, so that a brief hold needs no watch. */
+const WATCH_DELAY_MS = 100
 
 /** The options of a lock or a campaign. */
 export interface HoldOptions {
@@ -35,6 +38,8 @@ export interface HoldOptions {
 export interface Held {
   readonly place: LinePosition
   readonly lease: Lease
+  /** Aborted when the lease is lost or the key is deleted. Default: the lease's signal. */
+  readonly lost?: AbortSignal
   giveBack(): Promise<void>
 }
 
@@ -101,13 +106,42 @@ async function enter(
     if (waits) await awaitTurn(calls, place, waiting)
     const isFirst = waits || (await predecessor(calls, place, waiting)) === null
     waiting.throwIfAborted()
-    return { held: { place, lease, giveBack }, isFirst }
+    const held = { place, lease, giveBack }
+    return { held: isFirst ? watched(calls, held, given === undefined) : held, isFirst }
   } catch (error) {
     // The key is deleted or expires with the lease. A given lease may hold more and is kept.
     if (given === undefined) lease.release()
     await giveBack().catch(() => {})
     throw error
   }
+}
+
+/** Anybody may delete the holder's key, and the next in the queue then takes the lock. */
+function watched(calls: Calls, held: Held, ownsLease: boolean): Held {
+  const { place, lease } = held
+  const { released, isRenewed } = Lease.lifeOf(lease)
+  if (released.aborted) return held
+  const [deleted, watching] = [new AbortController(), new AbortController()]
+  const watch = async (): Promise<void> => {
+    const error = await lossOf(calls, place, { signal: watching.signal, isBackground: !isRenewed })
+    if (watching.signal.aborted) return
+    stop()
+    if (ownsLease) lease.release()
+    deleted.abort(error)
+  }
+  // If the cluster rejects the watch, only the loss of the lease is reported.
+  const timer = setTimeout(() => watch().catch(stop), WATCH_DELAY_MS).unref()
+  const stop = (): void => {
+    clearTimeout(timer)
+    forget()
+    watching.abort('stopped')
+  }
+  const forget = onAbort(released, stop)
+  const giveBack = (): Promise<void> => {
+    stop()
+    return held.giveBack()
+  }
+  return { place, lease, giveBack, lost: AbortSignal.any([lease.lost, deleted.signal]) }
 }
 
 /** Gives it back even if the signal is aborted already, as its lease would be renewed for ever. */
@@ -141,9 +175,9 @@ export class Lock {
     return this.#held.place.key
   }
 
-  /** Aborted when the lock is or may be lost. Stop all work at once. */
+  /** Aborted when the lock is or may be lost, also by a deletion of its key. Stop all work at once. */
   get lost(): AbortSignal {
-    return this.#held.lease.lost
+    return this.#held.lost ?? this.#held.lease.lost
   }
 
   /**

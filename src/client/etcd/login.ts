@@ -42,7 +42,7 @@ export class Login {
   #token: string | null = null
   /** By endpoint. A member that does not answer delays no call to another. */
   readonly #pending = new Map<string, Promise<string>>()
-  /** Whether the last login was rejected, so that another one is useless. */
+  /** Whether the last login was rejected, and `renew` has not reported that yet. */
   #isRejected = false
 
   constructor(user: User) {
@@ -72,14 +72,24 @@ export class Login {
 
   /**
    * To be called with the error of a stream. Returns whether a new login may help. It has begun
-   * then.
+   * then. A rejection is reported once, because the user may be created or changed later.
    */
   renew(reason: string, member: LoginMember): boolean {
-    if (!isOutdated(reason) || this.#isRejected) return false
+    if (!isOutdated(reason)) return false
+    if (this.#isRejected) {
+      this.#isRejected = false
+      return false
+    }
     this.#token = null
     // If it fails, the next stream reports it.
     this.#valid(member).catch(() => {})
     return true
+  }
+
+  /** Resolves when there is another token than this outdated one. Rejects with RpcError. */
+  async replace(outdated: string | null, member: LoginMember): Promise<void> {
+    if (this.token === outdated) this.#token = null
+    await this.#valid(member)
   }
 
   async #valid(member: LoginMember): Promise<string> {
@@ -110,10 +120,7 @@ export class Login {
       this.#isRejected = false
     } catch (error) {
       if (!(error instanceof RpcError)) throw error
-      // A learner refuses every login, with the code of a wrong request.
-      const isOfMember = verdictOfError(error).type === 'NotLeader'
-      this.#isRejected =
-        !TRANSIENT.includes(error.code) && !isOfMember && error.message !== NOT_ENABLED
+      this.#isRejected = isRejection(error)
       if (error.message !== NOT_ENABLED) throw error
       this.#token = ''
     }
@@ -121,7 +128,16 @@ export class Login {
   }
 }
 
+/** Whether a login has failed because of the user or its password. */
+export function isRejection(error: RpcError): boolean {
+  // A learner refuses every login, with the code of a wrong request.
+  const { type } = verdictOfError(error)
+  const isOfEndpoint =
+    type === 'NotLeader' || type === 'Unreachable' || error.message.includes('HTTP status code 5')
+  return !TRANSIENT.includes(error.code) && !isOfEndpoint && error.message !== NOT_ENABLED
+}
+
 /** The reason of a cancelled watch has the text within other words. */
-function isOutdated(reason: string): boolean {
+export function isOutdated(reason: string): boolean {
   return OUTDATED.some((text) => reason.includes(text))
 }

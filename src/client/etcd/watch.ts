@@ -1,43 +1,35 @@
 /** A watch that continues on another stream after a disconnection. */
 
 import { types } from 'node:util'
-import { backoffMs } from '../../consensus/client/retry.js'
 import {
+  progressed,
   readResponse,
   reopened,
-  type WatchMessage,
   type WatchPlace,
   watchFrom,
 } from '../../consensus/client/watch-resume.js'
 import type {
   ResponseHeader,
   WatchCreateRequest,
-  WatchRequest,
   WatchResponse,
 } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import type { Event, KeyValue } from '../../gen/etcd/api/mvccpb/kv.js'
-import { Code, RpcError } from '../../rpc/status.js'
-import type { ClientStream } from '../../rpc/types.js'
 import { isAborted, onAbort } from '../abort.js'
 import { oneOf, whole } from '../arguments.js'
-import { publish } from '../diagnostics.js'
-import { ClientError, CompactedError, ofRead } from '../errors.js'
+import { ClientError, CompactedError } from '../errors.js'
 import * as kv from '../kv.js'
-import { SILENT } from '../liveness.js'
-import { failureOf } from '../retry.js'
 import type { Calls } from './calls.js'
 import { WATCH } from './methods.js'
-import { isOfLearner } from './refusals.js'
+import type { Subscription } from './watch-stream.js'
 
-/** Maximum number of unread batches. Beyond it the stream is paused. */
-const BATCHES_MAX = 64
-/** Error of a member with the maximum number of watches. */
-const FULL = 'etcdserver: too many requests'
-/** Errors of a member that tell about the caller, whatever is around them. */
-const NOT_PERMITTED = /permission denied|user name is empty|invalid auth token|auth store is old/
-/** Pause before a lost stream is opened again. It grows with each failure. */
-const PAUSE_MS_MIN = 50
-const PAUSE_MS_MAX = 1_000
+/**
+ * A watch whose unread batches exceed both limits is cancelled at the server, since a paused stream
+ * would delay other watches. It is created again when half of them are read.
+ */
+const UNREAD_BATCHES_MAX = 64
+const UNREAD_BYTES_MAX = 1024 * 1024
+/** Counted for the objects of each batch and event. */
+const OVERHEAD_BYTES = 128
 
 /** Which changes `client.watch` reports. */
 export interface WatchOptions {
@@ -57,6 +49,12 @@ export interface WatchOptions {
   readonly signal?: AbortSignal
   /** Called when a stream is lost. The watch continues on another one. */
   readonly onDisconnect?: (error: ClientError) => void
+}
+
+/** For the client's own watches. */
+export interface OwnWatchOptions extends WatchOptions {
+  /** The watch does not keep the process alive. */
+  readonly isBackground?: boolean
 }
 
 /** One change of one key. */
@@ -93,36 +91,44 @@ export class Watch implements AsyncIterable<WatchBatch> {
   /** The store's revision at which the watch was created. */
   readonly created: Promise<number>
   readonly #calls: Calls
-  readonly #key: kv.Bytes
-  readonly #rangeEnd: kv.Bytes | undefined
-  readonly #options: WatchOptions
+  readonly #subscription: Subscription
   readonly #batches: WatchBatch[] = []
   readonly #cleanUp: (() => void)[] = []
+  #unreadBytes = 0
   #place: WatchPlace
   #header: ResponseHeader | undefined
-  #stream: ClientStream<WatchResponse, WatchRequest> | null = null
   #waiting: { resolve: ResolveNext; reject: (error: Error) => void } | null = null
-  #timer: NodeJS.Timeout | null = null
-  /** Streams that were lost since the watch was last created. */
-  #failures = 0
   #ended: { readonly error: Error | null } | null = null
   #settleCreated: { resolve(revision: number): void; reject(error: Error): void } | null = null
 
   constructor(calls: Calls, key: kv.Bytes, options: WatchOptions) {
+    const { signal, isBackground = false }: OwnWatchOptions = options
     this.#calls = calls
-    this.#key = kept(key)
-    this.#rangeEnd = options.rangeEnd && kept(options.rangeEnd)
-    this.#options = options
     this.#place = watchFrom(whole('startRevision', options.startRevision ?? 0))
+    const request = createRequest(key, options)
+    this.#subscription = {
+      isBackground,
+      isPaused: false,
+      group: 0,
+      stream: null,
+      request: () => {
+        this.#place = reopened(this.#place)
+        return { ...request, startRevision: this.#place.next }
+      },
+      onResponse: (response) => this.#take(response),
+      onProgress: (revision) => {
+        this.#place = progressed(this.#place, revision)
+      },
+      onDisconnect: (error) => options.onDisconnect?.(error),
+      onRejected: (error) => this.#finish(error),
+    }
     this.created = new Promise((resolve, reject) => {
       this.#settleCreated = { resolve, reject }
     })
     // Prevents an unhandled rejection if the caller does not use it.
     this.created.catch(() => {})
-    const { signal } = options
     const isOver = isAborted(signal) || calls.closed
-    // Opened first, as this throws if the options are invalid.
-    if (!isOver) this.#open()
+    if (!isOver) calls.watches.add(this.#subscription)
     this.#cleanUp.push(onAbort(signal, () => this.close()))
     this.#cleanUp.push(calls.onClose(() => this.close()))
     if (isOver) this.close()
@@ -137,7 +143,9 @@ export class Watch implements AsyncIterable<WatchBatch> {
   next(): Promise<IteratorResult<WatchBatch, undefined>> {
     const batch = this.#batches.shift()
     if (batch !== undefined) {
-      if (this.#batches.length < BATCHES_MAX) this.#stream?.resume()
+      this.#unreadBytes -= sizeOf(batch)
+      if (this.#subscription.isPaused && !this.#isFull(1 / 2))
+        this.#calls.watches.resume(this.#subscription)
       return Promise.resolve({ done: false, value: batch })
     }
     if (this.#ended !== null) return this.#end(this.#ended.error)
@@ -178,93 +186,21 @@ export class Watch implements AsyncIterable<WatchBatch> {
       : Promise.reject(error)
   }
 
-  #open(): void {
-    this.#place = reopened(this.#place)
-    const requestUnion = { $case: 'createRequest', value: this.#request() } as const
-    const { endpoint, channel, stream } = this.#calls.stream(WATCH, { requestUnion })
-    this.#stream = stream
-    // Leaves a server that accepts the connection but does not answer.
-    this.#timer = setTimeout(() => {
-      this.#timer = null
-      this.#calls.wasSilent(endpoint)
-      stream.cancel()
-    }, this.#calls.settings.requestTimeoutMs)
-    const { liveness } = this.#calls.channels
-    let silence: RpcError | null = null
-    const onSilent = (): void => {
-      silence = new RpcError(Code.UNAVAILABLE, SILENT)
-      stream.cancel()
-    }
-    // Until its first response it waits as a call does.
-    const answered = liveness.wait(channel, 'call', { onSilent })
-    const ended = liveness.wait(channel, 'stream', { onSilent })
-    stream.onMessage((response) => {
-      answered()
-      if (response.cancelReason === FULL) this.#calls.refusals.note(endpoint, 'watches')
-      if (this.#stream === stream) this.#take(response)
-    })
-    stream.onClose((error) => {
-      answered()
-      ended()
-      if (this.#stream === stream) this.#broken(endpoint, silence ?? error)
-    })
-  }
-
-  #request(): WatchCreateRequest {
-    const { prefix, prevKv, progressNotify, only } = this.#options
-    const rangeEnd = this.#rangeEnd
-    const span = rangeEnd === undefined ? { prefix: prefix ?? false } : { rangeEnd }
-    const { key, rangeEnd: end } = kv.rangeRequest(this.#key, span)
-    return {
-      key,
-      rangeEnd: end,
-      startRevision: this.#place.next,
-      progressNotify: progressNotify ?? false,
-      filters: only === undefined ? [] : [oneOf('only', { put: NODELETE, delete: NOPUT }, only)],
-      prevKv: prevKv ?? false,
-      watchId: 0,
-      fragment: true,
-    }
-  }
-
   #take(response: WatchResponse): void {
     const { place, heard } = readResponse(this.#place, response)
     this.#place = place
     this.#header = response.header
-    this.#act(heard)
-  }
-
-  #act(heard: WatchMessage): void {
     switch (heard.type) {
       case 'Created':
-        this.#failures = 0
-        this.#stopTimer()
-        this.#settleCreated?.resolve(heard.revision)
-        // Only after the first answer, since a paused stream would not report that the watch is
-        // created.
-        if (this.#batches.length >= BATCHES_MAX) this.#stream?.pause()
-        return
+        return this.#settleCreated?.resolve(heard.revision)
       case 'Events':
         return this.#push({ revision: heard.revision, events: heard.events.flatMap(eventOf) })
       case 'Progress':
         return this.#push({ revision: heard.revision, events: [] })
       case 'Compacted':
         return this.#finish(new CompactedError(heard.compactRevision))
-      case 'Refused':
-        if (heard.reason !== FULL && !this.#calls.renewsLogin(heard.reason))
-          return this.#finish(
-            new ClientError(
-              NOT_PERMITTED.test(heard.reason) ? 'NotPermitted' : 'InvalidRequest',
-              heard.reason,
-            ),
-          )
-        // Another member may have capacity, or this one later. Or the user has to log in again.
-        this.#stream?.cancel()
-        return
-      case 'Ended':
-        this.#stream?.cancel()
-        return
-      case 'Nothing':
+      default:
+      // The pool handles other cancellations.
     }
   }
 
@@ -276,46 +212,26 @@ export class Watch implements AsyncIterable<WatchBatch> {
       return
     }
     this.#batches.push(batch)
-    if (this.#batches.length >= BATCHES_MAX) this.#stream?.pause()
+    this.#unreadBytes += sizeOf(batch)
+    if (this.#isFull(1)) this.#calls.watches.pause(this.#subscription)
   }
 
-  #broken(endpoint: string, error: RpcError | null): void {
-    this.#stopTimer()
-    this.#stream = null
-    const broken = error ?? new RpcError(Code.UNAVAILABLE, 'the server ended the stream')
-    publish('failure', { endpoint, reason: broken.message })
-    if (isOfLearner(broken.message)) this.#calls.refusals.note(endpoint, 'learner')
-    const failure = failureOf(broken, endpoint)
-    if (failure.type === 'Refused' && !this.#calls.renewsLogin(broken.message))
-      return this.#finish(failure.error)
-    this.#options.onDisconnect?.(ofRead(failure.error))
-    if (this.#ended !== null) return
-    const pauseMs = backoffMs(PAUSE_MS_MIN, PAUSE_MS_MAX, this.#failures++)
-    this.#timer = setTimeout(() => {
-      this.#timer = null
-      this.#open()
-    }, pauseMs)
+  #isFull(share: number): boolean {
+    const hasMany = this.#batches.length >= share * UNREAD_BATCHES_MAX
+    return hasMany && this.#unreadBytes >= share * UNREAD_BYTES_MAX
   }
 
   #finish(error: Error | null): void {
     if (this.#ended !== null) return
     this.#ended = { error }
-    this.#stopTimer()
     for (const undo of this.#cleanUp) undo()
-    const stream = this.#stream
-    this.#stream = null
-    stream?.cancel()
+    this.#calls.watches.remove(this.#subscription)
     this.#settleCreated?.reject(error ?? new ClientError('Closed', 'the watch is closed'))
     const waiting = this.#waiting
     this.#waiting = null
     if (waiting === null) return
     if (error === null) waiting.resolve({ done: true, value: undefined })
     else waiting.reject(error)
-  }
-
-  #stopTimer(): void {
-    if (this.#timer !== null) clearTimeout(this.#timer)
-    this.#timer = null
   }
 }
 
@@ -327,6 +243,37 @@ function eventOf(event: Event): WatchEvent[] {
   const { kv, prevKv } = event
   if (kv === undefined) return []
   return [{ type: event.type === DELETE ? 'delete' : 'put', kv, prevKv: prevKv ?? null }]
+}
+
+function sizeOf({ events }: WatchBatch): number {
+  let bytes = OVERHEAD_BYTES
+  for (const { kv, prevKv } of events)
+    bytes += OVERHEAD_BYTES + kv.key.length + kv.value.length + (prevKv?.value.length ?? 0)
+  return bytes
+}
+
+/** Throws ClientError (InvalidRequest). */
+function createRequest(given: kv.Bytes, options: WatchOptions): WatchCreateRequest {
+  const { prefix, rangeEnd, prevKv, progressNotify, only } = options
+  const span = rangeEnd === undefined ? { prefix: prefix ?? false } : { rangeEnd: kept(rangeEnd) }
+  const { key, rangeEnd: end } = kv.rangeRequest(kept(given), span)
+  const value: WatchCreateRequest = {
+    key,
+    rangeEnd: end,
+    startRevision: options.startRevision ?? 0,
+    progressNotify: progressNotify ?? false,
+    filters: only === undefined ? [] : [oneOf('only', { put: NODELETE, delete: NOPUT }, only)],
+    prevKv: prevKv ?? false,
+    watchId: 0,
+    fragment: true,
+  }
+  try {
+    // The stream may send it later, when nobody could catch the error.
+    WATCH.request.encode({ requestUnion: { $case: 'createRequest', value } })
+  } catch (error) {
+    throw new ClientError('InvalidRequest', `not a request: ${String(error)}`)
+  }
+  return value
 }
 
 /** Copies a key, since each new stream sends it again and the caller may reuse its buffer. */

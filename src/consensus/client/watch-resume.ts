@@ -43,6 +43,11 @@ export function reopened(place: WatchPlace): WatchPlace {
   return { ...place, parts: [] }
 }
 
+/** Applies the progress of a whole stream, whose server has sent all events up to this revision. */
+export function progressed(place: WatchPlace, revision: number): WatchPlace {
+  return place.parts.length > 0 || revision < place.next ? place : watchFrom(revision + 1)
+}
+
 export function readResponse(
   place: WatchPlace,
   response: WatchResponse,

@@ -45,6 +45,8 @@ const BACKLOG_MAX = 10_000
 const RESPONSE_BYTES_MAX = 48 * 1024 * 1024
 /** The id for no watch, or for all of them. */
 const NO_WATCH = -1
+/** Quorate's client requests this id, whose rejection identifies the server. */
+const IDENTIFYING_ID = Number.MAX_SAFE_INTEGER
 const NOPUT = 0
 const NODELETE = 1
 
@@ -68,6 +70,11 @@ export class WatchStream implements WatchSink {
   #pacing: (() => void) | null = null
   #nextId = 0
   #writable = true
+  /**
+   * Quorate's client resumes after the reported revision, so it may get progress one revision before
+   * a watch starts. Some of etcd's clients resume at that revision.
+   */
+  #isOwnClient = false
   /** Ends the wait for a requested progress report. */
   #awaited: (() => void) | null = null
 
@@ -239,6 +246,7 @@ export class WatchStream implements WatchSink {
     // An empty key is the first of all keys.
     const key = request.key.length === 0 ? Uint8Array.of(0) : request.key
     const range = keyRange(key, request.rangeEnd)
+    this.#isOwnClient ||= request.watchId === IDENTIFYING_ID
     const reason = this.#refusal(request, range)
     if (reason !== null) {
       this.#send(NO_WATCH, source.revision, { created: true, canceled: true, cancelReason: reason })
@@ -304,7 +312,10 @@ export class WatchStream implements WatchSink {
   #answerProgress(): void {
     const { hub } = this.#parts
     if (this.#awaited === null || !hub.inStep(this)) return
-    for (const watcher of [...this.#future.keys()]) if (!this.#hasBegun(watcher)) return
+    for (const [watcher, start] of [...this.#future]) {
+      const isNext = this.#isOwnClient && start === hub.sentRevision + 1
+      if (!isNext && !this.#hasBegun(watcher)) return
+    }
     this.#awaited()
     this.#awaited = null
     this.#send(NO_WATCH, hub.sentRevision, {})

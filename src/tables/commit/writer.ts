@@ -6,6 +6,7 @@
 import crypto from 'node:crypto'
 import { compare, op } from '../../client/etcd/txn.js'
 import { UPLOAD_BYTES_PER_MS } from '../../client/liveness.js'
+import { UPLOAD_BYTES_MIN } from '../../client/open-attempt.js'
 import type { RequestOp, ResponseOp, TxnRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { COMPACTION_KEY } from '../../machine/kv/default-compaction.js'
 import { reserveLeaseId, reserveMark } from '../../machine/kv/reserve.js'
@@ -19,6 +20,8 @@ import { indeterminate } from './call.js'
 const LEASE_SECONDS = 600
 /** The minimum timeout of the first attempt. Attempt n gets n times the base timeout. */
 const ATTEMPT_MS = 2_000
+/** An upload that makes progress extends its attempt, down to this rate (64 kbit/s). */
+const UPLOAD_BYTES_PER_MS_MIN = 8
 
 export interface Receipt {
   readonly succeeded: boolean
@@ -95,7 +98,9 @@ export class Writer {
     const key = this.#key
     const marks = usesReserve ? [reserveMark(key)] : []
     // Allow for the upload. An early timeout wastes bandwidth, and both copies may be replicated.
-    const uploadMs = putBytes(txn.success) / UPLOAD_BYTES_PER_MS
+    const bytes = putBytes(txn.success)
+    const uploadMs = bytes / UPLOAD_BYTES_PER_MS
+    const uploadMsMax = bytes < UPLOAD_BYTES_MIN ? 0 : Math.ceil(bytes / UPLOAD_BYTES_PER_MS_MIN)
     const attemptMs = Math.ceil(Math.max(ATTEMPT_MS, 2 * this.#latencyMs, uploadMs))
     const sentAt = performance.now()
     const { responses, revision } = await store.txn(
@@ -105,7 +110,7 @@ export class Writer {
         failure: [this.#getReceipt],
       },
       // Only the first attempt ends on silence; otherwise a very slow link could fail all of them.
-      { timeoutMs: attempt * attemptMs, endsIfSilent: attempt === 1 },
+      { timeoutMs: attempt * attemptMs, endsIfSilent: attempt === 1, uploadMsMax },
     )
     this.#version++
     this.#latencyMs = performance.now() - sentAt

@@ -13,7 +13,6 @@ import { ClientError } from '../../client/errors.js'
 import type { EtcdClient } from '../../client/etcd/client.js'
 import { repeatOf, Txn } from '../../client/etcd/txn.js'
 import type { WatchBatch } from '../../client/etcd/watch.js'
-import { SILENT } from '../../client/liveness.js'
 import { backoffMs } from '../../consensus/client/retry.js'
 import { NO_CONNECTION } from '../../rpc/link.js'
 import { messageOf, TablesError } from '../api/errors.js'
@@ -37,6 +36,8 @@ const JOIN_POLL_INTERVAL_MS = 20
 /** How long to wait for another process to archive. A node allows the same time at shutdown. */
 const ARCHIVE_TIMEOUT_MS = 5_000
 const ARCHIVE_POLL_INTERVAL_MS = 100
+/** A new watch that still fails after this time, or at every endpoint, indicates an outage. */
+const FAILOVER_MS = 4_000
 
 /** Returns null if the archive has this revision, and otherwise the reason. */
 export type ArchiveCheck = (revision: number, timeoutMs: number) => Promise<string | null>
@@ -229,14 +230,20 @@ export class Opener implements Source {
 
   watch(...[key, options]: Parameters<Source['watch']>): ReturnType<Source['watch']> {
     const { signal } = options
-    const onDisconnect = (error: Error): void => {
-      options.onDisconnect()
-      // Keep the client after a silent endpoint: it fails over, while a new one would try it again.
-      if (this.#holds === 0 && !error.message.endsWith(SILENT)) this.#pauseBackground()
-    }
-    const opened = this.#connected(Number.POSITIVE_INFINITY, signal).then((client) =>
-      client.watch(key, { ...options, onDisconnect }),
-    )
+    const opened = this.#connected(Number.POSITIVE_INFINITY, signal).then((client) => {
+      const since = performance.now()
+      let failures = 0
+      const onDisconnect = (): void => {
+        // This aborts a watch that was created, and the feed opens another one.
+        options.onDisconnect()
+        if (signal.aborted) return
+        // Keep the client while it fails over. A new one would start at the same endpoint again.
+        const isOutage =
+          ++failures >= client.endpoints.length || performance.now() - since >= FAILOVER_MS
+        if (this.#holds === 0 && isOutage) this.#pauseBackground()
+      }
+      return client.watch(key, { ...options, onDisconnect })
+    })
     return {
       created: opened.then(({ created }) => created),
       async *[Symbol.asyncIterator](): AsyncGenerator<WatchBatch, undefined> {

@@ -1,7 +1,8 @@
+import { once } from 'node:events'
 import { expect, it, vi } from 'vitest'
 import type { Calls } from '../../../src/client/etcd/calls.js'
 import type { Lease } from '../../../src/client/etcd/lease.js'
-import { hold } from '../../../src/client/etcd/lock.js'
+import { hold, type Lock } from '../../../src/client/etcd/lock.js'
 import { etcdClients } from './both.js'
 
 it("cancelling a lock request keeps the caller's own lease alive", async () => {
@@ -38,3 +39,44 @@ it.each(['new leases', 'given leases', 'one lease'])(
     expect((await attempt(leases[2]!))?.token).toBeGreaterThan(held[0]!.token)
   },
 )
+
+it.each(['lock', 'leadership'])(
+  'a %s is lost when another client deletes its key',
+  async (kind) => {
+    const clients = await etcdClients()
+    const [holder, operator] = [clients(), clients()]
+    const held = await (kind === 'lock' ? holder.lock('l') : holder.election('l').campaign(''))
+    await operator.delete(held.key)
+    await once(held.lost, 'abort')
+    expect(held.lost.reason).toMatchObject({ kind: 'LeaseLost' })
+  },
+)
+
+it('a lock is lost even if the deletion of its key is compacted, and its lease is not', async () => {
+  const client = (await etcdClients())()
+  const lease = await client.lease(600)
+  const lock = await client.lock('l', { lease })
+  await client.delete(lock.key)
+  await client.compact((await client.put('other', '')).header!.revision)
+  await once(lock.lost, 'abort')
+  expect(lease.lost.aborted).toBe(false)
+})
+
+it('a release, a revocation or a compaction does not abort `lost`', async () => {
+  const client = (await etcdClients())()
+  const lease = await client.lease(600)
+  const locks = await Promise.all(['a', 'b', 'c', 'd'].map((name) => client.lock(name)))
+  locks.push(await client.lock('e', { lease }))
+  await client.put('other', '')
+  await client.compact((await client.put('other', '')).header!.revision)
+  const lose = async (lock: Lock) => {
+    await client.delete(lock.key)
+    await once(lock.lost, 'abort')
+  }
+  // The first loss shows that the watches have begun, and the second that they have seen the rest.
+  await lose(locks[0]!)
+  await locks[1]!.release()
+  await lease.revoke()
+  await lose(locks[2]!)
+  expect(locks.map(({ lost }) => lost.aborted)).toEqual([true, false, true, false, false])
+})

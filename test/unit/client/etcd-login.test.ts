@@ -126,3 +126,12 @@ test('a stream logs in again after a learner has refused the login', async () =>
   await expect(login.call(member, () => Promise.resolve())).rejects.toBe(error)
   expect(login.renew('etcdserver: user name is empty', member)).toBe(true)
 })
+
+test('a stream logs in again after it has reported a rejected login', async () => {
+  const login = new Login({ name: 'ann', password: 'x' })
+  const error = new RpcError(Code.INVALID_ARGUMENT, 'etcdserver: authentication failed')
+  const member = { endpoint: 'h:1', authenticate: () => Promise.reject(error) }
+  await expect(login.call(member, () => Promise.resolve())).rejects.toBe(error)
+  const renews = () => login.renew('etcdserver: user name is empty', member)
+  expect([renews(), renews()]).toEqual([false, true])
+})

@@ -1,59 +1,8 @@
 /** Watches of the etcd client. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, it } from 'vitest'
-import type { Calls } from '../../../src/client/etcd/calls.js'
-import { Watch } from '../../../src/client/etcd/watch.js'
 import { EtcdClient } from '../../../src/client/index.js'
-import { WatchResponse } from '../../../src/gen/etcd/api/etcdserverpb/rpc.js'
-import { Code, RpcError } from '../../../src/rpc/status.js'
 import { servedMember } from '../server/etcd/served.js'
-
-const empty = WatchResponse.decode(new Uint8Array(0))
-
-/** A watch, and how to answer it on each of its streams. */
-function watched() {
-  const said: ((response: WatchResponse) => void)[] = []
-  const stream = () => {
-    let closed: (error: RpcError) => void = () => {}
-    return {
-      onMessage: (hear: (typeof said)[number]) => void said.push(hear),
-      onClose: (hear: typeof closed) => {
-        closed = hear
-      },
-      write: () => true,
-      cancel: () => closed(new RpcError(Code.CANCELLED, 'called off')),
-    }
-  }
-  const noted: string[] = []
-  const calls = {
-    refusals: { note: (_: string, cause: string) => noted.push(cause) },
-    settings: { requestTimeoutMs: 5_000 },
-    onClose: () => () => {},
-    renewsLogin: () => false,
-    channels: { liveness: { wait: () => () => {} } },
-    stream: () => ({ endpoint: 'a', stream: stream() }),
-  }
-  return { said, noted, watch: new Watch(calls as unknown as Calls, 'k', {}) }
-}
-
-it('a watch that a full member rejects goes to the next member', async () => {
-  const { said, noted, watch } = watched()
-  const refusal = { canceled: true, cancelReason: 'etcdserver: too many requests' }
-  said[0]?.({ ...empty, created: true, ...refusal })
-  await expect.poll(() => said.length).toBe(2)
-  expect(noted).toEqual(['watches'])
-  const header = { clusterId: '1', memberId: '1', revision: 7, raftTerm: 1 }
-  said[1]?.({ ...empty, created: true, header })
-  expect(await watch.created).toBe(7)
-  watch.close()
-})
-
-it('a watch without the right to read fails as not permitted', async () => {
-  const { said, watch } = watched()
-  const cancelReason = 'rpc error: code = PermissionDenied desc = etcdserver: permission denied'
-  said[0]?.({ ...empty, created: true, canceled: true, cancelReason })
-  await expect(watch.created).rejects.toMatchObject({ kind: 'NotPermitted' })
-})
 
 const served = servedMember()
 

@@ -1,7 +1,6 @@
 /** Requests of JavaScript programs that cannot be encoded. */
 import { expect, it, vi } from 'vitest'
 import { Client, compare, EtcdClient, op } from '../../../src/client/index.js'
-import type { Channel, StreamMethod } from '../../../src/rpc/types.js'
 import { Member } from '../server/etcd/member.js'
 import { clientsOf, etcdClients } from './both.js'
 
@@ -19,24 +18,15 @@ it('rejects an invalid request at once as not executed', async () => {
 })
 
 it('a watch from an invalid revision throws and leaves no stream', () => {
-  const cancel = vi.fn()
-  const stream = ({ request }: StreamMethod<unknown, unknown>) => ({
-    write: (message: unknown) => request.encode(message),
-    onMessage: () => {},
-    onClose: () => {},
-    cancel,
-  })
-  const channel = { endpoint: 'a:1', state: 'ready', calls: 0, stream, close: () => {} }
-  const dial = () => channel as unknown as Channel
+  const dial = vi.fn()
   const client = new EtcdClient({ endpoints: ['a:1'], dial })
   const watch = () => client.watch('k', { startRevision: Number.NaN })
   expect(watch).toThrow(expect.objectContaining({ kind: 'InvalidRequest' }))
-  expect(cancel).not.toHaveBeenCalled()
-  // Only the encoder rejects this one, when the stream is open.
+  // Only the encoder rejects this one.
   expect(() => client.watch('k', { startRevision: 2 ** 70 })).toThrow(
     expect.objectContaining({ kind: 'InvalidRequest' }),
   )
-  expect(cancel).toHaveBeenCalledOnce()
+  expect(dial).not.toHaveBeenCalled()
   client.close()
 })
 

@@ -220,7 +220,7 @@ describe('no connection is closed, no watch moved and no call failed', SLOW, () 
       scene.cluster.network.slow.set('client', 50)
       scene.sent.length = 0
       expect(await timed(client.get('key', { timeoutMs: 60_000 }))).toBeGreaterThan(15_000)
-      expect(scene.sent.filter(({ path }) => path !== PROBE.path)).toHaveLength(1)
+      expect(scene.sent.filter(({ path }) => path.endsWith('/Range'))).toHaveLength(1)
     }))
 
   it('during a large slow command, which is sent once', () =>

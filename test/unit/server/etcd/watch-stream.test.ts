@@ -121,6 +121,17 @@ it('reports no progress from before the start of a watch', () => {
   expect(revisions).toEqual([...created, [1, 2], [1, 3], [1, 4], [2, 4], [-1, 4]])
 })
 
+it("reports progress just before the start of a watch only to Quorate's client", () => {
+  const { answers, create, askProgress } = opened(new KvMachine())
+  const progress = () => answers.filter(({ watchId, created }) => watchId === -1 && !created)
+  create(1, 2)
+  askProgress()
+  expect(progress()).toEqual([])
+  create(Number.MAX_SAFE_INTEGER)
+  askProgress()
+  expect(progress().map(({ header }) => header?.revision)).toEqual([1])
+})
+
 it('reports no progress for a stream without watches', () => {
   const { answers, askProgress } = opened()
   askProgress()

@@ -1,0 +1,168 @@
+/**
+ * Assigns a client's watches to streams, and moves them when a stream is lost. Normally they all share
+ * one, because a proxy limits the streams of a connection.
+ */
+import { backoffMs } from '../../consensus/client/retry.js'
+import { Code, RpcError } from '../../rpc/status.js'
+import { publish } from '../diagnostics.js'
+import { ClientError, ofRead } from '../errors.js'
+import { failureOf } from '../retry.js'
+import type { Calls } from './calls.js'
+import { isOutdated, isRejection } from './login.js'
+import { isOfLearner } from './refusals.js'
+import { type Subscription, WatchStream, type WatchStreamEvents } from './watch-stream.js'
+
+/**
+ * A new token needs a further stream, since moving open watches would check their permissions again.
+ * Beyond this number, the watches of the smallest stream are moved nevertheless.
+ */
+const STREAMS_MAX = 32
+/** The pause before watches are created again. It grows with each failure. */
+const PAUSE_MS_MIN = 50
+const PAUSE_MS_MAX = 1_000
+/** A stream that fails after more requests than this may have exceeded a proxy's body limit. */
+const LARGE_BODY_BYTES = 256 * 1024
+/** Error of a member with the maximum number of watches. */
+const FULL = 'etcdserver: too many requests'
+/** Errors of a member that concern the caller, whatever is around them. */
+const NOT_PERMITTED = /permission denied|user name is empty|invalid auth token|auth store is old/
+
+export class WatchPool {
+  readonly #calls: Calls
+  /** The oldest first. */
+  readonly #streams = new Set<WatchStream>()
+  /** Watches without a stream that wait for `#timer`. */
+  readonly #retrying = new Set<Subscription>()
+  /** Watches without a stream that wait for a login. */
+  readonly #loggingIn = new Set<Subscription>()
+  #timer: NodeJS.Timeout | null = null
+  #isLoginPending = false
+  /** The retries since a watch was last created. */
+  #failures = 0
+  #lastGroup = 0
+
+  constructor(calls: Calls) {
+    this.#calls = calls
+  }
+
+  add(watch: Subscription): void {
+    const { token } = this.#calls
+    for (const stream of this.#streams) {
+      const isAlike = stream.group === watch.group && stream.isBackground === watch.isBackground
+      if (isAlike && stream.acceptsWatches && (token ?? stream.token) === stream.token)
+        return stream.add(watch)
+    }
+    const full = this.#streams.size >= STREAMS_MAX ? [...this.#streams] : []
+    const [smallest] = full.sort((a, b) => a.size - b.size)
+    const stream = new WatchStream(this.#calls, watch, this.#events)
+    this.#streams.add(stream)
+    if (watch.isPaused) stream.pause(watch)
+    smallest?.abort('the client has too many watch streams')
+  }
+
+  remove(watch: Subscription): void {
+    watch.stream?.remove(watch)
+    this.#loggingIn.delete(watch)
+    if (!this.#retrying.delete(watch) || this.#retrying.size > 0) return
+    clearTimeout(this.#timer ?? undefined)
+    this.#timer = null
+  }
+
+  pause(watch: Subscription): void {
+    watch.isPaused = true
+    watch.stream?.pause(watch)
+  }
+
+  resume(watch: Subscription): void {
+    watch.isPaused = false
+    watch.stream?.add(watch)
+  }
+
+  readonly #events: WatchStreamEvents = {
+    onCreated: () => {
+      this.#failures = 0
+    },
+    onCancelled: (stream, watch, reason) => this.#onCancelled(stream, watch, reason),
+    onClosed: (stream, watches, error) => {
+      this.#streams.delete(stream)
+      if (watches.length > 0) this.#onLost(stream, watches, error)
+    },
+  }
+
+  #onCancelled(stream: WatchStream, watch: Subscription, reason: string): void {
+    if (this.#needsLogin(reason)) return this.#logIn(stream, [watch])
+    if (reason === FULL) {
+      // Another member may have capacity, or this one later.
+      stream.acceptsWatches = false
+      this.#calls.refusals.note(stream.endpoint, 'watches')
+    } else if (reason !== '') {
+      const kind = NOT_PERMITTED.test(reason) ? 'NotPermitted' : 'InvalidRequest'
+      return watch.onRejected(new ClientError(kind, reason))
+    }
+    const error = new RpcError(Code.UNAVAILABLE, reason || 'the server ended the watch')
+    this.#retry([watch], ofRead(failureOf(error, stream.endpoint).error))
+  }
+
+  #onLost(stream: WatchStream, watches: Subscription[], cause: RpcError): void {
+    const { endpoint } = stream
+    publish('failure', { endpoint, reason: cause.message })
+    if (isOfLearner(cause.message)) this.#calls.refusals.note(endpoint, 'learner')
+    if (this.#needsLogin(cause.message)) return this.#logIn(stream, watches)
+    const { type, error } = failureOf(cause, endpoint)
+    if (type === 'Refused' && (watches.length === 1 || error.kind === 'NotPermitted')) {
+      for (const watch of watches) watch.onRejected(error)
+      return
+    }
+    // One watch may end every stream that carries it, with a request or a revision that is too large.
+    // Halving the stream isolates that watch, and also gets many watches below a proxy's body limit.
+    const isLarge = stream.requestBytes > LARGE_BODY_BYTES && stream.hasUnconfirmed
+    const splits = isLarge || type === 'Refused' || cause.code === Code.RESOURCE_EXHAUSTED
+    if (splits) this.#lastGroup += 2
+    for (const [at, watch] of watches.entries())
+      watch.group = splits ? this.#lastGroup - (at % 2) : 0
+    this.#retry(watches, ofRead(error))
+  }
+
+  #needsLogin(reason: string): boolean {
+    return this.#calls.settings.user !== null && isOutdated(reason)
+  }
+
+  #logIn(stream: WatchStream, watches: readonly Subscription[]): void {
+    stream.acceptsWatches = false
+    for (const watch of watches) this.#loggingIn.add(watch)
+    if (this.#isLoginPending) return
+    this.#isLoginPending = true
+    const takeWaiting = (): Subscription[] => {
+      this.#isLoginPending = false
+      const waiting = [...this.#loggingIn]
+      this.#loggingIn.clear()
+      return waiting
+    }
+    this.#calls.replaceToken(stream.token).then(
+      () => this.#retry(takeWaiting(), null),
+      (error: Error) => {
+        if (!(error instanceof RpcError && isRejection(error)))
+          return this.#retry(takeWaiting(), new ClientError('Unavailable', error.message))
+        for (const watch of takeWaiting())
+          watch.onRejected(new ClientError('NotPermitted', error.message, error.code))
+      },
+    )
+  }
+
+  #retry(watches: readonly Subscription[], error: ClientError | null): void {
+    if (watches.length === 0) return
+    for (const watch of watches) this.#retrying.add(watch)
+    this.#timer ??= setTimeout(
+      () => this.#addRetrying(),
+      backoffMs(PAUSE_MS_MIN, PAUSE_MS_MAX, this.#failures++),
+    ).unref()
+    if (watches.some(({ isBackground }) => !isBackground)) this.#timer.ref()
+    // A callback may close any watch.
+    for (const watch of watches) if (error && this.#retrying.has(watch)) watch.onDisconnect(error)
+  }
+
+  #addRetrying(): void {
+    this.#timer = null
+    for (const watch of [...this.#retrying]) if (this.#retrying.delete(watch)) this.add(watch)
+  }
+}
