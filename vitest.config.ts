@@ -76,6 +76,7 @@ const SUITES: Record<string, typeof PROJECTS> = {
   grpc: { grpc: {} },
   parties: { parties: { bail: 1, include: ['test/parties/*.test.ts', ...PBFT_RECOVERIES] } },
   migrations: { migrations: {} },
+  proxies: { proxies: {} },
   model: { model: { disableConsoleIntercept: true } },
   contract: { contract: { maxConcurrency: CLUSTERS } },
   troubles: { troubles: { maxWorkers: CLUSTERS } },
