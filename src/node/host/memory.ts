@@ -99,8 +99,8 @@ function spaceFor(memoryBytes: number, heapBytes: number): number {
 }
 
 /**
- * Shares of the memory: from the first one on, garbage is collected that V8 would leave, and from
- * the second one on, writes are refused.
+ * Fractions of the memory limit. Above the first, garbage collection is forced. Above the second,
+ * writes are rejected.
  */
 const COLLECTED_AT = 0.65
 const LOW_AT = 0.85
@@ -111,13 +111,13 @@ const LOW_AT = 0.85
 const ENOUGH_AT = 0.8
 /** How much the memory use must grow before the next collection. */
 const STEP = 1 / 32
-/** A larger heap is sometimes full of garbage, which V8 collects in time. */
+/** Larger heaps are not counted, as they are often full of garbage that V8 collects in time. */
 const SMALL_HEAP_BYTES_MAX = 512 * MIB
 
 /** Reports when a process comes close to its memory limit. */
 export class MemoryWatch {
   readonly maxBytes: number
-  /** Whether so much was used at the last look that nothing should be kept in reserve. */
+  /** True if usage at the last check was so high that nothing should be kept in reserve. */
   isTight = false
   /** Whether so much was used at the last look that large responses should be held back. */
   isShort = false
@@ -148,8 +148,8 @@ export class MemoryWatch {
   }
 
   /**
-   * Whether the node should free what it can do without, before writes are refused. A heap of any
-   * size counts, as a long log of short commands could fill it.
+   * True if the node should free what it can before writes are rejected. A heap of any size counts
+   * here, as a long log of short commands could fill it.
    */
   isNearlyLow(): boolean {
     return this.#usedShare(Number.POSITIVE_INFINITY) > ENOUGH_AT
@@ -178,7 +178,7 @@ export class MemoryWatch {
     if (this.#released > 0) this.#collectBuffers()
   }
 
-  /** Gives back what is no longer used. */
+  /** Releases unused memory. */
   collect(): void {
     this.#collectBuffers()
     this.look()

@@ -1,6 +1,4 @@
-/**
- * Answers HTTP/1.1 requests on the client port: etcd's JSON gateway and the pages for operators.
- */
+/** Serves HTTP/1.1 on the client port: etcd's JSON gateway and the pages for operators. */
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http'
 import type { CallTally } from '../../rpc/call-tally.js'
 import { type CallersAllowed, letIn } from '../../rpc/http/callers.js'
@@ -19,11 +17,11 @@ import { memoryMax } from '../host/memory.js'
 type HttpConfig = Pick<NodeConfig, 'http' | 'listenClients' | 'advertiseClients' | 'initialCluster'>
 
 export interface HttpParts extends PageParts {
-  /** Absent: there is none on this port. */
+  /** Absent if this port serves no dashboard. */
   readonly dashboard?: Dashboard
   readonly routes: readonly Route[]
   readonly tally?: CallTally
-  /** As GatewayOptions'. */
+  /** As in `GatewayOptions`. */
   readonly onReserved?: (bytes: number) => void
   readonly jsonQueue?: WorkQueue
   readonly onError: (error: unknown, path: string) => void
@@ -32,8 +30,8 @@ export interface HttpParts extends PageParts {
 export function httpListener(config: HttpConfig, parts: HttpParts): RequestListener {
   const callers = callersOf(config)
   const pages = createPages(parts)
-  // Created for the first JSON request, because reading all its descriptors would make up a
-  // tenth of a node's start.
+  // Created on the first JSON request, because loading its descriptors would take a tenth of the
+  // node's startup time.
   let gateway: Promise<Gateway> | null = null
   const makeGateway = async (): Promise<Gateway> => {
     const { createGateway } = await import('../../rpc/http/gateway.js')

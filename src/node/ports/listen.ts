@@ -31,7 +31,7 @@ import { typedPartsOf } from './typed-commands.js'
 
 export interface Listening {
   readonly endpoint: string
-  /** Gives calls in progress so much time to end. */
+  /** Closes the port, giving calls in flight `graceMs` to finish. */
   close(graceMs: number): Promise<unknown>
 }
 
@@ -71,7 +71,7 @@ export async function listenToClients(node: Node): Promise<Listening | null> {
   await node.life.nextTurn()
   readMetrics(node, tally)
   await node.life.nextTurn()
-  // The names of prefixes and queues are stored data, and `/metrics` needs no key.
+  // Hide table metrics: they name stored prefixes and queues, and `/metrics` is unauthenticated.
   const shown = startsWithAuth(config.pbft?.genesis) ? null : tables
   const pages = {
     onError,
@@ -170,7 +170,7 @@ export function clientRoutes(node: Node, callers: Callers): Route[] {
   return withTypedCommands(routes, typedPartsOf(node, gate))
 }
 
-/** Whoever may read a backup may report it. So etcd's rules apply, also where clients sign. */
+/** Whoever may take a backup may report one, so etcd's login applies even if clients sign. */
 function backupRoutesOf(node: Node): Route[] {
   const { requests, data } = node
   const route = unary(quorate.reportBackup, ({ error, isSource }) => {

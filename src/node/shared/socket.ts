@@ -1,6 +1,6 @@
 /**
- * Serves a node to the other processes of its machine that can read its data directory. They may do
- * all that the node's own process may do. client/directory.ts is the other end.
+ * Serves a node to the other local processes that can read its data directory. They have the same
+ * permissions as the node's own process. client/directory.ts is the other end.
  */
 import { randomBytes, timingSafeEqual } from 'node:crypto'
 import { chmodSync, existsSync } from 'node:fs'
@@ -31,17 +31,17 @@ import { batchReaderOf } from './batch-reader.js'
 import { type BatchService, serveBatches } from './batch-socket.js'
 
 const LOOK_MS = 500
-/** Connections that have not proven themselves. A further one closes the oldest. */
+/** Limit on unauthenticated connections. Exceeding it closes the oldest. */
 const UNPROVEN_MAX = 64
-/** Versions of Node disagree on how they fill a shorter name. */
+/** Use the full length, because versions of Node pad shorter abstract names differently. */
 const ABSTRACT_NAME_BYTES = 107
 
-/** Is a part of each offer. */
+/** Fields that are added to every published offer. */
 type Mark = Pick<Offer, 'isBorrowed'>
 
 /**
- * Serves until the replica stops. A node that cannot do so still runs, and the other processes learn
- * why. `options`: as in the Offer.
+ * Serves until the replica stops. If that fails, the node still runs, and publishes the reason for
+ * the other processes. `options` has the digests to publish in the `Offer`.
  */
 export async function serveDirectory(
   node: Node,
@@ -65,7 +65,7 @@ class DirectorySocket {
   readonly #proven = new Set<Socket>()
   #address = ''
   #looks: NodeJS.Timeout | undefined
-  /** Made for the first client, since most nodes never have one. */
+  /** Created for the first client, since most nodes never have one. */
   #served: { readonly server: Server; readonly accept: PortOptions['onHttp2'] } | null = null
   #batches: BatchService | null = null
   #offered: OwnOffer = {}
@@ -95,7 +95,7 @@ class DirectorySocket {
     this.#isClosed = true
     clearInterval(this.#looks)
     for (const listener of this.#listeners) listener.close()
-    // Calls that are under way cannot end any more.
+    // Calls in flight can no longer complete.
     for (const socket of [...this.#unproven, ...this.#proven]) socket.destroy()
     void this.#served?.server.close(0)
   }
@@ -130,12 +130,12 @@ class DirectorySocket {
   async #listen(address: string): Promise<void> {
     if (this.#isClosed) return
     const isFile = !/^(\0|\\\\\.\\pipe)/.test(address)
-    // A holder that was killed has left it.
+    // Remove the socket file that a killed holder may have left.
     if (isFile) unlinkIfExists(address)
     const listener = createListener((socket) => this.#greet(socket)).unref()
     this.#listeners.push(listener)
     await new Promise<void>((resolve, reject) => {
-      // In a worker of node:cluster, the primary would own the socket otherwise.
+      // Without `exclusive`, the primary of node:cluster would own a worker's socket.
       listener.on('error', reject).on('close', resolve)
       listener.listen({ path: address, exclusive: true }, resolve)
     })
@@ -174,7 +174,7 @@ class DirectorySocket {
         return void socket.destroy()
       this.#unproven.delete(socket)
       this.#proven.add(socket)
-      // One connection of each client shows it when this node ends. It is silent, or has batches of reads.
+      // Each client keeps one connection to notice this node's exit. It is idle, or carries reads.
       socket.off('data', onData).once('data', (first) => this.#serve(socket, first))
       socket.write(this.#secrets.answer)
     }
@@ -206,7 +206,7 @@ function batchServiceOf(node: Node): BatchService {
   }
 }
 
-/** Returns a server for connections that are open already. */
+/** Returns a server without a port, which accepts connections that are already open. */
 function serverOf(node: Node): { server: Server; accept: PortOptions['onHttp2'] } {
   const { requests, host, log } = node
   const proof = requests.users?.identity.proofOfProcess() ?? {}
@@ -257,7 +257,7 @@ function withMetadata(route: Route, added: Readonly<Record<string, string>>): Ro
     : streaming(route.method, (stream, call) => route.handler(stream, extended(call)))
 }
 
-/** Returns an address outside the directory, whose path may be too long, and which may allow no sockets. */
+/** Returns an address outside the directory, whose path may be too long or forbid sockets. */
 function addressOf(dataDir: string): string {
   const name = `quorate-${newSecret()}`
   if (process.platform === 'linux') return `\0${name.padEnd(ABSTRACT_NAME_BYTES, '-')}`

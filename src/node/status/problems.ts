@@ -1,6 +1,6 @@
 /**
- * The problems of a node: the one source of its warnings, of `quorate_problem`, and of what `status`
- * and the dashboard call wrong. Most are found anew each time, so none outlasts its cause.
+ * A node's problems: the single source of its warnings, of `quorate_problem`, and of what `status`
+ * and the dashboard report. Most are recomputed each time, so none outlasts its cause.
  */
 import type { Problem } from '../../gen/quorate/v1/quorate.js'
 import {
@@ -23,7 +23,7 @@ import { bootstrapSet, SecondCluster } from './start-problems.js'
 
 const LOOK_MS = 2_000
 
-/** Problems that another part of the node finds in its own work. */
+/** The kinds of problems that other parts of the node report through `note`. */
 type Noted = Extract<
   ProblemKind,
   'not-joined' | 'other-cluster' | 'other-machine' | 'archive-behind' | 'archive-gap'
@@ -36,7 +36,7 @@ export class Problems {
   readonly #laggards = new Laggards()
   readonly #loneView = new LoneView()
   readonly #newcomers = new Newcomers()
-  /** Those of the last look, by their keys. */
+  /** The problems at the last check, by key. */
   #logged = new Map<string, Problem>()
   #onBegin: (warning: string) => void = () => {}
   #lookAt = 0
@@ -65,7 +65,7 @@ export class Problems {
     ].sort(bySeverity)
   }
 
-  /** Sets a problem, or with null ends it. */
+  /** Sets a problem, or clears it with null. */
   note(kind: Noted, finding: Finding | null): void {
     const isNews = this.#noted.has(kind) !== (finding !== null)
     if (finding === null) this.#noted.delete(kind)
@@ -73,13 +73,13 @@ export class Problems {
     if (isNews) this.log()
   }
 
-  /** Calls back with the warning of each problem that has begun, and from now on when one begins. */
+  /** Calls `onBegin` with a warning for each current problem, and for each later one. */
   follow(onBegin: (warning: string) => void): void {
     this.#onBegin = onBegin
     for (const one of this.#logged.values()) onBegin(warningOf(one))
   }
 
-  /** For what a program without a log must hear of, although it is no lasting problem. */
+  /** Sends a one-off warning to an application that has no logger. */
   warn(warning: string): void {
     this.#onBegin(warning)
   }
