@@ -26,6 +26,7 @@ const COUNTS = {
   'raft-tables': [3, 400],
   'raft-progress': [2, 200],
   'raft-reads': [5, 1_000],
+  'raft-watches': [3, 300],
   'raft-deploys': [10, 100],
   'raft-costly-reads': [3, 200],
   'raft-overload': [5, 200],

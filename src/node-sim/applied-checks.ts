@@ -46,6 +46,7 @@ export function appliedChecks(
     }
   if (load === 'quota' || load === 'votes') return { 'no-space': saw('no-space') }
   if (load === 'adversary') return { rights: saw('mutated-Forward', 'mutated-PrePrepare') }
+  if (load === 'shared-watches') return { watch: saw('slow-watch-recreated', 'watch-compacted') }
   if (load === 'emptied') return { 'space-back': saw('store-emptied', 'disk-emptied') }
   if (load === 'journal')
     return {

@@ -147,6 +147,17 @@ export const WRITERS_MARKS = {
   'requests-counted': 'the requests of idle and of busy minutes were counted',
 } as const
 
+export const SHARED_WATCHES_MARKS = {
+  compacted: NODE_MARKS.compacted,
+  'watch-compacted': 'a watch that was behind reported a compaction',
+  'slow-watch-recreated': "a slow consumer's watch was cancelled, and created again",
+} as const
+
+export const RAFT_SHARED_WATCHES_MARKS = {
+  ...SHARED_WATCHES_MARKS,
+  'watch-stream-added': 'a new token needed a further stream',
+} as const
+
 export const VOTES_MARKS = {
   'no-space': RAFT_NODE_MARKS['no-space'],
   'drained-by-retention': 'replicas with a retention gave a full store its space back',
@@ -203,6 +214,7 @@ export type NodeMark =
   | `mutated-${Message['type']}`
   | keyof typeof ADVERSARY_MARKS
   | keyof typeof VOTES_MARKS
+  | keyof typeof RAFT_SHARED_WATCHES_MARKS
   | keyof typeof WRITERS_MARKS
   | keyof typeof ARCHIVE_MARKS
   | keyof typeof MOVES_MARKS

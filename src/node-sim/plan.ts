@@ -28,6 +28,8 @@ export const MOVES = 'moves'
 export const ARCHIVE = 'archive'
 export const SECOND_WRITER = 'second-writer'
 export const FALSE_VOTES = 'false-votes'
+/** The same for shared-watches.ts. */
+export const SHARED_WATCHES = 'shared-watches'
 export const ADVERSARY = 'adversary'
 export const OVERLOAD = 'overload'
 export const CPU_OVERLOAD = 'cpu-overload'
@@ -62,6 +64,7 @@ export interface Plan {
     | 'archive'
     | 'writers'
     | 'votes'
+    | 'shared-watches'
     | 'adversary'
     | 'overload'
     | 'cpu-overload'
@@ -207,6 +210,12 @@ export function withArchive(plan: Plan, random: RandomState, nodes: number | nul
 export function withWriters(plan: Plan, random: RandomState): Plan {
   const timing = { electionTimeoutMs: 5_000, heartbeatMs: 500, tickMs: 500 }
   return { ...withArchive(plan, random, 0), load: 'writers', faults: [], tokens: null, timing }
+}
+
+/** The run tests a client, so one member is often enough. Snapshots would only cost time. */
+export function withSharedWatches(plan: Plan, random: RandomState, nodes: number | null): Plan {
+  const usual = withArchive(plan, random, nodes ?? pick(random, [1, 1, 3]))
+  return { ...usual, load: 'shared-watches', tokens: plan.tokens, snapshotEntries: 10_000 }
 }
 
 export function withFalseVotes(plan: Plan, random: RandomState): Plan {

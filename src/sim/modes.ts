@@ -22,6 +22,15 @@ const DEPLOYS = [
 ]
 
 const ARCHIVE = ['archive', 'kill', 'power-loss', 'stop', 'suspend', 'partition', 'slow-disk']
+const WATCHES = [
+  'shared-watches',
+  'kill',
+  'power-loss',
+  'stop',
+  'suspend',
+  'partition',
+  'half-open',
+]
 const VOTES = ['false-votes', 'kill', 'power-loss', 'restart-all', 'suspend', 'partition']
 const ADVERSARY = ['adversary', 'kill', 'power-loss', 'stop', 'restart-all', 'partition', 'reset']
 
@@ -85,6 +94,7 @@ const TABLE = {
   'raft-tables': { ...RAFT_NODES, tables: true, forMs: 10_000 },
   'raft-progress': { ...RAFT_NODES, tables: true, progress: true, forMs: 5_000 },
   'raft-reads': { ...RAFT_NODES, tables: true, reads: true, forMs: 5_000 },
+  'raft-watches': { ...RAFT_NODES, forMs: 12_000, faults: WATCHES },
   'raft-deploys': { ...RAFT_NODES, faults: DEPLOYS },
   'raft-costly-reads': { ...RAFT_NODES, forMs: 4_000, faults: COSTLY_READS },
   'raft-overload': { ...RAFT_NODES, forMs: 12_000, faults: ['overload'] },

@@ -45,6 +45,20 @@ export const BUGS: Bugs = {
       },
     },
   },
+  'watch-progress-skips-a-revision': {
+    file: 'consensus/client/watch-resume.ts',
+    find: '? place : watchFrom(revision + 1)',
+    replace: '? place : watchFrom(revision + 2)',
+    why: 'An idle watch resumes one revision late, and loses an event.',
+    caughtBy: { mode: 'raft-watches' },
+  },
+  'watch-progress-withheld-when-idle': {
+    file: 'replica/etcd/watch-stream.ts',
+    find: 'if (!isNext && !this.#hasBegun(watcher)) return',
+    replace: 'if (!this.#hasBegun(watcher)) return',
+    why: 'A watch from the next revision keeps the others of its stream behind, until they are compacted.',
+    caughtBy: { mode: 'raft-watches' },
+  },
   'watch-heartbeat-never-missed': {
     file: 'client/etcd/watch-stream.ts',
     find: 'this.#heartbeats++ >= MISSED_MAX',

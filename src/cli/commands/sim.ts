@@ -18,7 +18,9 @@ import {
   PROGRESS_MARKS,
   RAFT_NODE_MARKS,
   RAFT_OVERLOAD_MARKS,
+  RAFT_SHARED_WATCHES_MARKS,
   READS_MARKS,
+  SHARED_WATCHES_MARKS,
   STARVATION_MARKS,
   TABLES_MARKS,
   VOTES_MARKS,
@@ -38,6 +40,7 @@ import {
   NODE_FAULTS,
   OVERLOAD,
   SECOND_WRITER,
+  SHARED_WATCHES,
   STARVATION,
 } from '../../node-sim/plan.js'
 import type { Recorded, SeedReport, SimProtocolName } from '../../sim/index.js'
@@ -80,6 +83,7 @@ const OWN_LOADS = [
   MOVES,
   ARCHIVE,
   SECOND_WRITER,
+  SHARED_WATCHES,
   FALSE_VOTES,
   ADVERSARY,
   OVERLOAD,
@@ -158,6 +162,8 @@ export async function sim(flags: SimFlags): Promise<number> {
           [MOVES]: MOVES_MARKS,
           [ARCHIVE]: ofArchive,
           [SECOND_WRITER]: WRITERS_MARKS,
+          [SHARED_WATCHES]:
+            plan.protocol === 'raft' ? RAFT_SHARED_WATCHES_MARKS : SHARED_WATCHES_MARKS,
           [FALSE_VOTES]: VOTES_MARKS,
           [ADVERSARY]: ADVERSARY_MARKS,
           [OVERLOAD]: plan.protocol === 'raft' ? RAFT_OVERLOAD_MARKS : OVERLOAD_MARKS,
@@ -236,6 +242,7 @@ function parseNodeFaults(text: string, protocol: SimProtocolName): string[] {
     ...NODE_FAULTS,
     DEPLOY,
     ARCHIVE,
+    SHARED_WATCHES,
     OVERLOAD,
     COSTLY_READS,
     ...(protocol === 'raft'
