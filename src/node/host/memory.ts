@@ -161,7 +161,7 @@ export class MemoryWatch {
 
   /** To be called before a large response is allocated. */
   reserve(bytes: number): void {
-    const isWorthCollecting = this.#released >= STEP * this.maxBytes
+    const isWorthCollecting = Math.min(bytes, this.#released) >= STEP * this.maxBytes
     if (isWorthCollecting && this.#usedShare() + bytes / this.maxBytes >= COLLECTED_AT)
       this.collectResponses()
     this.isLow(bytes)
@@ -202,7 +202,7 @@ export class MemoryWatch {
     }
     // Responses are not stored data, so they are no reason to refuse writes.
     const lowAt = (this.#isLow ? ENOUGH_AT : LOW_AT) + this.#reserved / this.maxBytes
-    if (used > lowAt && this.#released > 0) {
+    if (used > lowAt && used - this.#released / this.maxBytes <= lowAt) {
       this.#collectBuffers()
       used = this.#usedShare()
     }

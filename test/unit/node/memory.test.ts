@@ -114,6 +114,23 @@ describe('the watch over the memory', () => {
     expect(garbage).toBe(0)
   })
 
+  it('does not collect for small responses that cannot explain a shortage', () => {
+    let collections = 0
+    const watch = new MemoryWatch(
+      1_000,
+      () => collections++,
+      () => 0.95,
+    )
+    watch.look()
+    const before = collections
+    for (let i = 0; i < 5; i++) {
+      watch.reserve(10)
+      watch.release(10)
+    }
+    watch.look()
+    expect([collections, watch.isLow(0)]).toEqual([before, true])
+  })
+
   it('checks again after many writes', () => {
     let used = 0.1
     const watch = new MemoryWatch(
