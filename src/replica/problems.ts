@@ -23,6 +23,7 @@ export const PROBLEM_KINDS = {
   'peer-unreachable': { severity: 'warning', title: 'Peer unreachable' },
   'member-behind': { severity: 'warning', title: 'Member behind' },
   'replica-not-voting': { severity: 'warning', title: 'Replica not voting' },
+  'slow-primary': { severity: 'warning', title: 'Slow primary' },
   'wrong-clock': { severity: 'warning', title: 'Wrong clock' },
   'time-ahead': { severity: 'warning', title: 'Time ahead' },
   'client-lists-differ': { severity: 'warning', title: 'Client lists differ' },

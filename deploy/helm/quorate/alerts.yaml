@@ -107,6 +107,14 @@ groups:
           summary: '{{ $labels.instance }} has left its view alone'
           description: >-
             Check its links, disk and clock. See docs/something-is-wrong.md#replica-not-voting
+      - alert: QuorateSlowPrimary
+        expr: quorate_problem{kind="slow-primary"} == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} finds that a primary delays requests'
+          description: >-
+            `quorate status` names it. See docs/something-is-wrong.md#slow-primary
       - alert: QuorateWrongClock
         expr: quorate_problem{kind="wrong-clock"} == 1
         for: 5m

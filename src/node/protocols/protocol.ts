@@ -44,6 +44,8 @@ export interface ProtocolTraits {
   readonly certifiesState: boolean
   /** If they do: returns how the votes differ from the state of this member, or null. */
   divergence?(): Divergence | null
+  /** PBFT: returns the primary that this replica last found to delay requests, or null. */
+  lastDelay?(): { readonly primary: string; readonly view: number; readonly agoMs: number } | null
   /** The role before the replica runs. */
   readonly firstRole: string
   /** A member that lacks more committed entries is not ready. */

@@ -19,6 +19,7 @@ import { LoneView } from './lone-view.js'
 import { Laggards, memberProblems, Newcomers } from './member-problems.js'
 import { overloadProblems } from './overload-problems.js'
 import { securityProblems } from './security-problems.js'
+import { slowPrimaryProblems } from './slow-primary.js'
 import { bootstrapSet, SecondCluster } from './start-problems.js'
 
 const LOOK_MS = 2_000
@@ -53,6 +54,7 @@ export class Problems {
       ...memberProblems(node, this.#newcomers),
       ...this.#laggards.problems(node),
       ...this.#loneView.problems(node),
+      ...slowPrimaryProblems(node),
       ...clockProblems(node),
       ...clientListProblems(node),
       ...dataProblems(node),
