@@ -1,5 +1,5 @@
 /**
- * One budget for everything that a peer can make this replica send again. A Status is a few bytes and
+ * One budget for the batches, votes and proofs that a peer requests again. A Status is a few bytes and
  * cannot be verified, so a faulty peer could otherwise request the same batches indefinitely.
  *
  * The first copy of a batch is free. A correct replica requests ascending indices, so the budget does not
