@@ -86,7 +86,8 @@ export function exitCodeOf(error: unknown): number {
 }
 
 /** etcd returns these errors of a login as those of an invalid request. */
-const LOGIN_FAILED = /etcdserver: (authentication failed|user name is empty|invalid auth token)/
+const LOGIN_FAILED =
+  /(etcdserver|auth): (authentication failed|user name is empty|invalid auth token)/
 /** etcd's words for a request without a user while users are on. */
 const WITHOUT_USER = /etcdserver: user name is empty/
 const NAME_USER = 'authentication is enabled: log in with --user'

@@ -53,6 +53,9 @@ const NOT_TAKEN_UP: readonly (readonly [Meaning, RegExp])[] = [
   // read, that proves nothing.
   ['Rejected', /^RESOURCE_EXHAUSTED: grpc: received message larger than max/],
   ['Rejected', /^RESOURCE_EXHAUSTED: quorate: the answer would be larger than/],
+  // etcd has no code for these errors of passwords.
+  ['Rejected', /^UNKNOWN: bcrypt: password length exceeds/],
+  ['Rejected', /^UNKNOWN: auth: authentication failed/],
 ]
 
 /**

@@ -4,7 +4,6 @@ import { ClientError } from '../../client/errors.js'
 import type { EtcdClient } from '../../client/etcd/client.js'
 import { textOf } from '../../crypto/text-file.js'
 import { AUTH_ERRORS } from '../../machine/auth/errors.js'
-import { PASSWORD_BYTES_MAX } from '../../server/etcd/users/passwords.js'
 import { usageError } from '../errors.js'
 import { writeChange } from '../format/etcd/change.js'
 import { headerFields } from '../format/etcd/json.js'
@@ -68,23 +67,14 @@ export async function add(text: string, flags: Flags & PasswordFlags): Promise<v
   const given = hasNoPassword ? { name: text, password: null } : splitUser(text)
   if (given.name === '') throw usageError('user add: expected a name')
   const password = hasNoPassword ? null : (given.password ?? (await newPassword(given.name, flags)))
-  if (password !== null) checkLength(password)
   const changed = await withEtcd(flags, (client) => client.userAdd(given.name, password))
   writeChange(flags, changed, `User ${given.name} created`)
 }
 
 export async function changePassword(name: string, flags: Flags & PasswordFlags): Promise<void> {
   const password = await newPassword(name, flags)
-  checkLength(password)
   const changed = await withEtcd(flags, (client) => client.userChangePassword(name, password))
   writeChange(flags, changed, 'Password updated')
-}
-
-/** A server rejects such a password with the code UNKNOWN, as etcd does, which leaves the outcome open. */
-function checkLength(password: string): void {
-  const bytes = Buffer.byteLength(password)
-  if (bytes > PASSWORD_BYTES_MAX)
-    throw usageError(`expected a password of at most ${PASSWORD_BYTES_MAX} bytes, got ${bytes}`)
 }
 
 async function newPassword(name: string, { interactive = true }: PasswordFlags): Promise<string> {

@@ -3,7 +3,6 @@ import { describe, expect, test } from 'vitest'
 import { permissionLines } from '../../../src/cli/commands/role.js'
 import { permissionRange, permissionType, userOf } from '../../../src/cli/parse/user.js'
 import { addUsers } from '../../../src/cli/program/users.js'
-import { runHere } from './run.js'
 
 const bytes = (text: string) => new Uint8Array(Buffer.from(text, 'latin1'))
 
@@ -76,13 +75,4 @@ test('prints permissions as etcdctl does', () => {
     '\t[d, <open ended>',
     '\t[d, x)',
   ])
-})
-
-test('a password of more than 72 bytes is rejected before it is sent', async () => {
-  expect(
-    await runHere(['user', 'add', `ann:${'é'.repeat(36)}x`, '--endpoints=127.0.0.1:1']),
-  ).toMatchObject({
-    code: 2,
-    stderr: 'quorate: expected a password of at most 72 bytes, got 73\n',
-  })
 })

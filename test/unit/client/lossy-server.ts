@@ -47,7 +47,7 @@ function answered({ socket, stream, answer }: Asked): void {
 }
 
 /** Sends a status instead of an answer. */
-function status(code: number, text: string, more: Readonly<Record<string, string>> = {}) {
+export function status(code: number, text: string, more: Readonly<Record<string, string>> = {}) {
   const fields = { 'grpc-status': String(code), 'grpc-message': text, ...more }
   const block = Buffer.concat([OK_HEADERS, rawHeaders(fields)])
   return ({ socket, stream }: Asked): void => {

@@ -1,14 +1,17 @@
 /** However an answer is lost, no client executes a write twice, or reports an executed write as not executed. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { nextInt, seededRandom } from '../../../src/base/random.js'
+import { exitCodeOf } from '../../../src/cli/errors.js'
 import { Client, ClientError, EtcdClient, op } from '../../../src/client/index.js'
 import { TxnRequest, TxnResponse } from '../../../src/gen/etcd/api/etcdserverpb/rpc.js'
 import { SubmitCommandRequest, SubmitCommandResponse } from '../../../src/gen/quorate/v1/quorate.js'
+import { AUTH_ERRORS } from '../../../src/machine/auth/errors.js'
 import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
 import { SessionMachine } from '../../../src/machine/machine.js'
+import { Code } from '../../../src/rpc/status.js'
 import { toRequest } from '../../../src/server/commands.js'
 import { runHere } from '../cli/run.js'
-import { type Fate, LOST, LossyServer, REFUSED, SERVED } from './lossy-server.js'
+import { type Fate, LOST, LossyServer, REFUSED, SERVED, status } from './lossy-server.js'
 
 describe('an EtcdClient', () => {
   /** Number of writes by key. */
@@ -51,6 +54,16 @@ describe('an EtcdClient', () => {
   it.each(LOST)('does not repeat a write if its answer %s', async (how, fate) => {
     first.fates.push(fate)
     expect(await write(one, how)).toEqual(['Indeterminate', 1])
+  })
+
+  it.each([
+    ['bcrypt: password length exceeds 72 bytes', 2],
+    [AUTH_ERRORS.noPasswordUser.message, 6],
+  ])('takes %j for a rejection, in spite of the code UNKNOWN', async (text, exitCode) => {
+    first.fates.push({ executes: false, answer: status(Code.UNKNOWN, text) })
+    const error = await one.userAdd('ann', 'password').catch(Object)
+    expect(error).toMatchObject({ kind: 'InvalidRequest', mayHaveEffect: false })
+    expect(exitCodeOf(error)).toBe(exitCode)
   })
 
   it.each(REFUSED)('repeats a write that was rejected by %s', async (how, fate) => {
