@@ -32,7 +32,7 @@ import { dialWith } from './dial.js'
 import { EndpointSync } from './endpoint-sync.js'
 import { endpointOf, followsHint, givenEndpoints } from './endpoints.js'
 import { Engine } from './engine.js'
-import { ClientError, ofRead } from './errors.js'
+import { ClientError, ofRead, upgradeDenied } from './errors.js'
 import { Login } from './etcd/login.js'
 import { MEMBER_LIST } from './etcd/methods.js'
 import { KeyPrefix } from './key-prefix.js'
@@ -254,7 +254,7 @@ export class Client {
     checkOptions('enable', options, 'enable')
     const { machineVersion = FIRST_VERSION } = options
     const result = resultOf(await this.#run('enable', encodeFeatures(features), options))
-    if (isUpgradeDenied(result)) throw new ClientError('InvalidRequest', AUTH_ERRORS.denied.message)
+    if (isUpgradeDenied(result)) throw upgradeDenied()
     if (machineVersion > FIRST_VERSION)
       resultOf(await this.#run('enable', encodeVersion(machineVersion), options))
   }

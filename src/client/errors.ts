@@ -1,5 +1,6 @@
 /** Errors of the clients. The kind tells the caller what it may do next. */
 import type { QuorateError } from '../base/error-kind.js'
+import { AUTH_ERRORS } from '../machine/auth/errors.js'
 import type { Code } from '../rpc/status.js'
 
 /** The `kind` of a ClientError. */
@@ -55,6 +56,12 @@ export class ClientError extends Error implements QuorateError {
 export function ofRead(error: ClientError): ClientError {
   if (error.kind !== 'Indeterminate') return error
   return new ClientError('Unavailable', error.message, error.code)
+}
+
+/** Returns the error for an upgrade that PBFT's replicas have denied, before or after they ordered it. */
+export function upgradeDenied(): ClientError {
+  const text = `${AUTH_ERRORS.denied.message}: the signing key is not a user`
+  return new ClientError('NotPermitted', text)
 }
 
 /** A watch needs revisions that are compacted, so it cannot report the next changes. */

@@ -73,7 +73,7 @@ it('refuses to finish an upgrade for a key that is no user', async () => {
   expect(await run('other', 'upgrade finish')).toMatchObject({
     code: 6,
     stdout: '',
-    stderr: expect.stringMatching(/permission denied; --signing-key must be the key of a user\n$/),
+    stderr: expect.stringMatching(/permission denied: the signing key is not a user\n$/),
   })
   await ok('app', 'upgrade finish')
 })

@@ -1,11 +1,9 @@
 /** `upgrade`: shows which release each member runs, and enables the new features at the end. */
 
 import type { Client } from '../../client/client.js'
-import { ClientError } from '../../client/errors.js'
 import { FEATURES } from '../../consensus/features.js'
 import { weakQuorum } from '../../consensus/pbft/quorum.js'
 import type { MachineStatus } from '../../gen/quorate/v1/quorate.js'
-import { AUTH_ERRORS } from '../../machine/auth/errors.js'
 import { type ProblemKind, problemsIn, warningOf } from '../../replica/problems.js'
 import { agreed, tooFewAnswers } from '../agreement.js'
 import {
@@ -181,20 +179,11 @@ export async function finishUpgrade(flags: ClientFlags): Promise<void> {
         EXIT.unavailable,
         `too few members report the features of ${upgrade.newest}`,
       )
-    if (held !== undefined)
-      await client.enable(features, { machineVersion: held.next }).catch(explainDenial)
-    else if (!isWaiting && features.length > 0) await client.enable(features).catch(explainDenial)
+    if (held !== undefined) await client.enable(features, { machineVersion: held.next })
+    else if (!isWaiting && features.length > 0) await client.enable(features)
     print(summary({ ...upgrade, finished: true, writes: upgrade.newest }, upgrade.finished))
     if (held !== undefined) print(`The state machine now runs version ${held.next}.`)
   })
-}
-
-/** The PBFT client calls the outcome unknown, since it has sent the request before f+1 replicas deny it. */
-function explainDenial(error: unknown): never {
-  const { message } = AUTH_ERRORS.denied
-  if (!(error instanceof ClientError) || error.message !== message || error.kind === 'NotPermitted')
-    throw error
-  throw new CliError(EXIT.notPermitted, `${message}; --signing-key must be the key of a user`)
 }
 
 /** Prints the problems of these kinds while the upgrade is not finished. */

@@ -25,10 +25,11 @@ import { epochOf, quorum } from '../../consensus/pbft/quorum.js'
 import { nodeSuite } from '../../crypto/node.js'
 import type { Result, VouchedAnswer } from '../../gen/quorate/v1/quorate.js'
 import { REFUSED_BY_CHECK } from '../../machine/answers.js'
+import { AUTH_ERRORS } from '../../machine/auth/errors.js'
 import { onAbort } from '../abort.js'
 import type { Channels } from '../channels.js'
 import { publish } from '../diagnostics.js'
-import { ClientError } from '../errors.js'
+import { ClientError, upgradeDenied } from '../errors.js'
 import type { Settings } from '../options.js'
 import { now, Runner } from '../runner.js'
 import { type ConnectedCluster, connectCluster, type PbftTrust } from './connect-cluster.js'
@@ -338,6 +339,9 @@ export class PbftEngine {
    * 1. The primary has applied the entry that raises the version, and accepts a new kind of command.
    * 2. Two backups have not, and refuse it.
    * 3. It is executed, although its caller would have been told otherwise.
+   *
+   * Whether an upgrade is accepted also depends on what each replica knows. A denial waits for every copy
+   * too. Other rejections do not, since their cause is often a replica that does not respond.
    */
   #refuseIfInvalid({ signed, invalid, copies }: InFlightRequest): void {
     if (invalid.size <= this.#faultyMax) return
@@ -345,9 +349,14 @@ export class PbftEngine {
     const isOpen = [...copies].some(
       ([link, sent]) => sent > (invalid.get(link.endpoint)?.copies ?? 0),
     )
-    if (isOpen && reasons.some((one) => one.startsWith(REFUSED_BY_CHECK))) return
-    const error = new ClientError('InvalidRequest', reasons[0] ?? 'refused')
-    if (signed.session === 0) {
+    const denials = reasons.filter((one) => one === AUTH_ERRORS.denied.message)
+    const isDenied = denials.length > this.#faultyMax
+    if (isOpen && (isDenied || reasons.some((one) => one.startsWith(REFUSED_BY_CHECK)))) return
+    const enables = signed.enables === true
+    const kind = enables && isOpen ? 'Indeterminate' : 'InvalidRequest'
+    const error = isDenied ? upgradeDenied() : new ClientError(kind, reasons[0] ?? 'refused')
+    // No other call can succeed without the session.
+    if (signed.session === 0 && !enables) {
       this.#rejectAll(error)
       return
     }

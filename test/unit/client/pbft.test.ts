@@ -10,6 +10,7 @@ import { encodeEpochProof } from '../../../src/consensus/pbft/codec.js'
 import { lastStateBytes, signedBytes } from '../../../src/consensus/pbft/encoding.js'
 import { nodeSuite } from '../../../src/crypto/node.js'
 import type { SubmitCommandsRequest } from '../../../src/gen/quorate/v1/quorate.js'
+import { AUTH_ERRORS } from '../../../src/machine/auth/errors.js'
 import type { Channel } from '../../../src/rpc/types.js'
 import { signerOf } from '../../support/keys.js'
 import { FakePbft, type Lie } from './fake-pbft.js'
@@ -423,5 +424,42 @@ describe('the client port of a replica', () => {
     await new Promise((done) => setImmediate(done))
     expect(heard).toEqual([9])
     expect(machine.appliedIndex).toBe(0)
+  })
+})
+
+describe('a rejected upgrade', () => {
+  async function rejecting(reason: string, names: readonly string[]): Promise<FakePbft> {
+    const cluster = await start()
+    const machineRefusal = (_: boolean, { enables }: { enables?: boolean }) =>
+      enables === true ? reason : null
+    for (const name of names) Object.assign(cluster.node(name), { machineRefusal })
+    return cluster
+  }
+  const ALL = ['n1', 'n2', 'n3', 'n4']
+
+  it('is not permitted, and has no effect, if all replicas deny it', async () => {
+    const client = clientOf(await rejecting(AUTH_ERRORS.denied.message, ALL))
+    await expect(client.enable(['users'])).rejects.toMatchObject({
+      kind: 'NotPermitted',
+      mayHaveEffect: false,
+    })
+  })
+
+  it('succeeds if only lagging replicas deny it', async () => {
+    const cluster = await rejecting(AUTH_ERRORS.denied.message, ['n1', 'n2'])
+    const order = cluster.order.bind(cluster)
+    cluster.order = (request) => void setTimeout(order, 100, request)
+    await clientOf(cluster).enable(['users'])
+  })
+
+  it('fails no other call of the client', async () => {
+    const cluster = await rejecting('n4 runs an earlier release', ALL)
+    const client = clientOf(cluster)
+    await client.put('a', '1')
+    cluster.node('n1').lie = 'drops'
+    const put = client.put('b', '2')
+    await expect(client.enable(['users'])).rejects.toThrow('n4 runs an earlier release')
+    cluster.node('n1').lie = 'none'
+    await put
   })
 })
