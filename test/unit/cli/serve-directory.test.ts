@@ -7,6 +7,7 @@ import { toServeConfig } from '../../../src/cli/serve-config.js'
 import { settle } from '../../../src/cli/serve-directory.js'
 import { sourcesOf } from '../../../src/cli/serve-written.js'
 import { clusterIdOf } from '../../../src/crypto/cluster-id.js'
+import { interceptFiles } from '../../support/file-calls.js'
 
 const HOME = process.cwd()
 let root = ''
@@ -164,4 +165,15 @@ it('a variable with false leaves its switch off', () => {
   const environment = { QUORATE_FORCE_NEW_CLUSTER: 'false' }
   const { written } = settle(sourcesOf({ forceNewCluster: true }, () => 'env', environment))
   expect(toServeConfig(written).node.forcesNewCluster).toBeUndefined()
+})
+
+it('bin/etcd with --data-dir needs no access to its working directory', async () => {
+  mkdirSync('home')
+  process.chdir('home')
+  const deny = () => {
+    throw Object.assign(new Error('EACCES'), { code: 'EACCES' })
+  }
+  const options = { etcdDefaults: true, dataDir: join(root, 'data') }
+  const { as } = await interceptFiles(join(root, 'home'), deny, () => chosen(options))
+  expect(as).toBe('default in data')
 })
