@@ -4,7 +4,7 @@ import { mkdir, open, readdir, rm, rmdir, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { messageOf, systemCode } from '../../base/error-code.js'
 import { rename } from '../host/file-names.js'
-import { syncDirectory, syncFile } from '../host/small-file.js'
+import { syncDirectory, syncFile, syncName } from '../host/small-file.js'
 import {
   type Chunks,
   collect,
@@ -22,6 +22,8 @@ const ABANDONED_MS = 3_600_000
 
 export class Folder implements ObjectStore {
   readonly url: string
+  /** The directories whose names were synced since this object last created one. */
+  readonly #synced = new Set<string>()
   #hasCleanedUp = false
   #isClosed = false
 
@@ -47,6 +49,7 @@ export class Folder implements ObjectStore {
         await file.close()
         await this.#inFolder(dirname(path), () => rename(part, path))
         await syncDirectory(dirname(path))
+        await this.#syncNames(dirname(name))
       })
     } catch (error) {
       await file.close().catch(() => {})
@@ -130,8 +133,19 @@ export class Folder implements ObjectStore {
     await this.#inFolder(dirname(folder), () => mkdir(folder, { mode: 0o700 })).catch((error) => {
       if (systemCode(error) !== 'EEXIST') throw error
     })
-    await syncDirectory(dirname(folder))
+    this.#synced.clear()
     return act()
+  }
+
+  /**
+   * Syncs the names of a directory and of its parents, up to the archive's own. One that exists may be
+   * unsynced: an operator, a failed `put` or a concurrent one may just have created it.
+   */
+  async #syncNames(folder: string): Promise<void> {
+    if (this.#synced.has(folder)) return
+    await syncName(this.pathOf(folder))
+    if (folder !== '.') await this.#syncNames(dirname(folder))
+    this.#synced.add(folder)
   }
 
   async #deleteAbandoned(): Promise<void> {

@@ -153,10 +153,15 @@ export async function removeTree(path: string): Promise<void> {
 export async function makeDirectory(path: string): Promise<void> {
   const parent = dirname(resolve(path))
   // If `stat` fails, `mkdir` either finds the directory or reports the cause.
-  if (await stat(path).catch(() => null)) return syncDirectory(parent).catch(tolerateForeignParent)
+  if (await stat(path).catch(() => null)) return syncName(path)
   if (parent !== resolve(path)) await makeDirectory(parent)
   await mkdir(path, { mode: DIRECTORY_MODE }).catch(tolerateExisting)
   await syncDirectory(parent)
+}
+
+/** Syncs the name of a directory that someone else may have created. */
+export function syncName(path: string): Promise<void> {
+  return syncDirectory(dirname(resolve(path))).catch(tolerateForeignParent)
 }
 
 /** As `makeDirectory`. */

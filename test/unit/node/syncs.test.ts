@@ -80,7 +80,18 @@ describe.skipIf(lacks('directory syncs'))('against a power loss', () => {
     const steps = await stepsOf(root, () => new Folder(root).put('a/b', [Uint8Array.of(1)]))
     const shown = steps.map((step) => step.replace(/\.unfinished\/\w+/, 'part'))
     expect(shown[0]).toBe('sync part')
-    expect(shown.slice(-3)).toEqual(['sync .', 'rename part a/b', 'sync a'])
+    expect(shown.slice(-3)).toEqual(['rename part a/b', 'sync a', 'sync .'])
+  })
+
+  it('an archive syncs the names of folders that it finds, once', async () => {
+    const root = folderWith('archive/.unfinished/other', 'archive/a/other')
+    const archive = new Folder(join(root, 'archive'))
+    const syncsOf = async (name: string) =>
+      (await stepsOf(root, () => archive.put(name, [Uint8Array.of(1)]))).slice(2)
+    expect(await syncsOf('a/b')).toEqual(['sync archive/a', 'sync archive', 'sync .'])
+    expect(await syncsOf('a/c')).toEqual(['sync archive/a'])
+    await Promise.all(['a/other', 'a/b', 'a/c'].map((name) => archive.delete(name)))
+    expect(await syncsOf('a/d')).toContain('sync archive')
   })
 
   it('a restore syncs the directory before and after it gets its node.json', async () => {
