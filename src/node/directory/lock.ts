@@ -27,24 +27,35 @@ export function lockDirectory(path: string, disk: Disk): Promise<Lock> {
   return disk.lock?.(path) ?? DirectoryLock.take(path)
 }
 
+interface Ids {
+  readonly file: string
+  readonly directory: string
+}
+
 export class DirectoryLock implements Lock {
   readonly path: string
   /** A number, because a FileHandle would close the file when it is garbage collected. */
   #fd: number
   readonly #socket: Server | null
   #id: string | null
-  readonly #directoryId: string | null
+  readonly #directoryId: string
   readonly #holderFile: HolderFile
   readonly #refreshTimer: NodeJS.Timeout
   #takeoverListener = (): void => {}
   #released = false
 
-  private constructor(path: string, fd: number, socket: Server | null, holderFile: HolderFile) {
+  private constructor(
+    path: string,
+    fd: number,
+    socket: Server | null,
+    holderFile: HolderFile,
+    ids: Ids,
+  ) {
     this.path = path
     this.#fd = fd
     this.#socket = socket
-    this.#id = lockIdOf(path)
-    this.#directoryId = idOf(path)
+    this.#id = ids.file
+    this.#directoryId = ids.directory
     this.#holderFile = holderFile
     this.#refreshTimer = setInterval(() => {
       if (this.isInPlace && !this.isTakenOver()) holderFile.refresh()
@@ -80,11 +91,16 @@ export class DirectoryLock implements Lock {
     try {
       fd = await onDisk(path, () => openSync(join(path, LOCKED_FILE), 'a+', 0o600))
       if (!tryLock(path, fd, true)) return null
+      // With an unknown id, the lock would never count as in place, and its holder would not be published.
+      const ids = await onDisk(path, () => ({
+        file: inodeOf(join(path, LOCKED_FILE)),
+        directory: inodeOf(path),
+      }))
       const holderFile = await onDisk(path, () => new HolderFile(path, offer))
       await onDisk(path, () => holderFile.acquire())
       if (offer?.isBorrowed !== true)
         await onDisk(path, () => unlinkIfExists(join(path, RECALL_FILE)))
-      lock = new DirectoryLock(path, fd, socket, holderFile)
+      lock = new DirectoryLock(path, fd, socket, holderFile, ids)
       return lock
     } finally {
       if (lock === null && fd !== null) closeSync(fd)
@@ -162,10 +178,14 @@ export function lockIdOf(path: string, disk?: Disk): string | null {
   return disk?.lockIdOf?.(path) ?? idOf(join(path, LOCKED_FILE))
 }
 
+function inodeOf(path: string): string {
+  const { dev, ino } = statSync(path, { bigint: true })
+  return `${dev}-${ino}`
+}
+
 function idOf(path: string): string | null {
   try {
-    const { dev, ino } = statSync(path, { bigint: true })
-    return `${dev}-${ino}`
+    return inodeOf(path)
   } catch {
     return null
   }

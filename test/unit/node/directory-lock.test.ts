@@ -3,8 +3,10 @@ import { createServer, Server } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, describe, expect, it, vi } from 'vitest'
+import { LOCKED_FILE } from '../../../src/node/directory/files.js'
 import { DirectoryLock, requireUnlocked } from '../../../src/node/directory/lock.js'
 import { lacks } from '../../support/facilities.js'
+import { type FileCall, interceptFiles } from '../../support/file-calls.js'
 
 const made: string[] = []
 
@@ -40,6 +42,17 @@ describe('the lock of a directory', () => {
     await expect(requireUnlocked(path)).rejects.toThrow('in use')
     await lock.release()
     await requireUnlocked(path)
+    await (await DirectoryLock.take(path)).release()
+  })
+
+  it('is not taken if its file cannot be identified', async () => {
+    const path = folder()
+    const fail = ({ name, path }: FileCall) => {
+      if (name === 'stat' && path === LOCKED_FILE)
+        throw Object.assign(new Error('EIO'), { code: 'EIO' })
+    }
+    const taking = interceptFiles(path, fail, () => DirectoryLock.take(path))
+    await expect(taking).rejects.toMatchObject({ exitCode: 8 })
     await (await DirectoryLock.take(path)).release()
   })
 
