@@ -151,7 +151,11 @@ export function changed(
       const { joinToken, ...details } = detailsOf(member)
       if (joinToken !== undefined && joinToken.hash !== change.tokenHash) return 'wrong-token'
       if (joinToken !== undefined && joinToken.expiresAt < context.now) return 'token-expired'
-      return withMember(c, { ...member, uid, details: { ...details, name } })
+      // An abandoned invitation must not make the name of a running member ambiguous.
+      const members = c.members.map((one) =>
+        isInvited(c, one.id) && nameOf(one) === name ? described(one, { name: '' }) : one,
+      )
+      return withMember({ ...c, members }, { ...member, uid, details: { ...details, name } })
     }
     case 'Readdress': {
       const { peerUrls } = change
@@ -238,9 +242,10 @@ export function afterJoint(c: Configuration): Configuration {
   })
 }
 
-/** Whether the member has a join token that no node has used yet. */
+/** Whether the member was added, and has a join token that no node has used yet. */
 export function isInvited(c: Configuration | undefined, id: NodeId): boolean {
-  return c?.members.find((one) => one.id === id)?.details?.joinToken !== undefined
+  const member = c?.members.find((one) => one.id === id)
+  return addedAt(id) > 1 && member?.details?.joinToken !== undefined
 }
 
 /** Whether this status shows that the cluster has removed the member permanently. */

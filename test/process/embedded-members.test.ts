@@ -1,10 +1,11 @@
-import { rmSync, writeFileSync } from 'node:fs'
+import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { toHex } from '../../src/base/bytes.js'
 import { SILENT } from '../../src/base/log.js'
 import { secretFileOf } from '../../src/cli/dev/keys.js'
+import { Client } from '../../src/client/client.js'
 import { parseClusterFile } from '../../src/crypto/cluster-file.js'
 import { generateKey } from '../../src/crypto/key-file.js'
 import type { EmbeddedNode } from '../../src/index.js'
@@ -227,4 +228,28 @@ it('an added member is known by its name before it has started', async () => {
   ).toEqual([address('n1'), address('n2')])
   await n1.members.remove('n2')
   expect(states(n1)()).toBe('n1 voter')
+})
+
+it('an abandoned invitation loses its name when another member joins under it', async () => {
+  const { start, address } = await embedded(1, 'raft', true)
+  const n1 = await start('n1', { listenClient: '127.0.0.1:0' })
+  await n1.leaderKnown()
+  await n1.members.add('n2', address('n3'))
+  await start('n2', await n1.members.add('n2', address('n2')))
+  await expect.poll(states(n1), POLL).toBe(' unstarted,n1 voter,n2 voter')
+  const client = new Client({ endpoints: [String(n1.clientEndpoint)] })
+  onTestFinished(() => client.close())
+  await client.transferLeadership('n2', { timeoutMs: 30_000 })
+})
+
+it('an invitation records no name while the cluster can return to 0.7.0', async () => {
+  const { start, address, root } = await embedded(1)
+  await (await start('n1')).close()
+  const file = join(root, 'n1/node.json')
+  const identity = JSON.parse(readFileSync(file, 'utf8'))
+  expect(identity.formedBy).toBeDefined()
+  writeFileSync(file, JSON.stringify({ ...identity, formedBy: '0.7.0' }))
+  const n1 = await start('n1')
+  await n1.members.add('n2', address('n2'))
+  await expect(n1.members.remove('n2')).rejects.toMatchObject(refusal('n2 is not a member'))
 })

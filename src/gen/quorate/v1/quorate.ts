@@ -659,7 +659,7 @@ export interface SetJoinTokenRequest {
   tokenHash: Uint8Array;
   /**
    * The name that the member is added under. Until it has joined, `PeerStatus.label` has this name. Ignored if it is
-   * invalid, if a member that has joined has it, and before 0.8.0.
+   * invalid, if a member without a join token has it, and until the upgrade to 0.8.0 is finished.
    */
   name?: string | undefined;
 }
