@@ -4,6 +4,7 @@ import { type Place, TablesError } from '../api/errors.js'
 
 const ROW_BYTES_MAX = 1024 * 1024
 const DEPTH_MAX = 100
+const DATE_LENGTH_MAX = 100
 
 type Step = string | number
 
@@ -42,23 +43,36 @@ export function serialize(
   return { json, dates: walk.dates ?? [] }
 }
 
+/** Returns the path to the first part that JSON would change. It is empty if the value is too large. */
+export function pathOfFlaw(value: unknown): readonly Step[] {
+  const walk: Walk = { bytesLeft: ROW_BYTES_MAX, steps: [], dates: [] }
+  flawOf(value, walk)
+  return walk.bytesLeft < 0 ? [] : walk.steps
+}
+
 export const copyOf = ({ json, dates }: Serialized): unknown => withDates(JSON.parse(json), dates)
 
-/** Restores Dates in place. It skips paths that hold no date, as after another tool's edit. */
+/**
+ * Restores Dates in place. It skips paths that hold no date, as after another tool's edit. The
+ * paths are untrusted, and thousands of them may lead to one long string.
+ */
 export function withDates(value: unknown, dates: unknown): unknown {
   if (!Array.isArray(dates)) return value
   const root = { value }
-  for (const steps of dates.filter(Array.isArray)) {
+  for (const steps of dates.filter(isPath)) {
     let [holder, name, member]: [object, Step, unknown] = [root, 'value', root.value]
     for (const step of steps) {
       ;[holder, name] = [Object(member), step]
       member = fieldOf(holder, name)
     }
-    if (typeof member === 'string' && !Number.isNaN(Date.parse(member)))
-      Reflect.set(holder, name, new Date(member))
+    if (typeof member !== 'string' || member.length > DATE_LENGTH_MAX) continue
+    if (!Number.isNaN(Date.parse(member))) Reflect.set(holder, name, new Date(member))
   }
   return root.value
 }
+
+const isPath = (steps: unknown): steps is Step[] =>
+  Array.isArray(steps) && steps.every((step) => typeof step !== 'object')
 
 /** Returns an own property, never an inherited one such as `constructor`. */
 export function fieldOf(holder: object, name: Step): unknown {
