@@ -15,6 +15,17 @@ export type Frozen<T> = T extends Date | string | number | boolean | null | unde
       ? T
       : { readonly [K in keyof T]: Frozen<T[K]> }
 
+/** Undoes `Frozen`, because a caller gets its own copy of a result. */
+type Mutable<T> = T extends Date | string | number | boolean
+  ? T
+  : T extends readonly (infer Element)[]
+    ? Element[] extends T
+      ? Mutable<Element>[]
+      : { -readonly [K in keyof T]: Mutable<T[K]> }
+    : T extends object
+      ? { -readonly [K in keyof T]: Mutable<T[K]> }
+      : T
+
 /** Selects keys of a map. */
 export interface KeyRange {
   /** Only keys that begin with this string. */
@@ -100,7 +111,7 @@ type RunOf<F> = F extends { readonly run: infer R } ? R : F
 type ParametersOf<F> =
   RunOf<F> extends (state: never, ...args: infer Args) => unknown ? Args : never
 /** What a command or query returns. */
-type ResultOf<F> = RunOf<F> extends (...args: never) => infer Result ? Result : never
+type ResultOf<F> = RunOf<F> extends (...args: never) => infer Result ? Mutable<Result> : never
 /** The input and output types of the schema, if there is one. */
 type TypesOf<F> = F extends {
   readonly args: { readonly '~standard': { readonly types?: infer T } }

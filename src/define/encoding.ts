@@ -1,16 +1,18 @@
 /** The stored formats of values, calls and results (docs/internals/machine-format.md). */
 import { isUtf8 } from 'node:buffer'
-import { type Place, TablesError } from '../tables/api/errors.js'
-import { serialize, withDates } from '../tables/format/json.js'
-import { MachineError, UsageError } from './errors.js'
+import { TablesError } from '../tables/api/errors.js'
+import { pathOfFlaw, serialize, withDates } from '../tables/format/json.js'
+import { MachineError, ValueError } from './errors.js'
 
 export const FORMAT = 1
 export const NAME: RegExp = /^[A-Za-z_$][\w$]{0,63}$/
-/** Larger calls are not parsed. It leaves space for the positions of dates beside 1 MiB of JSON. */
+/** Larger calls are not parsed. */
 const CALL_BYTES_MAX = 1536 * 1024
+/** Each date repeats the keys above it, so a small value could have gigabytes of paths. */
+const DATE_PATHS_LENGTH_MAX = 1024 * 1024
 /** Spreading a much longer array could overflow the stack, on some members only. */
 const ARGUMENTS_MAX = 256
-const CALL = /^1 ([\w$]{1,64}) (\[.*)$/s
+const CALL = /^1 ([\w$]{1,64})$/
 const RESULT = /^(ok|rejected|invalid|unknown|failed)(?: (.+))?$/s
 
 export interface Call {
@@ -21,16 +23,18 @@ export interface Call {
 export const textOf = (bytes: Uint8Array): string =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString()
 
-/** Throws UsageError unless a table would accept the value as a row. The result has no line break. */
-export function encodeValue(value: unknown, place: Place): string {
-  const serialized = serialize(value, true, place)
+/** Throws ValueError unless a table would accept the value as a row. The result has no line break. */
+export function encodeValue(value: unknown, name: string, key?: string): string {
+  const serialized = serialize(value, true, { table: name, key })
   if (serialized instanceof TablesError)
-    // The names of classes differ between versions of Node, and between builds of an application.
-    throw new UsageError(
-      serialized.message.replace(/an instance of .*$/, 'not a plain object, an array or a Date'),
-    )
+    throw new ValueError(serialized.message, [name, ...pathOfFlaw(value)].join('.'))
   const { json, dates } = serialized
-  return dates.length === 0 ? json : `${json}\t${JSON.stringify(dates)}`
+  if (dates.length === 0) return json
+  let length = 0
+  for (const path of dates) for (const step of path) length += String(step).length + 1
+  if (length > DATE_PATHS_LENGTH_MAX)
+    throw new ValueError(`${name}: the value has too many dates, or too long paths to them`, name)
+  return `${json}\t${JSON.stringify(dates)}`
 }
 
 export function decodeValue(text: string): unknown {
@@ -40,25 +44,34 @@ export function decodeValue(text: string): unknown {
 }
 
 export function encodeCall({ name, args }: Call): Uint8Array {
-  const given = args.slice(0, args.findLastIndex((arg) => arg !== undefined) + 1)
-  const text = encodeValue(given, { table: `the arguments of ${name}` })
-  return Buffer.from(`${FORMAT} ${name} ${text}`)
+  const lines = args.map((arg, at) =>
+    arg === undefined ? '' : encodeValue(arg, `argument ${at + 1} of ${name}`),
+  )
+  const bytes = Buffer.from([`${FORMAT} ${name}`, ...lines].join('\n'))
+  if (args.length <= ARGUMENTS_MAX && bytes.length <= CALL_BYTES_MAX) return bytes
+  throw new RangeError(`${name} can have ${ARGUMENTS_MAX} arguments of 1.5 MiB in total`)
 }
 
-/** Returns null for malformed bytes, and for arguments beyond the limits of a value. */
+/** Returns null for malformed bytes, and for arguments beyond the limits. */
 export function decodeCall(bytes: Uint8Array): Call | null {
   if (bytes.length > CALL_BYTES_MAX || !isUtf8(bytes)) return null
-  const [, name, text] = CALL.exec(textOf(bytes)) ?? []
-  if (name === undefined || text === undefined) return null
+  const [head = '', ...lines] = textOf(bytes).split('\n', ARGUMENTS_MAX + 2)
+  const name = CALL.exec(head)?.[1]
+  if (name === undefined || lines.length > ARGUMENTS_MAX) return null
   try {
-    const args = decodeValue(text)
-    const canonical = encodeValue(args, {})
-    // A date in any other form than `toJSON` writes could depend on the member's time zone.
-    if (text.includes('\t') && canonical !== text) return null
-    return Array.isArray(args) && args.length <= ARGUMENTS_MAX ? { name, args } : null
+    return { name, args: lines.map(decodeArgument) }
   } catch {
     return null
   }
+}
+
+function decodeArgument(text: string): unknown {
+  if (text === '') return undefined
+  const value = decodeValue(text)
+  const canonical = encodeValue(value, 'an argument')
+  // A date in any other form than `toJSON` writes could depend on the member's time zone.
+  if (text.includes('\t') && canonical !== text) throw new TypeError('a malformed date')
+  return value
 }
 
 /** `text`: an encoded value. */
@@ -71,7 +84,7 @@ export function decodeResult(name: string, bytes: Uint8Array): unknown {
   const [, status, text] = RESULT.exec(textOf(bytes)) ?? []
   const value = text === undefined ? undefined : decodeValue(text)
   if (status === 'ok') return value
-  const { message, code } = Object(value)
+  const { message, code, field } = Object(value)
   switch (status) {
     case 'rejected':
       throw new MachineError(status, message, code)
@@ -82,11 +95,13 @@ export function decodeResult(name: string, bytes: Uint8Array): unknown {
         status,
         `the cluster does not have ${name}, or has not activated the version that introduces it`,
       )
-    case 'failed':
-      throw new MachineError(
-        status,
-        `${name} has failed: ${message ?? 'it threw an unexpected error, which the nodes have logged'}`,
-      )
+    case 'failed': {
+      const cause =
+        field === undefined
+          ? 'it has a bug, or threw a built-in error such as TypeError'
+          : `${field} is not JSON or a Date, or exceeds a limit`
+      throw new MachineError(status, `${name} has failed: ${cause}. The nodes log the details`)
+    }
     default:
       throw Object.assign(
         new Error(`cannot read the result of ${name}: the cluster runs another state machine`),

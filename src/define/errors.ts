@@ -30,7 +30,12 @@ export class MachineError extends Error implements QuorateError {
   }
 }
 
-/** A function has broken a rule of the maps or values. The message is replicated, so it must never change. */
-export class UsageError extends Error {
-  override readonly name = 'UsageError'
+/** A value is not JSON, or is too large. A result records only `field`, so the message may change. */
+export class ValueError extends TypeError {
+  readonly field: string
+
+  constructor(message: string, field: string) {
+    super(message)
+    this.field = field
+  }
 }

@@ -7,11 +7,12 @@ import type { ApplyContext, MachineIdentity } from '../machine/state-machine.js'
 import { outputOf } from '../tables/format/values.js'
 import type { CommandContext, CommandDefinition, MachineInstance } from './api.js'
 import { decodeCall, encodeResult, encodeValue } from './encoding.js'
-import { UsageError } from './errors.js'
+import { ValueError } from './errors.js'
 import { Maps } from './maps.js'
 
 /** The messages of these errors come from the engine, and differ between versions of Node. */
-const ENGINE_ERROR = /^(Aggregate|Eval|Range|Reference|Syntax|Type|URI)Error$/
+const ENGINE_ERROR =
+  /^(Aggregate|Eval|Range|Reference|Suppressed|Syntax|Type|URI|Compile|Link|Runtime)Error$/
 const MESSAGE_LENGTH_MAX = 1024
 /** A caller can trigger a bug with every call. Further errors are not logged. */
 const LOGGED_PER_SECOND_MAX = 10
@@ -58,15 +59,19 @@ export function createInstance(
     if (!Array.isArray(args)) return encodeResult('invalid')
     const run = (): Uint8Array => {
       const result = synchronous(called.run({ ...state, context }, ...args))
-      if (result === undefined) return encodeResult('ok')
-      return encodeResult('ok', encodeValue(result, { table: 'the result' }))
+      return encodeResult('ok', result === undefined ? undefined : encodeValue(result, 'result'))
     }
     try {
       return functions === commands ? maps.transact(run) : run()
     } catch (error) {
-      if (isRejection(error)) return encodeResult('rejected', detailsOf(error))
+      if (isRejection(error))
+        return encodeResult(
+          'rejected',
+          JSON.stringify({ message: cut(error.message), code: cut(error.code) }),
+        )
       report(name, error)
-      return encodeResult('failed', error instanceof UsageError ? detailsOf(error) : undefined)
+      if (!(error instanceof ValueError)) return encodeResult('failed')
+      return encodeResult('failed', JSON.stringify({ field: cut(error.field) }))
     }
   }
 
@@ -111,21 +116,16 @@ function synchronous(result: unknown): unknown {
   if (!types.isPromise(result)) return result
   // An unhandled rejection would stop the process.
   result.catch(() => {})
-  throw new UsageError('it returned a promise, but must be synchronous')
+  throw new TypeError('it returned a promise, but must be synchronous')
 }
 
 /** Whether the application wrote the error's message. Node's own errors have an `errno` or an `ERR_` code. */
-function isRejection(error: unknown): error is Error {
-  if (!types.isNativeError(error) || error instanceof UsageError) return false
-  if (error instanceof DOMException) return false
+function isRejection(error: unknown): error is Error & { readonly code?: unknown } {
+  if (!types.isNativeError(error) || error instanceof DOMException) return false
   const { name, message, code, errno } = Object(error)
   const isOfNode = errno !== undefined || (typeof code === 'string' && code.startsWith('ERR_'))
   return typeof message === 'string' && !ENGINE_ERROR.test(name) && !isOfNode
 }
 
-function detailsOf({ message, code }: Error & { readonly code?: unknown }): string {
-  return JSON.stringify({
-    message: message.slice(0, MESSAGE_LENGTH_MAX),
-    code: typeof code === 'string' ? code.slice(0, MESSAGE_LENGTH_MAX) : undefined,
-  })
-}
+const cut = (text: unknown): string | undefined =>
+  typeof text === 'string' ? text.slice(0, MESSAGE_LENGTH_MAX) : undefined

@@ -7,11 +7,9 @@ import { Hasher } from '../machine/hash.js'
 import { demand } from '../machine/state-machine.js'
 import type { KeyRange, StateMap } from './api.js'
 import { decodeValue, encodeValue, FORMAT, textOf } from './encoding.js'
-import { UsageError } from './errors.js'
 
 const BTree = sortedBtree.default
 type Tree = InstanceType<typeof BTree<string, string>>
-type Undo = readonly [name: string, key: string, text: string | undefined]
 
 const HEADER = `state maps ${FORMAT}`
 /** A chunk ends once it has this many UTF-16 code units. */
@@ -25,20 +23,25 @@ export class Maps {
   /** The sum of the hashes of all entries, in two 32-bit lanes. */
   #sumA = 0
   #sumB = 0
-  /** Null outside a transaction. */
-  #undo: Undo[] | null = null
+  /** The maps that the current transaction has changed, as they were before. Null outside one. */
+  #originals: Map<string, Tree> | null = null
 
-  /** Lets `work` write to the maps, and undoes its writes if it throws. */
+  /**
+   * Lets `work` write to the maps, and undoes its writes if it throws. An undo log would not be
+   * enough: an endless recursion overflows the stack within a write, at another point on each member.
+   */
   transact<T>(work: () => T): T {
-    const undo: Undo[] = []
-    this.#undo = undo
+    const originals = new Map<string, Tree>()
+    const sums = [this.#sumA, this.#sumB] as const
+    this.#originals = originals
     try {
       return work()
     } catch (error) {
-      for (const [name, key, text] of undo.reverse()) this.#put(name, key, text)
+      for (const [name, tree] of originals) this.#trees.set(name, tree)
+      ;[this.#sumA, this.#sumB] = sums
       throw error
     } finally {
-      this.#undo = null
+      this.#originals = null
     }
   }
 
@@ -46,13 +49,13 @@ export class Maps {
     const tree = (): Tree => this.#tree(name)
     const checked = (key: string): string => {
       if (typeof key === 'string') return key
-      throw new UsageError(`${name}: a key must be a string, but its type is ${typeof key}`)
+      throw new TypeError(`${name}: a key must be a string, but its type is ${typeof key}`)
     }
     const write = (key: string, text: string | undefined): boolean => {
-      if (this.#undo === null) throw new UsageError(`${name}: only a command can change the state`)
-      const old = this.#put(name, key, text)
-      this.#undo.push([name, key, old])
-      return old !== undefined
+      if (this.#originals === null)
+        throw new TypeError(`${name}: only a command can change the state`)
+      if (!this.#originals.has(name)) this.#originals.set(name, tree().clone())
+      return this.#put(name, key, text)
     }
     return {
       get size() {
@@ -65,8 +68,8 @@ export class Maps {
       has: (key) => tree().has(checked(key)),
       set(key, value) {
         if (checked(key).length > KEY_LENGTH_MAX)
-          throw new UsageError(`${name}: a key can have at most ${KEY_LENGTH_MAX} characters`)
-        write(key, encodeValue(value, { table: name, key }))
+          throw new TypeError(`${name}: a key can have at most ${KEY_LENGTH_MAX} characters`)
+        write(key, encodeValue(value, name, key))
       },
       delete: (key) => write(checked(key), undefined),
       keys: (range) => select(tree(), range).map(([key]) => key),
@@ -114,15 +117,15 @@ export class Maps {
     return tree
   }
 
-  /** Sets or deletes a key, and returns its previous value. */
-  #put(name: string, key: string, text: string | undefined): string | undefined {
+  /** Sets or deletes a key, and returns whether it existed. */
+  #put(name: string, key: string, text: string | undefined): boolean {
     const tree = this.#tree(name)
     const old = tree.get(key)
     if (old !== undefined) this.#count(-1, name, key, old)
     if (text !== undefined) this.#count(1, name, key, text)
     if (text === undefined) tree.delete(key)
     else tree.set(key, text)
-    return old
+    return old !== undefined
   }
 
   #count(sign: 1 | -1, name: string, key: string, text: string): void {
@@ -155,7 +158,7 @@ function select(tree: Tree, range: KeyRange = {}): [string, string][] {
   const { prefix = '', start = '', limit = Number.MAX_SAFE_INTEGER, ...unknown } = range
   const hasKeys = typeof prefix === 'string' && typeof start === 'string'
   if (!hasKeys || !Number.isInteger(limit) || limit < 0 || Object.keys(unknown).length > 0)
-    throw new UsageError('a range can have the strings prefix and start, and a whole number limit')
+    throw new TypeError('a range can have the strings prefix and start, and a whole number limit')
   const selected: [string, string][] = []
   for (const [key, text] of tree.entries(start > prefix ? start : prefix)) {
     if (selected.length === limit || !key.startsWith(prefix)) break

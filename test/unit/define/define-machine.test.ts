@@ -1,5 +1,5 @@
 import { inflateSync } from 'node:zlib'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { z } from 'zod'
 import { isQuorateError } from '../../../src/base/error-kind.js'
 import { defineMachine, MachineError, type StateMap, stateMap } from '../../../src/define/index.js'
@@ -49,84 +49,103 @@ describe('a command that fails', () => {
     ['a web API', () => atob('*')],
     ['a change in place', (items) => Object(items.get('cart')).lines.push(1)],
     ['a thrown string', throwing('text')],
+    ['WebAssembly', () => new (Object(globalThis).WebAssembly.Module)(Uint8Array.of(1))],
+    ['a numeric key', (items) => items.get(1 as never)],
+    ['a long key', (items) => items.set('k'.repeat(1025), 1)],
+    ['a promise', () => Promise.reject(new Error('late'))],
+    ['an invalid range', (items) => items.keys({ reverse: true } as never)],
   ])('records no text of %s, and logs the error', (_, run) => {
     const { apply, machine, logged } = attempt(run)
-    expect(apply('1 run []')).toBe('failed')
+    expect(apply('1 run')).toBe('failed')
     expect([machine.state.items.size, logged.length]).toEqual([0, 1])
   })
 
-  // These texts are replicated. A change would make members of two releases diverge.
+  // These results are replicated. A change would make members of two releases diverge.
   it.each<[string, (items: StateMap<unknown>) => unknown]>([
-    [
-      'items "k": JSON cannot represent value.tags, which is not a plain object, an array or a Date',
-      (items) => items.set('k', { tags: new Set() }),
-    ],
-    [
-      'items "k": JSON cannot represent value, which is undefined',
-      (items) => items.set('k', undefined),
-    ],
-    ['the result: JSON cannot represent value.0, which is NaN', () => [Number.NaN]],
-    ['the result: JSON cannot represent value, which is a bigint', () => 1n],
-    [
-      'the result: JSON cannot represent value, which is an invalid Date',
-      () => new Date(Number.NaN),
-    ],
-    ['the result: the value is over the limit of 1048576 bytes', () => 'x'.repeat(2 ** 20)],
-    [
-      'the result: the value has 1200002 bytes, and the limit is 1048576',
-      () => 'é'.repeat(600_000),
-    ],
-    [
-      `the result: JSON cannot represent value${'.0'.repeat(100)}, which is circular or more than 100 levels deep`,
-      () => JSON.parse(`${'['.repeat(101)}${']'.repeat(101)}`),
-    ],
-    ['items: a key must be a string, but its type is number', (items) => items.get(1 as never)],
-    ['items: a key can have at most 1024 characters', (items) => items.set('k'.repeat(1025), 1)],
-    ['it returned a promise, but must be synchronous', () => Promise.reject(new Error('late'))],
-    [
-      'a range can have the strings prefix and start, and a whole number limit',
-      (items) => items.keys({ reverse: true } as never),
-    ],
-  ])('records the broken rule %#', async (message, run) => {
+    ['items.tags', (items) => items.set('k', { tags: new Set() })],
+    ['items', (items) => items.set('k', undefined)],
+    ['items', (items) => items.set('k', { ['k'.repeat(2000)]: Array(1000).fill(new Date(0)) })],
+    ['result.0', () => [Number.NaN]],
+    ['result', () => 1n],
+    ['result', () => new Date(Number.NaN)],
+    ['result', () => ['x'.repeat(2 ** 20)]],
+    ['result', () => 'é'.repeat(600_000)],
+    [`result${'.0'.repeat(100)}`, () => JSON.parse(`${'['.repeat(101)}${']'.repeat(101)}`)],
+  ])('records only the field of invalid value %#', async (field, run) => {
     const { apply, client, machine } = attempt(run)
-    expect(apply('1 run []')).toBe(`failed ${JSON.stringify({ message })}`)
-    await expect(client.run()).rejects.toThrow(`run has failed: ${message}`)
+    expect(apply('1 run')).toBe(`failed ${JSON.stringify({ field })}`)
+    await expect(client.run()).rejects.toThrow(`run has failed: ${field} is not JSON`)
     expect(machine.state.items.size).toBe(0)
+  })
+
+  it('has no effect if the stack overflows within a write', () => {
+    let writes = 0
+    // While the stack unwinds, each write overflows at another point.
+    const recurse = ({ items }: { items: StateMap<unknown> }): void => {
+      try {
+        recurse({ items })
+      } finally {
+        if (writes < 400) items.delete(`k${writes++}`)
+      }
+    }
+    const definition = defineMachine({ name: 'shop', state, commands: { set, recurse } })
+    const { apply, machine } = hosted(definition)
+    for (let at = 0; at < 400; at++) apply(`1 set\n"k${at}"\n1`)
+    const hash = machine.hash()
+    expect(apply('1 recurse')).toBe('failed')
+    expect([machine.state.items.size, machine.hash()]).toEqual([400, hash])
   })
 
   it('cannot flood the log', () => {
     const { apply, logged } = attempt(() => JSON.parse('{'))
-    for (let count = 0; count < 500; count++) apply('1 run []')
+    for (let count = 0; count < 500; count++) apply('1 run')
     expect(logged.length).toBeLessThan(250)
   })
 })
 
 describe('arguments', () => {
-  it('keep their dates, and lose trailing undefined values', async () => {
-    const args = [{ at: new Date(5), text: new Date(5).toJSON() }, null]
-    expect(await hosted(first).client.echo(...args, undefined)).toEqual(args)
+  it('keep their dates, and may be undefined', async () => {
+    const args = [{ at: new Date(5), text: new Date(5).toJSON() }, undefined, null]
+    const seen: unknown[] = []
+    const commands = { note: (_: unknown, ...all: unknown[]) => void seen.push(...all) }
+    await hosted(defineMachine({ name: 'shop', state, commands })).client.note(...args)
+    expect(seen).toEqual(args)
   })
 
   it('are rejected in the caller if JSON would change them', async () => {
     await expect(hosted(first).client.set('k', { tags: new Map() })).rejects.toMatchObject({
       reason: 'invalid',
       kind: 'Invalid',
-      message: expect.stringContaining('the arguments of set: JSON cannot represent value.1.tags'),
+      message: expect.stringContaining('argument 2 of set: JSON cannot represent value.tags'),
     })
   })
 
   it.each<[string, string | Uint8Array]>([
-    ['a later format', '2 echo []'],
-    ['invalid UTF-8', Buffer.from('1 echo ["\xff"]', 'latin1')],
-    ['deep nesting', `1 echo ${'['.repeat(200_000)}${']'.repeat(200_000)}`],
-    ['a large value', `1 echo ["${'x'.repeat(2 ** 20)}"]`],
-    ['large padding', `1 echo [${' '.repeat(2 ** 21)}]`],
-    ['too many arguments', `1 echo [${'0,'.repeat(256)}0]`],
-    ['an infinite number', '1 echo [1e999]'],
-    ['a date in local time', '1 echo ["2027-01-03T10:00"]\t[[0]]'],
-    ['a date that does not parse', '1 echo ["soon"]\t[[0]]'],
+    ['a later format', '2 echo'],
+    ['invalid UTF-8', Buffer.from('1 echo\n"\xff"', 'latin1')],
+    ['deep nesting', `1 echo\n${'['.repeat(200_000)}${']'.repeat(200_000)}`],
+    ['a large value', `1 echo\n"${'x'.repeat(2 ** 20)}"`],
+    ['large padding', `1 echo\n[${' '.repeat(2 ** 21)}]`],
+    ['too many arguments', `1 echo${'\n0'.repeat(257)}`],
+    ['an infinite number', '1 echo\n1e999'],
+    ['a date in local time', '1 echo\n["2027-01-03T10:00"]\t[[0]]'],
+    ['a date that does not parse', '1 echo\n["soon"]\t[[0]]'],
   ])('with %s never reach the command', (_, command) => {
     expect(hosted(first).apply(command)).toBe('invalid')
+  })
+
+  it('cannot make a member parse a long string once for each path of a date', () => {
+    const parse = vi.spyOn(Date, 'parse')
+    const result = hosted(first).apply(`1 echo\n"${' '.repeat(1000)}"\t[${'[],'.repeat(1000)}[]]`)
+    const parsed = parse.mock.calls.length
+    parse.mockRestore()
+    expect([result, parsed]).toEqual(['invalid', 0])
+  })
+
+  it('are rejected in the caller if they exceed a limit together', async () => {
+    const { echo } = hosted(first).client
+    for (const args of [Array(257).fill(0), Array(2).fill('x'.repeat(1_000_000))])
+      await expect(echo(...args)).rejects.toThrow('256 arguments of 1.5 MiB')
   })
 
   it("pass through the schema, whose text only the caller's own check reports", async () => {
@@ -136,7 +155,7 @@ describe('arguments', () => {
     }
     const { apply, client } = hosted(defineMachine({ name: 'shop', state, commands }))
     expect(await client.add(' tea ', 2)).toEqual(['tea', 2])
-    expect(apply('1 add ["tea",0.5]')).toBe('invalid')
+    expect(apply('1 add\n"tea"\n0.5')).toBe('invalid')
     await expect(client.add('tea', 0.5)).rejects.toThrow(/^the arguments of add: .*value\.1: .*int/)
   })
 })
@@ -159,7 +178,7 @@ describe('a new version', () => {
   it('has the results, hash and snapshot of the old one until it is active', async () => {
     const [old, current] = [hosted(first), hosted(second)]
     expect(current.machine.state.notes.size).toBe(0)
-    for (const command of ['1 note ["a"]', '1 note [1]', '1 note [', '1 set ["k",1]'])
+    for (const command of ['1 note\n"a"', '1 note\n1', '1 note\n[', '1 set\n"k"\n1'])
       expect(current.apply(command)).toBe(old.apply(command))
     expect(current.machine.hash()).toBe(old.machine.hash())
     expect([...current.machine.snapshot()]).toEqual([...old.machine.snapshot()])
@@ -182,8 +201,8 @@ describe('a new version', () => {
 it('the stored formats do not change', () => {
   const { machine, apply } = hosted(first)
   const { bytes } = first.operation('set', 'é', { at: new Date(0) })
-  expect(String(bytes)).toBe('1 set ["é",{"at":"1970-01-01T00:00:00.000Z"}]\t[[1,"at"]]')
-  expect([apply(bytes), apply('1 echo [1]'), apply('1 get ["é"]')]).toEqual([
+  expect(String(bytes)).toBe('1 set\n"é"\n{"at":"1970-01-01T00:00:00.000Z"}\t[["at"]]')
+  expect([apply(bytes), apply('1 echo\n1'), apply('1 get\n"é"')]).toEqual([
     'ok',
     'ok [1]',
     'unknown',
@@ -199,7 +218,7 @@ it.each([[[]], [['state maps 2']], [['{"sum":1}']], [['quorate maps 1', 'items\n
   'a restore rejects %j, and keeps the state',
   (chunks) => {
     const { machine, apply } = hosted(first)
-    apply('1 set ["a",1]')
+    apply('1 set\n"a"\n1')
     expect(() => machine.restore(chunks.map((text) => Buffer.from(text)))).toThrow()
     expect(machine.state.items.entries()).toEqual([['a', 1]])
   },
@@ -214,7 +233,7 @@ it('a loop over a map sees the keys of its start', async () => {
 })
 
 it('commands see the context, and queries see the principal but cannot write', async () => {
-  const { client, context } = hosted(
+  const { client, context, logged } = hosted(
     defineMachine({
       name: 'shop',
       state,
@@ -225,7 +244,8 @@ it('commands see the context, and queries see the principal but cannot write', a
   Object.assign(context, { index: 7, time: 9, principal: Uint8Array.of(1, 255) })
   expect(await client.where()).toEqual({ index: 7, time: 9, version: 1, principal: '01ff' })
   expect(await client.who()).toEqual({ principal: '01ff' })
-  await expect(client.write()).rejects.toThrow('items: only a command can change the state')
+  await expect(client.write()).rejects.toMatchObject({ reason: 'failed' })
+  expect(String(logged)).toContain('items: only a command can change the state')
 })
 
 it('advance changes the state, and is undone if it throws', async () => {

@@ -122,7 +122,7 @@ it('arbitrary bytes never throw, and change nothing unless the command succeeds'
     fc
       .tuple(fc.constantFrom('write', 'list', 'constructor', '__proto__'), json, fc.option(json))
       .map(([name, args, dates]) =>
-        Buffer.from(`1 ${name} [${args}]${dates === null ? '' : `\t${dates}`}`),
+        Buffer.from(`1 ${name}\n${args}${dates === null ? '' : `\t${dates}`}`),
       ),
   )
   const { machine } = hosted(store, SILENT)

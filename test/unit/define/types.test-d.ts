@@ -51,6 +51,8 @@ const shop = defineMachine({
     },
   },
   queries: {
+    item: ({ items }, sku: string) => items.get(sku),
+    tree: ({ trees }) => trees.get('a'),
     since: ({ items }, sku: string) => items.get(sku)?.since,
     skus: {
       args: z.tuple([z.string()]),
@@ -82,6 +84,12 @@ test('a client has the arguments and results of the definition', () => {
   client.steal('tea')
   // @ts-expect-error a wrong type in a simulation
   shop.operation('sell', 1)
+})
+
+test('a caller can use a stored value as its declared type', async () => {
+  const client = shop.connect(node)
+  expectTypeOf(await client.item('tea')).toExtend<Item | undefined>()
+  await client.plant((await client.tree()) ?? [])
 })
 
 test('an instance is a state machine whose maps can be read', () => {
