@@ -124,6 +124,20 @@ describe('a primary that orders junk and ignores a request', () => {
     expect(scene.orderJunk(20 * T)).toBeLessThan(7 * T)
   })
 
+  it('is replaced if it delays the large requests of one backup by 5.5 timeouts', () => {
+    const scene = new Scene()
+    const due = new Map<number, Request[]>()
+    scene.censor()
+    const ticks = scene.orderJunk(10 * T, 1, (tick) => {
+      if (tick % 4 !== 0) return
+      const requests = scene.signed(MODEST_KEY, 1, 5_000)
+      scene.cluster.replica('n2').step({ type: 'Propose', requests, forward: true })
+      due.set(tick + 5.5 * T, requests)
+      scene.propose(['n1'], due.get(tick) ?? [])
+    })
+    expect(ticks).toBeLessThan(7 * T)
+  })
+
   it('is left at the backstop if too few replicas vote, as with 0.7.0', { tags: 'slow' }, () => {
     const scene = new Scene()
     scene.censor((_from, _to, message) => message.type !== 'Status' || !message.isOver)
