@@ -11,7 +11,10 @@ export const BUGS: Bugs = {
     find: 'Math.max(workingFactor(s) * s.options.requestTicks, s.requestTicks)',
     replace: 'Number.POSITIVE_INFINITY',
     why: 'A primary that orders junk lets all other requests wait until the backstop.',
-    caughtBy: { test: { file: FAIRNESS, title: 'is replaced after three timeouts' } },
+    caughtBy: {
+      mode: 'pbft-starvation',
+      test: { file: FAIRNESS, title: 'is replaced after three timeouts' },
+    },
   },
   'pbft-whole-backlog-timed': {
     file: TIMERS,
@@ -19,6 +22,22 @@ export const BUGS: Bugs = {
     replace: 'true',
     why: 'A faulty backup sends its peers a backlog, and they replace a correct primary for it.',
     caughtBy: { test: { file: FAIRNESS, title: 'causes no vote with a backlog' } },
+  },
+  'pbft-backlog-timed-but-not-relayed': {
+    file: 'consensus/pbft/view-change.ts',
+    find: 'of timedRequests(s))',
+    replace: 'of s.waiting.values())',
+    why: 'Backups time the whole backlog of a faulty peer, but relay only its front to the primary.',
+    caughtBy: { mode: 'pbft-starvation' },
+  },
+  'pbft-votes-resent-for-free': {
+    file: 'consensus/pbft/status.ts',
+    find: '  chargeResend(s, to, 0)\n  out.send(to, vote)',
+    replace: '  out.send(to, vote)',
+    why: 'False reports of lag make a replica send thousands of votes a second.',
+    caughtBy: {
+      test: { file: 'consensus/pbft/resend-budget.test.ts', title: 'pays for each commit' },
+    },
   },
   'pbft-flows-by-key-alone': {
     file: 'consensus/pbft/requests/quota.ts',
@@ -76,6 +95,13 @@ export const BUGS: Bugs = {
     why: 'A faulty primary proposes a request to its only holder, and no other replica times it.',
     caughtBy: { test: { file: FAIRNESS, title: 'to the only backup that has it' } },
   },
+  'pbft-large-requests-broadcast-too-late': {
+    file: 'consensus/pbft/requests/forwarding.ts',
+    find: ' && !(own && s.tenure.isStarved === true)',
+    replace: '',
+    why: 'A primary delays the large requests of one backup beyond their timeout, and only that one votes.',
+    caughtBy: { test: { file: FAIRNESS, title: 'large requests of one backup' } },
+  },
   'pbft-late-primary-passes-its-trial': {
     file: TENURE,
     find: 'isSlow || isLate ||',
@@ -98,6 +124,7 @@ export const BUGS: Bugs = {
     replace: 'true',
     why: 'False reports of lag make a replica send thousands of batches a second.',
     caughtBy: {
+      mode: 'pbft-starvation',
       test: { file: 'consensus/pbft/resend-budget.test.ts', title: 'a limited number of batches' },
     },
   },
@@ -115,14 +142,19 @@ export const BUGS: Bugs = {
     find: 'this.#taken >= MESSAGES_PER_TURN || ',
     replace: '',
     why: 'On a saturated CPU, votes wait behind new requests until every view times out.',
-    caughtBy: { test: { file: 'server/submit-stream.test.ts', title: 'a few signed messages' } },
+    caughtBy: {
+      test: { file: 'server/submit-stream.test.ts', title: 'a few signed messages' },
+    },
   },
   'pbft-small-commands-cost-nothing': {
     file: 'consensus/client/pbft-window.ts',
     find: 'const COMMAND_BYTES_MIN = 4 * 1024',
     replace: 'const COMMAND_BYTES_MIN = 0',
     why: "A client's smallest window holds more small commands than a slow CPU verifies in time.",
-    caughtBy: { test: { file: 'client/core/pbft.test.ts', title: 'behind 16 others at first' } },
+    caughtBy: {
+      mode: 'pbft-cpu-overload',
+      test: { file: 'client/core/pbft.test.ts', title: 'behind 16 others at first' },
+    },
   },
   'pbft-queued-commands-signed-singly': {
     file: 'consensus/client/pbft-window.ts',

@@ -20,7 +20,9 @@ const VIEW_CHANGE = 2
 const TRIAL = 30
 const LEFT_ALONE = 2
 /** Covers the messages of one view change, and the client's next write. */
-const MARGIN = 1
+const MARGIN = 1.5
+/** Covers the delay with which this file sees a view begin, or a replica leave it. */
+const OBSERVATION = 0.5
 
 export interface Conditions {
   /** The client talks to one backup only, which has to broadcast its requests. */
@@ -69,9 +71,9 @@ export async function watchPrimaries(
     }
     const primary = correct.find((one) => one.node?.replica.leads && viewOf(one) === view)
     if (primary !== undefined)
-      led ??= { view, primary, mayEndAt: world.now + (TRIAL - MARGIN) * timeoutMs - slackMs }
+      led ??= { view, primary, mayEndAt: world.now + (TRIAL - OBSERVATION) * timeoutMs - slackMs }
     if (led !== null && members.some((one) => viewOf(one) > view))
-      led.mayEndAt = Math.min(led.mayEndAt, world.now + (LEFT_ALONE - MARGIN / 4) * timeoutMs)
+      led.mayEndAt = Math.min(led.mayEndAt, world.now + (LEFT_ALONE - OBSERVATION) * timeoutMs)
     await cluster.sleep(POLL_INTERVAL_MS)
   }
 }

@@ -14,7 +14,7 @@ import type { FaultyCore, Tactic } from './faulty-core.js'
 
 const NEVER = Number.POSITIVE_INFINITY
 /** Delays on either side of each timeout, in request timeouts. */
-const DELAYS = [0.3, 0.8, 1.7, 2.7, 5.5, 5.5, 8, 15, NEVER, NEVER]
+const DELAYS = [0.3, 0.8, 1.7, 2.7, 3.3, 5.5, 8, 15, NEVER, NEVER]
 const JUNK_BYTES = [16, 1_000, 3_900, 20_000, 150_000, 1_400_000]
 /** These limits only keep a run cheap. Each applies to one tactic in one round. */
 const FLOOD_MS_MAX = 1_000
