@@ -43,9 +43,9 @@ export class Application {
       this.#versions.push(versions)
       this.#follow(watch, ({ events }) => versions.push(...events.map(({ kv }) => kv.version)))
     }
-    const lease = await client.lease(TTL_S)
-    await client.put('leased', '', { lease: lease.id })
-    this.#holds = [lease, await client.lock('job', { ttl: TTL_S })]
+    const lease = await vi.waitFor(() => client.lease(TTL_S), WAIT)
+    await vi.waitFor(() => client.put('leased', '', { lease: lease.id }), WAIT)
+    this.#holds = [lease, await vi.waitFor(() => client.lock('job', { ttl: TTL_S }), WAIT)]
     const query = this.#db.watch(({ counters }) => counters.get('rounds'))
     this.#follow(query, (rounds) => {
       this.#shown = rounds
@@ -76,7 +76,7 @@ export class Application {
       name,
     ).toEqual([undefined, undefined])
     expect(await client.get('leased', { timeoutMs: WAIT.timeout }), name).not.toBeNull()
-    expect(await client.tryLock('job'), name).toBeNull()
+    expect(await vi.waitFor(() => client.tryLock('job'), WAIT), name).toBeNull()
   }
 
   /** Checks repeatedly, so that a lease which is not renewed expires meanwhile. */
