@@ -30,7 +30,7 @@ describe('the dashboard of three Raft nodes', () => {
     await page.getByLabel('New value').fill('{"max":2}')
     await cluster.client.put('config/limits', '{"max":3}')
     await page.getByRole('button', { name: 'Save' }).click()
-    await page.getByText('Nothing is saved').waitFor()
+    await page.getByText('Nothing was saved').waitFor()
     // What the other client changed.
     await page.getByText('+   "max": 3').waitFor()
     await page.getByRole('button', { name: 'Save' }).click()
@@ -140,7 +140,7 @@ describe('the dashboard of four PBFT replicas', () => {
     await cluster.client.put('greeting', 'hello')
     const { page, errors } = await openPage(browser, `http://${cluster.endpoint('n1')}/`)
     await page.getByText('Healthy.').waitFor()
-    await page.getByText('No replica has contradicted itself').waitFor()
+    await page.getByText('No replica has sent conflicting messages').waitFor()
     await cluster.client.setByzantine(cluster.endpoint(await cluster.primary()), ['equivocate'])
     for (let i = 0; i < 5; i++) await cluster.client.put('greeting', `hello ${i}`)
     await page.getByText('two statements that contradict each other').waitFor()

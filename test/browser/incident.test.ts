@@ -105,7 +105,7 @@ describe('an incident of a real cluster', () => {
     const { page, errors } = await openPage(browser, `http://${cluster.endpoint(after)}/#incidents`)
     onTestFinished(() => page.close())
     await page.getByRole('cell', { name: 'n1, n2, n3' }).waitFor()
-    for (const name of ['Open', 'Open the last minutes']) {
+    for (const name of ['Open', 'Open the last few minutes']) {
       const opened = page.waitForEvent('popup')
       await page.getByRole('button', { name, exact: true }).click()
       const shown = await opened

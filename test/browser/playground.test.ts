@@ -124,7 +124,7 @@ describe('the playground', () => {
         await page.reload()
         await page
           .getByRole('row', { name: /^n3 down/ })
-          .getByTitle('empty, of 3')
+          .getByTitle('empty, term or view 3')
           .waitFor()
         const { y = 0, height = 0 } = (await page.getByRole('table').boundingBox()) ?? {}
         expect(y + height).toBeLessThan(768)
@@ -133,7 +133,7 @@ describe('the playground', () => {
       }
       await page.keyboard.press('Enter')
     }
-    await page.getByText('This is the end.').waitFor()
+    await page.getByText('The lesson is over.').waitFor()
     await page.goBack()
     await expect.poll(() => page.getByLabel('Nodes', { exact: true }).inputValue()).toBe('3')
     expect(errors).toEqual([])

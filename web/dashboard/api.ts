@@ -69,6 +69,6 @@ export function mayPass(error: unknown): boolean {
 export function reasonOf(error: unknown): string {
   const message = error instanceof Error ? error.message : String(error)
   return mayPass(error)
-    ? `It is not known whether this is saved (${message}). Save again to find out.`
+    ? `The save may or may not have succeeded (${message}). Save again to find out.`
     : `Not saved: ${message}.`
 }

@@ -8,7 +8,7 @@ const LATE_MS = 10_000
 
 export function Crons({ crons, now }: { crons: readonly CronEntry[]; now: number }) {
   return (
-    <Panel title="Crons">
+    <Panel title="Cron jobs">
       <ul class="cards">
         {crons.map(({ name, pattern, timezone, nextAt, lastAt, isRunning, failure }) => (
           <li key={name}>

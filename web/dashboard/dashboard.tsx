@@ -42,7 +42,7 @@ export function Dashboard() {
           <img src={icon} alt="" width="26" height="26" /> Quorate
         </h1>
         {place !== undefined && <p class="muted mono place">{place}</p>}
-        <nav aria-label="Parts" hidden={place !== undefined}>
+        <nav aria-label="Sections" hidden={place !== undefined}>
           {PARTS.filter(({ isOfKeys }) => hasKeys || !isOfKeys).map(({ hash, title }) => (
             <a key={hash} href={hash} aria-current={hash === part ? 'page' : undefined}>
               {title}
@@ -60,7 +60,7 @@ export function Dashboard() {
 function Body({ seen, part, address }: { seen: Seen; part: Part; address: URLSearchParams }) {
   const { cluster, samples, problem, needsLogin } = seen
   if (needsLogin) return <Login />
-  if (cluster === null) return <p role="status">{problem === '' ? 'Asking the node …' : problem}</p>
+  if (cluster === null) return <p role="status">{problem === '' ? 'Loading …' : problem}</p>
   if (cluster.place !== undefined)
     return (
       <>

@@ -21,13 +21,13 @@ export function Evidence({ cluster }: { cluster: ClusterAnswer }) {
   if (!cluster.nodes.some(({ status }) => status?.protocol === 'pbft')) return null
   const all = collect(cluster)
   return (
-    <Panel title="Contradictions">
+    <Panel title="Equivocation">
       {all.length === 0 ? (
-        <p class="muted">No replica has contradicted itself.</p>
+        <p class="muted">No replica has sent conflicting messages.</p>
       ) : (
         <p>
-          Each of these replicas signed two different statements for the same place. An honest one
-          never does: stop it, and find out who had its key.
+          Each of these replicas signed two conflicting messages for the same index. A correct
+          replica never does. Stop it, and find out who had access to its key.
         </p>
       )}
       {all.slice(0, SHOWN_MAX).map((one) => (
@@ -41,7 +41,7 @@ export function Evidence({ cluster }: { cluster: ClusterAnswer }) {
           <dl class="evidence mono">
             {one.digests.map((digest, i) => (
               <div key={digest}>
-                <dt>statement {i + 1}</dt>
+                <dt>message {i + 1}</dt>
                 <dd>{digest}</dd>
                 <dt>signature</dt>
                 <dd>{one.signatures[i]}</dd>

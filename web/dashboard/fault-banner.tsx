@@ -18,7 +18,7 @@ export function FaultBanner({ cluster }: { cluster: ClusterAnswer }) {
         <strong>Fault injection is active.</strong> {listed(nodes.map(({ name }) => name))}{' '}
         {nodes.length === 1 ? 'drops, delays' : 'drop, delay'} or{' '}
         {nodes.length === 1 ? 'falsifies' : 'falsify'} messages on purpose.
-        {problem !== '' && ` Not ended: ${problem}`}
+        {problem !== '' && ` Could not end them: ${problem}`}
       </p>
       {cluster.mayWrite ? (
         <button type="button" onClick={heal}>

@@ -31,7 +31,7 @@ export function Incidents({ cluster: { nodes } }: { cluster: ClusterAnswer }) {
     openInPlayground(read, setUnread)
   const now = (
     <button type="button" onClick={() => show(nodes.map((node) => [node, () => capture(node)]))}>
-      Open the last minutes
+      Open the last few minutes
     </button>
   )
   const incidents = grouped(stored ?? []).slice(0, SHOWN_MAX)
@@ -45,7 +45,7 @@ export function Incidents({ cluster: { nodes } }: { cluster: ClusterAnswer }) {
       {stored === null && <p role="status">Loading …</p>}
       {stored?.length === 0 && problems.length < nodes.length && (
         <p class="muted">
-          There are none. A node writes one after an election, a slow write or an error.
+          No incidents. A node records one after an election, a slow write or an error.
         </p>
       )}
       {incidents.length > 0 && (
@@ -113,9 +113,10 @@ function useStored(nodes: readonly Node[]) {
       const problems: string[] = []
       const of = async (node: Node) => {
         const answer = await post<ListIncidentsResponse>('incidents', { node: node.id }).catch(
-          (error: Error) => void problems.push(`${node.name} is left out: ${error.message}`),
+          (error: Error) =>
+            void problems.push(`${node.name} could not be queried: ${error.message}`),
         )
-        if (answer?.isRecording === false) problems.push(`${node.name} does not record.`)
+        if (answer?.isRecording === false) problems.push(`${node.name} has recording disabled.`)
         return answer?.incidents.map((one) => ({ ...one, node })) ?? []
       }
       const stored = document.hidden ? null : (await Promise.all(nodes.map(of))).flat()
@@ -161,7 +162,7 @@ function openInPlayground(
   const problems: string[] = []
   const reading = reads.map(([node, read]) =>
     read().catch(
-      (error: Error) => void problems.push(`${node.name} was not read: ${error.message}`),
+      (error: Error) => void problems.push(`${node.name} could not be read: ${error.message}`),
     ),
   )
   const handover = Promise.all(reading).then((all): Handover => {

@@ -27,7 +27,7 @@ import { usePolled } from './use-polled.js'
 const STATES = [
   { state: 'waiting', title: 'Waiting', time: 'due' },
   { state: 'delayed', title: 'Delayed', time: 'due' },
-  { state: 'running', title: 'Running', time: 'claim ends' },
+  { state: 'running', title: 'Running', time: 'claim expires' },
   { state: 'dead', title: 'Dead', time: 'failed' },
 ] as const
 /** Job data longer than this is collapsed. */

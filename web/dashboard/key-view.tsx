@@ -135,7 +135,7 @@ function Shown({ version }: { version: Version }) {
           {sizeOf(value.length)}, created in revision {createRevision}, changed in {modRevision}
         </span>
         {lease !== '0' && (
-          <Badge tone="plain">deleted when lease {BigInt(lease).toString(16)} ends</Badge>
+          <Badge tone="plain">deleted when lease {BigInt(lease).toString(16)} expires</Badge>
         )}
       </div>
       <pre class="value">{shown === '' ? <span class="muted">(empty)</span> : shown}</pre>
@@ -168,7 +168,7 @@ function Editor(props: { name: string; version: Version | null; onEnd: () => voi
       setBase(now)
       const others = now === null ? 'deleted it' : 'changed it'
       setProblem(
-        `Nothing is saved: another client ${others} in the meantime. Save again to replace that.`,
+        `Nothing was saved: another client ${others} in the meantime. Save again to replace that.`,
       )
     } catch (error) {
       setProblem(reasonOf(error))

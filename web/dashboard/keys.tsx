@@ -70,7 +70,7 @@ function Changes(props: {
   return (
     <Panel
       title="Changes"
-      aside={!isComplete && <span class="muted">more than can be shown: the newest ones</span>}
+      aside={!isComplete && <span class="muted">only the newest are shown</span>}
     >
       {changes.length === 0 && (
         <p class="muted">Nothing has changed yet. New changes appear here.</p>

@@ -17,7 +17,7 @@ export function Leases() {
       <Panel title="Locks and elections">
         {claims.length === 0 ? (
           <p class="muted">
-            Nobody holds one. Try <code>quorate lock mine sleep 60</code> or{' '}
+            No locks or elections. Try <code>quorate lock mine sleep 60</code> or{' '}
             <code>quorate elect chief me</code>.
           </p>
         ) : (
@@ -27,7 +27,7 @@ export function Leases() {
                 <tr>
                   <th scope="col">Name</th>
                   <th scope="col" class="number" title="Unless its holder renews the lease">
-                    Ends in
+                    Expires in
                   </th>
                   <th scope="col">Held by</th>
                   <th scope="col" class="number">
@@ -65,9 +65,7 @@ export function Leases() {
         }
       >
         {leases.length === 0 ? (
-          <p class="muted">
-            There are none. A lease deletes its keys when its owner stops renewing it.
-          </p>
+          <p class="muted">No leases. A lease deletes its keys when its owner stops renewing it.</p>
         ) : (
           <div class="scroll">
             <table>
@@ -75,11 +73,11 @@ export function Leases() {
                 <tr>
                   <th scope="col">Lease</th>
                   <th scope="col" class="number" title="Unless its owner renews it">
-                    Ends in
+                    Expires in
                   </th>
                   <th scope="col">Keys</th>
                   <th scope="col" class="number">
-                    Lasts
+                    TTL
                   </th>
                 </tr>
               </thead>

@@ -7,7 +7,7 @@ import { type LinkState, linkState } from './verdict.js'
 
 const SHOWN: Readonly<Record<LinkState, readonly [sign: string, text: string, tone: string]>> = {
   up: ['✓', 'up', 'good'],
-  slow: ['~', 'disturbed', 'warn'],
+  slow: ['~', 'slow or lossy', 'warn'],
   cut: ['✕', 'cut', 'bad'],
   down: ['✕', 'no connection', 'bad'],
   unknown: ['?', 'no report', ''],
@@ -40,7 +40,7 @@ export function Links({ cluster }: { cluster: ClusterAnswer }) {
   }
   return (
     <Panel title="Links">
-      <p class="muted">Each row shows where messages of that node arrive.</p>
+      <p class="muted">Each row shows which nodes receive that node's messages.</p>
       {canChange ? (
         <fieldset class="facts actions">
           <legend>A click on a link</legend>

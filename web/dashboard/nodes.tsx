@@ -12,9 +12,9 @@ export function Nodes({ cluster }: { cluster: ClusterAnswer }) {
     ['Behind', 'Entries between the newest commit and what this node has executed'],
     ['Disk', 'How long a write to its log takes'],
     isPbft
-      ? ['View', 'Each view has its primary; a new one begins when that fails']
+      ? ['View', 'Each view has one primary; a new view begins when it fails']
       : ['Term', 'Each election begins a new term'],
-    ['Committed', 'The last entry that a quorum has on disk, as this node knows'],
+    ['Committed', 'The last entry that a quorum has on disk, as far as this node knows'],
     ['Applied', 'The last entry that this node has executed'],
   ] as const
   return (
@@ -65,7 +65,7 @@ function Row({ node, cluster }: { node: NodeReport; cluster: ClusterAnswer }) {
           <Promote node={node} cluster={cluster} />
         )}
         {!heard && status !== null && (
-          <div class="muted">heard {Math.round(ageMs / 1_000)} s ago</div>
+          <div class="muted">last seen {Math.round(ageMs / 1_000)} s ago</div>
         )}
       </td>
       <td class="number">{grouped(trails ?? undefined)}</td>
@@ -109,10 +109,10 @@ function Promote({ node, cluster }: { node: NodeReport; cluster: ClusterAnswer }
 }
 
 function Role({ node, isAlive }: { node: NodeReport; isAlive: boolean }) {
-  if (!isAlive) return <Badge tone="bad">{node.isLate ? 'no answer' : 'down'}</Badge>
+  if (!isAlive) return <Badge tone="bad">{node.isLate ? 'no response' : 'down'}</Badge>
   const role = node.status?.role
   if (role === undefined) return <Badge tone="warn">no report</Badge>
-  if (node.status?.pbft?.active === false) return <Badge tone="warn">changes view</Badge>
+  if (node.status?.pbft?.active === false) return <Badge tone="warn">view change</Badge>
   return <Badge tone={role === 'leader' || role === 'primary' ? 'good' : 'plain'}>{role}</Badge>
 }
 

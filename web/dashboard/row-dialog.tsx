@@ -121,15 +121,15 @@ function Editor({ prefix, table, opened, row, onClose }: Props & { row: RowAnswe
       setRefused(value)
       dispatchEvent(new Event(CHANGED))
       if (isSaved) return onClose()
-      if (opened.key === null) setProblem('Nothing is saved: a row with this key exists.')
+      if (opened.key === null) setProblem('Nothing was saved: a row with this key exists.')
       else {
         const now = await post<RowAnswer>('row', place)
         setBase({ base: now, before: base })
         const [what, again] = value === null ? ['deleted', 'Delete'] : ['saved', 'Save']
         setProblem(
           now.revision === 0
-            ? `Nothing is ${what}: the row was deleted in the meantime. Save to create it again.`
-            : `Nothing is ${what}: the row was changed in the meantime. ${again} again to replace this change:`,
+            ? `Nothing was ${what}: the row was deleted in the meantime. Save to create it again.`
+            : `Nothing was ${what}: the row was changed in the meantime. ${again} again to replace this change:`,
         )
       }
     } catch (error) {
@@ -163,7 +163,7 @@ function Editor({ prefix, table, opened, row, onClose }: Props & { row: RowAnswe
         </label>
       )}
       {opened.key === null && /^(0|-?[1-9]\d{0,14})$/.test(key) && (
-        <p class="muted">This key is a number. For the text, type "{key}".</p>
+        <p class="muted">This key is a number. For a string, type "{key}".</p>
       )}
       <label for="row">Row as JSON</label>
       <textarea
@@ -203,8 +203,8 @@ function Editor({ prefix, table, opened, row, onClose }: Props & { row: RowAnswe
         />
       </label>
       <p class="notice warn">
-        An edit cannot be checked against your program's schema, and the program fails to read a row
-        that its schema rejects. Indexes and expiry are kept consistent.
+        An edit cannot be checked against your application's schema, and the application cannot read
+        a row that its schema rejects. Indexes and expiry are kept consistent.
       </p>
       <Problem text={problem} />
       {before !== null && base.revision !== 0 && (

@@ -65,7 +65,7 @@ function OfPrefix(props: { cluster: ClusterAnswer; address: URLSearchParams; pre
           {crons.slice(0, 1).map(() =>
             entry(
               CRONS,
-              'Crons',
+              'Cron jobs',
               <>
                 {failed > 0 && <Badge tone="bad">{failed} failed</Badge>} {count(crons.length)}
               </>,
@@ -82,7 +82,7 @@ function OfPrefix(props: { cluster: ClusterAnswer; address: URLSearchParams; pre
           <Panel title="No tables">
             <p class="muted">
               Nothing is stored below <code>{line(prefix)}</code>. A table or queue appears here
-              when a program first writes to it with <code>quorate/tables</code>.
+              when an application first writes to it with <code>quorate/tables</code>.
             </p>
           </Panel>
         ) : name === CRONS ? (

@@ -96,7 +96,7 @@ function Section(props: { title: string; trace: CommandTrace; request: RequestTr
       </ol>
       <p class="muted trace-note">
         Long waits are drawn shorter. A node's times may be off by {milliseconds(errorMs)}.
-        {trace.protocol === 'pbft' && " Each step is one replica's word."}
+        {trace.protocol === 'pbft' && ' Each step is reported by one replica, and is not verified.'}
       </p>
     </Panel>
   )

@@ -103,10 +103,10 @@ export function judge(cluster: ClusterAnswer): Verdict {
     ...disconnections(gapsOf({ ...cluster, nodes: unexplained })),
     ...(reported.some(({ kind }) => kind === 'corrupt') ? [] : divergence(cluster)),
   ].toSorted((a, b) => Number(b.tone === 'bad') - Number(a.tone === 'bad'))
-  const part = `${present.length} of ${count(voters.length, isPbft(cluster) ? 'replica' : 'node')} take part`
+  const part = `${present.length} of ${count(voters.length, isPbft(cluster) ? 'replica' : 'node')} are participating`
   if (present.length < needed) {
     const running = voters.filter((node) => isAlive(node, cluster)).length
-    const few = running < needed ? `${running} of ${voters.length} run` : part
+    const few = running < needed ? `${running} of ${voters.length} are running` : part
     return {
       tone: 'bad',
       title: 'No quorum',
@@ -137,7 +137,7 @@ export function judge(cluster: ClusterAnswer): Verdict {
       : gaps.length > 0
         ? 'The next failure may interrupt it'
         : `${spare} more may fail without an interruption`
-  const leads = isPbft(cluster) ? `${name} is primary in view` : `${name} leads in term`
+  const leads = isPbft(cluster) ? `${name} is primary in view` : `${name} is leader in term`
   const isWhole = present.length === voters.length && problems.length === 0
   return {
     tone: isWhole ? 'good' : 'warn',
@@ -205,7 +205,8 @@ function disconnections(gaps: readonly Gap[]): Problem[] {
       command: 'quorate heal',
     }),
     ...ofKind(false, {
-      advice: 'Check the network between them and their firewalls. Links shows each direction.',
+      advice:
+        'Check the network between them and their firewalls. The Links tab shows each direction.',
     }),
   ]
 }
@@ -271,7 +272,7 @@ function silenceOf(node: NodeReport, cluster: ClusterAnswer): Problem[] {
     return [
       {
         tone: 'warn',
-        text: `${name} runs, but does not report${problem === '' ? '' : `: ${problem}`}.`,
+        text: `${name} is running, but does not report its status${problem === '' ? '' : `: ${problem}`}.`,
         advice: 'Query it directly:',
         command: `quorate status --endpoints ${endpoint}`,
       },

@@ -12,11 +12,11 @@ const BEHAVIOURS = {
   [HONEST]: 'honest',
   silent: 'silent: sends nothing',
   'mute-to-some': 'silent to some replicas only',
-  equivocate: 'equivocating: sends each half something else',
+  equivocate: 'equivocating: sends conflicting messages',
   'forged-votes': 'forging the votes of others',
-  'wrong-replies': 'answering clients wrongly',
+  'wrong-replies': 'sending wrong replies to clients',
   'lying-view-change': 'hiding what was prepared in view changes',
-  'lying-new-view': 'opening views with other batches',
+  'lying-new-view': 'starting new views with wrong batches',
   slow: 'proposing as late as it can',
 } as const
 const DELAY_MS = 100
@@ -55,25 +55,25 @@ export function NodeControls(props: {
         {core?.timer && `, ${core.timer.name} ${core.timer.elapsed} of ${core.timer.of} ticks`}
       </p>
       <div class="buttons">
-        {life === 'down' && button('start', 'Start', 'With what is on its disk')}
-        {life === 'paused' && button('resume', `Resume ${id}`, 'It finds out what it has missed')}
+        {life === 'down' && button('start', 'Start', 'Restarts from the data on its disk')}
+        {life === 'paused' && button('resume', `Resume ${id}`, 'It catches up on what it missed')}
         {(life === 'up' || life === 'starting') && (
           <>
-            {button('kill', 'Kill', 'The process ends at once, as by kill -9')}
-            {button('power', 'Cut power', 'What was not synced to its disk is lost')}
-            {button('stop', 'Stop', 'In order: a leader hands over first')}
+            {button('kill', 'Kill', 'The process exits immediately, as with kill -9')}
+            {button('power', 'Cut power', 'Data that was not synced to disk is lost')}
+            {button('stop', 'Stop', 'Graceful shutdown: a leader transfers leadership first')}
             {button(
               'pause',
               // Include the id, because the time controls also have a "Pause" button.
               `Pause ${id}`,
-              'The process sleeps, and wakes up with an old view of the world',
+              'The process freezes, and resumes with stale state',
             )}
           </>
         )}
         {life === 'up' &&
           protocol === 'raft' &&
           !isLeading(core) &&
-          button('timeout', 'Time out', 'Its election timer runs out now')}
+          button('timeout', 'Time out', 'Its election timer expires now')}
       </div>
       <fieldset class="buttons" aria-label={`Links of ${id}`}>
         <span class="muted">Links:</span>
@@ -118,7 +118,7 @@ export function MessageControls({
   const shown = messages.filter(({ isLost }) => !isLost)
   return (
     <details class="messages">
-      <summary>Messages under way: {shown.length}</summary>
+      <summary>Messages in flight: {shown.length}</summary>
       <ul>
         {shown.map(({ key, from, to, label }) => (
           <li key={key}>

@@ -31,7 +31,7 @@ const RAFT: readonly Promise[] = [
   },
   {
     name: 'Durability',
-    says: 'What is committed is on the disks of a majority.',
+    says: 'Every committed entry is on the disks of a majority.',
     checks: ['durable-commit', 'durable-match', 'acknowledged-hole', 'durable-log'],
   },
 ]
@@ -48,13 +48,13 @@ const PBFT: readonly Promise[] = [
     checks: ['equivocation', 'durable-promise', 'left-view', 'durable-view', 'mute'],
   },
   {
-    name: 'View changes keep',
-    says: 'A new view proposes again what may have been committed (§4.4).',
+    name: 'View change safety',
+    says: 'A new view re-proposes every batch that may have committed (§4.4).',
     checks: ['new-view-keeps'],
   },
   {
-    name: 'Answers',
-    says: 'A client believes f+1 equal replies, so one of them is honest (§4.1).',
+    name: 'Correct replies',
+    says: 'A client waits for f+1 matching replies, so at least one is from an honest replica (§4.1).',
     checks: ['believed-answer'],
   },
 ]
@@ -83,7 +83,7 @@ export function Invariants({ scene, protocol }: { scene: Scene; protocol: 'raft'
       {failure !== null && (
         <p class="broken bad" role="alert">
           {isNamed ? '' : `Another check failed (${failure.invariant}). `}
-          {failure.message}. The run ends here; step back to see how it came to this.
+          {failure.message}. The run ends here; step back to see what led to it.
         </p>
       )}
     </>

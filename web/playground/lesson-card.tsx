@@ -14,7 +14,7 @@ export function LessonCard(props: {
   if (chosen === undefined || view.lesson === null) return null
   const { part, isOver } = view.lesson
   const isEnd = isOver && part === chosen.parts.length
-  const label = isOver ? 'Next' : isPlaying ? 'Watch …' : 'Go on'
+  const label = isOver ? 'Next' : isPlaying ? 'Watch …' : 'Continue'
   return (
     <section class="lesson" aria-label={`Lesson: ${chosen.title}`}>
       <h3>{chosen.title}</h3>
@@ -43,8 +43,8 @@ export function LessonCard(props: {
         {isEnd && (
           <span class="muted">
             {view.scene.hasEnded
-              ? 'This is the end. Step back to see how it came to this.'
-              : 'This is the end. The cluster is yours: go on and break it.'}
+              ? 'The run has ended. Step back to see what led to it.'
+              : 'The lesson is over. Now try to break the cluster yourself.'}
           </span>
         )}
       </p>

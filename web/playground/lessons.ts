@@ -35,11 +35,11 @@ export const LESSONS: readonly Lesson[] = [
     id: 'election',
     title: 'A leader is elected, and replaced',
     about:
-      'Raft lets one leader order everything. Each other node has a timer (the grey arc) that starts again whenever it hears from the leader. When the timer runs out, the node asks the others for their votes.',
+      'In Raft, one leader orders all writes. Every other node has an election timer (the grey arc), which resets whenever it hears from the leader. When the timer expires, the node requests votes from the others.',
     story: raft(5, true),
     parts: [
       {
-        text: 'Five nodes start without a leader. The first whose timer runs out asks whether it could win, then for votes. With three of five, its own included, it has a majority and leads.',
+        text: 'Five nodes start without a leader. The first whose timer expires asks whether it could win (a pre-vote), and then requests votes. Three of five votes, including its own, make it the leader.',
         until: (scene) => leaderOf(scene) !== null,
         claim: (scene, player) => askersFor(player, 2)[0] === leaderOf(scene)?.id,
       },
@@ -48,18 +48,18 @@ export const LESSONS: readonly Lesson[] = [
         until: (scene) => allHaveCommitted(scene, 4),
       },
       {
-        text: 'The leader is paused, as if its machine hung. Watch the arcs: nothing starts the timers again. The first runs out, and its node asks whether it could win.',
+        text: 'The leader is paused, as if its machine hung. Watch the arcs: nothing resets the timers. The first one expires, and its node starts a pre-vote.',
         // A killed leader's connections close, and the others would not wait for their timers (PROTOCOL 14).
         act: (player) => player.act('pause', [leaderOf(player.scene)?.id ?? 'n1']),
         until: (_, player) => askersFor(player, 3).length > 0,
       },
       {
-        text: 'That node is elected, in a later term. It has every committed entry: nobody votes for a node whose log is behind its own (§5.4.1).',
+        text: 'That node is elected, in a later term. It has every committed entry: no node votes for a candidate whose log is behind its own (§5.4.1).',
         until: (scene) => leaderOf(scene)?.core?.term === 3,
         claim: (scene, player) => askersFor(player, 3)[0] === leaderOf(scene)?.id,
       },
       {
-        text: 'The old leader resumes. It hears of the later term, follows, and gets the entries that it has missed.',
+        text: 'The old leader resumes. It learns of the later term, becomes a follower, and receives the entries that it missed.',
         act: (player) => {
           for (const { id, life } of player.scene.nodes)
             if (life === 'paused') player.act('resume', [id])
@@ -75,11 +75,11 @@ export const LESSONS: readonly Lesson[] = [
     id: 'split-vote',
     title: 'Split vote',
     about:
-      'Two nodes may ask for votes at the same time. If each gets half of them, nobody wins, and the term ends without a leader. Nothing is lost but time, because the next timers are random.',
+      'Two nodes may ask for votes at the same time. If each gets half of them, nobody wins, and the term ends without a leader. This only costs time, because the next timeouts are random.',
     story: raft(4),
     parts: [
       {
-        text: 'Four nodes, so a majority is three. The timers of n1 and n4 run out at the same moment. Each votes for itself, and gets one more vote. A node votes once in a term, so term 2 will never have a leader (§5.2).',
+        text: 'Four nodes, so a majority is three. The timers of n1 and n4 expire at the same moment. Each votes for itself, and gets one more vote. A node votes once in a term, so term 2 will never have a leader (§5.2).',
         act: (player) => {
           player.advanceTo(20)
           player.act('timeout', ['n1'])
@@ -93,12 +93,12 @@ export const LESSONS: readonly Lesson[] = [
           ),
       },
       {
-        text: 'Both candidates are denied the other votes, and give up. The new timers have different lengths, so one runs out before the others.',
+        text: 'Both candidates are denied the other votes, and give up. The new timers have different lengths, so one expires before the others.',
         until: (_, player) => askersFor(player, 3).length > 0,
         claim: (_, player) => ['n1', 'n4'].every((id) => did(player, id, 'follows in term 2')),
       },
       {
-        text: 'That node wins term 3 before another one asks.',
+        text: 'That node wins term 3 before another one starts an election.',
         until: (scene) => leaderOf(scene) !== null,
         claim: (scene, player) =>
           leaderOf(scene)?.core?.term === 3 && askersFor(player, 3).length === 1,
@@ -107,9 +107,9 @@ export const LESSONS: readonly Lesson[] = [
   },
   {
     id: 'stale-leader',
-    title: 'A leader that nobody follows any more',
+    title: 'A leader in a minority partition',
     about:
-      'A partition may leave the leader with a minority. It does not know that at first, and still takes requests. None of them can be committed, because that takes a majority.',
+      'A partition may leave the leader with a minority. It does not know that at first, and still accepts requests. None of them can commit, because that requires a majority.',
     story: raft(5),
     parts: [
       {
@@ -119,24 +119,24 @@ export const LESSONS: readonly Lesson[] = [
         claim: (scene) => leaderOf(scene)?.id === 'n1',
       },
       {
-        text: 'The network splits: n1 and n2 here, three nodes there. The client writes "add 2" to n1, which sends it to n2. Two of five are not a majority: entry 5 stays uncommitted (hollow).',
+        text: 'A partition separates n1 and n2 from the other three. The client writes "add 2" to n1, which sends it to n2. Two of five are not a majority: entry 5 stays uncommitted (hollow).',
         act: splitAndWrite,
         until: (scene) => entryOf(coreOf(scene, 'n2'), 5) !== undefined,
       },
       {
-        text: 'The three hear no leader, and elect one of a later term. n1 knows nothing of that, so two nodes call themselves leader.',
+        text: 'The other three time out, and elect a leader in a later term. n1 does not know that, so two nodes consider themselves leader.',
         until: (scene) => leaderOf(scene)?.core?.term === 3,
         claim: (scene) => coreOf(scene, 'n1')?.role === 'leader',
       },
       {
-        text: 'n1 has heard no majority for an election timeout, and steps down. The client sends "add 2" again and finds the new leader, which commits it as entry 6.',
+        text: 'n1 has not heard from a majority for an election timeout, and steps down. The client sends "add 2" again and finds the new leader, which commits it as entry 6.',
         until: (_, player) => did(player, null, 'add 2: the client has its answer'),
         claim: (scene, player) =>
           did(player, 'n1', 'heard no majority') &&
           entryOf(leaderOf(scene)?.core, 6)?.label === 'add 2',
       },
       {
-        text: 'The links work again, and n1 and n2 hear of the later term. Their uncommitted entry 5 is replaced by that of the new leader (§5.3). No acknowledged write is lost: the client had its answer only for entry 6.',
+        text: 'The partition heals, and n1 and n2 learn of the later term. Their uncommitted entry 5 is replaced by that of the new leader (§5.3). No acknowledged write is lost: the client got a response only for entry 6.',
         act: (player) => player.act('heal'),
         until: (scene) => allHaveCommitted(scene, 6),
       },
@@ -179,7 +179,7 @@ export const LESSONS: readonly Lesson[] = [
           entryOf(coreOf(scene, 'n1'), 6)?.term === 4 && holdersOf(scene) === 'n1 n2',
       },
       {
-        text: 'n1 copies "add 2" to n4. Now it is on three of five disks, and n1 knows it: n2 and n4 have answered. Yet n1 does not commit it (hollow), because it is of term 2. Entry 6 would commit it, but has not reached n4.',
+        text: 'n1 copies "add 2" to n4. Now it is on three of five disks, and n1 knows it: n2 and n4 have acknowledged it. Yet n1 does not commit it (hollow), because it is from term 2. Entry 6 would commit it, but has not reached n4.',
         // A leader streams to a follower from its first acknowledgement on.
         until: (_, player) => did(player, 'n1', 'streams to n4 from 6'),
         claim: (scene, player) =>
@@ -188,7 +188,7 @@ export const LESSONS: readonly Lesson[] = [
           coreOf(scene, 'n1')?.commitIndex === 4,
       },
       {
-        text: '(d) n1 is killed before entry 6 arrives, and n3 starts again. Its last entry is of term 3, later than those of n4 and n5, so they elect it.',
+        text: '(d) n1 is killed before entry 6 arrives, and n3 starts again. Its last entry is from term 3, later than those of n4 and n5, so they elect it.',
         act: (player) => {
           // Nodes vote only after an election timeout without a leader, so isolate them until then.
           player.act('partition', ['n1', 'n2', 'n3', 'n4', 'n5'])
@@ -205,7 +205,7 @@ export const LESSONS: readonly Lesson[] = [
         claim: (scene) => leaderOf(scene)?.id === 'n3' && holdersOf(scene) === 'n2 n4',
       },
       {
-        text: 'The links work again. n3 replaces "add 2" by its own entry 5 on n2 and n4, and commits that. The client has had no answer. Had n1 counted the copies and answered, an acknowledged write would now be lost.',
+        text: 'The partition heals. n3 replaces "add 2" with its own entry 5 on n2 and n4, and commits that. The client never got a response. If n1 had counted the copies and responded, an acknowledged write would now be lost.',
         act: (player) => player.act('heal'),
         until: ({ nodes }) =>
           nodes.every(({ life, core }) => life === 'down' || (core?.commitIndex ?? 0) >= 5),
@@ -220,7 +220,7 @@ export const LESSONS: readonly Lesson[] = [
     id: 'view-change',
     title: 'PBFT: a silent primary',
     about:
-      'PBFT works although one of four replicas is faulty in any way. The primary proposes, and the replicas check each other in two rounds. If a request waits too long, they change the view, and another replica is the primary.',
+      'PBFT works even if one of four replicas is faulty in any way. The primary proposes, and the replicas check each other in two rounds. If a request waits too long, they change the view, and another replica becomes the primary.',
     story: PBFT,
     parts: [
       {
@@ -228,7 +228,7 @@ export const LESSONS: readonly Lesson[] = [
         until: (scene) => allHaveCommitted(scene, 3),
       },
       {
-        text: 'n1 falls silent, and a client writes. Nobody hears what n1 proposes or asks for. The client gets no answer, and sends its request to the backups as well. Their timers (the grey arcs) start, and the first runs out.',
+        text: 'n1 stops sending, and a client writes. No replica receives its proposal. The client gets no reply, and sends its request to the backups as well. Their timers (the grey arcs) start, and the first one expires.',
         act: (player) => {
           player.act('behave', ['n1', 'silent'])
           player.act('write')
@@ -239,12 +239,12 @@ export const LESSONS: readonly Lesson[] = [
           backupsOf(scene).every((core) => entryOf(core, 4) === undefined),
       },
       {
-        text: 'The backups ask for view 1, and show what they have prepared, so that nothing committed is lost (§4.4). With three such messages n2 opens the view as its primary, and the others enter it.',
+        text: 'The backups send VIEW-CHANGE for view 1 with their prepared batches, so that nothing committed is lost (§4.4). With three such messages, n2 starts the view as its primary, and the others enter it.',
         until: (scene) =>
           backupsOf(scene).every((core) => core?.term === 1 && core.role !== 'view-change'),
       },
       {
-        text: 'The write that waited is executed in view 1, and the client has its answer. n1 is still silent, and nobody needs it: three replicas are a quorum.',
+        text: 'The pending write is executed in view 1, and the client gets its reply. n1 is still silent, but is not needed: three replicas are a quorum.',
         until: (scene, player) =>
           backupsOf(scene).every((core) => (core?.commitIndex ?? 0) >= 4) &&
           did(player, null, 'add 3: the client has its answer'),
@@ -256,11 +256,11 @@ export const LESSONS: readonly Lesson[] = [
     id: 'too-many-faulty',
     title: 'PBFT: more faulty replicas than it tolerates',
     about:
-      'Four replicas tolerate one that is faulty. With two, PBFT promises nothing. Here you see a promise break, which no run with one faulty replica can show.',
+      'Four replicas tolerate one that is faulty. With two, PBFT guarantees nothing. This lesson shows a safety violation, which cannot occur with one faulty replica.',
     story: PBFT,
     parts: [
       {
-        text: 'The primary n1 equivocates: it sends n3 another batch than n2 and n4. The two batches have the same request, but different times and so different digests (red).',
+        text: 'The primary n1 equivocates: it sends one batch to n3, and a different one to n2 and n4. The two batches have the same request, but different times and so different digests (red).',
         act: (player) => player.act('behave', ['n1', 'equivocate']),
         until: (scene) => backupsOf(scene).every((core) => entryOf(core, 1) !== undefined),
         claim: (scene) => {
@@ -269,7 +269,7 @@ export const LESSONS: readonly Lesson[] = [
         },
       },
       {
-        text: 'Only one of the batches gets a quorum of three. n3 cannot commit its own, and later takes the other from a peer, with the commits that prove it. So the honest replicas commit the same at index 1. n1 goes on equivocating.',
+        text: 'Only one of the batches gets a quorum of three. n3 cannot commit its own, and later fetches the other from a peer, with the commits that prove it. The honest replicas thus commit the same batch at index 1. n1 keeps equivocating.',
         until: (scene) => allHaveCommitted(scene, 1),
         claim: (_, player) => did(player, 'n3', 'accepts Q commits for 1 '),
       },

@@ -89,11 +89,11 @@ function Entry(props: { entry: EntryScene | undefined; isDisputed: boolean }) {
     <span
       class={`entry ${stage}${isDisputed ? ' disputed' : ''}`}
       style={{ '--term': hueOf(term) }}
-      title={`${label}, of ${term}, ${stage}${digest === null ? '' : `, digest ${digest}`}`}
+      title={`${label}, term or view ${term}, ${stage}${digest === null ? '' : `, digest ${digest}`}`}
     >
       {label}
       {isDisputed && <code> {digest?.slice(0, 2)}</code>}
-      <span class="unseen">{`, of ${term}, ${stage}`}</span>
+      <span class="unseen">{`, term or view ${term}, ${stage}`}</span>
     </span>
   )
 }

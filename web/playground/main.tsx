@@ -128,7 +128,7 @@ function App() {
     return (
       <main>
         <Header />
-        <Panel title="This link is not shown">
+        <Panel title="Cannot open this link">
           <p>The link cannot be opened here: {refused}.</p>
           <p class="buttons">
             <button type="button" class="primary" onClick={() => open(FIRST)}>
@@ -217,7 +217,7 @@ function App() {
         </div>
       </Panel>
       <Panel
-        title="What must always hold"
+        title="Invariants"
         aside={
           <Badge tone={scene.failure === null ? 'good' : 'bad'}>
             {scene.failure === null ? 'all hold' : 'broken'}
@@ -228,10 +228,10 @@ function App() {
       </Panel>
       <footer class="muted">
         <p>
-          Consensus, log and recovery are those of <code>quorate serve</code>; clock, network and
-          disks are simulated. The address of this page is this run: whoever opens it with the same
-          build sees the same, event for event. Trace hash <code>{scene.traceHash}</code> after{' '}
-          {scene.event} events.
+          Consensus, the log and recovery use the same code as <code>quorate serve</code>. The
+          clock, network and disks are simulated. This page's URL reproduces the run, event for
+          event, on the same build. Trace hash <code>{scene.traceHash}</code> after {scene.event}{' '}
+          events.
         </p>
         <p>Keys: space plays and pauses, the arrows step forwards and back.</p>
         <p>
@@ -323,7 +323,7 @@ function End({ scene, onEnd }: { scene: View['scene']; onEnd(): void }) {
         {failure === null
           ? ', and every check passed'
           : ` with a failed check: ${failure.invariant}`}
-        . Step back to see how it came to this.
+        . Step back to see what led to it.
       </p>
     )
   return (

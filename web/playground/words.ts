@@ -30,8 +30,8 @@ export function roleWords({ life, core }: NodeScene): string {
     case 'starting':
       return 'starting'
     case 'up':
-      if (core?.role === 'pre-candidate') return 'asks who would vote'
-      return core?.role === 'view-change' ? 'asks for a new view' : (core?.role ?? '')
+      if (core?.role === 'pre-candidate') return 'pre-candidate'
+      return core?.role === 'view-change' ? 'in view change' : (core?.role ?? '')
   }
 }
 

@@ -81,7 +81,7 @@ function storyOf(link: string): Story {
   const story = parseLink(link)
   if (story.build !== '' && story.build !== BUILD)
     throw new LinkError(
-      `it was made by another build of Quorate (${story.build}; this is ${BUILD}), where the same seed is another run. Open it where it was made`,
+      `it was made by another build of Quorate (${story.build}; this is ${BUILD}), in which the same seed gives a different run. Open it with that build`,
     )
   return { ...story, build: BUILD }
 }

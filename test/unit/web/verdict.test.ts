@@ -56,7 +56,7 @@ describe('the verdict on a cluster', () => {
   it('counts how many more nodes may fail', () => {
     expect(judge(clusterOf(THREE))).toMatchObject({
       ...{ tone: 'good', title: 'Healthy', problems: [] },
-      text: 'n1 leads in term 3. 3 of 3 nodes take part. 1 more may fail without an interruption.',
+      text: 'n1 is leader in term 3. 3 of 3 nodes are participating. 1 more may fail without an interruption.',
     })
     expect(judge(clusterOf(THREE, { down: ['n3'] }))).toMatchObject({ title: 'Degraded' })
     expect(judge(clusterOf(THREE, { down: ['n3'] })).text).toContain('No more may fail')
@@ -74,7 +74,7 @@ describe('the verdict on a cluster', () => {
   it('reports running nodes without a connection, which the next failure may divide', () => {
     const { title, text, problems } = judge(clusterOf(THREE, { cut: ['n2 n3', 'n3 n2'] }))
     expect(title).toBe('Degraded')
-    expect(text).toContain('3 of 3 nodes take part. The next failure may interrupt it')
+    expect(text).toContain('3 of 3 nodes are participating. The next failure may interrupt it')
     expect(problems).toMatchObject([{ text: 'No connection between n2 and n3.' }])
   })
 
@@ -101,7 +101,7 @@ describe('the verdict on a cluster', () => {
   ])('names the primary and the voters beside a replica that %s', (_, fields, voting) => {
     const cluster = clusterOf(FOUR, { protocol: 'pbft' })
     Object.assign(cluster.nodes[3]!.status!, fields)
-    expect(judge(cluster).text).toContain(`n1 is primary in view 3. ${voting} of 4 replicas take`)
+    expect(judge(cluster).text).toContain(`n1 is primary in view 3. ${voting} of 4 replicas are`)
   })
 
   it('counts a replica that contradicted itself as one of those that may fail', () => {
@@ -154,7 +154,7 @@ describe('the verdict on a cluster', () => {
     const { title, problems } = judge({ ...cluster, nodes })
     expect(title).toBe('Degraded')
     expect(problems).toMatchObject([
-      { tone: 'warn', text: 'n2 runs, but does not report: permission denied.' },
+      { tone: 'warn', text: 'n2 is running, but does not report its status: permission denied.' },
     ])
   })
 

@@ -53,7 +53,7 @@ export function Account(props: {
             <button type="button" onClick={onReplayAll}>
               Replay with this build
             </button>{' '}
-            <span class="muted">The recorded states show whether it takes the same steps.</span>
+            <span class="muted">The recorded states show whether the replay diverges.</span>
           </p>
         )}
       </div>

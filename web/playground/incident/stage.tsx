@@ -96,7 +96,7 @@ export function Stage(props: {
         <Panel title="Logs">
           <Logs scene={scene} protocol={summary.protocol} />
         </Panel>
-        <Panel title="What must always hold">
+        <Panel title="Invariants">
           <ul class="invariants">
             {summary.checks.map(({ name, says, verdict }) => (
               <li key={name}>
@@ -138,7 +138,7 @@ function nodeWords(node: NodeScene): string {
   const { timer, leader, votedFor, commitIndex } = core
   return [
     `${id}: ${roleWords(node)}`,
-    leader === null ? 'knows no leader' : `led by ${leader}`,
+    leader === null ? 'no known leader' : `led by ${leader}`,
     ...(votedFor === null ? [] : [`voted for ${votedFor}`]),
     `committed up to ${commitIndex}`,
     ...(timer === null ? [] : [`${timer.name} at tick ${timer.elapsed} of ${timer.of}`]),
