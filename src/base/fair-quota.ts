@@ -1,7 +1,7 @@
 /**
- * A capacity that several senders share, bounded in pieces and in bytes. Once it is half full, a
- * sender that holds 1/16 of it is refused. So one flooding sender leaves capacity for the others,
- * and so do five faulty replicas out of sixteen.
+ * A capacity shared by several senders, limited in items and in bytes. Once it is half full, a
+ * sender that holds 1/16 of it is rejected. One flooding sender therefore leaves room for the
+ * others, and so do five faulty replicas out of sixteen.
  */
 const SHARES = 16
 
@@ -11,8 +11,8 @@ export interface Usage {
 }
 
 /**
- * Whether another piece of so many bytes is accepted. `own` returns what its sender holds already,
- * or null if the sender is unknown. It is called only if it matters. `shares` replaces the 16.
+ * Whether another item of this size is accepted. `own` returns the sender's current usage, or null
+ * if the sender is unknown, and is called only when needed. `shares` overrides the default of 16.
  */
 export function fitsFairQuota(
   bytes: number,
@@ -25,8 +25,7 @@ export function fitsFairQuota(
 ): boolean {
   const { max, all, shares = SHARES } = of
   if (all.pieces >= max.pieces) return false
-  // A piece larger than the capacity is accepted if there is nothing else. Otherwise it would never
-  // be.
+  // An oversized item is accepted when nothing else is queued. Otherwise it would never fit.
   if (all.pieces > 0 && all.bytes + bytes > max.bytes) return false
   const isHalfFull = 2 * all.pieces > max.pieces || 2 * (all.bytes + bytes) > max.bytes
   if (!isHalfFull) return true

@@ -2,7 +2,7 @@
 export interface Log {
   /** Receives normal events, such as a new leader. `fields` has the details. */
   info(fields: object, message: string): void
-  /** Receives problems with which the node goes on, such as a slow disk. */
+  /** Receives problems that the node survives, such as a slow disk. */
   warn(fields: object, message: string): void
   /** Receives failures, such as the one that stops the node. */
   error(fields: object, message: string): void
