@@ -28,19 +28,16 @@ export interface Load {
   /** Draws an operation that must succeed in a healthy cluster. */
   last(client: number): () => Asked
   counts(): { readonly ok: number; readonly failed: number; readonly unknown: number }
-  /** Clients continue to read after the end of the load. */
+  /** If true, clients keep reading after the load has ended. */
   readonly readsOn?: boolean
-  /** Whether most runs finish the upgrade at once, since the machine stores its state otherwise then. */
+  /** Whether most runs finish the upgrade immediately, since it changes the state's format. */
   readonly upgradesEarly?: boolean
   /**
-   * Whether nothing will happen any more without requests, for example because all leases have
+   * Whether the state no longer changes without requests, for example because all leases have
    * expired. Absent: always true.
    */
   isSettled?(): boolean
-  /**
-   * Throws a Violation. Otherwise returns how many histories could not be decided within the
-   * limits.
-   */
+  /** Checks the run and throws a Violation. Returns the number of undecided histories. */
   judge(final: StateMachine): number
   /** Checks only the history, for runs whose replicas may have lost their state. */
   judgeHistory(): number
@@ -50,13 +47,13 @@ export interface Load {
 
 /** A node as seen by clients that read its own state. */
 export interface Member {
-  /** Null if it does not answer now. */
+  /** Null if the node cannot respond now. */
   readonly life: MemberLife | null
 }
 
 export interface MemberLife {
   readonly machine: StateMachine
-  /** Whether its own state may be shown (replica/driver/serving.ts). */
+  /** Whether the node may serve its local state (replica/driver/serving.ts). */
   caughtUp(): boolean
   /** A linearizable read. A node that fails never calls back. */
   read(deadlineMs: number, done: ReadDone): void

@@ -15,9 +15,9 @@ import { derived, STREAM, streamOf } from './streams.js'
 
 /** Number of consecutive log indices that the same node may lose. */
 const BLOCK_INDICES = 8
-/** Stands for everything on a disk, in the place of a block's number. */
+/** Pseudo block number that stands for the whole disk. */
 const SOLE = -1
-/** With fewer nodes no copy can be spared. */
+/** Smaller clusters have no redundant copy to lose. */
 const NODES_MIN = 3
 
 export class Atlas {
@@ -79,8 +79,8 @@ export class Atlas {
     if (this.mayLoseAll(id)) return true
     if (this.#members.voters.length < NODES_MIN) return false
     if (this.#frail !== null || this.#hasSole) return false
-    // The record has no entries: it is a vote, which the next shape repeats, or names a snapshot,
-    // which it does not. If a majority lost those, what the snapshots cover would be lost.
+    // A record without entries is a vote, which the next shape record repeats, or a snapshot
+    // reference, which it does not. If a majority lost those, the snapshotted state would be lost.
     if (from > through) return false
     if (through > this.#committed()) return false
     for (let block = blockOf(from); block <= blockOf(through); block++)

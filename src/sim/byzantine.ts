@@ -10,13 +10,11 @@ import { behaviourOf } from './faults.js'
 import { STREAM, streamOf } from './streams.js'
 import type { SwarmOptions } from './swarm.js'
 
-/**
- * The behaviour of one node over all its starts. What it does not falsify is returned unchanged.
- */
+/** One node's Byzantine behaviour across restarts. Data it does not falsify passes unchanged. */
 export interface SimByzantine<M extends { readonly type: string }, R, C extends Core<M, R>> {
   core(core: C): Core<M, R>
   records(records: R[]): R[]
-  /** Null: the client gets no answer. */
+  /** Returns null to send the client no response. */
   answer(answer: Uint8Array): Uint8Array | null
   part(part: Uint8Array): Uint8Array
 }

@@ -76,7 +76,7 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
   readonly #connections: Connections<M, R, O, C>
   #onReply: ((reply: ReplicaReply) => void) | null = null
   steps = 0
-  /** Whether a client still waits for the answer to this command. */
+  /** Whether a client is still waiting for this command's result. */
   isAwaited: (request: RequestId) => boolean = () => false
 
   constructor(
@@ -138,7 +138,7 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
         // Byzantine replicas are not checked.
         checker: byzantine === null ? checker : new ClusterChecker(),
         appended: byzantine === null ? appended : new AppendedRequests(),
-        // If all copies of committed entries may be lost, earlier states cannot be shown again.
+        // If all copies of committed entries may be lost, the exposed state may go backwards.
         shown: byzantine === null && !swarm.hopeless ? shown : null,
         protocolChecker: byzantine === null ? this.protocolChecker : (sim.onlooker ?? UNSEEN),
         byzantine,
@@ -147,7 +147,7 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
         },
         uid: member.uid,
         mayRefuse: swarm.hopeless || frail?.has(member.id) === true,
-        // A damaged log may name an older snapshot, whose file was deleted.
+        // A corrupt log may name an older snapshot, whose file was deleted.
         mayLoseSnapshots: frail?.has(member.id) ?? swarm.kinds.has('snapshot-rot'),
         answered: (id, entry, answers) => this.#answered(id, entry, answers),
         refused: (id, request) => this.#checkRefused(id, request),
@@ -256,7 +256,7 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
     node.start()
   }
 
-  /** Ends a PBFT replica that was removed. */
+  /** Stops a PBFT replica that was removed. */
   remove(id: NodeId): void {
     const node = this.#byId.get(id)
     node?.putDiskBack()
@@ -266,12 +266,12 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
     this.faulty.byzantine.delete(id)
   }
 
-  /** Ends the replicas whose places others have taken. */
+  /** Stops the replicas that have been replaced. */
   endFormer(): void {
     for (const node of this.#former) node.retire()
   }
 
-  /** Restarts a replica without its checks. Only peers that do not know the new key hear it. */
+  /** Restarts a replaced replica, unchecked. Only peers that lack the new key accept it. */
   #continueUnchecked(former: SimNode<M, R, O, C>): void {
     const { id } = former
     former.putDiskBack()
@@ -318,7 +318,7 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
     }
   }
 
-  /** Returns the holder of `to` that accepts the sender's key, and whose key the sender accepts. */
+  /** Returns the replica with the id `to` that shares mutually accepted keys with the sender. */
   #peerOf(sender: SimNode<M, R, O, C> | undefined, to: NodeId): SimNode<M, R, O, C> | undefined {
     const node = this.#byId.get(to)
     if (this.keys === null || sender === undefined || node === undefined) return node
@@ -329,7 +329,7 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
     return holders.find((one) => acceptsKeyOf(sender, one) && acceptsKeyOf(one, sender))
   }
 
-  /** A new replica knows the changes up to its own from its operator. */
+  /** A new replica learns the key changes up to its own from its operator. */
   #epochOf(node: SimNode<M, R, O, C>): number {
     const since = this.#holders.get(node)?.since ?? 0
     const { status } = node
@@ -372,7 +372,7 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
     return sound.filter(({ refused }) => !(mayRefuse && refused)).map(({ id }) => id)
   }
 
-  /** Frail nodes that did not refuse to start. */
+  /** The nodes that may have lost synced data, but did not refuse to start. */
   get following(): NodeId[] {
     return this.nodes
       .filter(({ id, refused }) => this.faulty.frail?.has(id) && !refused)
@@ -384,7 +384,7 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
     return this.nodes.find(({ id }) => id === first)
   }
 
-  /** Whether no client waits for an answer of these nodes. */
+  /** Whether no client is waiting for a response from these nodes. */
   isIdle(ids: ReadonlySet<NodeId>): boolean {
     return this.#nodesOf(ids).every((node) => {
       const status = node.driver?.status()
@@ -453,10 +453,7 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
     this.#onReply?.({ replica: id, since, view, session, seq, answer: sentAnswer })
   }
 
-  /**
-   * A client acknowledges an answer when its command has ended, so it must not wait for it any
-   * more.
-   */
+  /** A client acknowledges a result only after its command has ended, so it must not be waiting. */
   #checkRefused(id: NodeId, request: RequestId): void {
     check(
       !this.isAwaited(request),
@@ -466,10 +463,7 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
     )
   }
 
-  /**
-   * A restored state ends all requests that were appended. Only those that were not proposed yet
-   * may continue to wait.
-   */
+  /** Restoring a snapshot must end all appended requests. Only unproposed ones may keep waiting. */
   #checkRestored(id: NodeId): void {
     const status = this.#byId.get(id)?.driver?.status()
     if (status === undefined) return

@@ -103,7 +103,7 @@ export class Connections<M extends { readonly type: string }, R, O, C extends Co
     return pieces.map((one, i) => (i === at ? flipped : one))
   }
 
-  /** Snapshots have a stream of their own. It keeps its order and may be cut, and partitions and losses apply. */
+  /** Sends a snapshot on its own ordered stream, which partitions and losses can break. */
   sendSnapshot(
     from: NodeId,
     to: NodeId,

@@ -1,8 +1,4 @@
-/**
- * Caches decoded messages. The sender decodes each message to check that this is possible, and the
- * same bytes go to several nodes. Sent bytes are never changed (damage is applied to a copy), and
- * cores do not change messages.
- */
+/** ~ (damage is => (corruption is */
 
 /** The oldest message is removed first, and decoded again if it still arrives. */
 const KNOWN_MAX = 1_024

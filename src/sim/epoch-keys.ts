@@ -35,7 +35,7 @@ export class EpochKeys {
     this.#replicas = [[...replicas]]
   }
 
-  /** An epoch that no change was made for has the newest replicas. */
+  /** Returns the replicas of an epoch. A future epoch has the latest ones. */
   static replicasIn(keys: EpochKeys, epoch: number): readonly NodeId[] {
     return keys.#replicas[Math.min(epoch, keys.#replicas.length - 1)] ?? []
   }
@@ -45,14 +45,14 @@ export class EpochKeys {
     return keys.#changes.slice(from, through).map(({ replica }) => replica)
   }
 
-  /** Returns the first epoch of the key that the replica has in this epoch, or -1 if it is none. */
+  /** Returns the first epoch of the replica's key in this epoch, or -1 if it is not a member. */
   since(replica: NodeId, epoch: number): number {
     if (!EpochKeys.replicasIn(this, epoch).includes(replica)) return -1
     const change = this.#changes.findLast((one) => one.replica === replica && one.epoch <= epoch)
     return change?.epoch ?? 0
   }
 
-  /** Whether it has had another key or none, or is to get one. */
+  /** Whether any past or pending change concerns this replica. */
   hasChanged(replica: NodeId): boolean {
     return this.#changes.some((one) => one.replica === replica)
   }
@@ -62,7 +62,7 @@ export class EpochKeys {
     return this.#changes.length === 0 ? replica : keyName(replica, this.since(replica, epoch))
   }
 
-  /** Returns a valid change, with which `epoch` begins. To be called once for each epoch. */
+  /** Returns a valid change that starts `epoch`. Call it once per epoch. */
   change(
     replica: NodeId,
     epoch: number,

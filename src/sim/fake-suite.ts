@@ -66,7 +66,7 @@ function nameOf(id: string): Uint8Array {
 
 const EMPTY_NAME = new Uint8Array(0)
 
-/** Returns the same for both participants. */
+/** Fake key agreement: both participants get the same secret. */
 function fakeAgreement(a: Uint8Array, b: Uint8Array): Uint8Array | null {
   if (b.length !== PUBLIC_KEY_BYTES) return null
   const [one, other] = [hash(a, utf8Encode('secret')), hash(b, utf8Encode('secret'))]
@@ -78,7 +78,7 @@ function fakeSignature(publicKey: Uint8Array, bytes: Uint8Array): Uint8Array {
   return concat([first, hash(first, publicKey)])
 }
 
-/** A hash in four lanes of multiplications and xor, without accidental collisions. */
+/** A four-lane multiply-xor hash, strong enough to avoid accidental collisions. */
 function hash(bytes: Uint8Array, name: Uint8Array): Uint8Array {
   let a = laneOf(0, name)
   let b = laneOf(1, name)

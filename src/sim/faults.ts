@@ -88,14 +88,14 @@ const BY_GROUP = {
   byzantine: BYZANTINE_KINDS,
 } as const
 
-/** `network`, `process`, `disk`, `clock` or `client`: all kinds of faults of that part. */
+/** A group of fault kinds, such as `network`, `process`, `disk`, `clock` or `client`. */
 export type FaultGroup = keyof typeof BY_GROUP
 /** One kind of fault, such as `message-lost`. docs/internals/simulator.md lists them. */
 export type FaultKind = (typeof BY_GROUP)[FaultGroup][number]
 
 /**
- * A kind that was added after 0.5.0. Programs see the type FaultKind, and with a further name in it
- * those that list all would not compile.
+ * Declares a kind that was added after 0.5.0. The public type FaultKind cannot grow, because
+ * applications that list all of its names would no longer compile.
  */
 function laterKind(name: string): FaultKind {
   return name as FaultKind
@@ -109,7 +109,7 @@ export const WALL_CLOCK: Readonly<Record<'behind' | 'ahead' | 'stopped', FaultKi
   stopped: laterKind('wall-clock-stopped'),
 }
 export const WALL_CLOCK_KINDS: readonly FaultKind[] = Object.values(WALL_CLOCK)
-/** The group `time`. It concerns only PBFT, which goes by wall clocks. */
+/** The group `time`. It affects only PBFT, which uses wall clocks. */
 export const TIME_KINDS: readonly FaultKind[] = [...WALL_CLOCK_KINDS, LINKS_SLOW]
 
 const ALL_GROUPS = { ...BY_GROUP, byzantine: [...BYZANTINE_KINDS, WRONG_TIME], time: TIME_KINDS }
@@ -119,7 +119,7 @@ export const FAULT_GROUPS: { readonly [group in FaultGroup]: readonly FaultKind[
 
 export const FAULT_KINDS: readonly FaultKind[] = Object.values(FAULT_GROUPS).flat()
 
-/** Returns null for other faults. */
+/** Returns the Byzantine behaviour that a fault kind names, or null for other faults. */
 export function behaviourOf(kind: FaultKind): BehaviourName | null {
   const name = kind.slice('byzantine-'.length)
   return kind.startsWith('byzantine-') && isBehaviourName(name) ? name : null

@@ -1,6 +1,6 @@
 /**
  * Draws the nodes that count toward the f faults which a protocol tolerates: Byzantine replicas,
- * and those whose disks may lose promises.
+ * and replicas whose disks may lose synced data.
  */
 import { shuffled } from '../base/random.js'
 import type { BehaviourName } from '../consensus/fault-injection/byzantine/index.js'
@@ -15,8 +15,8 @@ export interface Faulty {
   /** With key changes a Byzantine replica can become a correct one, and another one Byzantine. */
   readonly byzantine: Map<NodeId, BehaviourName>
   /**
-   * Nodes whose disks may lose synced data. Null: the atlas decides for all nodes, and none counts
-   * as faulty.
+   * The nodes whose disks may lose synced data. If null, the fault atlas (atlas.ts) decides for all
+   * nodes, and none counts as faulty.
    */
   readonly frail: ReadonlySet<NodeId> | null
 }

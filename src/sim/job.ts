@@ -31,17 +31,17 @@ export interface Job {
   readonly smallLimits?: boolean
   /** Members change during the run, whatever the seed draws. */
   readonly memberChanges?: boolean
-  /** Whole nodes and their clients run, which `src/node-sim` does and a browser cannot. */
+  /** Run whole nodes and their clients (`src/node-sim`). This is not possible in a browser. */
   readonly wholeNodes?: boolean
   /** With `wholeNodes`: the clients use `quorate/tables`. */
   readonly tables?: boolean
-  /** With `tables`: calls arrive without waiting for answers, and work has deadlines. */
+  /** With `tables`: calls arrive open-loop, and the work must meet deadlines. */
   readonly progress?: boolean
   /** With `tables` and Raft: each member reads its own store, while the members change. */
   readonly reads?: boolean
 }
 
-/** For a single run, as the state machine's checks keep data of it. */
+/** Returns options for one run only, because the state machine's checks keep per-run data. */
 export function runOptionsOf(job: Job): RunOptions {
   const adjust = (drawn: SwarmOptions): SwarmOptions =>
     job.memberChanges === true ? withMemberChanges(adjusted(drawn, job)) : adjusted(drawn, job)
@@ -50,7 +50,7 @@ export function runOptionsOf(job: Job): RunOptions {
   return { seed, forMs, adjust, ...application }
 }
 
-/** For a single run, as it keeps the expected contents of the store. */
+/** Returns an application for one run only, because it tracks the store's expected contents. */
 function etcdApplicationOf(protocol: SimProtocolName): Application {
   return etcdApplication({ wallClock: protocol === 'pbft' })
 }
@@ -70,7 +70,7 @@ function adjusted(whole: SwarmOptions, job: Job): SwarmOptions {
   const wanted = new Set<string>(job.faults)
   const kinds = new Set(FAULT_KINDS.filter((kind) => wanted.has(kind)))
   const rotsAtEnd = kinds.has('snapshot-rot')
-  // A replica that only lies about time executes correctly. The other seeds leave the f to wrong clocks.
+  // A replica that only falsifies times executes correctly. Other seeds spend f on wrong clocks.
   const lies = [...kinds].filter((kind) => behaviourOf(kind) !== null)
   if (job.liars === null && lies.join() === WRONG_TIME && job.seed % 2 === 1) drawn.liars = null
   return { ...drawn, nodes, kinds, faultFree: kinds.size === 0, memberChanges: false, rotsAtEnd }

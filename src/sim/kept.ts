@@ -1,10 +1,10 @@
 /**
- * Selects the events of a run that are executed. Normally these are all. To reduce a failing run,
- * the others are drawn as before and skipped.
+ * Selects which events of a run are executed: normally all. When a failing run is minimized, the
+ * other events still consume their random numbers, but are skipped.
  */
 
 export interface Kept {
-  /** Strikes by number. Null: all. */
+  /** The faults to inject, by number. Null: all. */
   readonly strikes: ReadonlySet<number> | null
   /** Messages that the network may disturb, named by `messageKey`. Null: all. */
   readonly messages: ReadonlySet<string> | null
@@ -16,9 +16,9 @@ export const ALL_KEPT: Kept = { strikes: null, messages: null, operations: null 
 
 /** The selected events that occurred in a run. */
 export interface Happened {
-  /** The numbers of the faults that have struck. */
+  /** The numbers of the faults that were injected. */
   readonly strikes: readonly number[]
-  /** The messages that the network has disturbed: `n1>n2#0` is the first from n1 to n2. */
+  /** The messages that got a network fault: `n1>n2#0` is the first from n1 to n2. */
   readonly messages: readonly string[]
   /** The numbers of the clients' operations, counted from 0. */
   readonly operations: readonly number[]

@@ -1,8 +1,8 @@
 /**
- * Changes PBFT's replicas like an operator: orders a change with Q signatures, some of them of
- * Byzantine replicas, and starts a new replica on an empty disk when its epoch has begun. The holder
- * of a former key continues. The number of Byzantine replicas stays within f of each epoch, but a
- * new one can be Byzantine where f grows, or a former one has left.
+ * Simulates an operator who changes PBFT's replicas. Submits a change with Q signatures, some from
+ * Byzantine replicas, and starts the new replica on an empty disk once its epoch has begun. The
+ * replaced replica keeps running. Each epoch has at most f Byzantine replicas, but a new replica
+ * can be Byzantine if f grows or a Byzantine one has left.
  */
 import { chance, nextInt, pick, type RandomState, shuffled } from '../base/random.js'
 import type { Core, Request } from '../consensus/contract.js'
@@ -18,9 +18,9 @@ import type { ChangingKeys } from './protocol.js'
 import { STREAM, streamOf } from './streams.js'
 import { exponential, type World } from './world.js'
 
-/** Mean interval of its checks (ms). */
+/** Mean interval between checks (ms). */
 const PAUSE_MS = 500
-/** Time after which it orders a change again (ms). */
+/** Delay before an incomplete change is submitted again (ms). */
 const AGAIN_MS = 3_000
 const CHANGES_MAX = 8
 /** Share of the changes for which a Byzantine replica also proposes a forged one. */
@@ -50,7 +50,7 @@ export class KeyOperator<M extends { readonly type: string }, R, O, C extends Co
   #orderedMs = 0
   /** For each new replica, the index of the change that admitted it. */
   readonly #admittedAt = new Map<NodeId, Index>()
-  /** Of Byzantine replicas that were replaced by correct ones. */
+  /** Behaviours of Byzantine replicas that were replaced by correct ones. */
   readonly #behaviours: BehaviourName[] = []
   readonly #resizes: boolean
   #grows = true
@@ -71,7 +71,7 @@ export class KeyOperator<M extends { readonly type: string }, R, O, C extends Co
     })
   }
 
-  /** From now on it only completes a change. The holders of former keys end. */
+  /** Starts no further changes but completes the current one. Stops the replaced replicas. */
   finish(): void {
     this.#begins = false
     this.#cluster.endFormer()
@@ -127,7 +127,7 @@ export class KeyOperator<M extends { readonly type: string }, R, O, C extends Co
     return faulty.ids.size < faultsMax(replicas.length) ? replicas : [...faulty.ids]
   }
 
-  /** Where f falls and is used up, a faulty replica has to go. */
+  /** If the removal would leave more than f faulty replicas, only a faulty one may be removed. */
   #removable(replicas: readonly NodeId[]): readonly NodeId[] {
     const { faulty } = this.#cluster
     return faulty.ids.size <= faultsMax(replicas.length - 1) ? replicas : [...faulty.ids]
@@ -200,7 +200,7 @@ export class KeyOperator<M extends { readonly type: string }, R, O, C extends Co
       check(voters.join() === replicas.join(), 'key-change', () => `${node.id} counts ${voters}`)
       if (node.core !== null) this.#admittedAt.set(replica, this.#keys.beganAt?.(node.core) ?? 1)
     }
-    // It has begun, even if all who know that should fail.
+    // The epoch has begun, even if every replica that knows it fails.
     this.#epoch = epoch
     if (isRemoved && !this.#isRemovalKnown(replicas, epoch)) return
     const behaviour = this.#nextBehaviour(change, replicas.length)
@@ -213,7 +213,7 @@ export class KeyOperator<M extends { readonly type: string }, R, O, C extends Co
     if (!this.#begins) this.#cluster.endFormer()
   }
 
-  /** A removed replica ends when f+1 others say so, which Byzantine ones do at once. */
+  /** A removed replica stops once f+1 others report its removal. Byzantine ones do so at once. */
   #isRemovalKnown(replicas: readonly NodeId[], epoch: number): boolean {
     const { nodes, faulty } = this.#cluster
     const sayIt = nodes.filter(
@@ -223,7 +223,7 @@ export class KeyOperator<M extends { readonly type: string }, R, O, C extends Co
     return sayIt.length > faultsMax(replicas.length)
   }
 
-  /** Returns null for a correct replica, or if none begins. `n`: the number of replicas now. */
+  /** Returns null for a correct replica or a removal. `n` is the current number of replicas. */
   #nextBehaviour(change: KeyChange, n: number): BehaviourName | null {
     const { replica } = change
     const { ids, byzantine, frail } = this.#cluster.faulty

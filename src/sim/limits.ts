@@ -16,13 +16,13 @@ import { STREAM, streamOf } from './streams.js'
 import type { SwarmOptions } from './swarm.js'
 
 export interface SimLimits {
-  /** The run ends with two more phases, which measure its recovery (run/recovery.ts). */
+  /** The limits are reduced. Two extra phases then measure recovery (run/recovery.ts). */
   readonly areSmall: boolean
-  /** Every strike leaves a batch that only one replica has prepared (PREPARED_BY_ONE). */
+  /** Every injected fault leaves a batch that only one replica has prepared (PREPARED_BY_ONE). */
   readonly preparesAlone: boolean
   /** Time to transfer a snapshot, in addition to the network's latency. */
   readonly snapshotMs: number
-  /** Time between two pieces of a snapshot that a node writes. Absent: hardly any. */
+  /** The delay between two chunks of a snapshot that a node writes. Absent: almost none. */
   readonly pieceMs?: number
   readonly machine: MachineLimits
   /**
@@ -88,7 +88,7 @@ const SLOW_SNAPSHOT_SHARE = 0.5
 const SLOW_SNAPSHOT_TIMEOUTS = 3
 /** Share of the seeds in which a node writes its snapshots slowly: a piece in each tick. */
 const SLOW_WRITING_SHARE = 0.25
-/** Share of the Raft seeds in which two requests make a node gather the next. */
+/** Share of the Raft seeds in which two pending requests make a node batch further ones. */
 const BUSY_SHARE = 0.4
 /**
  * Share of the PBFT seeds that lead to a NEW-VIEW with two certificates for one index

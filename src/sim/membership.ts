@@ -31,7 +31,7 @@ export class Membership {
     this.#members = new Set(replicas)
   }
 
-  /** To be called after each step, as later configurations may hide the committed one. */
+  /** Call this after each step, because a later configuration may hide the committed one. */
   stepped({ configuration, configuredAt = 0, commitIndex }: CoreStatus): void {
     if (configuredAt <= this.#since || configuredAt > commitIndex) return
     const { voters, votersOutgoing, members } = configuration

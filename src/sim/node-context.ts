@@ -16,7 +16,7 @@ import type { SentSnapshot } from './snapshot-stream.js'
 import type { SwarmOptions } from './swarm.js'
 import type { World } from './world.js'
 
-/** Probabilities and delays that strikes can change. */
+/** Probabilities and delays that injected faults can change. */
 export interface Disturbance {
   slowMachineMs: number
   slowDiskMs: number
@@ -34,12 +34,12 @@ export interface NodeContext<M extends { readonly type: string }, R, O, C extend
   readonly application: Application
   readonly checker: ClusterChecker
   readonly appended: AppendedRequests
-  /** Null: the state that it shows is not checked. */
+  /** Checks the state that the node exposes to readers. Null disables that check. */
   readonly shown: ShownChecker | null
   readonly protocolChecker: ProtocolChecker<C, M, R>
   /** The initial members. */
   readonly members: readonly Member[]
-  /** Whether an empty log begins with these members. Otherwise it comes from a leader. */
+  /** Whether an empty log starts with these members, instead of getting them from a leader. */
   readonly formsLog: boolean
   readonly membership: Membership
   /** Identifies the node's data directory. */
@@ -48,7 +48,7 @@ export interface NodeContext<M extends { readonly type: string }, R, O, C extend
   readonly mayBeRejected: boolean
   /** The node's behaviour if it is Byzantine, otherwise null. */
   readonly byzantine: SimByzantine<M, R, C> | null
-  /** Whether the node may refuse to start, because damage can leave nothing to start from. */
+  /** Whether the node may refuse to start, because corruption can leave nothing to start from. */
   readonly mayRefuse: boolean
   /** One of its own snapshots may be missing or replaced. */
   readonly mayLoseSnapshots: boolean
@@ -62,24 +62,22 @@ export interface NodeContext<M extends { readonly type: string }, R, O, C extend
     sent: SentSnapshot,
     done: (end: SnapshotDelivery) => void,
   ): void
-  /**
-   * Sends a request for a part of a snapshot, or the answer, with the same faults as any message.
-   */
+  /** Sends a request for a snapshot part, or its response, subject to the usual message faults. */
   requestPart(by: NodeId, from: NodeId, bytes: Uint8Array): void
   sendPart(from: NodeId, to: NodeId, bytes: Uint8Array): void
   /** Returns what a source sends instead of a part, or null for nothing. */
   partToSend(source: NodeId, part: Uint8Array | null): { readonly part: Uint8Array | null } | null
   readonly disturbance: Disturbance
   readonly effort: Effort
-  /** A fault has occurred that is counted by the affected node. */
+  /** Counts a fault that took effect inside the node. */
   struck(kind: FaultKind): void
   stepped(status: CoreStatus): void
   noted(event: string): void
-  /** The node's machine rejects the request, because the client has acknowledged the answer. */
+  /** The node's machine rejects the request, because the client has acknowledged its result. */
   refused(id: NodeId, request: RequestId): void
   /** The node has executed the entry and notifies the clients. */
   answered(id: NodeId, entry: Entry, answers: readonly Uint8Array[]): void
-  /** The node's process has ended, and its system closes the connections. */
+  /** The node's process has exited, so its operating system closes the connections. */
   closeConnections(id: NodeId): void
   /** A restarted node connects to its peers. */
   announce(id: NodeId): void

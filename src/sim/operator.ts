@@ -1,6 +1,6 @@
 /**
- * Changes the members of a simulated cluster like an operator: adds and starts nodes, removes and
- * replaces others, and completes interrupted changes.
+ * Simulates an operator who changes the membership: adds and starts nodes, removes and replaces
+ * others, and completes interrupted changes.
  */
 import { chance, nextInt, pick, type RandomState } from '../base/random.js'
 import type { Configuration, Core, CoreStatus } from '../consensus/contract.js'
@@ -13,7 +13,7 @@ import { STREAM, streamOf } from './streams.js'
 import { DAMAGES, type SwarmOptions } from './swarm.js'
 import { exponential, type World } from './world.js'
 
-/** Mean interval of its checks (ms). */
+/** Mean interval between checks (ms). */
 const PAUSE_MS = 150
 const VOTERS_MAX = 5
 /**
@@ -31,7 +31,7 @@ export class Operator<M extends { readonly type: string }, R, O, C extends Core<
   readonly #votersMin: number
   /** The newest configuration of a leader, and the end of its log at that time. */
   #seen: Pick<CoreStatus, 'configuration' | 'lastIndex'> | null = null
-  /** It begins changes while there are faults, and only completes them later. */
+  /** True during the fault phase. Afterwards the operator only completes changes. */
   #begins = true
 
   constructor(world: World, cluster: Cluster<M, R, O, C>, { kinds }: SwarmOptions) {

@@ -42,11 +42,11 @@ const SNAPSHOT_INDICES_MAX = 100
 /** Maximum number of waiting requests, small enough to be reached. */
 const WAITING_REQUESTS_MAX = 128
 /**
- * Some views may fail before one succeeds, and each has more time than the last (ms of simulated
- * time).
+ * Time allowed for finding a primary (simulated ms). Several views may fail first, each with a
+ * longer timeout.
  */
 const LEADER_MS = 60_000
-/** Additional time with faults until enough operations have succeeded. */
+/** Extension of the fault phase until enough operations have succeeded (ms). */
 const LONGER_MS = 5_000
 /**
  * Mostly the smallest cluster that tolerates one faulty replica, and sometimes the smallest for
@@ -55,10 +55,7 @@ const LONGER_MS = 5_000
 const SIZES = [4, 4, 4, 4, 4, 4, 4, 4, 4, 4, 4, 4, 4, 5, 6, 7] as const
 /** Share of the seeds with faults that have Byzantine replicas. */
 const BYZANTINE_SHARE = 0.7
-/**
- * Share of those with fewer than f Byzantine replicas in which the disks of others may lose synced
- * data.
- */
+/** Share of the seeds with under f Byzantine replicas in which others may lose synced data. */
 const FRAIL_SHARE = 0.5
 /** Drawn separately, so that they can be combined with any other behaviour. */
 const APART: readonly FaultKind[] = [
@@ -160,7 +157,7 @@ export const pbftSim: PbftSim = {
     }
   },
   wallClock: true,
-  // A replica that is behind gets one answer for each of its Status messages.
+  // A lagging replica gets one response per Status message.
   entriesUnderWay: ({ limits }) => {
     const { catchUpBatchesMax, catchUpBytesMax } = { ...DEFAULT_OPTIONS, ...limits?.pbft }
     return Math.min(catchUpBatchesMax, catchUpBytesMax)
@@ -181,8 +178,7 @@ export const pbftSim: PbftSim = {
   sceptical: true,
   isMute: ({ state }) => state.mute,
   marks: PBFT_MARKS,
-  // A Status to each other replica, and the answers. A replica that left its view alone is sent the
-  // NEW-VIEW again.
+  // ~ the answers => the responses
   idleMessagesMax: ({ nodes, heartbeatTicks }, ticks) =>
     8 * nodes * (nodes - 1) * (1 + ticks / statusTicksOf(heartbeatTicks)),
   entriesIn: batchesIn,
@@ -264,16 +260,16 @@ function isSigned(statement: Statement, keys: EpochKeys): boolean {
 }
 
 /**
- * Commits authenticated by MACs may prove nothing to a replica that has fallen behind, which a host
- * finds out before it sends them.
+ * MAC-authenticated commits may prove nothing to a lagging replica. A real host checks this before
+ * it sends them.
  */
 function isShowable(message: Message, keys: EpochKeys): boolean {
   return message.type !== 'CommittedBatch' || message.commits.every((one) => isSigned(one, keys))
 }
 
 /**
- * Its MAC would be valid, and a host counts a COMMIT by that (decision 14). Here it is never
- * detected.
+ * Whether a COMMIT has a valid MAC but an invalid signature. A host counts it by its MAC (decision
+ * 14). The simulator never detects it.
  */
 function isHollow(commit: Commit, keys: EpochKeys): boolean {
   const { sender, epoch, signature } = commit

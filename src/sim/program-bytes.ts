@@ -1,7 +1,8 @@
 import { type CopyBytes, programBytesOf } from '../base/program-bytes.js'
 
 /**
- * Copies bytes for a user's code, as a real node does. The simulator cannot import Buffer, since it
- * also runs in a browser. Its own machines never get these copies, so their runs depend on no host.
+ * Copies bytes for application code, as a real node does. The simulator cannot import Buffer
+ * because it also runs in browsers. Built-in machines never get these copies, so their runs are the
+ * same on every platform.
  */
 export const programBytes: CopyBytes = programBytesOf(Reflect.get(globalThis, 'Buffer'))

@@ -10,15 +10,15 @@ import type { ProtocolChecker } from './checkers/protocol.js'
 import type { EpochKeys } from './epoch-keys.js'
 import type { SwarmOptions } from './swarm.js'
 
-/** The keys of a run in which they change, and what depends on them. */
+/** The replicas' keys in a run with key changes, and the functions that depend on them. */
 export interface ChangingKeys<M extends { readonly type: string }, R, O, C extends Core<M, R>> {
   readonly keys: EpochKeys
-  /** For a replica whose key is valid since this epoch. */
+  /** Returns the protocol for a replica whose key became valid in this epoch. */
   protocolSince(epoch: number): SimProtocol<M, R, O, C>['protocol']
   epochOf(status: CoreStatus): number
   /** Whether a restart would find the replica in its epoch. */
   isEpochDurable?(core: C): boolean
-  /** The last index before the epoch in which the replica is. */
+  /** The last index before the replica's current epoch. */
   beganAt?(core: C): Index | undefined
 }
 
@@ -42,11 +42,11 @@ export interface SimProtocol<
     }
   } & Partial<OfLostData<R>>
   options(swarm: SwarmOptions): O
-  /** Its members change by signed commands. Absent: a leader adds and removes them. */
+  /** Present if members change by signed commands. Otherwise a leader adds and removes them. */
   newKeys?(replicas: readonly NodeId[]): ChangingKeys<M, R, O, C>
-  /** The agreed time follows wall clocks, not the leader's own clock. */
+  /** True if the agreed time follows the replicas' wall clocks instead of the leader's clock. */
   readonly wallClock: boolean
-  /** Maximum additional time with faults until enough has happened (ms). */
+  /** How much longer the fault phase may last if too little has happened in it. */
   readonly longerMs?: number
   /**
    * Maximum time without a leader in a healthy quorum (ms). Default: the time of several elections.
@@ -64,9 +64,9 @@ export interface SimProtocol<
   liarsMax?(n: number): number
   /** Whether the core does not vote, because it may have forgotten its promises. */
   isMute?(core: C): boolean
-  /** Whether clients compare the answers of several replicas, as they do not trust a single one. */
+  /** Whether clients compare the replies of several replicas instead of trusting one. */
   readonly sceptical?: boolean
-  /** Descriptions of the situations that its checker counts. */
+  /** Descriptions of the coverage marks: the situations that the protocol's checker counts. */
   readonly marks: { readonly [mark: string]: string }
   /**
    * Maximum number of messages that an idle cluster sends in this many ticks. Absent: unlimited.

@@ -21,11 +21,11 @@ export interface Simulated {
   readonly marks: { readonly [mark: string]: string }
   /** Runs one seed, as `quorate sim --seed` does. */
   runSeed(options: RunOptions): SeedReport
-  /** Runs a recipe: a seed with a part of its events. */
+  /** Runs a recipe: a seed with a subset of its events. */
   attempt(recipe: Recipe, trace?: (line: string) => void): Attempt
 }
 
-/** Quorate's own protocols, to run their seeds from a program. */
+/** Quorate's own protocols, for running their seeds programmatically. */
 export const simProtocols = {
   raft: simulated(raftSim, FAULTY_MS),
   pbft: simulated(pbftSim, PBFT_FAULTY_MS),

@@ -16,9 +16,8 @@ import type { SimProtocol } from './protocol.js'
 import type { SwarmOptions } from './swarm.js'
 
 /**
- * Uncommitted requests per concurrent entry. With a narrow drawn pipeline of one entry per round
- * trip, these take about ten seconds. With more, even a healthy cluster would not answer within a
- * minute.
+ * Uncommitted requests allowed per in-flight entry. A pipeline of one entry per round trip needs
+ * about ten seconds for them. With more, even a healthy cluster would not respond within a minute.
  */
 const UNCOMMITTED_OF_ONE = 256
 
@@ -54,7 +53,7 @@ export const raftSim: SimProtocol<Message, WalRecord, Options, Raft> = {
   }),
   wallClock: false,
   marks: RAFT_MARKS,
-  // A heartbeat to each follower and its answer, doubled because clocks differ.
+  // ~ its answer => its response
   idleMessagesMax: ({ nodes, heartbeatTicks }, ticks) =>
     2 * 2 * (nodes - 1) * (1 + ticks / heartbeatTicks),
   entriesIn: (message) =>

@@ -1,4 +1,4 @@
-/** Decodes the session machine's answers for simulated clients. */
+/** ~ answers => responses */
 
 import { assert } from '../base/assert.js'
 import { EMPTY } from '../base/bytes.js'
@@ -37,7 +37,7 @@ export function sessionCodec({
 }
 
 /**
- * Whether the request was permanently rejected, because its session is unknown or its answer was
+ * Whether the request was permanently rejected: its session is unknown, or its response was already
  * acknowledged.
  */
 export function isExpired(answer: Uint8Array | undefined): boolean {

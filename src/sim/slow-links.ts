@@ -1,11 +1,11 @@
-/** Links that are slow from the first message of a run to the last, most of them beyond PBFT's bounds of time. */
+/** Makes all links slow for a whole run, mostly slower than PBFT's timing assumptions allow. */
 import { nextInt, pick } from '../base/random.js'
 import { MACHINE_LIMITS } from '../machine/limits.js'
 import { STREAM, streamOf } from './streams.js'
 import type { SwarmOptions } from './swarm.js'
 
 const TICK_MS = 100
-/** Faults, clients, leases and the recovery take so many times as long. */
+/** Factor by which faults, clients, leases and recovery are slowed down. */
 export const SLOWNESS = 10
 
 export function withSlowLinks(swarm: SwarmOptions, seed: number): SwarmOptions {

@@ -1,4 +1,4 @@
-/** Carries a snapshot from the source of one replica to the sink of another, as their communicators do. */
+/** Transfers a snapshot between two replicas, in place of their communicators. */
 import type { SnapshotMeta } from '../consensus/contract.js'
 import type { Index, NodeId } from '../consensus/ids.js'
 import { PresentRanges } from '../replica/snapshots/present-ranges.js'
@@ -40,7 +40,7 @@ export function readSnapshot(
   })
 }
 
-/** `done` tells whether the snapshot is on disk. `skipped` is called for each file that was there. */
+/** `done` reports whether the snapshot is on disk. `skipped` is called for each existing file. */
 export function storeSnapshot(
   snapshots: Snapshots,
   from: NodeId,

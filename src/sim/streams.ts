@@ -4,7 +4,7 @@
  */
 import { nextUint32, type RandomState, seededRandom } from '../base/random.js'
 
-/** The purposes. Their numbers are part of every seed's history. */
+/** The generators' ids. Changing a number changes the history of every seed. */
 export const STREAM = {
   strikeTimes: 1,
   strike: 2,

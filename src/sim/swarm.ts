@@ -17,8 +17,8 @@ import type { WorkloadOptions } from './workload.js'
 export interface SwarmOptions {
   readonly faultFree: boolean
   /**
-   * Damage may affect the last good copy. Nodes may then refuse to start, but must not give wrong
-   * answers.
+   * Corruption may hit the last good copy. Nodes may then refuse to start, but must not return
+   * wrong results.
    */
   readonly hopeless: boolean
   readonly kinds: ReadonlySet<FaultKind>
@@ -36,7 +36,7 @@ export interface SwarmOptions {
   /** Maximum relative difference of a node's clock rate. */
   readonly clockDriftMax: number
   readonly latencyMs: number
-  /** Added to the latency of every message between nodes. Absent: nothing. */
+  /** Extra latency of every message between nodes (ms). Default: 0. */
   readonly slowLinkMs?: number
   readonly syncMs: number
   readonly applyMs: number
@@ -61,9 +61,9 @@ export interface SwarmOptions {
   readonly awaitsClients?: boolean
   /** Whether a disk may also lose just the end of the log instead of everything. */
   readonly losesLogEnds?: boolean
-  /** Whether files of snapshots rot on all nodes after the other faults (run/rotting.ts). */
+  /** Whether snapshot files rot on all nodes after the other faults (run/rotting.ts). */
   readonly rotsAtEnd?: boolean
-  /** Raft: by the position of a node. Absent: 0. */
+  /** Raft only: the priority of each node, by position. Default: 0. */
   readonly leaderPriorities?: readonly number[]
   /** Raft: whether a transfer of leadership also makes the successor's disk slow, until the next. */
   readonly slowsLeaders?: boolean
@@ -83,7 +83,7 @@ const FAULT_FREE_SHARE = 0.1
 const MEMBER_CHANGES_SHARE = 0.7
 const LOST_LOG_ENDS_SHARE = 0.8
 const FORWARDING_SHARE = 0.3
-/** Share of the seeds in which damage may affect the last good copy. */
+/** Share of the seeds in which corruption may hit the last good copy. */
 const HOPELESS_SHARE = 0.02
 /** Faults that remove synced data. */
 export const DAMAGES: ReadonlySet<FaultKind> = new Set<FaultKind>([
@@ -92,7 +92,7 @@ export const DAMAGES: ReadonlySet<FaultKind> = new Set<FaultKind>([
   'misdirected-write',
   'snapshot-rot',
 ])
-/** With fewer nodes no copy can be spared. */
+/** Smaller clusters have no redundant copy to lose. */
 const NODES_MIN_FOR_DAMAGE = 3
 const OUTAGES: readonly FaultKind[] = [
   'process-killed',

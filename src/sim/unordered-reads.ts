@@ -1,7 +1,6 @@
 /**
- * PBFT's reads without ordering, as the nodes of a simulated cluster answer them. A Byzantine one
- * does what makes a stale read most likely: it agrees at once with the correct node that is furthest
- * behind.
+ * Serves PBFT's unordered reads on simulated nodes. To make stale reads as likely as possible, a
+ * Byzantine node immediately returns the result of the correct node that lags most.
  */
 import { principalOf } from '../consensus/auth.js'
 import type { Request } from '../consensus/contract.js'
@@ -19,7 +18,7 @@ interface ReadNode {
   readUnordered(request: Request, reply: (read: UnorderedAnswer | null) => void): void
 }
 
-/** `accomplices`: the nodes whose answer a Byzantine one copies. None for a correct node. */
+/** `accomplices` are the nodes whose response a Byzantine node copies. Empty for a correct node. */
 export function readAt(
   node: ReadNode,
   { request, accomplices }: { request: Request; accomplices: readonly ReadNode[] },

@@ -37,7 +37,7 @@ export interface WorkloadOptions {
   readonly replyLost: number
   /** Probability that a request reaches another node. */
   readonly requestStrayed: number
-  /** Probability that a request or answer arrives much later than others, or again at that time. */
+  /** Probabilities that a request or response arrives very late, or again that much later. */
   readonly requestLate: number
   readonly requestTwice: number
   readonly replyLate: number
@@ -47,22 +47,19 @@ export interface WorkloadOptions {
 }
 
 const CLIENT_TICK_MS = 25
-/**
- * All clients are busy for some time and calm afterwards, so that idle clusters are tested too
- * (ms).
- */
+/** Clients alternate between busy and quiet periods, so idle clusters are tested too (ms). */
 const BUSY_MS_MAX = 2_500
 const CALM_MS_MAX = 4_000
-/** Factor for the pauses of calm clients. */
+/** Think time multiplier in quiet periods. */
 const CALM_FACTOR = 8
-/** Factor for the pauses when only the number of answers matters. */
+/** Think time multiplier when only the number of responses matters. */
 const HURRIED_FACTOR = 1 / 4
 /** Share of the seeds with an upgrade. */
 const UPGRADED_SHARE = 0.125
 const EARLY_SHARE = 0.75
 /** Latest start of the upgrade's last step, and how long its client waits for it (ms). */
 const UPGRADE_MS_MAX = 10_000
-/** Maximum number of unanswered operations per client. */
+/** Maximum number of pending operations per client. */
 const UNANSWERED_MAX = 12
 
 /** An operation of the load, or one that only the workload starts. */
@@ -224,7 +221,7 @@ export class Workload {
     this.#world.after(this.#world.int(0, CLIENT_TICK_MS), tick)
     const think = () => {
       if (!this.#issuing) return
-      // A closed loop: a client with many unanswered operations starts no new ones.
+      // Closed loop: a client with many pending operations starts no new ones.
       const room = UNANSWERED_MAX - client.asked.size
       const burst = Math.min(room, this.#world.int(1, this.#options.burstMax))
       for (let i = 0; i < burst; i++) this.#next(client)
@@ -253,7 +250,7 @@ export class Workload {
             key: 1 + Math.floor(this.#clients.length / this.#clientsPerKey),
             replicas: nodes,
             primaryMs: attemptTimeoutMs,
-            // Every second one orders all of its reads, like a client of an earlier release.
+            // Every second client orders all of its reads, like a client of an earlier release.
             ...(this.#clients.length % 2 === 0 ? { unorderedMs: attemptTimeoutMs / 2 } : {}),
             againMsMin: 100,
             againMsMax: 1_000,

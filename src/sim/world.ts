@@ -23,7 +23,7 @@ export class World {
   readonly #atEnd: (() => void)[] = []
   #hash = 0x811c9dc5
   #events = 0
-  /** Receives a description of each event, for people who replay a seed. */
+  /** Receives a description of each event, for a human-readable replay of a seed. */
   readonly #write: ((line: string) => void) | null
 
   /** Also describes the inputs and effects of the cores. */
@@ -149,7 +149,7 @@ export function exponential(random: RandomState, meanMs: number): number {
   return spread(nextUint32(random), meanMs)
 }
 
-/** Converts a number that was drawn uniformly from 32 bits in the same way. */
+/** Like `exponential`, but from a given uniform 32-bit number. */
 export function spread(draw: number, meanMs: number): number {
   const u = ((draw >>> 16) + 1) / 0x1_0000
   return Math.min(-Math.log(u) * meanMs, 8 * meanMs)

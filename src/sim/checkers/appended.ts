@@ -1,5 +1,5 @@
 /**
- * Checks that a node which certainly rejects a request has never appended it (PROTOCOL 2). A client
+ * Checks that a node never appended a request that it definitely rejects (PROTOCOL 2). A client
  * that gets NotLeader or Overloaded for every attempt concludes that its command is never executed.
  */
 import type { ReplyOutcome } from '../../consensus/client/state.js'

@@ -1,4 +1,4 @@
-/** Checks what must hold for a cluster with any protocol, after every step of every node. */
+/** Checks the protocol-independent invariants of a cluster after every step of every node. */
 import { crc32c } from '../../base/crc32c.js'
 import { utf8Encode } from '../../base/utf8.js'
 import type { CoreStatus, Entry } from '../../consensus/contract.js'

@@ -1,7 +1,4 @@
-/**
- * The part of a Raft log that is certainly on disk, according to the records that were synced or
- * recovered.
- */
+/** The part of a Raft log known to be durable, based on the synced or recovered records. */
 import type { Index } from '../../consensus/ids.js'
 import type { WalRecord } from '../../consensus/raft/records.js'
 import { type Shape, termIn } from '../../consensus/raft/shape.js'
@@ -13,7 +10,7 @@ export class DurableLog {
   #terms = new Map<Index, number>()
   #last = 0
   #reached = 0
-  /** The terms of entries that were on disk, and that damage has removed since. */
+  /** The terms of entries that were durable but have since been lost to corruption. */
   readonly #decayed = new Map<Index, number>()
 
   write(records: readonly WalRecord[]): void {
@@ -33,7 +30,7 @@ export class DurableLog {
     return this.#terms
   }
 
-  /** Whether a record on the disk names a snapshot that covers this index. */
+  /** Whether a durable record references a snapshot that covers this index. */
   covers(through: Index): boolean {
     return through <= this.#snapshotIndex
   }
@@ -43,20 +40,20 @@ export class DurableLog {
   }
 
   /**
-   * Whether the entry was on disk when it was synced, even if it was damaged later: an
-   * acknowledgement at that time was correct.
+   * Whether the entry was ever durable, even if corrupted later. An acknowledgement at that time
+   * was correct.
    */
   hadOnce(index: Index, term: number): boolean {
     return this.has(index, term) || this.#decayed.get(index) === term
   }
 
-  /** Continues the log of the same disk from before it was damaged. */
+  /** Carries over the log that the same disk had before it was corrupted. */
   decayedFrom(former: DurableLog): void {
     for (const [index, term] of [...former.#decayed, ...former.#terms])
       if (!this.has(index, term)) this.#decayed.set(index, term)
   }
 
-  /** The entries were acknowledged again after the damage, so they must be on disk now. */
+  /** ~ the damage => the corruption */
   acknowledgedAgain(through: Index): void {
     for (const index of this.#decayed.keys()) if (index <= through) this.#decayed.delete(index)
   }

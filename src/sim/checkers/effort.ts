@@ -1,7 +1,7 @@
 /** Counts the work of a cluster, so that repeated or needless work can fail a run. */
 import type { Index, NodeId } from '../../consensus/ids.js'
 
-/** Of all nodes since the start of the run. */
+/** Totals over all nodes since the start of the run. */
 export interface Work {
   readonly messages: number
   /** Batches appended to logs. */
@@ -25,7 +25,7 @@ export class Effort {
   #snapshotsWritten = 0
   #snapshotsSent = 0
   /**
-   * By sender and receiver, the indices of entries and, negative, of snapshots. Null while repeats
+   * The indices of entries and, negated, of snapshots, by sender and receiver. Null while repeats
    * are not counted.
    */
   #sent: Map<string, Set<Index>> | null = null
@@ -59,8 +59,8 @@ export class Effort {
   }
 
   /**
-   * `nodes`: the correct ones. A Byzantine replica may ask for the same entry without end, and they
-   * have to answer, within limits.
+   * Pass only correct nodes. A Byzantine replica may request the same entry indefinitely, and they
+   * must respond, within limits.
    */
   watchRepeats(nodes: ReadonlySet<NodeId>): void {
     this.#sent = new Map()

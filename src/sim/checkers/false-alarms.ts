@@ -1,6 +1,6 @@
 /**
- * Checks that closed connections begin no term while a majority hears the leader (PROTOCOL 14). Who
- * hears a leader is derived from the inputs, not from the core's state.
+ * Checks that closed connections start no new term while a majority hears the leader (PROTOCOL 14).
+ * Who hears a leader is derived from the inputs, not from the core's state.
  */
 import type { Effect, Input } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'

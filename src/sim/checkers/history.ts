@@ -6,9 +6,9 @@ export type LedgerOperation = LedgerCommand | LedgerQuery
 
 /** One call of a simulated client. */
 export interface Recorded {
-  /** What the client has asked for. */
+  /** The requested operation. */
   readonly operation: LedgerOperation
-  /** Position in the common order of all starts and ends. */
+  /** The position of its start in the global order of all starts and ends. */
   readonly invokedAt: number
   /** The position of its end, in the order of `invokedAt`. */
   completedAt: number

@@ -1,9 +1,4 @@
-/**
- * Checks whether a register's history is linearizable, with the search of Wing and Gong. The ledger
- * makes it short: values are unique, and every change returns the value that it replaced. So each
- * value is in the register for one interval, which contains its reads and ends with the change that
- * replaced it. Only operations without an answer leave a choice.
- */
+/** ~ an answer => a response */
 import type { Recorded } from './history.js'
 
 export type Verdict = 'ok' | 'violated' | 'unknown'
@@ -14,19 +9,19 @@ const TRIED_MAX = 20_000
 interface Call {
   readonly place: number
   readonly recorded: Recorded
-  /** Infinite if the operation has no answer. */
+  /** Infinite if the operation has no response. */
   readonly end: number
   /** The new value; null if it only read the register. */
   readonly writes: number | null
 }
 
 interface Register {
-  /** Operations with an answer, ordered by their start. */
+  /** Operations with a response, ordered by their start. */
   readonly answered: readonly Call[]
   /** By value: the answered operations that read it, and the one that replaced it. */
   readonly readersOf: ReadonlyMap<number, readonly Call[]>
   readonly replacerOf: ReadonlyMap<number, Call>
-  /** Operations without an answer whose value was read. The most urgent comes first. */
+  /** Operations without a response whose value was read. The most urgent comes first. */
   readonly unanswered: readonly Call[]
 }
 
@@ -95,11 +90,7 @@ function arrange(operations: readonly Recorded[]): Register | null {
   }
 }
 
-/**
- * Returns the operations without an answer that must be placed: their value was read or replaced,
- * perhaps by another one of them. All others can come last. The order is by the earliest end of an
- * operation that must follow.
- */
+/** ~ an answer => a response */
 function operationsToPlace(
   others: readonly Call[],
   known: Pick<Register, 'readersOf' | 'replacerOf'>,

@@ -1,6 +1,6 @@
 /**
- * The promises that are on a replica's disk. Indexed by numbers, because every sent message is
- * checked against them.
+ * The promises that are durable on a replica's disk. Keys are numbers for speed, because every sent
+ * message is checked against them.
  */
 import type { Index, NodeId } from '../../consensus/ids.js'
 import type { WalRecord } from '../../consensus/pbft/index.js'

@@ -211,7 +211,7 @@ export class RaftChecker implements ProtocolChecker<Raft, Message, WalRecord> {
     const stale = round < progress.sessionRound
     const match = progress.matchIndex
     const heardKey = `${id}:${term}:${peer}`
-    // An answer to a message from before the peer's restart was noticed says nothing about either
+    // A response to a message sent before the peer's restart was noticed says nothing about either
     // start.
     const heard = stale ? 0 : (this.#startOf.get(`${peer}:${incarnation}`) ?? 0)
     const newest = Math.max(this.#heard.get(heardKey) ?? 0, heard)
@@ -307,8 +307,7 @@ export class RaftChecker implements ProtocolChecker<Raft, Message, WalRecord> {
       const term = termAt(log, index)
       if (term === null) continue
       for (const voters of voterSets(configurationOf(core.state))) {
-        // Counts what was synced to each disk. Entries that were damaged later had been
-        // acknowledged correctly.
+        // ~ damaged => corrupted
         const holders = voters.filter((one) => this.#nodes.get(one)?.disk.hadOnce(index, term))
         check(
           2 * holders.length > voters.length,

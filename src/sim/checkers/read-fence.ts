@@ -1,7 +1,7 @@
 /**
- * Checks that a read without ordering cannot miss a write, whether or not a client reads at that
- * moment. A client accepts Q equal answers, and Q replicas have prepared whatever one has executed.
- * So at most n - Q honest replicas of an epoch may be willing to answer from a state before that.
+ * Checks that an unordered read cannot miss a write, even if no client is reading. A client accepts
+ * Q equal responses, and Q replicas have prepared whatever one has executed. So at most n - Q
+ * honest replicas of an epoch may be willing to serve an older state.
  */
 import type { ReadFence } from '../../consensus/contract.js'
 import type { Index, NodeId } from '../../consensus/ids.js'
@@ -22,7 +22,7 @@ export class ReadFenceChecker {
     this.#fences.delete(id)
   }
 
-  /** To be called after each start and each step of an honest replica. */
+  /** Call this after each start and each step of an honest replica. */
   observe(id: NodeId, core: Pbft): void {
     const { epoch, lastExecuted, replicas } = core.state
     const before = this.#executed.get(epoch) ?? 0

@@ -1,7 +1,7 @@
 /**
- * Checks that a linearizable read sees everything that was committed when it started (thesis §6.4).
- * A node that answers with less was not the leader any more, or did not confirm that it was.
- * Checked for each answer, even if no client would notice.
+ * Checks that a linearizable read sees everything committed before it started (thesis §6.4). A node
+ * that returns less was no longer the leader, or did not confirm its leadership. Every response is
+ * checked, even if no client would notice.
  */
 import type { Effect, Input } from '../../consensus/contract.js'
 import type { Index, NodeId } from '../../consensus/ids.js'

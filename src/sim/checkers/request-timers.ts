@@ -22,7 +22,7 @@ interface Wait {
   ticks: number
   /** The part of `ticks` since the replica last accepted or executed a batch. */
   stalledTicks: number
-  /** Consecutive ticks beyond the limit in which it has not voted. A trial's end withdraws the vote for one. */
+  /** Consecutive overdue ticks without a vote. A trial's end withdraws the vote for one tick. */
   ticksWithoutVote: number
   timeoutTicks: number
 }

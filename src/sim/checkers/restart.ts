@@ -1,6 +1,4 @@
-/**
- * Checks that a restarted node still has its votes and everything that was certainly on its disk.
- */
+/** Checks that a restarted node still has its votes and everything that was durable. */
 import type { Index, NodeId } from '../../consensus/ids.js'
 import type { Raft } from '../../consensus/raft/index.js'
 import { baseOf, termAt } from '../../consensus/raft/log.js'
@@ -23,10 +21,7 @@ export function checkVote(id: NodeId, core: Raft, given: NodeId | undefined): vo
   )
 }
 
-/**
- * On an undamaged disk all synced data is still there, except for what unsynced writes may have
- * replaced.
- */
+/** Without corruption, all synced data must remain, unless unsynced writes replaced it. */
 export function checkKept(
   id: NodeId,
   core: Raft,

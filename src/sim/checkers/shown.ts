@@ -1,12 +1,12 @@
 /**
- * Checks that the state which a node shows to clients never goes back. After a killed process that
- * holds completely. After a power loss it holds for the commit index that was on disk.
+ * Checks that the state visible to clients never regresses. This holds fully after a process crash,
+ * and up to the durable commit index after a power loss.
  */
 import type { Index, NodeId } from '../../consensus/ids.js'
 import { check } from './violation.js'
 
 export class ShownChecker {
-  /** By node: earlier states must not be shown any more. */
+  /** The oldest state that each node may still expose. */
   readonly #least = new Map<NodeId, Index>()
 
   /** A client could read the state of this index now. */

@@ -1,26 +1,26 @@
-/** Checks that leaders who hand over by themselves do not pass the lead back and forth (PROTOCOL 15). */
+/** Checks that automatic leadership transfers do not flap between nodes (PROTOCOL 15). */
 import type { Input } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
 import type { State } from '../../consensus/raft/state.js'
 import { check } from './violation.js'
 
 /**
- * In election timeouts. Both are far below the rule's times, since they are counted in ticks, of
- * which a suspended node misses many.
+ * In election timeouts. Both are far below the rule's limits, because they are counted in ticks and
+ * a suspended node misses many ticks.
  */
 const LEAD_MIN = 1
 const REST_MIN = 100
 
 interface Node {
   ticks: number
-  /** The last tick at which it did not lead, or tried to hand over. */
+  /** The last tick at which it was not the leader or was transferring leadership. */
   ledSince: number
   slowAt: number
 }
 
 export class Swings {
   readonly #nodes = new Map<NodeId, Node>()
-  /** `a>b`: a has handed over to b for its priority. */
+  /** `a>b` means that a transferred leadership to b because of b's priority. */
   readonly #preferences = new Set<string>()
 
   started(id: NodeId): void {

@@ -1,6 +1,6 @@
 /**
- * A broken rule of the protocol. `invariant` names the rule for statistics, and the message
- * describes what happened.
+ * A violated protocol invariant. `invariant` names it for statistics, and the message describes
+ * what happened.
  */
 export class Violation extends Error {
   override readonly name = 'Violation'

@@ -15,7 +15,7 @@ export interface SimClient {
   }): void
   tick(now: number): void
   readonly isIdle: boolean
-  /** Whether the client still waits for the answer to this command. */
+  /** ~ the answer => the response */
   awaits(request: RequestId): boolean
   /** Receives a replica's reply to a request of this client that was sent to another replica. */
   heard?(reply: ReplicaReply, number: string): void
@@ -47,7 +47,7 @@ export interface ClientApi {
     deadlineMs: number,
     reply: (outcome: ReplyOutcome) => void,
   ): void
-  /** PBFT: asks for the node's own answer to a query. Null: it has to be ordered. */
+  /** PBFT only: sends an unordered read. A null reply means that the query must be ordered. */
   read(to: NodeId, request: Request, reply: (answer: ReplicaReply | null) => void): void
   /** Subscribes to the replies of all replicas, for clients that do not trust a single one. */
   listen(onReply: (reply: ReplicaReply) => void): void
@@ -67,7 +67,7 @@ export interface ClientEpochs {
 
 export type SimSessionCodec = SessionCodec & {
   readonly content: (answer: Uint8Array) => Uint8Array
-  /** Whether a correct machine can return this answer to an executed command. */
+  /** ~ this answer => this response */
   readonly isContent: (answer: Uint8Array) => boolean
 }
 

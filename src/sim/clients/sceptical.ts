@@ -21,7 +21,7 @@ import type { ClientHost, ReplicaReply, SimClient, SimSessionCodec } from './cli
 
 /** How long a node keeps a forwarded request (ms). */
 const HELD_MS = 5_000
-/** Time between two questions about later epochs (ms). */
+/** Minimum interval between requests for later epochs (ms). */
 const ASK_MS_MIN = 100
 
 const TYPES = { command: 'Command', enable: 'Enable', query: 'Query' } as const
@@ -96,7 +96,8 @@ export class ScepticalClient implements SimClient {
   #run(effect: PbftClientEffect): void {
     switch (effect.type) {
       case 'Send': {
-        // As with a newer cluster file: the replicas that it knows may all have left.
+        // Models reading a newer cluster file, because all replicas known to the client may have
+        // left.
         if (effect.to === null && effect.unordered !== true)
           this.#askForEpochs(this.#host.clientApi.epochs?.ahead(this.#state.epoch))
         const targets = effect.to === null ? this.#state.replicas : [effect.to]
@@ -137,7 +138,7 @@ export class ScepticalClient implements SimClient {
     const signed = { ...request, auth: this.#auth }
     this.#host.deliverRequest(to, (reached) =>
       this.#host.clientApi.command(reached, signed, HELD_MS, (outcome) => {
-        // The answer comes with the replies of all replicas.
+        // The result arrives through the replies of all replicas.
         if (outcome.type === 'Answer') return
         this.#host.deliverReply(() => this.#step({ type: 'Refused', session, seq, told: true }))
       }),

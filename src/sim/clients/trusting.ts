@@ -1,7 +1,4 @@
-/**
- * A client that trusts the node that answers. It runs the real client's core on the simulated
- * network.
- */
+/** A client that trusts any single node. Runs the real client's core on the simulated network. */
 import {
   type ClientEffect,
   type ClientOptions,
@@ -20,7 +17,7 @@ export class TrustingClient implements SimClient {
   readonly #user: string
   readonly #state: ClientState
 
-  /** `user`: as whom nodes identify it; empty if as nobody. */
+  /** `user` is the identity that nodes authenticate it as. Empty for an anonymous client. */
   constructor(options: ClientOptions, host: ClientHost, refusals: Refusals, user: string) {
     this.#host = host
     this.#refusals = refusals

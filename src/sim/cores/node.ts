@@ -1,7 +1,7 @@
 /**
- * Runs a bare core as the contract demands of a host: a durable message leaves once every batch
- * that was written before it is on disk. Small worlds, Twins, scenarios and the tests of both
- * protocols use it, and add what their machine and network do.
+ * Runs a bare core according to the host contract: a durable message is sent only after all earlier
+ * batches are on disk. Small worlds, Twins, scenarios and the tests of both protocols extend it
+ * with their own state machine and network.
  */
 import type { Core, Effect, Input } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
@@ -10,7 +10,7 @@ import type { NodeId } from '../../consensus/ids.js'
 export interface Batch<R> {
   readonly batch: number
   readonly records: readonly R[]
-  /** The shape of the log after it, in tests of damaged disks. */
+  /** The log's shape after this batch, for disk corruption tests. */
   readonly shape?: Uint8Array
   /** The disk can read neither the batch nor its shape. */
   damaged?: boolean

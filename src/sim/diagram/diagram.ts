@@ -22,7 +22,7 @@ export type Happening =
       readonly life: 'begins' | 'ends' | null
       readonly weight: Weight
     }
-  /** A fault, a client's answer, or the end. */
+  /** A fault, a response to a client, or the end. */
   | {
       readonly kind: 'note'
       readonly atMs: number

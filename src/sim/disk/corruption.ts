@@ -1,6 +1,4 @@
-/**
- * Damages the contents of a disk: flipped bits, and writes that were lost or went to another place.
- */
+/** Corrupts a disk with bit flips, lost writes and misdirected writes. */
 import { chance, nextInt, pick, type RandomState } from '../../base/random.js'
 import type { MemoryFileSystem } from '../../wal/memory-file-system.js'
 import { SECTOR_BYTES } from '../../wal/memory-medium.js'
@@ -11,19 +9,19 @@ export type Corruption = 'bit-rot' | 'stale-sector' | 'misdirected-write'
 
 const BITS_MAX = 3
 const NEWEST = 3
-/** Probability of damaging a segment's header instead of a record. */
+/** Probability of corrupting a segment header instead of a record. */
 const SEGMENT_HEADER_CHANCE = 0.1
 
 export interface Corruptible {
   readonly fs: MemoryFileSystem
-  /** The records that may be damaged; there is at least one. */
+  /** The records that may be corrupted. Never empty. */
   readonly allowed: readonly Damageable[]
   readonly records: readonly DurableRecord[]
 }
 
-/** Returns a description for people. */
+/** Returns a human-readable description. */
 export function corrupt(how: Corruption, disk: Corruptible, random: RandomState): string {
-  // The end of the log has most of what the cluster still has to agree on.
+  // Prefer the log's tail, which holds most of the entries that are not yet committed.
   const newest = chance(random, 0.5) ? disk.allowed.slice(-NEWEST) : disk.allowed
   const { record } = pick(random, newest)
   switch (how) {

@@ -1,7 +1,6 @@
 /**
- * A simulated node's disk: a file system in memory that knows
- * what was synced. A killed process loses what it had not written yet. A power loss also loses,
- * tears and reorders writes that were not synced.
+ * A simulated node's disk: an in-memory file system that tracks what was synced. A killed process
+ * loses unwritten data. A power loss also loses, tears and reorders unsynced writes.
  */
 import { nextInt, pick, type RandomState, shuffled } from '../../base/random.js'
 import { decodeCommitMark, type FoundMark } from '../../consensus/commit-mark.js'
@@ -45,7 +44,7 @@ export interface DiskOptions {
   readonly segmentBytes: number
   /** Time between two pieces of a snapshot that is written or read back. */
   readonly pieceMs?: number | undefined
-  /** Whether the next piece of a snapshot finds no space. */
+  /** Whether the next piece of a snapshot hits a full disk. */
   readonly isSnapshotRefused?: () => boolean
   /** A call has failed because of an injected fault. */
   readonly onInjected: (kind: FaultKind) => void
@@ -63,16 +62,16 @@ export class SimDisk {
   readonly #world: World
   readonly #options: DiskOptions
   readonly faults: MediumFaults
-  /** Number of starts that found the newest snapshot damaged. */
+  /** ~ damaged => corrupt */
   lostSnapshots = 0
   readonly #fs: MemoryFileSystem
   readonly #identity: Identity
-  /** The last batch that was certainly on disk, over all starts. */
+  /** The last batch known to be durable, across restarts. */
   #durableBatch = 0
-  /** By batch: what was certainly on disk when it was written. */
+  /** For each batch, the last durable batch at the time it was written. */
   readonly #syncedAtWrite = new Map<number, number>()
   #starts = 0
-  /** Whether the disk was ever damaged. */
+  /** Whether the disk was ever corrupted. */
   #damaged = false
   #hasLostEnd = false
   /** False after a crash. What is left of the process's last call then has no effect. */
@@ -117,7 +116,7 @@ export class SimDisk {
       ...{ disk: this.#fs, directory: DIRECTORY, identity: this.#identity, segmentBytes, isAlone },
       start: ++this.#starts,
       newHasher: () => new FakeHasher(),
-      // Every other start finds damaged pages only when it reads them, as with a large store.
+      // Every second start detects corrupt pages only when it reads them, as with a large store.
       verifiedBytesMax: this.#starts % 2 === 0 ? 0 : undefined,
       mayTake: (_, answer) => answer(isSnapshotRefused?.() !== true),
     }
@@ -127,13 +126,13 @@ export class SimDisk {
     openStorage(setup, consensus, { ...around, clock: { ...clock, ...slow } }, (storage) => {
       if (storage instanceof NodeError) return around.events.failed(storage)
       this.#checkOpened(storage)
-      // Power lost during this write would leave no mark, and nothing else shows that the end is lost.
+      // A power loss during this write would destroy the mark, the only evidence of the lost tail.
       if (!this.#hasLostEnd) this.#beginMark(storage)
       done(this.#followed(storage))
     })
   }
 
-  /** Unless the write ends this process, the next start has to find the mark that this one found. */
+  /** Unless the process dies during the write, the next start must find the same mark. */
   #beginMark({ commitFile }: Storage<unknown>): void {
     commitFile.begin()
     const { found } = commitFile
@@ -210,8 +209,8 @@ export class SimDisk {
   }
 
   /**
-   * Removes the end of the log, with the entry in the commit mark. Returns a description, or null if
-   * the last segment begins after that entry.
+   * Truncates the log so that it loses the entry in the commit mark. Returns a description, or null
+   * if the last segment begins after that entry.
    */
   loseLogEnd(random: RandomState): string | null {
     const mark = this.#markIn(this.#fs.content(MARK_PATH))
@@ -230,7 +229,7 @@ export class SimDisk {
     return `${path} has lost everything from ${at} on, and entry ${mark.index} with it`
   }
 
-  /** Returns a description, or null if nothing may be damaged. */
+  /** Returns a description, or null if nothing may be corrupted. */
   corrupt(how: Corruption, atlas: Atlas, random: RandomState): string | null {
     if (this.#hasLostEnd) return null
     const records = durableRecords(this.#segments(), this.#identity)
@@ -244,8 +243,8 @@ export class SimDisk {
   }
 
   /**
-   * Damages a complete snapshot that the log names. Returns null if there is none, or it must not
-   * be lost.
+   * Corrupts a complete snapshot that the log references. Returns null if there is none or it must
+   * not be lost.
    */
   corruptSnapshot(atlas: Atlas, random: RandomState): string | null {
     if (this.#hasLostEnd || !atlas.mayLoseAll(this.#options.nodeId)) return null
@@ -260,28 +259,28 @@ export class SimDisk {
     return snapshot === undefined ? [] : judgeFiles(this.#fs, SNAPSHOT_PATH, snapshot)
   }
 
-  /** Damages one or more files that a snapshot needs. Returns a description of each. */
+  /** ~ Damages => Corrupts */
   rotFilesOf(snapshot: SnapshotFile | undefined, random: RandomState): string[] {
     const some = shuffled(random, this.filesOf(snapshot)).slice(0, pick(random, [1, 1, 2, 8]))
     return some.flatMap(({ path }) => rotFile(this.#fs, path, random) ?? [])
   }
 
-  /** Damages any record of the log, also the last one. Returns null if there is none. */
+  /** Corrupts any log record, including the last one. Returns null if there is none. */
   rotLog(random: RandomState): { readonly path: string; remains(): boolean } | null {
     const fs = this.#fs
     const all = durableRecords(this.#segments(), this.#identity)
-    // A start does not need the seals.
+    // Recovery does not need the seals.
     const records = all.filter(({ kind }) => kind !== 'seal')
     if (records.length === 0) return null
     const record = pick(random, records)
     const { path } = record
     if (pick(random, ['bits', 'bits', 'sector']) === 'bits') {
       flipBits(fs, record, random)
-      // A deleted file returns after a power loss, until its directory is synced.
+      // A deleted file reappears after a power loss unless its directory was synced.
       return { path, remains: () => fs.durableContent(path) !== null }
     }
     fs.spoil(path, record.at, 1)
-    // The next record may be written to the same sector, which mends it.
+    // ~ mends => repairs
     const isMended = () => fs.content(path) !== null && !fs.isSpoiled(path)
     return { path, remains: () => !isMended() && fs.durableContent(path) !== null }
   }

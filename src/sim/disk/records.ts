@@ -23,8 +23,8 @@ export interface DurableRecord {
   readonly batch: number
   readonly lastIndex: number
   /**
-   * A shape or mark that describes the log. It does not if it closes a batch whose own shape was
-   * lost.
+   * Whether it is a shape or mark that describes the log. False if it closes a batch whose own
+   * shape was lost.
    */
   readonly describesLog: boolean
   /** The first entry that it lists, if it had no room for the terms before. Otherwise 0. */
@@ -66,10 +66,7 @@ function firstListed(payload: Uint8Array): number {
   return shape !== null && first > shape.base.index + 1 ? first : 0
 }
 
-/**
- * A record that may be damaged, with the indices that would be lost. There are none if `from` is
- * above `through`.
- */
+/** ~ damaged => corrupted */
 export interface Damageable {
   readonly record: DurableRecord
   readonly from: number
@@ -78,13 +75,7 @@ export interface Damageable {
   readonly uncertain: boolean
 }
 
-/**
- * Returns the records after which the log certainly continues: with a complete batch, a record that
- * confirms this batch, and one that describes the log, all of them on disk. `syncedBatch` was
- * reported as synced, and `syncedAtWrite` has for each batch the last one that was synced when it
- * was written. Damage closer to the end can look like an unfinished write, or leaves no description
- * of what was lost.
- */
+/** ~ Damage closer => Corruption closer */
 export function damageable(
   records: readonly DurableRecord[],
   syncedBatch: number,

@@ -1,4 +1,4 @@
-/** Damages the files of snapshots, and judges them by what would survive a power loss. */
+/** Corrupts snapshot files, and checks them as they would be after a power loss. */
 import { equalBytes } from '../../base/bytes.js'
 import { nextInt, pick, type RandomState } from '../../base/random.js'
 import type { MemoryFileSystem } from '../../wal/memory-file-system.js'

@@ -1,8 +1,7 @@
 /**
- * Checks the answers of clients against the changes to the store. Every answer contains a revision,
- * so only one order is possible. It remains to check that each read returned the state of its
- * revision, that each write happened exactly once at its revision, and that revisions agree with
- * real time.
+ * Checks client responses against the store's changes. Every response contains a revision, so only
+ * one order is possible. It remains to check that each read returned the state of its revision,
+ * that each write happened exactly once at its revision, and that revisions agree with real time.
  */
 import { check } from '../checkers/violation.js'
 import { expectedResults } from './move.js'
@@ -11,7 +10,7 @@ import type { Change } from './truth.js'
 
 export interface Record {
   readonly operation: KvOperation
-  /** Position in the common order of requests and answers. */
+  /** Position in the global order of requests and responses. */
   readonly invokedAt: number
   completedAt: number
   readonly invokedMs: number
@@ -56,7 +55,7 @@ function checkWrites(records: readonly Record[], changes: readonly Change[]): vo
   }
 }
 
-/** A request that starts after an answer must see at least its revision, and writes a later one. */
+/** A request sent after a response must see at least its revision, and write a later one. */
 function checkRevisionOrder(records: readonly Record[]): void {
   const ends = records.filter(({ answer }) => answer !== null)
   const steps = [

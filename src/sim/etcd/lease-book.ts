@@ -13,7 +13,7 @@ const TTL_MS_MIN = 2_000
 export class LeaseBook {
   readonly #leases = new Map<string, Entry>()
   readonly #keys = new Map<string, string>()
-  /** By so much a lease that is granted or renewed now outlasts its TTL. */
+  /** How long a lease that is granted or renewed now outlasts its TTL. */
   graceMs = 0
 
   /** Ids of the leases, in the order in which they expire. */

@@ -68,7 +68,7 @@ export function etcdApplication(options: EtcdSimOptions): Application {
   }
 }
 
-/** What a holder has to leave of its TTL, because agreed time may be faster than simulated time. */
+/** The part of its TTL that a holder must not rely on: agreed time may outrun simulated time. */
 interface Margin {
   readonly driftMax: number
   readonly earlyMs: number
@@ -79,7 +79,7 @@ function raftMargin({ kinds, clockDriftMax, tickMs }: SwarmOptions): Margin | nu
   return { driftMax: clockDriftMax, earlyMs: EARLY_TICKS * tickMs }
 }
 
-/** Leaps strike any number of replicas, and a change of the replicas may lower f. */
+/** Clock jumps may hit any number of replicas, and a membership change may lower f. */
 function pbftMargin({ kinds, memberChanges }: SwarmOptions): Margin | null {
   if (kinds.has('clock-leapt')) return null
   if (memberChanges === true && WALL_CLOCK_KINDS.some((kind) => kinds.has(kind))) return null
@@ -88,7 +88,7 @@ function pbftMargin({ kinds, memberChanges }: SwarmOptions): Margin | null {
 
 interface LoadSetup extends EtcdSimOptions {
   readonly members: readonly Member[]
-  /** Null: the clocks may be too wrong for any promise. */
+  /** Null if clock faults void every guarantee. */
   readonly margin: Margin | null
   /** In seconds. */
   readonly ttlMax: number
@@ -246,7 +246,7 @@ class EtcdLoad implements Load {
     }
   }
 
-  /** `shortMs`: by so much the cluster may cut a lease short that this request grants or renews. */
+  /** `shortMs` is how early the cluster may expire a lease that this request grants or renews. */
   #learn({ operation, answer, invokedMs }: Record, bytes: Uint8Array, shortMs: number): void {
     if (answer === null) return
     if ((operation.f === 'put' || operation.f === 'swap') && answer.wrote)
@@ -261,7 +261,7 @@ class EtcdLoad implements Load {
     if (held !== undefined && isAlive(bytes)) held.sinceMs = Math.max(held.sinceMs, sinceMs)
   }
 
-  /** A client that knows of a successful renewal holds the lease for its duration since the request. */
+  /** After a successful renewal, a client holds the lease for its TTL from the request's start. */
   #believedMs(id: string): number {
     const held = this.#held.get(id)
     const { margin } = this.#setup
@@ -280,7 +280,7 @@ function another(key: string, distance: number): string {
   return KEYS[(KEYS.indexOf(key) + distance) % KEYS.length] ?? 'k1'
 }
 
-/** The answer to a renewal has one TTL after its header, and 0 means that there is no lease. */
+/** A renewal response has one TTL after its header. 0 means that the lease does not exist. */
 function isAlive(bytes: Uint8Array): boolean {
   return bytes[bytes.length - 1] !== 0
 }

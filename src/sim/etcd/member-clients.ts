@@ -78,10 +78,7 @@ function txnOf(range: RangeRequest): Uint8Array {
   return TxnRequest.encode({ compare: [], success, failure: [] }).finish()
 }
 
-/**
- * Serves a request like the gRPC service. Rejected ones, and those that have to be ordered, get no
- * answer.
- */
+/** Serves a request like the gRPC service. Ignores those that are rejected or must be ordered. */
 function serve(life: MemberLife, command: Uint8Array, answer: (bytes: Uint8Array) => void): void {
   const view: MemberView = { serving: () => true, caughtUp: () => life.caughtUp(), query: life }
   const take = (step: Step): void => {

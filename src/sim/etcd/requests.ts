@@ -1,4 +1,4 @@
-/** The requests of simulated clients, in a form that can be compared with their answers. */
+/** ~ answers => responses */
 
 import { latin1Decode, latin1Encode } from '../../base/latin1.js'
 import {
@@ -47,7 +47,7 @@ export type KvOperation =
   | { readonly f: 'revoke' | 'keep-alive' | 'time-to-live'; readonly id: string }
   | { readonly f: 'compact'; readonly revision: number }
 
-/** The part of an answer that can be checked against the history. */
+/** ~ an answer => a response */
 export interface CheckedAnswer {
   readonly revision: number
   /**
@@ -55,7 +55,7 @@ export interface CheckedAnswer {
    * was none.
    */
   readonly read: readonly string[] | null
-  /** Whether it changed something, according to the answer. */
+  /** ~ answer => response */
   readonly wrote: boolean
 }
 
@@ -142,7 +142,7 @@ export function decodeRange(response: Uint8Array): CheckedAnswer {
   return readOf(RangeResponse.decode(response))
 }
 
-/** Decodes the answer to a transaction with a single range. */
+/** ~ answer => response */
 export function decodeRangeTxn(bytes: Uint8Array): CheckedAnswer | null {
   const { header, responses } = TxnResponse.decode(bytes)
   const first = responses[0]?.response

@@ -53,12 +53,12 @@ export class Truth {
   #index = 0
   #restores = 0
   limits: KvLimits = KV_LIMITS
-  /** Executes what the leading machine does. It is made with the first entry, when the limits are known. */
+  /** Mirrors the leading machine. Created at the first entry, when the limits are known. */
   #reference: KvMachine | null = null
   /** Called with each expired lease, in the order of time. */
   onExpired: (lease: string) => void = () => {}
 
-  /** Whether PBFT promises the whole TTL by now. */
+  /** Whether PBFT now guarantees the full TTL. */
   hasGrace = false
 
   get leases(): number {
@@ -149,7 +149,7 @@ export class Truth {
     }
   }
 
-  /** Compares the answer to a query, if the machine has the newest state. */
+  /** Checks a query result if the machine has the newest state. */
   queried(kv: KvMachine, { command, result }: Applied): void {
     const reference = this.#reference
     if (reference?.hash() !== kv.hash()) return

@@ -1,8 +1,4 @@
-/**
- * Clients with watches, each on one member and with the service's own code (etcd/watch-stream.ts).
- * From time to time they continue on another member after the last revision received. All events
- * are kept and checked against the promises of a watch.
- */
+/** ~ promises => guarantees */
 import { present } from '../../base/assert.js'
 import { latin1Decode, latin1Encode } from '../../base/latin1.js'
 import { checkWatches } from '../../check/watch.js'

@@ -67,19 +67,14 @@ export interface Adapter<M extends { readonly type: string }, R, O, C extends Co
   /** Returns what to propose instead of a client's request. Absent or null: a request. */
   proposal?(seq: number): Input<M> | null
 
-  /** Checks one step or start of a node. Returns the broken rule or null. */
+  /** Checks one step or start of a node. Returns the violation or null. */
   checkStep(before: C | null, after: C): string | null
-  /**
-   * Checks that the sender's disk contains what the message promises. Returns the broken rule or
-   * null.
-   */
+  /** Checks that the message's promises are on the sender's disk. Returns the violation or null. */
   checkLeaving(id: NodeId, to: NodeId, message: M, disk: readonly R[]): string | null
   /** Computes what the checks need to know about a node. */
   factsOf(core: C, disk: readonly R[], reads: readonly ReadState[]): F
   readonly noGhost: G
-  /**
-   * Returns what must be remembered of the path after a step of node `at`, or the broken promise.
-   */
+  /** Returns the ghost state (path history) after a step of node `at`, or the violation. */
   judge(ghost: G, facts: readonly F[], at: number): G | string
   /** `to[i]`: the new position of node i. */
   renameGhost(ghost: G, to: readonly number[]): G

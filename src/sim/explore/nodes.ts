@@ -1,7 +1,7 @@
 /**
- * Nodes with their core, disk and gate, identified by numbers. Each of their steps is executed once
- * by the real core and remembered, as it depends only on the node and its input. A search of
- * millions of worlds then only looks up numbers.
+ * Interned nodes, each with its core, disk and gate. A step depends only on the node and its input,
+ * so the real core executes it once and the result is memoised. A search of millions of worlds then
+ * only looks up numbers.
  */
 import { present } from '../../base/assert.js'
 import { encodePlain, renamePlain } from '../../base/plain.js'
@@ -12,7 +12,7 @@ import { Interned } from './interned.js'
 import { type Flight, type NodeEvent, type Setting, WorldNode } from './world-node.js'
 
 export interface Step {
-  /** Number of the resulting node, or 0 if a rule was broken. */
+  /** Number of the resulting node, or 0 after a violation. */
   readonly node: number
   readonly sent: readonly number[]
   readonly broken: string | null

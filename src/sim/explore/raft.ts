@@ -267,7 +267,7 @@ function normalise(s: State, first: LogEntry): number {
   // The clock stands still, so all entries have the same time. Only a transfer checks whether there
   // was a tick, and there are no transfers.
   s.now = NOW_MS
-  // Counts the ticks until a disk counts as hanging. These worlds have no disk as slow as that.
+  // Counts the ticks until a disk is considered stalled. No disk in these worlds is that slow.
   s.unsynced = { batch: 0, ticks: 0 }
   // Only read once that count has reached half an election timeout.
   s.termBatch = 0
@@ -291,7 +291,7 @@ function normalise(s: State, first: LogEntry): number {
 
 function normaliseLeader(role: State['role'] & { type: 'leader' }): void {
   role.heartbeatElapsed = 0
-  // No election timeout passes: a learner has caught up once all that it lacks is under way to it.
+  // No election timeout passes: a learner has caught up once its missing entries are in flight.
   role.checkedIndex = Number.MAX_SAFE_INTEGER
   for (const p of role.progress.values()) {
     // Both are only read by the check for a quorum, which is an event here.

@@ -124,7 +124,7 @@ export class Search<V> {
     return lines
   }
 
-  /** The move with the names of this world: the first one that breaks a promise. */
+  /** Describes the first move from this world that causes a violation, using its node names. */
   #lastLine(world: Int32Array, move: V): string {
     let line: string | null = null
     this.#worlds.moves(world, (candidate, _, broken) => {

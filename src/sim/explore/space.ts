@@ -3,7 +3,7 @@
  * descriptions.
  */
 
-/** `next` is valid until the next call. `broken`: the promise that the move has broken. */
+/** `next` is valid until the next call. `broken` is the property that the move violated. */
 export type OnMoveOf<V> = (move: V, next: Int32Array, broken: string | null) => void
 
 export interface Tables {

@@ -1,11 +1,11 @@
 /**
- * Remembers the results of the checks. They depend on the history and the facts of each node, which
- * are the same in thousands of worlds.
+ * Memoises check results. They depend only on the history and on each node's facts, which thousands
+ * of worlds share.
  */
 import { present } from '../../base/assert.js'
 import { Visited } from './visited.js'
 
-/** The number of the new history, or the broken promise. */
+/** The number of the new history, or the violation. */
 export type Verdict = number | string
 
 export class Verdicts {

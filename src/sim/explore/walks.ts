@@ -46,7 +46,7 @@ export class Walks<V> {
     }
   }
 
-  /** Walks until about this many new worlds were seen. Returns false if a promise was broken. */
+  /** Walks until about this many new worlds were seen. Returns false after a violation. */
   advance(worlds: number): boolean {
     const end = this.#transitions + worlds
     while (this.#transitions < end && this.#found === null) this.#walk()

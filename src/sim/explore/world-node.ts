@@ -34,7 +34,7 @@ export interface Taken<N, M> {
   /** The node after the event. */
   readonly node: N
   readonly sent: readonly Flight<M>[]
-  /** The first rule that was broken, or null. */
+  /** The first violation, or null. */
   readonly broken: string | null
 }
 

@@ -1,11 +1,11 @@
-/** Damages the contents of disks where the atlas permits it. */
+/** Corrupts disk contents where the atlas permits it. */
 import { chance, nextInt, type RandomState, seededRandom } from '../../base/random.js'
 import type { Corruption } from '../disk/corruption.js'
 import type { FaultKind } from '../faults.js'
 import type { Stage, StruckNode } from './stage.js'
 import type { Outcome, Strike, StrikeKind } from './strike.js'
 
-/** Probability that the node is killed at once, and soon finds the damage. */
+/** Probability that the node is killed at once, so that it soon finds the corruption. */
 const KILL_CHANCE = 0.7
 
 export const CORRUPTIONS: readonly StrikeKind[] = [
@@ -19,9 +19,7 @@ function logDamage(how: Corruption): StrikeKind {
   return damaging(how, (node, stage, random) => node.disk.corrupt(how, stage.atlas, random))
 }
 
-/**
- * Returns the first node, starting with the target, that has something to damage. It may be down.
- */
+/** Returns the first node, starting with the target, that has corruptible data. It may be down. */
 function damaging(
   kind: FaultKind,
   damage: (node: StruckNode, stage: Stage, random: RandomState) => string | null,

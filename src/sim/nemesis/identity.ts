@@ -1,6 +1,6 @@
 /**
- * Replaces the disk of a node, or removes the end of its log. The node must not take part then, and
- * gets its own disk back later.
+ * Replaces a node's disk or truncates its log. The node must then refuse to participate. Its
+ * original disk is restored later.
  */
 import { chance, nextInt, pick, seededRandom } from '../../base/random.js'
 import type { Backup } from '../node/foreign-disk.js'

@@ -1,4 +1,4 @@
-/** Strikes at important moments: of an election, a leadership or a snapshot. */
+/** Strikes timed at critical moments of an election, a leadership or a snapshot. */
 import { nextInt, pick } from '../../base/random.js'
 import type { NodeId } from '../../consensus/ids.js'
 import { MOMENTS } from '../node/moments.js'
@@ -77,7 +77,7 @@ export const AT_MOMENTS: readonly StrikeKind[] = [
           if (leader === null || stage.network.isPartitioned) return null
           const others = stage.ids.filter((id) => id !== leader.id)
           if (others.length === 0) return null
-          // A minority stays connected to it, so that it still gets some answers.
+          // ~ answers => responses
           const side = [leader.id, ...others.slice(0, friends)]
           const rest = others.slice(friends)
           separate(stage, side, rest, strike.durationMs)

@@ -55,7 +55,7 @@ export interface StruckNode {
   transferLeadership(to: NodeId): void
 }
 
-/** During which call of a kind a node crashes, how, and about how long after the call (ms). */
+/** The disk call during which a node crashes, the kind of crash, and its approximate delay (ms). */
 export interface FatalCall {
   readonly nth: number
   readonly msMax: number
@@ -96,7 +96,7 @@ export class Stage {
     /** How many of n nodes are enough to continue. */
     readonly quorum: (n: number) => number
     readonly noted: (event: string) => void
-    /** Nodes whose disks may be damaged. Null: the atlas decides. */
+    /** ~ damaged => corrupted */
     readonly frail: ReadonlySet<NodeId> | null
     readonly faulty: ReadonlySet<NodeId>
   }) {
@@ -130,7 +130,7 @@ export class Stage {
     return this.nodes.map((node) => node.id)
   }
 
-  /** Counts the node among the f, unless there are that many others. */
+  /** Counts the node among the f faulty ones, unless f others are already counted. */
   allowWrongClock(id: NodeId): boolean {
     const { nodes } = this.swarm
     const f = Math.max(1, faultsMax(nodes))

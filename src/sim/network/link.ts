@@ -39,7 +39,7 @@ export interface Link {
   readonly to: NodeId
   readonly random: RandomState
   blocked: boolean
-  /** Messages arrive at this time at the earliest, then all in order. */
+  /** Messages are held until this time, then delivered in order. */
   cloggedUntilMs: number
   /** Counts connections. Messages of an earlier one never arrive. */
   connection: number

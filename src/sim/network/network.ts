@@ -27,7 +27,7 @@ export { type LinkFaults, type LinkWindow, NO_LINK_FAULTS } from './link.js'
 const LATENCY_MS_MIN = 0.1
 /** Minimum delay of a replayed message. */
 const REPLAY_MS_MIN = 50
-/** The decisions derived from a message's number. Each copy has as many of its own. */
+/** The decisions derived from a message's random number. Each copy gets its own set. */
 const PART = {
   lost: 1,
   duplicated: 2,

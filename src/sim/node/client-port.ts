@@ -1,7 +1,4 @@
-/**
- * Connects clients to a node: passes on commands, queries and answers, unless a fault prevents
- * that.
- */
+/** Relays requests and responses between clients and a node, unless a fault blocks them. */
 
 import { present } from '../../base/assert.js'
 import type { ReplyOutcome } from '../../consensus/client/state.js'
@@ -15,10 +12,10 @@ import { contentOf, isExpired } from '../sessions.js'
 import type { Life } from './life.js'
 import type { ObservedMachine } from './machine.js'
 
-/** The directions in which nothing passes between clients and node. */
+/** The blocked directions between clients and the node. */
 export type ClientCut = 'none' | 'requests' | 'replies' | 'both'
 
-/** A user without a session, who tries every so many requests to use those of others. */
+/** A user without a session who periodically tries to use the sessions of others. */
 const STRANGER = 'stranger'
 const STRANGER_SEQS = 8
 const STRANGER_MS = 1_000
@@ -62,7 +59,7 @@ export class ClientPort<M extends { readonly type: string }, R> {
       const sent = isNamed ? { ...request, user } : request
       const heard = this.#submitted(sent)
       driver.submit(sent, this.#within(deadlineMs), (outcome) => {
-        // A failing node sends no more answers.
+        // A failing node sends no more responses.
         if (this.#life.alive) heard(outcome)
         answer(outcome)
       })
@@ -85,7 +82,7 @@ export class ClientPort<M extends { readonly type: string }, R> {
     }
   }
 
-  /** Whether requests and answers get through. */
+  /** Whether requests and responses get through. */
   get isConnected(): boolean {
     return this.cut === 'none'
   }
@@ -95,7 +92,7 @@ export class ClientPort<M extends { readonly type: string }, R> {
     return this.cut === 'none' || this.cut === 'replies'
   }
 
-  /** Whether the node's answers reach clients. */
+  /** Whether the node's responses reach clients. */
   get sendsReplies(): boolean {
     return this.cut === 'none' || this.cut === 'requests'
   }
@@ -114,7 +111,7 @@ export class ClientPort<M extends { readonly type: string }, R> {
 
   /** If single replicas are not trusted, reads are ordered like commands. */
   #ordered(driver: Driver<M, R>, query: Uint8Array, asked: AskOptions, answer: Reply): void {
-    // A unique id: two reads with the same one would share an answer.
+    // The id must be unique: two reads with the same id would share a response.
     const id = { session: 0, seq: this.#nonce(), ackedThrough: 0 }
     driver.submit({ ...id, command: query, readOnly: true }, asked, (outcome) => {
       if (outcome.type !== 'Answer') return answer(outcome)
@@ -126,7 +123,7 @@ export class ClientPort<M extends { readonly type: string }, R> {
     return { deadline: this.#now() + deadlineMs, forward: this.#forward }
   }
 
-  /** There is no answer if the node fails meanwhile or cannot be reached. */
+  /** Sends no response if the node fails meanwhile or is unreachable. */
   #admit(reply: Reply, ask: (driver: Driver<M, R>, answer: Reply) => void): void {
     if (!this.receivesRequests) return
     const answer: Reply = (outcome) => {

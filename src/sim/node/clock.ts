@@ -18,7 +18,7 @@ export class NodeClock {
   #frozen = false
   readonly #wallOffMs: number
   #wallLeaptMs = 0
-  /** Makes the wall clock's value of the true time. Null: it is right. */
+  /** Maps true time to the faulty wall clock's value. Null if the clock is correct. */
   #wrong: ((ms: number) => number) | null = null
 
   /** `drift` is in thousandths. */
@@ -71,7 +71,7 @@ export class NodeClock {
     return WALL_START_MS + Math.floor(ms + this.#wallOffMs + this.#wallLeaptMs)
   }
 
-  /** Sets the wall clock alone. Returns a function that ends this fault, and no later one. */
+  /** Skews only the wall clock. The returned function ends this fault but not a later one. */
   setWrong({ offMs, stands }: { readonly offMs: number; readonly stands: boolean }): () => void {
     const since = this.#now()
     const wrong = (ms: number) => (stands ? since : ms) + offMs

@@ -1,7 +1,7 @@
 /**
- * A node whose disk was replaced. It takes no part before its handshakes have finished, and must
- * end then: it contacts one peer after the other until one refuses it. Its own disk is kept and
- * returned later.
+ * Simulates a node whose disk was replaced. It must not participate before its handshakes finish,
+ * and must then exit: it contacts peers one by one until one rejects it. The original disk is kept
+ * and restored later.
  */
 import type { RandomState } from '../../base/random.js'
 import type { DiskCopy, SimDisk } from '../disk/disk.js'
@@ -48,7 +48,7 @@ export class ForeignDisk {
     return { image: disk.image(), identity: identity.copy() }
   }
 
-  /** Only while the process is down. Null: an empty disk. */
+  /** Swaps in the copy, or an empty disk for null. The process must be down. */
   exchange(copy: Backup | null): void {
     const { disk, identity, incarnation } = this.#parts
     this.#own = disk.image()
@@ -60,8 +60,8 @@ export class ForeignDisk {
   }
 
   /**
-   * Removes the end of the log on the own disk. The node may start on it, and must refuse it without
-   * a peer's help.
+   * Truncates the log on the node's own disk. The node must reject that disk at startup without
+   * help from a peer.
    */
   loseLogEnd(random: RandomState): string | null {
     const { disk } = this.#parts

@@ -1,7 +1,6 @@
 /**
- * The identity of a data directory, and the starts of other nodes that it knows, which are on disk
- * before the node communicates. The rules are those of production. This file compares them with the
- * actual starts.
+ * The identity of a data directory and the peer starts it has recorded, both durable before the
+ * node communicates. Uses the production rules and checks them against the actual starts.
  */
 import type { Configuration, Member } from '../../consensus/contract.js'
 import { type Formation, newFormation, onHello } from '../../consensus/formation/formation.js'
@@ -15,7 +14,7 @@ export interface Greeting {
   /** The newest configuration in the peer's log. */
   readonly configuration: Configuration
   readonly met: readonly Start[]
-  /** By uid: the last start that the peer has heard of. Known only to the simulator. */
+  /** The last start that the peer has heard of, by uid. Known only to the simulator. */
   readonly lives: ReadonlyMap<string, number>
 }
 
@@ -109,10 +108,7 @@ export class Identity {
     return { member: this.#self, configuration, met: this.#met.all, lives: new Map(this.#lives) }
   }
 
-  /**
-   * Returns why the replaced disk is refused after a greeting from a peer of a formed cluster, or
-   * null.
-   */
+  /** Returns why a greeting from a peer in a formed cluster rejects the replaced disk, or null. */
   refusalOf(greeting: Greeting, copy: IdentityCopy | null): string | null {
     const own = this.#impostor
     if (own === null) return null

@@ -1,7 +1,6 @@
 /**
- * A simulated node from one start to its end: the replica that a process runs, in simulated
- * surroundings. The checkers watch its core and machine from outside, and it can crash before and
- * after each effect.
+ * One run of a simulated node, from start to exit: the real replica in a simulated environment. The
+ * checkers observe its core and state machine, and it can crash before and after each effect.
  */
 import { SILENT } from '../../base/log.js'
 import type {
@@ -32,12 +31,12 @@ import type { Moments } from './moments.js'
 
 /** Delay of a task that is to run soon (ms). */
 const SOON_MS = 0.02
-/** Probability that a slice of long work is used up, each time that the replica looks. */
+/** Probability that the time slice of a long task has expired whenever the replica checks. */
 const SLICE_ENDS = 0.75
 /** Time for the log to be marked as complete when the node stops. */
 const CLOSE_GRACE_MS = 300
 
-/** The parts of a node that persist over all starts. */
+/** The parts of a node that survive restarts. */
 export interface Host<M extends { readonly type: string }, R, O, C extends Core<M, R>> {
   readonly id: NodeId
   readonly index: number
@@ -68,10 +67,10 @@ export class Incarnation<M extends { readonly type: string }, R, O, C extends Co
   readonly #isLiving: () => boolean
   readonly #around: Surroundings
   readonly #consensus: Consensus<M, R, C>
-  /** What each core that recovery has tried was made from. */
+  /** The records from which recovery built each candidate core. */
   readonly #records = new WeakMap<C, readonly R[]>()
 
-  /** Starts the replica. On an empty disk an initial member first writes the record that forms the cluster. */
+  /** Starts the replica. On an empty disk, an initial member first writes the bootstrap record. */
   constructor(host: Host<M, R, O, C>) {
     const { id, context, disk } = host
     this.#host = host
@@ -112,7 +111,7 @@ export class Incarnation<M extends { readonly type: string }, R, O, C extends Co
     })
   }
 
-  /** Stops as a process does after a signal. Calls back when its files are closed. */
+  /** Shuts down gracefully, as after a signal. Calls back when its files are closed. */
   leave(done: () => void, scrubMs?: number): void {
     const { running } = this
     if (running === null) return done()
@@ -163,7 +162,7 @@ export class Incarnation<M extends { readonly type: string }, R, O, C extends Co
     const { world, swarm } = context
     const { core } = recovered
     if (disk.hasLostEnd) {
-      // Other damage has made it mute, so what it has forgotten does no harm. It gets its own disk back.
+      // Other corruption has made it mute, so the lost entries are harmless. Its disk is restored.
       const isMute = context.sim.isMute?.(core) === true
       check(isMute, 'lost-end', () => `${id} starts with a log that has lost its end`)
       return this.#fail(dataRefused('it is mute, and its log has lost its end'))
@@ -187,7 +186,7 @@ export class Incarnation<M extends { readonly type: string }, R, O, C extends Co
         electionTimeoutMs: electionTicks * tickMs,
       },
       limits: replicaLimits(swarm),
-      // Runs with small limits count the work of an idle cluster, and a late hand-over is work.
+      // Runs with small limits measure idle work, and a late leadership transfer would count.
       leaderPriority: swarm.limits?.areSmall ? 0 : swarm.leaderPriorities?.[this.#host.index],
       ...(world.tracing
         ? { trace: lineTrace<M, R>((line) => world.tell(() => `${id} ${line}`)) }
@@ -196,7 +195,7 @@ export class Incarnation<M extends { readonly type: string }, R, O, C extends Co
     this.running = { replica, storage, core, machine }
   }
 
-  /** Only a NodeError without a cause is a reason to stop. The others are bugs, or what a checker found. */
+  /** Only a NodeError without a cause is a regular exit. Other errors are bugs or violations. */
   #fail(error: Error): void {
     if (!(error instanceof NodeError)) throw error
     if (error.cause !== undefined) throw error.cause

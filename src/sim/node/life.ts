@@ -1,6 +1,6 @@
 /**
- * The runs of a node's process. Tasks of one run end with it. Tasks that come while the process is
- * suspended run in order when it resumes, so their timers and messages are late, as after a
+ * The lifecycle of a node's process. A run's tasks are dropped when it ends. Tasks that arrive
+ * while the process is suspended run in order on resume, so timers and messages are late, as after
  * SIGSTOP.
  */
 export class Life {
@@ -61,7 +61,7 @@ export class Life {
     else task()
   }
 
-  /** For completions of the disk, which itself knows the run that requested them. */
+  /** For disk completions. The disk itself tracks which run requested them. */
   whenAwake(task: () => void): void {
     if (this.#paused) this.#backlog.push(task)
     else task()

@@ -1,6 +1,6 @@
 /**
- * Detects important moments of a node for strikes that wait for them, since most faults show their
- * effect there.
+ * Detects critical moments of a node, such as an election, for strikes that wait for them. Most
+ * faults only have an effect at such moments.
  */
 import type { CoreStatus } from '../../consensus/contract.js'
 

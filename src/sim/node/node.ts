@@ -1,6 +1,6 @@
 /**
- * A simulated machine with its disk and clock, on which one incarnation of a replica runs after the
- * other. Faults strike it here.
+ * A simulated host with a disk and a clock. It runs successive incarnations of a replica and is the
+ * target of injected faults.
  */
 
 import type { RandomState } from '../../base/random.js'
@@ -29,7 +29,7 @@ import { type Expected, Moments } from './moments.js'
 
 /** Share of the delay of slow syncs that applies to other disk calls. */
 const CALL_SHARE = 0.1
-/** A snapshot has about so many pieces, each of which may find no space. */
+/** Approximate number of pieces in a snapshot. Each may hit a full disk. */
 const SNAPSHOT_PIECES = 4
 const CLOCK_START_MS_MAX = 1_000_000
 
@@ -187,7 +187,8 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
     this.#context.offers.delete(this.id)
     if (how !== 'power') this.#context.closeConnections(this.id)
     this.disk.crash(how)
-    // The mark may be garbled now. Then only the log tells what was shown, and this one may be damaged.
+    // The commit mark may be torn now, leaving only the possibly corrupt log to prove what was
+    // read.
     if (how === 'power' && this.#context.mayRefuse)
       this.#context.shown?.losesPower(this.id, this.disk.durableCommitIndex)
     this.#incarnation?.stop()
@@ -195,8 +196,8 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
   }
 
   /**
-   * Stops the node gracefully: a leader first hands over, if that does not take longer than T. Then it
-   * verifies its files, by default for as long.
+   * Stops the node gracefully. A leader first transfers leadership, waiting at most one election
+   * timeout. The node then verifies its files, by default for the same time.
    */
   leave(scrubMs?: number): void {
     if (this.#isLeaving) return
@@ -257,8 +258,8 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
   }
 
   /**
-   * Crashes, and its log loses the end: more than the commit mark allows. Returns what is lost, or
-   * null if nothing is.
+   * Crashes the node and truncates its log below the commit mark. Returns a description of the
+   * loss, or null if nothing was lost.
    */
   loseLogEnd(random: RandomState): string | null {
     this.kill('power')
@@ -270,7 +271,7 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
     return this.#foreign.isIn
   }
 
-  /** Returns its own disk. The node has to be restarted afterwards. */
+  /** Restores the node's original disk. The node must be restarted afterwards. */
   putDiskBack(): void {
     if (!this.#foreign.isIn) return
     this.kill('process')
@@ -299,7 +300,7 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
     return this.#refused
   }
 
-  /** It was removed from the cluster and ends permanently. */
+  /** Stops a node permanently after its removal from the cluster. */
   retire(): void {
     this.#refused = true
     this.kill('process')
@@ -335,13 +336,13 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
     this.#clientPort.command(request, deadlineMs, reply)
   }
 
-  /** Returns the stored answer of a command that was executed and not acknowledged, or null. */
+  /** Returns the cached response to an executed but unacknowledged command, or null. */
   stored(request: RequestIdentity): Uint8Array | null {
     if (!this.#clientPort.receivesRequests || !this.alive || this.paused) return null
     return this.machine?.storedAnswer(request) ?? null
   }
 
-  /** Whether its answers reach clients. */
+  /** Whether its responses reach clients. */
   get repliesToClients(): boolean {
     return this.alive && this.#clientPort.sendsReplies
   }
@@ -360,7 +361,7 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
     )
   }
 
-  /** The process ends by itself. */
+  /** Handles a process that exits on its own. */
   #failed({ exitCode, message }: NodeError, wasRunning: boolean): void {
     const { world, mayLoseSnapshots } = this.#context
     if (exitCode !== DISK_FAILED && !wasRunning) return this.#refuse(message)

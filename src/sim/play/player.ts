@@ -273,7 +273,7 @@ class SimPlayer<M extends { readonly type: string }, R, O, C extends Core<M, R>>
       const action = this.#actions[this.#done]
       if (action === undefined || action.event > this.#run.world.events) return
       this.#done++
-      // After an action the cluster need not recover, but its answers must still be correct.
+      // ~ answers => responses
       this.#run.runWithoutEnd()
       this.#happenings.add({ kind: 'action', node: null, text: actionWords(action), rule: null })
       this.#run.betweenEvents(() => ACTIONS[action.name].carryOut(this, action.on))

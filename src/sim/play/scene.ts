@@ -15,9 +15,9 @@ export interface Scene {
   readonly messages: readonly MessageScene[]
   /** Directed links that deliver nothing. */
   readonly cutLinks: readonly { readonly from: NodeId; readonly to: NodeId }[]
-  /** What all links do to messages. A recording does not know it. */
+  /** The faults of all links. Absent for a recording. */
   readonly network?: { readonly lostPercent: number; readonly delayMs: number }
-  /** The rule that was broken, which ended the run. */
+  /** The violation that ended the run. */
   readonly failure: { readonly invariant: string; readonly message: string } | null
   readonly hasEnded: boolean
 }
@@ -29,7 +29,7 @@ export interface NodeScene {
    * `unrecorded`: no recording of an incident has it at this time.
    */
   readonly life: 'up' | 'starting' | 'paused' | 'down' | 'refused' | 'unrecorded'
-  /** What holds it up, in a few words. */
+  /** A short description of what blocks the node. */
   readonly trouble?: string
   /** The behaviour of a Byzantine replica. Null: it is honest. */
   readonly byzantine: string | null

@@ -1,4 +1,4 @@
-/** The phases after the faults: first a quorum has to recover without the other nodes, then they catch up. */
+/** The phases after the faults: a quorum must recover on its own, then the other nodes catch up. */
 
 import type { Core } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
@@ -19,7 +19,7 @@ const LEADER_TIMEOUTS = 10
 /** Changes the members or their keys during the faults. */
 export interface MemberOperator {
   start(): void
-  /** From now on it only completes the changes that it has begun. */
+  /** Starts no further changes, but completes those in progress. */
   finish(): void
   /** Whether all changes are complete. */
   readonly isSettled: boolean
@@ -33,7 +33,7 @@ export interface Healing<M extends { readonly type: string }, R, O, C extends Co
   readonly demands: Demands
 }
 
-/** Ends the faults for all nodes if members change, and waits until it is certain who they are. */
+/** In runs with membership changes, ends all faults and waits until the membership is settled. */
 export function* completeChanges<M extends { readonly type: string }, R, O, C extends Core<M, R>>({
   operator,
   cluster,
@@ -44,7 +44,7 @@ export function* completeChanges<M extends { readonly type: string }, R, O, C ex
   if (operator === null) return
   nemesis.stop()
   operator.finish()
-  // Learners are promoted one after the other, and each has its time.
+  // Learners are promoted one at a time, each with its own timeout.
   const voted = new Set<NodeId>()
   const hasNewVoter = () => cluster.membership.voters.some((id) => !voted.has(id))
   do {
@@ -56,8 +56,8 @@ export function* completeChanges<M extends { readonly type: string }, R, O, C ex
 }
 
 /**
- * Returns the nodes that have to recover without the others, or null if all are needed. A node whose
- * disk was damaged is not among them, as any other may have the only copy of what it has lost.
+ * Returns the nodes that must recover on their own, or null if all are needed. Nodes with a
+ * corrupted disk are excluded, because any other node may hold the only copy of what they lost.
  */
 export function chooseQuorum<M extends { readonly type: string }, R, O, C extends Core<M, R>>({
   seed,
@@ -105,7 +105,7 @@ export function* healQuorum<M extends { readonly type: string }, R, O, C extends
   const answered = () => workload.idle && cluster.isIdle(core)
   yield until(healMs, answered, 'liveness: all requests are answered')
   yield* executeForEachClient(run)
-  // A replica that counts as faulty may be the first to execute what was due.
+  // A faulty replica may be the first to execute an operation that was due.
   const hasAll = () =>
     cluster.progressOf(core).applied >= cluster.progressOf(cluster.faulty.ids).committed
   const settled = () => load.isSettled === undefined || (load.isSettled() && hasAll())

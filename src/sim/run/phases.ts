@@ -1,7 +1,4 @@
-/**
- * The phases of a run, one after the other. Each waits for a goal. The run can pause between any
- * two events.
- */
+/** The sequential phases of a run. Each waits for a goal. A run can pause between events. */
 
 export interface Goal {
   /** The run fails if the goal is not reached within this time. */

@@ -6,8 +6,8 @@ import type { Cluster } from '../cluster.js'
 import { STREAM, streamOf } from '../streams.js'
 
 /**
- * Returns a random quorum of the present voters, none of which is faulty or `damaged`. Null if there
- * is none, or if it leaves no node out.
+ * Returns a random quorum of current voters that are neither faulty nor `damaged`. Returns null if
+ * there is no such quorum, or if it would include every node.
  */
 export function drawQuorum<M extends { readonly type: string }, R, O, C extends Core<M, R>>(
   seed: number,

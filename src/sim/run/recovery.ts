@@ -1,6 +1,6 @@
 /**
- * The end of a run with small limits. It measures the work for bringing nodes back while clients
- * write, and in an idle cluster. There are no faults any more, so hardly any work should be
+ * The final phases of a run with small limits. They measure the work needed for nodes to catch up
+ * under writes, and the work of an idle cluster. Faults have ended, so little work should be
  * repeated.
  */
 import type { Core } from '../../consensus/contract.js'
@@ -17,11 +17,11 @@ import type { AppliedChecks } from './applied-checks.js'
 import { type Goal, type Phases, until } from './phases.js'
 import { drawQuorum } from './quorum.js'
 
-/** Minimum interval of the writes. */
+/** Minimum interval between writes. */
 const WRITE_MS_MIN = 10
-/** Share of what replication can carry that clients use, so that nodes behind can catch up. */
+/** Share of the replication capacity that clients use, so that lagging nodes can catch up. */
 const WRITE_SHARE = 0.25
-/** Writes get this many times as long if snapshots are written slowly. */
+/** Write timeout multiplier when snapshots are written slowly. */
 const SLOW_WRITING_FACTOR = 3
 /**
  * Time for nodes to catch up while clients write, in election timeouts. The slowest of a hundred
@@ -29,8 +29,8 @@ const SLOW_WRITING_FACTOR = 3
  */
 const CATCH_UP_TIMEOUTS = 30
 /**
- * Maximum number of entries written while nodes are down. If more would be kept, the log that they
- * need is still there.
+ * Maximum number of entries written while nodes are down. If the log retains more, they catch up
+ * without a snapshot.
  */
 const MISSED_ENTRIES_MAX = 30
 /**
@@ -40,8 +40,8 @@ const MISSED_ENTRIES_MAX = 30
 const IDLE_ROUNDS_MAX = 20
 
 /**
- * Share of entries that nodes may send again, plus a constant. To find the end of a follower's log,
- * a leader may send entries that it has. In 200 seeds of each protocol this was at most 44 %.
+ * Limit on resent entries: a share plus a constant. While probing for the end of a follower's log,
+ * a leader may send entries that the follower has. The maximum in 200 seeds per protocol was 44 %.
  */
 const ENTRIES_AGAIN_SHARE = 0.5
 const ENTRIES_AGAIN_MORE = 50
@@ -59,7 +59,7 @@ export interface Recovering<M extends { readonly type: string }, R, O, C extends
   readonly checks: AppliedChecks
 }
 
-/** Stops all nodes but a quorum until they need a snapshot, if that takes few entries. */
+/** Stops all nodes outside a quorum until they need a snapshot, if a few entries suffice. */
 export function* leaveBehind<M extends { readonly type: string }, R, O, C extends Core<M, R>>(
   run: Recovering<M, R, O, C>,
 ): Phases {
@@ -107,7 +107,7 @@ export function* followWriters<M extends { readonly type: string }, R, O, C exte
   yield until(answerMs(run), answered, 'the writes are answered')
 }
 
-/** A slowly written snapshot may let a small log take three entries a second, while a hundred arrive. */
+/** With slow snapshots, a small log may accept three entries per second while 100 arrive. */
 function answerMs({ swarm, healMs }: { swarm: SwarmOptions; healMs: number }): number {
   return swarm.limits?.pieceMs === undefined ? healMs : SLOW_WRITING_FACTOR * healMs
 }

@@ -1,6 +1,6 @@
 /**
- * The last phase of some runs: logs and files of snapshots rot on all nodes at once, so that memory has
- * the only good copies. The nodes have to write them again, and then to start from them.
+ * The last phase of some runs. It corrupts logs and snapshot files on all nodes at once, so the
+ * only good copies are in memory. The nodes must rewrite the files and then restart from them.
  */
 import { chance, nextInt } from '../../base/random.js'
 import type { Core } from '../../consensus/contract.js'
@@ -16,7 +16,7 @@ const WRITES_MAX = 30
 const WRITE_MS = 40
 const LEAVE_CHANCE = 0.3
 
-/** Some nodes are stopped in good order at once. The others find the damage by themselves. */
+/** Some nodes are shut down gracefully at once. The others must find the corruption themselves. */
 export function* healRottenLogs<M extends { readonly type: string }, R, O, C extends Core<M, R>>({
   seed,
   world,
@@ -50,11 +50,12 @@ export function* healRottenLogs<M extends { readonly type: string }, R, O, C ext
   yield until(healMs, () => nodes.every(({ armed }) => !armed), 'liveness: nodes stop')
   const applied = (): number => Math.max(...nodes.map(({ machine }) => machine?.appliedIndex ?? 0))
   const last = applied()
-  // Requests may be under way, whose votes only the new logs have.
+  // Requests may be in flight whose votes are only in the new logs.
   for (const node of nodes) if (node.alive) node.kill('power')
   yield until(healMs, () => cluster.isUp(sound), 'liveness: all start from their new logs')
   yield until(2 * healMs, () => workload.idle, 'liveness: all requests are answered')
-  // Over PBFT all may have lost the proof of the last commit. Their states are equal until they vote again.
+  // With PBFT, all replicas may have lost the proof of the last commit. Their states are equal
+  // until they vote again.
   yield until(healMs, () => applied() >= last, 'liveness: the last entries are committed again')
 }
 
@@ -82,7 +83,7 @@ export function* healRottenFiles<M extends { readonly type: string }, R, O, C ex
 
   checks['rot-healed'] = nodes.some(({ status }) => status?.snapshot !== undefined)
   if (!checks['rot-healed']) return
-  // Some may be left from the faults.
+  // Corrupt files may be left over from the fault phase.
   yield healed
   yield pause(SETTLE_MS)
   for (const { id, disk, status } of nodes)
@@ -94,7 +95,7 @@ export function* healRottenFiles<M extends { readonly type: string }, R, O, C ex
   yield until(2 * healMs, () => workload.idle, 'liveness: all requests are answered')
   yield healed
   yield pause(SETTLE_MS)
-  // A new file counts once the log names it, and a slow disk may take seconds for that.
+  // A new file counts once the log references it, which may take seconds on a slow disk.
   for (const node of nodes)
     yield until(
       healMs,

@@ -42,19 +42,14 @@ import {
 } from './options.js'
 import { endless, type Goal, type Phases, until } from './phases.js'
 
-/** How long the faults are extended at most until enough has happened (ms of simulated time). */
+/** Maximum extension of the fault phase when too little has happened (simulated ms). */
 const LONGER_MS_MAX = 60_000
 /** Time for a cluster that may have lost everything to settle (ms). */
 const HOPELESS_MS = 10_000
-/**
- * Maximum number of events in a run, and how many are added for each simulated ms. Ends runs that
- * cause events without end.
- */
+/** The event limit of a run: a base plus an allowance per simulated ms. It stops runaway runs. */
 const EVENTS_MAX = 2_000_000
 const EVENTS_PER_MS_MAX = 50
-/**
- * Notes of a node's start, or of the operator. They count as marks, but no step of a core reports them.
- */
+/** Notes from node startup or the operator. They count as marks, although no core reports them. */
 const MARKS_OF_STARTS = [
   'torn-tail-cut',
   'mute',
@@ -170,7 +165,7 @@ export class Run<M extends { readonly type: string }, R, O, C extends Core<M, R>
     return this.#hasEnded
   }
 
-  /** The first broken rule. Null: there is none. */
+  /** The first invariant violation, or null. */
   get failure(): SeedFailure | null {
     return this.#failure
   }
@@ -198,7 +193,7 @@ export class Run<M extends { readonly type: string }, R, O, C extends Core<M, R>
     }
   }
 
-  /** Lets the cluster run without end. From now on only safety is checked, not recovery. */
+  /** Lets the cluster run indefinitely. From now on only safety is checked, not recovery. */
   runWithoutEnd(): void {
     if (this.#hasEnded) return
     this.#phases = endless()
@@ -269,10 +264,7 @@ export class Run<M extends { readonly type: string }, R, O, C extends Core<M, R>
     return enough && (!strikes || this.#counts.total >= faults)
   }
 
-  /**
-   * Data without a remaining copy may be lost and nodes may refuse to start, but every answer must
-   * have been correct.
-   */
+  /** ~ every answer => every response */
   *#endHopeless(): Phases {
     this.#workload.faulty = false
     this.#nemesis.stop()

@@ -52,9 +52,7 @@ export function recipeOptions(
   }
 }
 
-/**
- * Expectations that were not met and exceptions belong to the kind, but names and numbers do not.
- */
+/** The kind includes unmet expectations and exceptions, but not names and numbers. */
 function kindOf({ failure }: SeedReport): string | null {
   if (failure === null) return null
   const { invariant, message } = failure

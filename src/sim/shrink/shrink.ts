@@ -41,9 +41,9 @@ export interface Shrunk {
   readonly whole: boolean
 }
 
-/** Number of other random events to try together with a reduction. */
+/** Number of other event seeds to try together with a reduction. */
 const LUCKS = 4
-/** Number of other random events to try alone while a run has too many events for a person. */
+/** Number of other event seeds to try on their own while a run is too long to read. */
 const LUCKS_MAX = 60
 const EVENTS_FEW = 50
 /** In runs with more events than this, single events are only removed if nothing else helps. */
@@ -51,8 +51,8 @@ const EVENTS_MANY = 300
 /** A reduction that leaves a larger share of the events is not worthwhile. */
 const LITTLE = 0.8
 /**
- * Shorter time for the recovery, as waiting a minute in vain takes long and creates many
- * operations. A run that fails with it must also fail with the full time.
+ * A shorter recovery timeout, because waiting a full minute is slow and creates many operations. A
+ * run that fails with it must also fail with the full timeout.
  */
 const HASTY_MS = 10_000
 /** Minimum duration of the faults (ms). Shorter runs contain nothing. */
@@ -87,7 +87,7 @@ class Search {
   #stopped = false
   /** Number of runs that failed in the same way, whatever their size. */
   #alike = 0
-  /** No other random events cause the same failure, so it is useless to try more. */
+  /** True if no other event seed reproduces the failure, so trying more is useless. */
   #isRare = false
 
   constructor(recipe: Recipe, found: Attempt, options: ShrinkOptions) {
@@ -157,7 +157,7 @@ class Search {
     const clients = this.best.clients ?? 8
     for (let fewer = 1; fewer < clients; fewer++) if (this.#tryWithLuck({ clients: fewer })) break
     this.#pass = 'luck'
-    // Other random events change the meaning of the numbers.
+    // Another event seed would change what the event numbers refer to.
     if (!this.#isPicked) this.#otherLucks()
     this.#cut()
   }
@@ -213,7 +213,7 @@ class Search {
     return strikes !== null || messages !== null || operations !== null
   }
 
-  /** First just after the failure, then by halves. */
+  /** Cuts the run just after the failure, then halves it repeatedly. */
   #cut(): void {
     this.#cutBehind()
     for (let ms = this.best.forMs; ms > FOR_MS_MIN; ) {
@@ -282,8 +282,8 @@ class Search {
   }
 
   /**
-   * Other random events alone must reduce the number of events. Together with another reduction
-   * they must not increase it.
+   * Another event seed alone must reduce the number of events. Combined with another reduction, it
+   * must not increase it.
    */
   #isSmaller(tried: Attempt, change: Partial<Recipe>): boolean {
     const [now, before] = [eventsOf(tried), eventsOf(this.found)]

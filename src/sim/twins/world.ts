@@ -17,7 +17,7 @@ import { type Surroundings, TwinsNode } from './node.js'
 import { REPLICAS, type Scenario } from './scenario.js'
 
 export interface Verdict {
-  /** Null: no promise of PBFT was broken. */
+  /** Null if no PBFT guarantee was violated. */
   readonly violation: { readonly invariant: string; readonly message: string } | null
   /** Indices that every correct node executed in the rounds, and the number of changed messages. */
   readonly executed: number
@@ -121,7 +121,7 @@ class World implements Surroundings {
         return
       for (const node of this.#nodes) node.tick()
     }
-    // With more than f faulty replicas nothing is promised.
+    // With more than f faulty replicas nothing is guaranteed.
     if (this.#scenario.twins.length === 1)
       throw new Violation(
         'progress',

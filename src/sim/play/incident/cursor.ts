@@ -6,10 +6,10 @@ import { type AnyTrack, replayableOf } from '../../../replica/incident/incident.
 import { Playback } from '../../../replica/incident/playback.js'
 import type { AnyCore, AnyMessage } from './views.js'
 
-/** So much before the position is replayed too, for the list of the last steps. */
+/** How much history before the position is replayed for the list of recent steps. */
 const LOOK_BACK_MS = 2_000
 const STEPS_KEPT = 200
-/** Less than a recorded time can show, and more than rounding changes it. */
+/** Smaller than the resolution of recorded times, but larger than rounding errors. */
 export const EPSILON_MS = 0.02
 
 export interface Step {

@@ -15,9 +15,9 @@ import { Cursor, EPSILON_MS, type Step } from './cursor.js'
 import { type Summary, summaryOf } from './summary.js'
 import { nameOfRecorded, noteWords, viewOf } from './views.js'
 
-/** A real message is under way for too short a time to be seen, so it is drawn for this long. */
+/** Real messages are in flight too briefly to be seen, so each is drawn for this long. */
 const DRAWN_MS = 60
-/** More steps of one node do not have the same time. */
+/** Maximum number of steps of one node with the same timestamp. */
 const SAME_TIME_MAX = 16
 /** The logs are shown side by side, however far a node is behind. */
 const INDICES_SHOWN_MAX = 2 * ENTRIES_SHOWN_MAX
@@ -162,7 +162,7 @@ export class IncidentPlayer {
       .sort((a, b) => a.atMs - b.atMs)
   }
 
-  /** Returns nothing for a step of routine. */
+  /** Returns nothing for a routine step. */
   #wordsOf({ input, effects }: Step): Pick<Happening, 'kind' | 'text' | 'rule'>[] {
     const notes = effects.flatMap((effect) =>
       effect.type === 'Note'

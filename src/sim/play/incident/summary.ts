@@ -1,4 +1,4 @@
-/** What a page shows of an incident wherever its cursor is, as plain data. Times are wall clock ms. */
+/** The cursor-independent summary of an incident, as plain data. Times are wall clock ms. */
 import { BUILD } from '../../../replica/incident/build.js'
 import { termWords } from '../../../replica/incident/episodes.js'
 import type { Observation } from '../../../replica/incident/format.js'
@@ -160,7 +160,7 @@ function happeningsOf(incident: Incident, node: History): Happening[] {
         const text = seen.reason === 'error' ? 'ends with an error' : 'sees the alarm CORRUPT'
         return { kind: 'fault', text, rule: null }
       }
-      // Syncs, delays and applies are shown as far as the history takes them for faults.
+      // Syncs, delays and applies are shown only if the history classifies them as faults.
       default:
         return null
     }

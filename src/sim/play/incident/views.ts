@@ -1,4 +1,4 @@
-/** The playground's words for a protocol that is known only when a recording is opened. */
+/** The playground's descriptions for a protocol that is known only once a recording is opened. */
 import type { Core, Note } from '../../../consensus/contract.js'
 import type { Incident } from '../../../replica/incident/incident.js'
 import { pbftView } from '../pbft-view.js'
