@@ -1,7 +1,7 @@
 /**
- * Spares a long value a copy in each layer: command, entry, message and frame. Its memory
- * has free margins, and each layer writes its few bytes there. Only the first to enclose a value
- * gets the margins, so no byte that anybody can see ever changes.
+ * Avoids copying a large value in each layer: command, entry, message and frame. Its buffer has
+ * free margins, where each layer writes its few bytes. Only the first caller to enclose a value
+ * gets the margins, so visible bytes never change.
  */
 import { assert } from './assert.js'
 import { EMPTY } from './bytes.js'
@@ -11,10 +11,10 @@ const MARGIN_BYTES = 256
 /** Shorter values are copied. */
 export const ENCLOSED_BYTES_MIN: number = 64 * 1024
 
-/** The rest of their buffers is unused. */
+/** Views whose buffers are otherwise unused. */
 const WITH_MARGINS = new WeakSet<Uint8Array>()
 
-/** Whether it is long, and the rest of the whole is not. */
+/** Whether `inner` is large and the bytes around it are few. */
 export function isWorthEnclosing(inner: Uint8Array, wholeBytes: number): boolean {
   return inner.length >= ENCLOSED_BYTES_MIN && wholeBytes - inner.length < ENCLOSED_BYTES_MIN
 }
@@ -38,7 +38,7 @@ export function replaceHead(bytes: Uint8Array, count: number, head: Uint8Array):
   return out
 }
 
-/** Returns the three in one piece, not to be changed. */
+/** Returns the concatenation of the three parts. The result must not be modified. */
 export function enclose(before: Uint8Array, inner: Uint8Array, after: Uint8Array): Uint8Array {
   const length = before.length + inner.length + after.length
   const from = inner.byteOffset - before.length
