@@ -97,7 +97,7 @@ describe('a primary that orders junk and ignores a request', () => {
     tags: 'slow',
   }, () => {
     const scene = new Scene({ trialTicks: 10 * T })
-    expect([1, 2, 3, 4].map(() => scene.starve() / T)).toEqual([3, 3, 6, 6])
+    expect([1, 2, 3, 4, 5].map(() => scene.starve() / T)).toEqual([3, 3, 6, 6, 6])
     scene.cluster.tamper = (flight) => [flight]
     scene.orderJunk(11 * T)
     expect(scene.starve()).toBe(3 * T)
