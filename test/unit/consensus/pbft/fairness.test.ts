@@ -79,6 +79,24 @@ class Scene {
   }
 }
 
+describe('a large request that a working primary has not proposed', () => {
+  it('is broadcast only to the backups, which relay it if it was lost', () => {
+    const scene = new Scene()
+    const asked = scene.signed(MODEST_KEY, 1, 5_000)
+    const copies: string[] = []
+    scene.cluster.tamper = (flight) => {
+      if (flight.message.type !== 'Forward') return [flight]
+      copies.push(`${flight.from}>${flight.to}`)
+      return copies.length === 1 ? [] : [flight]
+    }
+    scene.cluster.replica('n2').step({ type: 'Propose', requests: asked, forward: true })
+    scene.orderJunk(5 * T)
+    expect(copies).toEqual(['n2>n1', 'n2>n3', 'n2>n4', 'n3>n1', 'n4>n1'])
+    expect(scene.cluster.timesExecuted(asked[0]!)).toBe(1)
+    expect(scene.state.view).toBe(0)
+  })
+})
+
 describe('a primary that orders junk and ignores a request', () => {
   it.each([1, 30_000])('is replaced after three timeouts, with junk of %i bytes', (bytes) => {
     const scene = new Scene()
