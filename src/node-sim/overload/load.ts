@@ -72,14 +72,14 @@ export class Overload {
     const writers = await this.#connect()
     const normalMs = await this.#smallWriteMs(writers)
     const [terms, bytesBefore, revision] = [this.#terms(), this.#sentBytes(), this.#revision()]
-    const voteBytesBefore = this.#voteBytes()
+    const protocolBytesBefore = this.#voteBytes() + this.#rotationBytes()
 
     const settledMs = Math.max(SETTLED_MS, SETTLED_VALUES * writers.length * this.#valueMs)
     const loadMs = forMs + settledMs - SETTLED_MS
     const writes = await this.#offer(writers, loadMs)
     await cluster.sleep(RECOVERY_MS)
     const [sentBytes, committed] = [this.#sentBytes() - bytesBefore, this.#revision() - revision]
-    const voteBytes = this.#voteBytes() - voteBytesBefore
+    const protocolBytes = this.#voteBytes() + this.#rotationBytes() - protocolBytesBefore
     const afterMs = await this.#smallWriteMs(writers)
 
     this.#check(
@@ -88,7 +88,7 @@ export class Overload {
       `terms or timeouts ${terms}, then ${this.#terms()}`,
     )
     this.#checkThroughput(writes, settledMs, loadMs)
-    this.#checkBytes(writes, committed, sentBytes - voteBytes)
+    this.#checkBytes(writes, committed, sentBytes - protocolBytes)
     const latencies = `a small write took ${normalMs} ms before the load, and ${afterMs} ms after it`
     this.#check('drains', afterMs <= 2 * normalMs + 200, latencies)
   }
@@ -191,6 +191,17 @@ export class Overload {
     const indices = Math.max(...members.map(({ node }) => node?.replica.core?.commitIndex ?? 0))
     const n = members.length
     return indices * ((n - 1) ** 2 + n * (n - 1)) * VOTE_BYTES
+  }
+
+  /**
+   * Returns the values that PBFT's view changes must send again. On a saturated link, each one abandons
+   * a proposal in flight, and each backup forwards a waiting value to the new primary.
+   */
+  #rotationBytes(): number {
+    const { members, plan } = this.#cluster
+    if (plan.protocol !== 'pbft') return 0
+    const views = Math.min(...members.map(({ node }) => node?.replica.term ?? 0))
+    return views * 2 * (members.length - 1) * this.#scene.valueBytes
   }
 
   #revision(): number {
