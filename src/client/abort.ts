@@ -20,7 +20,7 @@ export function onAbort(signal: AbortSignal | undefined, callback: () => void): 
 }
 
 function callBack(this: AbortSignal): void {
-  // The newest first: an older call that ends would let one that waits behind it be sent.
+  // Abort the newest call first. Aborting an older one would let a call queued behind it be sent.
   for (const callback of [...(CALLBACKS.get(this) ?? [])].reverse()) callback()
 }
 
@@ -34,12 +34,12 @@ export function abortable<T>(signal: AbortSignal | undefined, run: () => Promise
   })
 }
 
-/** Also throws ClientError (InvalidRequest) for what is no signal, such as its controller. */
+/** Throws the abort reason, or ClientError (InvalidRequest) if `signal` is not an AbortSignal. */
 export function throwIfAborted(signal: AbortSignal | undefined): void {
   if (isAborted(signal)) throw signal?.reason
 }
 
-/** Throws ClientError (InvalidRequest) for what is no signal. */
+/** Throws ClientError (InvalidRequest) if `signal` is not an AbortSignal. */
 export function isAborted(signal: AbortSignal | undefined): boolean {
   if (signal == null) return false
   if (typeof signal.aborted !== 'boolean') throw invalid('signal', 'an AbortSignal', signal)

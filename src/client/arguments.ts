@@ -1,6 +1,6 @@
 /**
- * Checks what JavaScript programs pass. Without that, an encoder would fail far from the cause, or
- * send something else. Each check returns its value, or throws ClientError (InvalidRequest).
+ * Validates arguments from untyped callers. An encoder would otherwise fail far from the cause, or
+ * send a wrong value. Each check returns its value, or throws ClientError (InvalidRequest).
  */
 import { ClientError } from './errors.js'
 
@@ -40,7 +40,6 @@ export function duration(what: string, unit: 'ms' | 'seconds', value: number): n
   throw invalid(what, `a number of ${unit}`, value)
 }
 
-/** Returns the entry of a table. */
 export function oneOf<K extends string, V>(what: string, table: Readonly<Record<K, V>>, key: K): V {
   if (Object.hasOwn(table, key)) return table[key]
   throw invalid(what, `one of "${Object.keys(table).join('", "')}"`, key)

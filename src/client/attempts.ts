@@ -65,7 +65,7 @@ export class Attempts {
     )
   }
 
-  /** The node is not used any more. The outcome of its pending attempts is unknown. */
+  /** Closes the node's stream and channel. The outcome of its pending attempts is unknown. */
   forget(node: NodeId): void {
     this.#closeStream(node)
     this.channels.forget(node)
@@ -81,7 +81,7 @@ export class Attempts {
     this.#streams.clear()
   }
 
-  /** After a redial, the stream would remain on the old connection. Its commands are sent again. */
+  /** Closes the stream, which a redial leaves on the old connection. Its commands are retried. */
   #closeStream(node: NodeId): void {
     this.#streams.get(node)?.close()
     this.#streams.delete(node)

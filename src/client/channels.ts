@@ -31,24 +31,24 @@ export class Channels {
     return channel
   }
 
-  /** Whether the endpoint is silent while another one answers. */
+  /** Whether the endpoint is silent while another one responds. */
   avoids(endpoint: string): boolean {
     const channel = this.#channels.get(endpoint)
     return channel !== undefined && this.liveness.avoids(channel)
   }
 
-  /** Returns the channel to this endpoint, unless that would open one. */
+  /** Returns the channel to this endpoint if there is one. Never opens a channel. */
   existing(endpoint: string): Channel | undefined {
     return this.#channels.get(endpoint)
   }
 
-  /** Observes the endpoint of a call until the result is called. Returns null if there is no other. */
+  /** Monitors the endpoint until the returned function is called. Null if it is the only one. */
   wait(endpoint: string, waiter: Waiter): (() => void) | null {
     if (this.#closed || this.liveness.endpoints().length < 2) return null
     return this.liveness.wait(this.to(endpoint), 'call', waiter)
   }
 
-  /** The same as `to`. Released types have this name. */
+  /** An alias of `to`, kept for compatibility with released types. */
   forStream(endpoint: string): Channel {
     return this.to(endpoint)
   }
@@ -61,8 +61,8 @@ export class Channels {
   }
 
   /**
-   * Waits for a connection no longer than the dial timeout; then the call has its whole timeout.
-   * Rejects with RpcError.
+   * Makes a unary call. It waits at most the dial timeout for a connection; once connected, the
+   * call gets the rest of its own timeout. Rejects with RpcError.
    */
   async call<Req, Res>(
     channel: Channel,
@@ -89,7 +89,7 @@ export class Channels {
     return Math.max(1, whole - (performance.now() - from))
   }
 
-  /** Returns the names, for `forget`, of the channels without calls to other endpoints than these. */
+  /** Returns the endpoints that have an idle channel and are not in `endpoints`. */
   unused(endpoints: readonly string[]): string[] {
     return [...this.#channels]
       .filter(([, { calls, state }]) => calls === 0 && state !== 'connecting')

@@ -65,11 +65,11 @@ import { clientTls } from './tls.js'
 import { asUser } from './user-channel.js'
 import { type Verdict, verdictOfError } from './verdict.js'
 
-/** No node keeps more. */
+/** Caps the download of an incident recording. No node stores more than this. */
 const INCIDENT_BYTES_MAX = 256 * 1024 * 1024
 
 declare global {
-  /** Programs compile without TypeScript's library `esnext.disposable`, too. */
+  /** Lets applications compile without TypeScript's `esnext.disposable` library. */
   interface SymbolConstructor {
     readonly dispose: unique symbol
     readonly asyncDispose: unique symbol
@@ -85,7 +85,7 @@ export interface CallTimeout {
   readonly timeoutMs?: number
   /**
    * Rejects the call at once with the signal's reason, and no further attempt is made. A write that
-   * was under way may have been executed, or may still be.
+   * was in flight may have been executed, or may still be.
    */
   readonly signal?: AbortSignal | undefined
 }
@@ -114,7 +114,7 @@ export class Client {
   readonly #caller: Caller
   readonly #attempts: Attempts
   readonly #engine: Engine | LazyPbftEngine
-  /** PBFT: answers to queries are wrapped like those to commands. */
+  /** True for PBFT, where query results are wrapped like command results. */
   readonly #signs: boolean
   /** Endpoints without a scheme use TLS. */
   readonly #secure: boolean
@@ -242,10 +242,10 @@ export class Client {
   }
 
   /**
-   * Permits the cluster to write formats that earlier releases cannot read, as listed under
-   * `readable` by `status`. Afterwards no member can return to an earlier release. Throws
-   * ClientError (InvalidRequest) if a member still runs one. `machineVersion` also raises the version
-   * of an embedder's state machine, which all members must have.
+   * Enables storage and wire formats that earlier releases cannot read; `status` lists them under
+   * `readable`. Afterwards no member can be downgraded. Throws ClientError (InvalidRequest) if a
+   * member still runs an earlier release. `machineVersion` also raises the version of a custom
+   * state machine, and all members must support that version.
    */
   async enable(
     features: readonly string[],
@@ -273,19 +273,19 @@ export class Client {
    * result. `quorate member submit` uses it. Throws ClientError.
    */
   static async submitSigned(client: Client, change: Uint8Array): Promise<Uint8Array> {
-    // Static, since a further method would break programs that pass an object in a client's place.
+    // Static, because a new instance method would break applications' stand-ins for this class.
     return resultOf(await client.#run('enable', change, {}))
   }
 
-  /** Returns a node's report about itself. */
+  /** Returns the status of the node at `endpoint`. */
   status(endpoint: string, options: CallTimeout = {}): Promise<StatusResponse> {
     checkOptions('status', options)
     return this.#ask(endpoint, STATUS, {}, options)
   }
 
   /**
-   * Returns why the node at `endpoint` has no quorum or is in no cluster, if so. Unlike `status` it
-   * needs no login, which such a node cannot give.
+   * Reports why the node at `endpoint` has no quorum or belongs to no cluster. Unlike `status`, it
+   * needs no login, because such a node cannot authenticate users.
    */
   diagnose(endpoint: string, options: CallTimeout = {}): Promise<DiagnoseResponse> {
     checkOptions('diagnose', options)
@@ -298,7 +298,7 @@ export class Client {
     return (await this.#ask(endpoint, LIST_INCIDENTS, {}, options)).incidents
   }
 
-  /** Returns the file of one of them. The timeout applies to each of its parts. */
+  /** Downloads one incident recording. The timeout applies to each chunk. */
   async readIncident(
     endpoint: string,
     name: string,
@@ -334,8 +334,8 @@ export class Client {
   }
 
   /**
-   * Makes the node at `endpoint` drop its messages to these peers; an empty list ends that. Works
-   * in one direction only. `ttlMs` 0: until the next call.
+   * Makes the node at `endpoint` drop its messages to these peers; an empty list heals the
+   * partition. Works in one direction only. `ttlMs` 0: until the next call.
    */
   async setPartition(
     endpoint: string,
@@ -349,7 +349,7 @@ export class Client {
 
   /**
    * Sets the faults that the node at `endpoint` injects into its messages to peers; an empty list
-   * ends them. `ttlMs` 0: until the next call.
+   * clears them. `ttlMs` 0: until the next call.
    */
   async setFaults(
     endpoint: string,
@@ -362,8 +362,8 @@ export class Client {
   }
 
   /**
-   * Makes the node at `endpoint` violate PBFT in these ways; an empty list ends that. Throws
-   * RequestError (INVALID_ARGUMENT) for unknown kinds, and lists the known ones.
+   * Makes the node at `endpoint` violate PBFT in these ways; an empty list restores correct
+   * behaviour. Throws RequestError (INVALID_ARGUMENT) for unknown kinds, and lists the known ones.
    */
   async setByzantine(
     endpoint: string,
@@ -375,8 +375,8 @@ export class Client {
   }
 
   /**
-   * Returns how the node at `endpoint` violates the protocol, and how often it did so since its
-   * start.
+   * Returns the Byzantine behaviours that are set on the node at `endpoint`, and how often each has
+   * been triggered since startup.
    */
   async byzantine(
     endpoint: string,
@@ -386,17 +386,15 @@ export class Client {
     return (await this.#ask(endpoint, GET_FAULTS, {}, options)).byzantine
   }
 
-  /**
-   * Asks the leader to transfer its leadership to `to`. Check with `status` when that has happened.
-   */
+  /** Asks the leader to transfer leadership to `to`. Poll `status` to see it complete. */
   async transferLeadership(to: string, options: CallTimeout = {}): Promise<void> {
     checkOptions('transferLeadership', options)
     await this.#askLeader(TRANSFER_LEADERSHIP, { to }, options)
   }
 
   /**
-   * Adds a member that replaces another one (id or name) as soon as it runs and has caught up.
-   * Returns its id, also when it is called again.
+   * Adds a member that replaces `member` (an id or a name) once it is running and has caught up.
+   * Returns the new member's id. The call is idempotent.
    */
   async replaceMember(
     member: string,
@@ -409,9 +407,9 @@ export class Client {
   }
 
   /**
-   * Lets only the holder of a token start a new member, once and within an hour. The token is 32 random bytes, and
-   * `tokenHash` their SHA-256. Returns the SHA-256 of the certificate of the authority of the members' certificates, empty
-   * if there is none. `name` lets commands refer to the member before it has started.
+   * Requires a join token to start a new member. The token is 32 random bytes, valid once and for
+   * an hour; `tokenHash` is its SHA-256. Returns the SHA-256 of the members' CA certificate, or
+   * empty bytes without a CA. `name` lets commands refer to the member before it has started.
    */
   async setJoinToken(
     peerUrl: string,
@@ -424,8 +422,8 @@ export class Client {
   }
 
   /**
-   * Sets the wanted members of a cluster whose nodes join by themselves, by their number or their names. Resolves
-   * once all others are removed. `missing` are those that have yet to join.
+   * Sets the desired members of a cluster whose nodes join automatically, by count or by name.
+   * Resolves once all other members are removed. `missing` lists those that have not joined yet.
    */
   async scale(
     wanted: number | readonly string[],
@@ -435,7 +433,7 @@ export class Client {
     return await this.#askLeader(SCALE, scaleRequest(wanted), options)
   }
 
-  /** For requests that may be repeated. Asks each node once, and the leader that one names next. */
+  /** Sends an idempotent request to the leader. Tries each node once, following leader hints. */
   #askLeader<Req, Res>(
     method: UnaryMethod<Req, Res>,
     request: Req,
@@ -475,7 +473,7 @@ export class Client {
     return traced(method.path, options.signal, () => retried(retries, next))
   }
 
-  /** Ends all calls. Those without an answer are rejected. */
+  /** Closes the client and rejects all pending calls. */
   close(): void {
     this.#sync?.close()
     this.#engine.close()
@@ -509,7 +507,7 @@ export class Client {
     return nodes.find((node) => !this.#channels.avoids(node)) ?? nodes[0]
   }
 
-  /** Asks each node once, and returns the first answer. */
+  /** Asks each node once, and returns the first response. */
   async #staleQuery(query: Uint8Array, options: CallTimeout): Promise<Uint8Array> {
     const timeoutMs = this.#timeoutOf(options)
     const first = this.#turn++ % this.endpoints.length
@@ -537,7 +535,7 @@ export class Client {
     return answer
   }
 
-  /** For requests that change nothing. */
+  /** Sends a read-only request to one node. */
   async #ask<Req, Res>(
     endpoint: string,
     method: UnaryMethod<Req, Res>,
@@ -584,11 +582,11 @@ export class Client {
   }
 }
 
-/** What a node's answer means for a request that only the leader serves. */
+/** Maps a node's verdict to a retry decision, for requests that only the leader serves. */
 const AT_LEADER: { readonly [K in Verdict['type']]: Failure['type'] } = {
   NotLeader: 'NotExecuted',
   Unreachable: 'NotExecuted',
-  // A node that does not answer may be the leader.
+  // A node that does not respond may be the leader.
   Indeterminate: 'Unknown',
   Overloaded: 'Refused',
   Rejected: 'Refused',
@@ -601,7 +599,7 @@ function resultOf(bytes: Uint8Array): Uint8Array {
   throw new ClientError('Indeterminate', 'the node sent a response without a result')
 }
 
-/** Sends again what was rejected because users or roles changed before it was applied. */
+/** Retries once if the request was rejected because users or roles changed before it applied. */
 async function asAllowed<T>(send: () => Promise<T>): Promise<T> {
   try {
     return await send()
@@ -612,7 +610,7 @@ async function asAllowed<T>(send: () => Promise<T>): Promise<T> {
   }
 }
 
-/** For calls that do not use the log. */
+/** Converts a verdict to an error, for calls that bypass the log. */
 function errorOf(verdict: Verdict, endpoint: string): ClientError {
   switch (verdict.type) {
     case 'Rejected':
@@ -633,8 +631,8 @@ function errorOf(verdict: Verdict, endpoint: string): ClientError {
 }
 
 /**
- * Copies a program's bytes, since they are sent later and perhaps again. Marked ones are the client's
- * own. JavaScript programs may pass anything, and the error would appear far from its cause.
+ * Validates and copies the caller's bytes, which are sent later and may be retried. Marked
+ * key-value payloads were built by this client and need no copy.
  */
 function payloadOf(what: string, bytes: unknown): Uint8Array {
   if (types.isUint8Array(bytes)) return markOf(bytes) === true ? bytes : Buffer.from(bytes)
@@ -664,7 +662,7 @@ function dialPlainly({ dial, connections, tls }: ClientOptions): Dial {
   return (endpoint) => connections.channel(endpoint)
 }
 
-/** Leaves out the options that a call has used up. */
+/** Keeps only the timeout and the signal, since the other options have been consumed. */
 function timeoutIn({ timeoutMs, signal }: CallTimeout): CallTimeout {
   return timeoutMs === undefined ? { signal } : { timeoutMs, signal }
 }

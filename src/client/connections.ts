@@ -1,8 +1,8 @@
 /**
- * Connections shared by the clients of one program. Normally each client connects to every node. A
- * program with a hundred clients, for example one for each user's key, would open a hundred sockets
- * to each node and send each command in a packet of its own. With shared connections, all commands
- * of one turn are sent together, and over PBFT in a single message.
+ * Connections shared by the clients of one process. Normally each client connects to every node. An
+ * application with a hundred clients, for example one per user key, would open a hundred sockets to
+ * each node and send each command in its own packet. With shared connections, all commands of one
+ * event loop turn are sent together, and over PBFT in a single message.
  */
 
 import { withKind } from '../base/error-kind.js'
@@ -109,7 +109,7 @@ class Connection {
   readonly #stream: SharedStream
   /** Carries the shared stream. */
   #channel: Channel | null = null
-  /** Null if it was not requested since the stream was lost. */
+  /** The cached replica report. Null until it is requested, and after the stream is lost. */
   #report: Promise<ReplicaReport> | null = null
   #clients = 0
 
@@ -120,7 +120,7 @@ class Connection {
     this.#empty = empty
     this.#stream = new SharedStream({
       open: () => this.#dialed().stream(SUBMIT_COMMANDS),
-      // Another replica may answer when the stream is opened again.
+      // A different replica may be behind the endpoint when the stream is reopened.
       ended: () => {
         this.#report = null
       },

@@ -7,7 +7,7 @@ import type { ClientError } from './errors.js'
 export interface ClientEvents {
   /** A tracing channel: one call with all its attempts. `method` is gRPC's path. */
   'quorate:client:call': { readonly method: string; result?: unknown; error?: unknown }
-  /** An attempt or a stream has failed. The client may go on with another one. */
+  /** An attempt or a stream has failed. The client may retry. */
   'quorate:client:failure': { readonly endpoint: string; readonly reason: string }
   /** `syncEndpointsMs` has changed the endpoints. */
   'quorate:client:endpoints': { readonly endpoints: readonly string[] }
@@ -30,7 +30,7 @@ export function publish<Name extends keyof typeof CHANNELS>(
   CHANNELS[name].publish(message)
 }
 
-/** Runs a call that ends with its signal, and that subscribers see. */
+/** Runs a call that its signal can abort, and publishes it on the tracing channel. */
 export function traced<T>(
   method: string,
   signal: AbortSignal | undefined,

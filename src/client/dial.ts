@@ -5,8 +5,8 @@ import type { ClientTls } from '../rpc/tls/dial.js'
 import type { Channel } from '../rpc/types.js'
 
 /**
- * Size of the largest answer with its envelope. If a smaller limit rejected the answer to a write,
- * the write would have been executed nevertheless.
+ * The size of the largest result plus its envelope. A smaller limit could reject the response to a
+ * write that has already been executed.
  */
 const RECEIVE_BYTES_MAX = ANSWER_BYTES_MAX + 64 * 1024
 

@@ -1,4 +1,4 @@
-/** Reaches the node of a data directory through the socket of the process that holds it (holder.ts). */
+/** Connects to the node of a data directory, through the lock holder's socket (holder.ts). */
 import { writeFileSync } from 'node:fs'
 import { connect, type Socket as NetSocket } from 'node:net'
 import { join } from 'node:path'
@@ -17,15 +17,15 @@ import {
 import type { Dial } from './options.js'
 import { unheld } from './unheld.js'
 
-/** A connection with one holder. Neither it nor its calls keep the process from ending. */
+/** A connection to the lock holder. Neither it nor its calls keep the process alive. */
 export interface DirectoryConnection {
   readonly holder: Holder
   /** For `new EtcdClient` or `new Client`. Their calls need no login. */
   readonly clientOptions: { readonly endpoints: readonly string[]; readonly dial: Dial }
   readonly network: Pick<Network, 'dial'>
-  /** The connection whose end `closed` reports. Nothing has been sent on it since the proofs. */
+  /** The socket that `closed` monitors. Nothing is sent on it after the handshake. */
   readonly socket: NetSocket
-  /** Resolves when the holder's node has ended, and after `close`. */
+  /** Resolves when the holder's node has stopped, and after `close`. */
   readonly closed: Promise<void>
   close(): void
 }
@@ -60,12 +60,12 @@ export async function connectToDirectory(
   return null
 }
 
-/** For a process that sees the lock but not the socket, as in another container. Throws the system's error. */
+/** Asks the holder to listen on SOCKET_FILE too, e.g. for other containers. Throws fs errors. */
 export function askForSocketFile(dataDir: string): void {
   writeFileSync(join(dataDir, WANTED_FILE), '', { mode: 0o600 })
 }
 
-/** It only names the directory in messages. A comma would make it a list. */
+/** Returns a label for error messages. Commas are removed, as they separate endpoints. */
 export function endpointOf(dataDir: string): string {
   return `unix://${dataDir.replaceAll(',', ' ').trimEnd()}`
 }
@@ -88,7 +88,7 @@ function greeted(socket: Socket, signal: AbortSignal | undefined): Promise<NetSo
   })
 }
 
-/** The holder sends nothing after its answer until it gets more. */
+/** Connects and exchanges secrets. The holder then sends nothing until it gets a request. */
 function greet({ address, question, answer }: Socket, onProven: () => void): NetSocket {
   const connection = connect({ path: address }, () => connection.write(question))
   let heard = ''

@@ -12,7 +12,7 @@ const ENDPOINTS_MAX = 64
 interface SyncedClient {
   /** Makes one attempt. */
   memberList(endpoint: string): Promise<MemberListResponse>
-  /** Called after each round, so that it can close connections whose last calls have ended. */
+  /** Called after each refresh, so that the client can close connections that are now idle. */
   use(endpoints: readonly string[]): void
 }
 
@@ -50,12 +50,12 @@ export class EndpointSync {
   }
 
   async #find(): Promise<readonly string[]> {
-    // A given name may still lead to the cluster after all known members were replaced.
+    // A configured DNS name may still reach the cluster after all known members were replaced.
     for (const asked of new Set([...this.#endpoints, ...this.#given])) {
       const list = await this.#ask(asked)
       if (list === null) continue
       const listed = this.#urlsOf(list)
-      // A member may advertise `localhost`, which here is nothing, or another cluster.
+      // A member may advertise `localhost`, which from here reaches nothing or another cluster.
       const answering = await Promise.all(
         listed.map(async (url) => {
           const other = url === asked ? list : await this.#ask(url)
@@ -63,7 +63,7 @@ export class EndpointSync {
         }),
       )
       if (!answering.includes(true)) return this.#given
-      // A member that restarts stays.
+      // Keep a known endpoint even if it does not respond, since its member may be restarting.
       return listed.filter((url, i) => answering[i] || this.#endpoints.includes(url))
     }
     return this.#endpoints

@@ -53,9 +53,9 @@ export function endpointOf(text: string, secure = false): string {
 }
 
 /**
- * Whether a client may follow a node's hint to that endpoint. It must not change between TLS and
- * plaintext: the one would expose its data, and the other has no certificates. A node on another
- * machine must not send it to a socket of this one.
+ * Whether a client may follow a node's hint to this endpoint. A TLS client must not switch to
+ * plaintext, which would expose its data, and a plaintext client has no certificates for TLS. A
+ * remote node must not redirect the client to a local Unix socket.
  */
 export function followsHint(endpoints: readonly string[], hint: string): boolean {
   return endpoints.some(
@@ -81,7 +81,7 @@ export function parseEndpoints(
   return { endpoints: [...endpoints] }
 }
 
-/** Returns the option `endpoints` of a client. Throws ClientError (InvalidRequest). */
+/** Validates and normalizes the `endpoints` option. Throws ClientError (InvalidRequest). */
 export function givenEndpoints(texts: readonly string[], secure: boolean): readonly string[] {
   if (!Array.isArray(texts)) throw invalid('endpoints', "a list such as ['127.0.0.1:2379']", texts)
   const parsed = parseEndpoints(texts.map(String), secure)
@@ -94,10 +94,10 @@ export function givenEndpoints(texts: readonly string[], secure: boolean): reado
 
 /** The endpoint of `node.client`. It is never resolved. */
 export const OWN_NODE = 'this-node:2379'
-/** The same for the gateway inside a command. */
+/** The placeholder endpoint of the gateway that runs inside a CLI command. */
 export const OWN_GATEWAY = 'own-gateway:2379'
 
-/** Returns the name of an endpoint in a message. */
+/** Returns the endpoint's display name for error messages. */
 export function shownEndpoint(endpoint: string): string {
   if (endpoint === OWN_GATEWAY) return 'the replicas'
   return endpoint === OWN_NODE ? 'this node' : endpoint

@@ -1,6 +1,6 @@
 /**
- * Runs the pure client (`core/`) with real connections and time. Its effects become calls, their
- * results are its inputs, and its outcomes settle the callers' promises.
+ * Drives the pure client (`consensus/client`) with real connections and time. Its effects become
+ * RPCs, their results become its inputs, and its outcomes settle the callers' promises.
  */
 
 import { randomInt } from 'node:crypto'
@@ -39,7 +39,7 @@ import type { Verdict } from './verdict.js'
 const TICK_MS = 10
 const BACKOFF_MS_MIN = 10
 const BACKOFF_MS_MAX = 100
-/** After this time a follower that forwards is asked for the leader again, which may have changed. */
+/** How long to use a forwarding follower before asking it again who the leader is. */
 const FORWARD_MS = 2_000
 const FORWARD = { 'quorate-forward': 'true' }
 
@@ -54,11 +54,11 @@ interface PendingCall {
   unknown: number
   /** Set when the outcome is certain; the core is then told to finish. */
   refusal: ClientError | null
-  /** Attempts without a result. `latest`: the last attempt of the core that waits for this one. */
+  /** Pending attempts. `latest` is the number of the core's newest attempt that awaits this one. */
   readonly open: { readonly observer: OpenAttempt; readonly isForwarded: boolean; latest: number }[]
 }
 
-/** Ends an operation in the core. Its caller gets `refusal` instead. */
+/** A dummy result that completes an operation in the core. The caller gets `refusal` instead. */
 const FINISH = encodeOk(EMPTY)
 
 export class Engine {
@@ -72,9 +72,9 @@ export class Engine {
   readonly #runner: Runner<ClientInput>
   /** Nodes whose last attempt could not connect, and why. */
   readonly #unreachable = new Map<NodeId, string>()
-  /** Followers whose leader this client cannot reach, and until when they are asked to forward. */
+  /** Followers asked to forward to a leader that this client cannot reach, and until when. */
   readonly #forwardUntil = new Map<NodeId, number>()
-  /** By the endpoints at which commands are overdue. */
+  /** One probe for each endpoint that has overdue commands. */
   #probes = new Map<NodeId, LeaderProbe>()
   #opening: Verdict | null = null
   #lastId = OPENING
@@ -110,7 +110,7 @@ export class Engine {
     return this.#nodes
   }
 
-  /** Replaces the endpoints. Attempts that are under way go on. */
+  /** Replaces the endpoints. Attempts in flight continue. */
   use(endpoints: readonly NodeId[]): void {
     this.#nodes.splice(0, this.#nodes.length, ...endpoints)
     this.#given = endpoints.length
@@ -120,7 +120,7 @@ export class Engine {
     this.#runner.feed({ type: 'NodesChanged' })
   }
 
-  /** Executes a command once and returns its result, or answers a linearizable query. */
+  /** Executes a command once and returns its result, or runs a linearizable query. */
   run(
     kind: Operation['kind'],
     payload: Uint8Array,
@@ -156,7 +156,7 @@ export class Engine {
     this.#calls.clear()
   }
 
-  /** Reports to the core which overdue attempts are only delayed. A copy would delay them further. */
+  /** Ticks the core, naming overdue attempts that are merely slow. A retry would slow them more. */
   #tick(at: number): void {
     const inFlight = new Set<number>()
     const probes = new Map<NodeId, LeaderProbe>()
@@ -192,8 +192,8 @@ export class Engine {
   }
 
   /**
-   * The core makes another attempt when one is silent, and accepts a late answer. So each attempt
-   * has all of the operation's time.
+   * Sends one attempt. The core retries when an attempt gets no response, but still accepts a late
+   * one, so each attempt gets all of the operation's remaining time.
    */
   #send(effect: Exclude<ClientEffect, { type: 'Done' }>): void {
     const { to, id } = effect
@@ -232,7 +232,7 @@ export class Engine {
         const at = call.open.indexOf(sent)
         if (at >= 0) call.open.splice(at, 1)
         else if (sent.observer.isCancelled && verdict.type !== 'Answer') return
-        // An attempt that ended with the operation's time tells less than an earlier answer of a node.
+        // Keep a node's earlier rejection, which explains more than the operation's final timeout.
         const saysLess = ranOut(verdict) && saysWhy(call.last)
         if (verdict.type !== 'Answer' && !saysLess) call.last = verdict
       }
@@ -271,7 +271,7 @@ export class Engine {
     return !this.#closed && operation?.attempt?.number === attempt
   }
 
-  /** If the follower names a leader that this client cannot reach, it is asked to forward from now on. */
+  /** Switches to forwarding through the follower if it names a leader that is unreachable. */
   #startsForwarding(follower: NodeId, verdict: Verdict): boolean {
     if (verdict.type !== 'NotLeader') return false
     const { leader, isLeaderHidden } = verdict
@@ -292,8 +292,8 @@ export class Engine {
   }
 
   /**
-   * A query is not sent to a node that has it already, nor while its answer is arriving. The only
-   * endpoint gets it twice, since it may be a proxy with a frozen node behind it.
+   * Returns true if a query should await a pending attempt: the node already has the query, or a
+   * response is arriving. A sole endpoint gets it twice, as it may be a proxy with a frozen node.
    */
   #waitsForOpen(call: PendingCall, to: NodeId, attempt: number): boolean {
     const { attemptTimeoutMs } = this.#settings
@@ -357,7 +357,7 @@ export class Engine {
     if (call === undefined || call.unknown > 0) return
     call.refusal = error
     this.#runner.feed({ type: 'Reply', attempt: 0, id, outcome: { type: 'Answer', bytes: FINISH } })
-    // If it waits for its turn, it goes on and may still be executed.
+    // If the operation is still queued, the core ignores the result and may yet execute it.
     call.refusal = null
   }
 
@@ -365,7 +365,7 @@ export class Engine {
     if (this.#nodes.includes(endpoint)) return
     this.#nodes.push(endpoint)
     if (this.#nodes.length <= this.#given + HINTED_ENDPOINTS_MAX) return
-    // If nodes return under other addresses, the newest address is the right one.
+    // Evict the oldest hint. If nodes restart under new addresses, the newest one is right.
     for (const oldest of this.#nodes.splice(this.#given, 1)) {
       this.#unreachable.delete(oldest)
       this.#forwardUntil.delete(oldest)
@@ -390,8 +390,8 @@ function ranOut(verdict: Verdict): boolean {
 }
 
 /**
- * Whether a node answered that there is no leader or no capacity, which tells the caller more than
- * a timeout.
+ * Whether a node reported that it has no leader or no capacity, which is more useful to the caller
+ * than a timeout.
  */
 function saysWhy(last: Verdict | null): boolean {
   if (last?.type === 'NotLeader') return last.leader === null
@@ -403,7 +403,7 @@ function indeterminate(reason: string, last: Verdict | null): ClientError {
   return new ClientError('Indeterminate', why)
 }
 
-/** The core reports that the operation failed; the last attempt shows why. */
+/** Builds the error for a failed operation from the verdict of its last attempt. */
 function failed(reason: Unanswered, last: Verdict | null): ClientError {
   if (reason === QUEUE_FULL) return new ClientError('Overloaded', reason)
   switch (last?.type) {

@@ -5,13 +5,13 @@ import type { Code } from '../rpc/status.js'
 
 /** The `kind` of a ClientError. */
 export type ClientErrorKind =
-  /** Nodes answered, but there was no leader in time. Not executed. */
+  /** Nodes responded, but there was no leader in time. Not executed. */
   | 'NoLeader'
-  /** No node could be reached or answered in time. Not executed. */
+  /** No node was reachable, or none responded in time. Not executed. */
   | 'Unavailable'
   /** A limit was reached, in this client or at the node. Not executed: retry later. */
   | 'Overloaded'
-  /** It may have been executed, or may still be. Repeat it only if it is idempotent. */
+  /** It may have been executed, or may still be. Retry it only if it is idempotent. */
   | 'Indeterminate'
   /** The request is invalid. The message is etcd's where etcd has one. Not executed. */
   | 'InvalidRequest'
@@ -28,7 +28,7 @@ export type ClientErrorKind =
 export class ClientError extends Error implements QuorateError {
   /** The name of the class, as a stack trace shows it. */
   override readonly name = 'ClientError'
-  /** What has gone wrong, and so whether the call may be repeated. */
+  /** What has gone wrong, and so whether the call may be retried. */
   readonly kind: ClientErrorKind
   /** Whether the call may have changed something, or may still do so. */
   readonly mayHaveEffect: boolean
@@ -52,13 +52,13 @@ export class ClientError extends Error implements QuorateError {
   }
 }
 
-/** Converts an error of a read: without changes there is no unknown outcome. */
+/** Converts Indeterminate to Unavailable, since a read has no unknown outcome. */
 export function ofRead(error: ClientError): ClientError {
   if (error.kind !== 'Indeterminate') return error
   return new ClientError('Unavailable', error.message, error.code)
 }
 
-/** Returns the error for an upgrade that PBFT's replicas have denied, before or after they ordered it. */
+/** Returns the error for an upgrade that PBFT replicas denied, before or after ordering it. */
 export function upgradeDenied(): ClientError {
   const text = `${AUTH_ERRORS.denied.message}: the signing key is not a user`
   return new ClientError('NotPermitted', text)

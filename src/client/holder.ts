@@ -1,6 +1,6 @@
 /**
- * The file `lock` of a data directory, which only the directory's owner can read. It names the process
- * that holds the directory, and says how the other processes of the machine reach its node.
+ * The `lock` file of a data directory, which only the directory's owner can read. It names the
+ * process that holds the directory, and tells other local processes how to reach its node.
  *
  * Its lines are the process id, the host, an Offer as JSON or nothing, and a Claim as JSON. Releases up
  * to 0.4.0 have the first two, and those up to 0.6.0 the first three.
@@ -12,29 +12,29 @@ import { systemCode } from '../base/error-code.js'
 
 export const HOLDER_FILE = 'lock'
 /**
- * The holder listens here too, once a process in another container has created WANTED_FILE. It is not
- * the usual way, since `fs.cp` and other tools refuse to copy a directory with a socket.
+ * The holder also listens on this socket once a process in another container creates WANTED_FILE.
+ * It is not the default, because `fs.cp` and other tools refuse to copy a directory with a socket.
  */
 export const SOCKET_FILE = 'node.sock'
 export const WANTED_FILE = 'node.sock.wanted'
-/** A program renews this file while it waits for a command that has borrowed the directory. */
+/** An application refreshes this file while it waits for a CLI command to release the directory. */
 export const RECALL_FILE = 'lock.wanted'
 /** The limit of macOS. Linux has 107. */
 export const SOCKET_PATH_BYTES_MAX = 103
 export const SECRET_CHARS = 32
 
 export interface Offer {
-  /** The device and inode of the directory. A copy has the file too, and must not lead to this node. */
+  /** The directory's device and inode, so that a copied lock file does not lead to this node. */
   readonly directory: string
   /** Absent while the node starts or stops. */
   readonly socket?: Socket | undefined
   /** Why the node serves no socket yet, or none in the directory. */
   readonly obstacle?: string | undefined
-  /** Why the node, which is a new member, has not been ready yet. */
+  /** Why this new member is not ready yet. */
   readonly joining?: string | undefined
-  /** The holder is a command, which lets go of the directory when a program creates RECALL_FILE. */
+  /** The holder is a CLI command, which releases the directory when RECALL_FILE appears. */
   readonly isBorrowed?: true | undefined
-  /** The format in which the holder takes batches of reads (node/shared/batch-codec.ts). 0.5.0 takes none. */
+  /** The holder's format for read batches (node/shared/batch-codec.ts). Absent in 0.5.0. */
   readonly batchFormat?: number | undefined
   /** A digest of each option of the node. */
   readonly options?: Readonly<Record<string, string>> | undefined
@@ -42,7 +42,7 @@ export interface Offer {
 
 export type OwnOffer = Omit<Offer, 'directory'>
 
-/** Any user may connect to the address, or take it when the holder has ended. So both sides prove themselves. */
+/** An address and two secrets. Any user can dial or rebind it, so both sides authenticate. */
 export interface Socket {
   readonly address: string
   /** A client sends this first. */
@@ -72,7 +72,7 @@ export interface Holder {
   readonly offer: Offer | null
 }
 
-/** Returns null if there is no such file. It stays when its process is killed. Throws the system's error. */
+/** Reads the lock file, which may be a killed process's. Null if missing. Throws fs errors. */
 export function readHolder(dataDir: string): Holder | null {
   try {
     const record = parseHolder(readFileSync(join(dataDir, HOLDER_FILE), 'utf8'))

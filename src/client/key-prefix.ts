@@ -31,7 +31,7 @@ export class KeyPrefix {
     return { ...request, key: this.#added(request.key) }
   }
 
-  /** For all requests that name a range. One without an end ends with the prefix. */
+  /** Prefixes a key range. An open-ended range is limited to the end of the prefix. */
   span<T extends { readonly key: Uint8Array; readonly rangeEnd: Uint8Array }>(request: T): T {
     const { rangeEnd } = request
     const key = this.#added(request.key)
@@ -77,7 +77,7 @@ export class KeyPrefix {
   }
 
   #added(key: Uint8Array): Uint8Array {
-    // The cluster rejects an empty key, but would not recognize it.
+    // The cluster rejects an empty key, but would accept it once the prefix is added.
     if (key.length === 0) throw new ClientError('InvalidRequest', 'etcdserver: key is not provided')
     return concat([this.#prefix, key])
   }

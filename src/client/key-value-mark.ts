@@ -1,6 +1,6 @@
 /**
- * Marks calls of the key-value store, so that a node with another state machine refuses them. The mark
- * travels beside the bytes, since any bytes may be a command of that machine.
+ * Marks key-value requests, so that a node with a custom state machine rejects them. The mark is a
+ * separate field, because any byte string may be a valid command of that machine.
  */
 const MARKED = new WeakSet<Uint8Array>()
 

@@ -1,4 +1,4 @@
-/** The options that the clients' calls know. */
+/** The option names that each client call accepts, for warnings about unknown options. */
 
 import { unknownOptions } from '../base/unknown-options.js'
 import type { CallTimeout } from './client.js'
@@ -51,14 +51,14 @@ const KNOWN = {
   deleteOp: DELETE,
 }
 
-/** Tables pass these. A further one does not compile until it is listed. */
+/** Internal options that tables pass. The type forces every new one to be listed here. */
 const OWN: Record<Exclude<keyof OwnCallOptions, keyof CallTimeout>, true> = {
   endsIfSilent: true,
   answerBytesMax: true,
   uploadMsMax: true,
 }
 
-/** One for the process, since a program may make a client for each request. */
+/** Shared by the process to warn only once, as an application may create a client per request. */
 const check = unknownOptions(
   KNOWN,
   (text) => process.emitWarning(`client: ${text}`, 'QuorateWarning'),

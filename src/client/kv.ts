@@ -24,10 +24,10 @@ import { rejection } from './verdict.js'
 /** A string stands for its UTF-8 bytes. */
 export type Bytes = string | Uint8Array
 
-/** Throws ClientError (InvalidRequest), which calls it `what`. */
+/** Throws ClientError (InvalidRequest) for other types. `what` names the argument in the error. */
 export function toBytes(text: Bytes, what = 'a value'): Uint8Array {
   if (typeof text === 'string') return utf8Encode(text)
-  // Under Jest, Node's arrays are no instances of the test's class.
+  // Not `instanceof`: under Jest, Node's arrays belong to a different realm than the test's.
   if (types.isUint8Array(text)) return text
   const advice = what === 'a value' && text != null ? ': encode it, as with JSON.stringify' : ''
   throw invalid(what, 'a string or a Uint8Array', text, advice)
@@ -87,7 +87,7 @@ export interface RangeOptions {
   readonly rangeEnd?: Bytes
   /** Every key that starts with this key. */
   readonly prefix?: boolean
-  /** Returns at most so many keys, and sets `more` if the range has others. Default, or 0: all. */
+  /** The maximum number of keys; `more` is set if the range has others. Default, or 0: no limit. */
   readonly limit?: number
   /** Reads the store as it was at this revision, unless that is compacted. Default: the newest. */
   readonly revision?: number

@@ -1,6 +1,6 @@
 /**
- * Finds out whether an endpoint can still commit the commands that wait there. It polls the status of
- * the members, which costs a slow link less than a copy of each command.
+ * Detects whether an endpoint can still commit its pending commands. It polls the members' status,
+ * which costs a slow link less than resending each command.
  */
 import type { StatusResponse } from '../gen/quorate/v1/quorate.js'
 import { asRpcError } from './attempts.js'
@@ -11,13 +11,13 @@ import { hintedEndpoint, verdictOfError } from './verdict.js'
 
 const POLL_MS_MIN = 100
 const POLL_MS_MAX = 1_000
-/** The interval is this share of the time since the first poll. */
+/** The poll interval, as a fraction of the time since the first poll. */
 const POLL_SHARE = 0.25
 const STATUS_TIMEOUT_MS = 5_000
 
 type Report = Pick<StatusResponse, 'role' | 'term' | 'leader' | 'leaderEndpoint' | 'commitIndex'>
 
-/** Lives only while commands are overdue at its endpoint, so that no report is older than they are. */
+/** Exists only while commands are overdue at its endpoint, so no report predates those commands. */
 export class LeaderProbe {
   readonly #endpoint: string
   readonly #channels: Channels
@@ -41,7 +41,7 @@ export class LeaderProbe {
       if (!this.#pending.has(endpoint) && !this.#channels.avoids(endpoint)) void this.#ask(endpoint)
   }
 
-  /** `isForwarded`: the endpoint only needs to know the leader. */
+  /** Whether the commands may be lost. With `isForwarded`, the endpoint need only know a leader. */
   suspectsLoss(isForwarded: boolean): boolean {
     if (this.#isRejected) return true
     const own = this.#reports.get(this.#endpoint)

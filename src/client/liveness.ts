@@ -1,8 +1,8 @@
 /**
- * Decides for every client which endpoints are silent. A lost machine closes no connection, so a
- * connection that is quiet while something waits on it gets a probe. It is silent if still no byte
- * arrives, although another endpoint has answered a later probe. Nothing is closed here, so a wrong
- * verdict lasts only until the probe is answered.
+ * The clients' failure detector. A lost machine does not close its connections, so a connection
+ * that is quiet while a call waits gets a probe. The endpoint is declared silent if still no byte
+ * arrives, although another endpoint has responded to a later probe. Nothing is closed here, so a
+ * false verdict lasts only until the probe's response arrives.
  */
 import { EMPTY } from '../base/bytes.js'
 import { PassingMap } from '../base/passing-map.js'
@@ -15,7 +15,7 @@ import { ResponseHistory } from './response-history.js'
 export const SILENT = 'it is silent, while another endpoint answers'
 
 const IGNORED = { encode: () => EMPTY, decode: () => null }
-/** Needs no leader and no login. It is no HTTP/2 PING, because etcd disconnects clients that ping often. */
+/** Needs no leader or login. HTTP/2 PING is unsuitable: etcd disconnects frequent pingers. */
 export const PROBE: UnaryMethod<null, null> = {
   kind: 'unary',
   path: '/grpc.health.v1.Health/Check',
@@ -24,28 +24,28 @@ export const PROBE: UnaryMethod<null, null> = {
 }
 
 /**
- * The probe follows after this time without a byte, those of the others after twice, and the verdict
- * after 2.5 times as long. An idle stream is probed all day, so its time outlasts three retransmissions.
+ * A quiet endpoint is probed after this time, the others after 2x, and the verdict follows after
+ * 2.5x. Idle streams are probed constantly, so their interval outlasts three TCP retransmissions.
  */
 const QUIET_MS = { call: 200, stream: 1_000 } as const
 type Kind = keyof typeof QUIET_MS
 
 const PROBE_TIMEOUT_MS = 5_000
-/** A probe waits behind a large request, which gets the time that it needs at 2 Mbit/s. */
+/** 2 Mbit/s: the upload rate assumed for a large request that a probe is queued behind. */
 export const UPLOAD_BYTES_PER_MS = 250
-/** A longer round trip counts as this one, which bounds the time until a verdict. */
+/** Caps the measured round trip, which bounds the time until a verdict. */
 const ROUND_TRIP_MS_MAX = 1_500
-/** A member that answers probes, but has let a request time out, is used last for this time. */
+/** How long a member is tried last if it responds to probes but let a request time out. */
 const SLOW_MS = 10_000
-/** The open commands at a leader get the time that they need at 0.5 Mbit/s. */
+/** 0.5 Mbit/s: the upload rate assumed for the backlog of commands to a leader. */
 const BACKLOG_BYTES_PER_MS = 64
-/** Interval of `lossCheck`. A backlog that needs less time than this gets none. */
+/** The interval of `lossCheck`. A backlog that drains faster than this gets no extra time. */
 const LOSS_CHECK_MS = 20
 const NEVER = Number.NEGATIVE_INFINITY
 
 export interface Waiter {
   readonly requestBytes?: number
-  /** Returns a function that polls the other members, and returns whether they have replaced this one. */
+  /** Creates a function that polls the other members and returns whether the leader changed. */
   readonly lossCheck?: (() => () => boolean) | undefined
   /** Called at most once. */
   onSilent(): void
@@ -65,12 +65,12 @@ class Health {
   readonly responses = new ResponseHistory()
   /** The latency of the last probe, or of a later call that was faster. */
   roundTripMs = 0
-  /** When the requests that have no waiter should have arrived. */
+  /** The estimated time at which stream messages, which have no waiter, finish uploading. */
   uploadedAt = NEVER
   isSilent = false
   slowUntil = NEVER
   probedAt = NEVER
-  /** Resolves with whether it was answered. A channel has one at a time. */
+  /** The probe in flight, at most one per channel. Resolves with whether it got a response. */
   probe: Promise<boolean> | null = null
 }
 
@@ -125,7 +125,7 @@ export class Liveness {
     return isSilent ? NEVER : responses.progressAt(sentAt)
   }
 
-  /** Whether the channel must get no call now. Then it gets a probe instead. */
+  /** Whether calls should skip this channel because it is silent. If so, it is probed again. */
   avoids(channel: Channel): boolean {
     const health = this.#health.get(channel)
     if (health?.isSilent !== true) return false
@@ -141,7 +141,7 @@ export class Liveness {
     return performance.now() < this.#healthOf(channel).slowUntil
   }
 
-  /** The last call is followed up after its end, or calls with short timeouts would never lead to a verdict. */
+  /** Keeps monitoring after the last call ends, or short timeouts would never allow a verdict. */
   async #observe(channel: Channel, kind: Kind): Promise<void> {
     const waiting = this.#healthOf(channel)[kind]
     const { waiters } = waiting
@@ -153,7 +153,7 @@ export class Liveness {
       if (channel.state === 'closed') break
       if (waiters.size === 0 && isHeard(channel, waiting.since)) break
       if (quietSince() > since) continue
-      // The call may wait for a leader whose machine is lost, and the next one would go there.
+      // This member may be waiting for a lost leader. Monitor the others, which a retry would use.
       if (kind === 'call' && waiters.size > 0)
         for (const other of this.#others(channel))
           if (other.state === 'ready') this.expect(other, kind, since)
@@ -170,7 +170,7 @@ export class Liveness {
     if (this.#others(channel).length > 0) void this.probe(channel)
     await pause(stepMs)
     if (!isOpen()) return false
-    // Their round trip shows what the network and this process need at the moment.
+    // The other endpoints' round trip measures the current delay of the network and this process.
     const askedAt = performance.now()
     if (!(await isAnyTrue(this.#others(channel).map((other) => this.probe(other))))) return false
     const roundTripMs = performance.now() - askedAt
@@ -192,7 +192,7 @@ export class Liveness {
     const waitMs = Math.max(stepMs / 2, 2 * roundTripMs, dueAt - performance.now())
     let leftMs = waitMs + bytes / UPLOAD_BYTES_PER_MS
     for (; leftMs > 0 && isOpen(); leftMs -= stepMs) {
-      // Polls ahead, so that the result is there when the time is over.
+      // Poll early, so that the result is available when the wait ends.
       if (leftMs <= stepMs + roundTripMs) isLost?.()
       await pause(Math.min(leftMs, stepMs))
     }
@@ -216,7 +216,7 @@ export class Liveness {
     const health = this.#healthOf(channel)
     if (health.probe !== null) return health.probe
     health.probedAt = performance.now()
-    // A refusal is an answer too, as from a learner of etcd or a proxy without this service.
+    // A rejection also proves liveness, e.g. from an etcd learner or a proxy without this service.
     const isRefusal = (error: unknown): boolean =>
       error instanceof RpcError &&
       error.code !== Code.DEADLINE_EXCEEDED &&
@@ -257,7 +257,7 @@ export class Liveness {
 
 const isHeard = ({ heardAt = NEVER }: Channel, since: number): boolean => heardAt > since
 
-/** Its calls fail at once. */
+/** True if calls on this channel fail immediately. */
 const isDown = ({ state }: Channel): boolean => state === 'failed' || state === 'closed'
 
 function isAnyTrue(results: readonly Promise<boolean>[]): Promise<boolean> {
@@ -267,7 +267,7 @@ function isAnyTrue(results: readonly Promise<boolean>[]): Promise<boolean> {
   })
 }
 
-/** Node runs timers before it reads sockets. The immediate lets it read what came while this process stalled. */
+/** Sleeps, then lets Node read sockets: after a stall, timers run before pending input is read. */
 function pause(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(() => setImmediate(resolve), Math.max(1, ms)).unref())
 }

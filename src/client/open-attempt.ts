@@ -1,4 +1,4 @@
-/** An attempt that has no result yet. It tells a member that is slow from one that is silent. */
+/** A pending attempt. It tracks progress, to distinguish a slow member from a silent one. */
 import type { CallObserver } from '../rpc/types.js'
 import type { Channels } from './channels.js'
 import type { Waiter } from './liveness.js'
@@ -7,12 +7,12 @@ import type { Waiter } from './liveness.js'
 export const NO_ANSWER_YET = 'no answer yet'
 
 /**
- * Of one request. For a further attempt the second one is cancelled: the first is furthest along if the
- * link is slow.
+ * The maximum pending attempts per request. At the limit the second oldest is cancelled, because on
+ * a slow link the oldest is closest to completion.
  */
 export const OPEN_ATTEMPTS_MAX = 3
 
-/** A smaller request is not postponed by the progress of uploads. */
+/** Upload progress delays a retry only for requests of at least this size. */
 export const UPLOAD_BYTES_MIN: number = 16 * 1024
 
 export class OpenAttempt implements CallObserver, Waiter {
@@ -52,7 +52,7 @@ export class OpenAttempt implements CallObserver, Waiter {
   began(cancel: () => void, requestBytes = 0): void {
     this.requestBytes = requestBytes
     this.#cancel = cancel
-    // It has waited for a connection or a login.
+    // The attempt was cancelled while it waited for a connection or a login.
     if (this.isCancelled) cancel()
   }
 

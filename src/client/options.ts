@@ -10,9 +10,9 @@ export interface ClientOptions {
   /** `host:port`, `http://host:port` or `https://host:port`. */
   readonly endpoints: readonly string[]
   /**
-   * The client asks for the members at once and then at this interval, and uses their client URLs
-   * as its endpoints. Default: it keeps the given ones. Has no effect with `pbft`,
-   * which always follows the changes that the replicas have signed.
+   * How often to refresh the endpoints from the members' client URLs. The first refresh is
+   * immediate. Default: the client keeps the given endpoints. Ignored with `pbft`, which always
+   * follows the membership changes that the replicas have signed.
    */
   readonly syncEndpointsMs?: number
   /** Added to each key that is sent, and removed from each key that is returned: `'billing/'`. */
@@ -20,8 +20,8 @@ export interface ClientOptions {
   /** Certificates and keys. Not used with `connections`, which have their own. */
   readonly tls?: TlsOptions
   /**
-   * Raft: the client logs in with it, and again when necessary. Has no effect while users are off.
-   * `transport` is then `unary`.
+   * Raft: credentials for automatic login. Ignored while authentication is disabled. Setting this
+   * forces `transport` to `unary`.
    */
   readonly user?: User
   /** Time to wait for a connection. Default 2,000. */
@@ -29,8 +29,8 @@ export interface ClientOptions {
   /** Time for an operation over all its attempts. Default 5,000. */
   readonly commandTimeoutMs?: number
   /**
-   * After this time without an answer, another node is asked as well. Further attempts
-   * follow after twice and four times as long. Default 1,500.
+   * After this time without a response, another node is asked as well. Further attempts follow
+   * after twice and four times as long. Default 1,500.
    */
   readonly attemptTimeoutMs?: number
   /**
@@ -50,7 +50,7 @@ export interface ClientOptions {
   /** For PBFT clusters: accepts only results that f+1 replicas agree on. */
   readonly pbft?: PbftTrust
   /**
-   * PBFT: time for the primary to answer, before the request is sent to all replicas. Default 500.
+   * PBFT: time for the primary to reply, before the request is sent to all replicas. Default 500.
    */
   readonly primaryMs?: number
   /** Connections shared with other clients. Default: separate ones. */

@@ -1,6 +1,6 @@
 /**
- * Reacts to endpoints that accept connections but cannot serve. A load balancer sends new connections
- * to a healthy member and leaves old ones open, so such an endpoint is redialled. It is also used last.
+ * Handles endpoints that accept connections but cannot serve. They are tried last and redialled,
+ * since a load balancer leaves old connections open but routes new ones to a healthy member.
  */
 import { Code, RpcError } from '../rpc/status.js'
 import type { Channel } from '../rpc/types.js'
@@ -63,7 +63,7 @@ export class Outages {
     return now - (channel.heardAt ?? now) >= REDIAL_MS_MIN && this.redial(channel)
   }
 
-  /** Whether other endpoints are preferred. That ends when a member responds to a probe. */
+  /** Whether the endpoint is tried last. This lasts until it responds to a probe. */
   isUsedLast(channel: Channel): boolean {
     const outage = this.#outages.get(channel)
     if (outage === undefined || outage.probeAt === null) return false

@@ -1,19 +1,19 @@
 /**
- * Gives the parts of a RangeStream by ordinary Range requests at one revision. This is for clients of
- * PBFT, which accept each page only from several replicas.
+ * Emulates RangeStream with Range requests at one revision. PBFT clients need this, because they
+ * accept a page only if several replicas return it.
  */
 import { concat } from '../base/bytes.js'
 import type { RangeRequest, RangeResponse } from '../gen/etcd/api/etcdserverpb/rpc.js'
 import type { KeyValue } from '../gen/etcd/api/mvccpb/kv.js'
 
-/** A part ends with the key that exceeds this. So it stays below the 4 MiB that gRPC clients accept. */
+/** A part ends with the key that reaches this size, which keeps it below gRPC's 4 MiB limit. */
 export const PART_BYTES: number = 1024 * 1024
-/** Sizes are not known in advance. So many of the largest values still fit into one answer. */
+/** Value sizes are unknown in advance. This many of the largest values fit in one response. */
 const PAGE_KEYS_MAX = 128
 
 /**
- * Only the part with the last key has `header`, `more` and `count`. Only a range without keys has an
- * empty part. The keys must be requested in their order.
+ * Yields the range in parts. Only the last has `header`, `more` and `count`, and only an empty
+ * range yields an empty part. The request must be sorted by ascending key.
  */
 export async function* rangePages(
   request: RangeRequest,

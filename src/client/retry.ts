@@ -1,4 +1,4 @@
-/** Tries a sessionless request on each member in turn, as `consensus/client/retry.ts` permits. */
+/** Retries a sessionless request across members, by the rules in `consensus/client/retry.ts`. */
 
 import { TIMER_MS_MAX } from '../base/timers.js'
 import { backoffMs, type FailureType, mayRepeat, type Repeat } from '../consensus/client/retry.js'
@@ -15,7 +15,7 @@ import { verdictOfError } from './verdict.js'
 /** Pause after all endpoints were tried. It grows with each round, up to the second value. */
 const PAUSE_MS_MIN = 25
 const PAUSE_MS_MAX = 800
-/** An overloaded member gets no write in this last share of its time, where the outcome would be unknown. */
+/** The final part of a timeout, in which a retry of an overloaded write could end as unknown. */
 const LAST_SHARE = 1 / 5
 
 export interface Failure {
@@ -32,31 +32,31 @@ export interface Attempt<T> {
 
 export interface Retries {
   readonly repeat: Repeat
-  /** Over all attempts. */
+  /** Total for all attempts. */
   readonly timeoutMs: number
-  /** After so long without a byte of an answer, another member is asked as well. */
+  /** After this time without a byte of the response, the request also goes to another member. */
   readonly attemptTimeoutMs: number
   /** Number of attempts between two pauses. Default: no pauses. */
   readonly round?: number
   /** Returns why the caller does not want another attempt, or null. */
   readonly stopped?: () => ClientError | null
-  /** Called once for an attempt that has had no answer for `attemptTimeoutMs`. */
+  /** Called once for an attempt that has had no response for `attemptTimeoutMs`. */
   readonly onSlow?: (endpoint: string) => void
-  /** They report a silent endpoint before that. */
+  /** If given, their failure detector can report a silent endpoint before `attemptTimeoutMs`. */
   readonly channels?: Channels
-  /** A write ends as Indeterminate then, instead of using its time. */
+  /** A write fails as Indeterminate as soon as its endpoint is silent, without a timeout. */
   readonly endsIfSilent?: boolean | undefined
-  /** For a write: its timeout restarts whenever its upload makes progress, for this much longer. */
+  /** For writes: upload progress restarts the timeout, extending it by at most this much. */
   readonly uploadMsMax?: number | undefined
 }
 
-/** Returns an attempt at another endpoint than those that are `asked` now, or null if there is none. */
+/** Returns an attempt at an endpoint that is not in `asked`, or null if there is none. */
 type Next<T> = (asked: readonly string[]) => Attempt<T> | null
 
 /**
- * Each attempt has all of the remaining time, since a member that is silent may be frozen or at work.
- * The first answer counts, and the other attempts are cancelled. Rejects with ClientError, or with what
- * `next` throws.
+ * Runs attempts until one succeeds, then cancels the others. Each gets all of the remaining time,
+ * because a quiet member may be either frozen or still working. Rejects with ClientError, or with
+ * what `next` throws.
  */
 export function retried<T>(retries: Retries, next: Next<T>): Promise<T> {
   return new Promise((resolve, reject) => new Request(retries, next, resolve, reject).ask())
@@ -72,7 +72,7 @@ class Request<T> {
   #timer: NodeJS.Timeout | undefined
   #failures = 0
   #rejection: ClientError | null = null
-  /** An attempt that may have begun is reported rather than the rejections of others. */
+  /** The error of an attempt that may have executed. It takes precedence over rejections. */
   #unknown: ClientError | null = null
 
   constructor(
@@ -88,11 +88,11 @@ class Request<T> {
     this.#endsAt = performance.now() + retries.timeoutMs
   }
 
-  /** Makes another attempt, unless it is too late or an answer is arriving. */
+  /** Makes another attempt, unless it is too late or a response is arriving. */
   ask(isLate = false): void {
     const { repeat, attemptTimeoutMs, stopped } = this.#retries
     const stop = stopped?.() ?? null
-    // What has stopped the request also ends its open attempts.
+    // Whatever stopped the request also fails its pending attempts, so wait for those.
     if (stop !== null && this.#open.length === 0)
       return this.#fail(repeat === 'read' ? stop : (this.#unknown ?? stop))
     const waits =
@@ -122,8 +122,8 @@ class Request<T> {
   }
 
   /**
-   * A read may be much work, so a member gets it once. The only endpoint gets it twice, since it may be
-   * a proxy with a frozen member behind it.
+   * A read may be expensive, so each member gets it once. A sole endpoint gets it twice, since it
+   * may be a proxy with a frozen member behind it.
    */
   #nextAttempt(): Attempt<T> | null {
     const open = this.#open
@@ -167,7 +167,7 @@ class Request<T> {
     return sent
   }
 
-  /** A write that was sent keeps its time, since its member may only be paused. */
+  /** A write that was already sent keeps its full timeout, since the member may only be paused. */
   #onSilent(sent: OpenAttempt): void {
     const { repeat, endsIfSilent } = this.#retries
     if (repeat !== 'write') {
@@ -219,7 +219,7 @@ class Request<T> {
     if (unknown === null)
       return this.#fail(rejection ?? new ClientError('Unavailable', 'no endpoint answered'))
     if (this.#retries.repeat !== 'read') return this.#fail(unknown)
-    // The last attempt may have had only a moment, and then says nothing of the cause.
+    // The last attempt may have had almost no time, so its timeout alone does not show the cause.
     if (rejection !== null && unknown.code === Code.DEADLINE_EXCEEDED)
       unknown.message += `; before that: ${rejection.message}`
     this.#fail(ofRead(unknown))
@@ -236,7 +236,7 @@ class Request<T> {
   }
 }
 
-/** Lasts until space is freed. */
+/** Not retried, because this error persists until space is freed. */
 const NO_SPACE = 'etcdserver: mvcc: database space exceeded'
 
 /** Classifies the error of a call of etcd's API. */

@@ -1,7 +1,7 @@
 /**
- * Runs a pure client (`core/`) in real time. Steps run one at a time, and what a step causes waits
- * for its end. The clock ticks while there are operations, and stops one tick later, so that
- * sequential operations do not restart it each time.
+ * Drives a pure client (`consensus/client`) in real time. Steps run one at a time, and inputs that
+ * a step causes are queued until it returns. The clock ticks while there are operations, and stops
+ * one tick later, so that sequential operations do not restart it each time.
  */
 interface RunnerHost<Input> {
   step(input: Input): void
@@ -37,9 +37,7 @@ export class Runner<Input> {
     if (this.#host.idle()) this.#timer?.unref()
   }
 
-  /**
-   * Call it after adding an operation, as the clock stops without any. The first tick is at once.
-   */
+  /** Call this after adding an operation, since an idle clock stops. It ticks immediately. */
   startClock(): void {
     if (this.#timer !== null) {
       this.#timer.ref()

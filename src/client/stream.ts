@@ -32,12 +32,12 @@ interface Queued extends Command {
 export class CommandStream {
   readonly #channel: Channel
   #stream: SubmitStream | null = null
-  /** By session, then seq. Limited by the client's concurrent operations. */
+  /** Pending commands by session, then seq. Bounded by the client's `inflightMax`. */
   readonly #waiting = new Map<number, Map<number, Settle>>()
   #outgoing: Queued[] = []
   #flushing = false
   #held = false
-  /** The node has answered on this stream. */
+  /** The node has responded on this stream. */
   #heard = false
 
   constructor(channel: Channel) {

@@ -1,4 +1,4 @@
-/** Reads the certificates and keys that a program gives to its client. */
+/** Reads the certificates and keys that an application passes to its client. */
 import { Credentials } from '../rpc/tls/credentials.js'
 import type { ClientTls } from '../rpc/tls/dial.js'
 import { type Pem, TlsError } from '../rpc/tls/pem.js'
@@ -26,7 +26,7 @@ export interface TlsOptions {
   readonly keyFile?: string
   /** The name expected in the server's certificate. Default: the endpoint's host. */
   readonly serverName?: string
-  /** Accept any certificate, for tests only: whoever answers can read everything. */
+  /** Accepts any certificate. For tests only: an impostor could read all traffic. */
   readonly insecureSkipVerify?: boolean
 }
 

@@ -1,6 +1,6 @@
 import type { Network } from '../rpc/byte-stream.js'
 
-/** Returns a way to connect whose streams do not keep the process from ending, even with open calls. */
+/** Wraps `dial` so that its streams never keep the process alive, even with calls in flight. */
 export function unheld(dial: Network['dial']): Pick<Network, 'dial'> {
   return {
     dial(target, onOpen) {

@@ -1,4 +1,4 @@
-/** A channel whose calls are sent as a user: it logs in before the first one, and again when it has to. */
+/** A channel that authenticates its calls. It logs in on first use, and when the token expires. */
 import type { CallOptions, Channel, UnaryMethod } from '../rpc/types.js'
 import type { Login } from './etcd/login.js'
 import { AUTHENTICATE } from './etcd/methods.js'

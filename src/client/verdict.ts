@@ -1,7 +1,7 @@
 /**
  * Classifies the result of one attempt. An attempt counts as not executed only if the transport or
- * the server's answer proves it. After any other failure it may have been executed, as perhaps only
- * the answer was lost.
+ * the server's response proves it. After any other failure it may have been executed, because
+ * possibly only the response was lost.
  */
 import type { NodeId } from '../consensus/ids.js'
 import type { Result } from '../gen/quorate/v1/quorate.js'
@@ -49,8 +49,8 @@ const NOT_TAKEN_UP: readonly (readonly [Meaning, RegExp])[] = [
   // etcd sends it with the code UNKNOWN.
   ['Overloaded', /^(RESOURCE_EXHAUSTED|UNKNOWN): etcdserver: too many requests$/],
   ['Overloaded', /^RESOURCE_EXHAUSTED: (overloaded: |too many calls|too many requests are being)/],
-  // The request is too large, or the answer would be. If an answer existed and was too large to be
-  // read, that proves nothing.
+  // The request is too large, or its response would be. A response that the client found too large
+  // to read does not match, because that request may have been executed.
   ['Rejected', /^RESOURCE_EXHAUSTED: grpc: received message larger than max/],
   ['Rejected', /^RESOURCE_EXHAUSTED: quorate: the answer would be larger than/],
   // etcd has no code for these errors of passwords.
@@ -90,13 +90,13 @@ export function verdictOfError(failure: Failure): Verdict {
   }
 }
 
-/** What the codes of errors with the trailer NOT_EXECUTED mean. Any other one: Overloaded. */
+/** The meaning of each code on an error with the NOT_EXECUTED trailer. Default: Overloaded. */
 const MARKED: ReadonlyMap<Code, Meaning> = new Map([
   [Code.UNAVAILABLE, 'NotServing'],
   [Code.FAILED_PRECONDITION, 'NotLeader'],
 ])
 
-/** Returns null if it proves nothing. */
+/** Returns null if the error does not prove that the request was not executed. */
 function meaningOf({ code, message, trailers }: Failure): Meaning | null {
   if (trailers[NOT_EXECUTED] === 'yes') return MARKED.get(code) ?? 'Overloaded'
   const text = `${codeName(code)}: ${message}`
@@ -104,7 +104,7 @@ function meaningOf({ code, message, trailers }: Failure): Meaning | null {
   return REJECTIONS.has(code) ? 'Rejected' : null
 }
 
-/** For a request that a server or the store has rejected, through either API. */
+/** Builds the error for a request that a server or the store rejected, through either API. */
 export function rejection(code: Code, message: string): ClientError {
   const isCompacted = message.endsWith('required revision has been compacted')
   const kind = isCompacted ? 'Compacted' : (REJECTIONS.get(code) ?? 'InvalidRequest')

@@ -1,6 +1,6 @@
 /**
- * Sends calls to the cluster. The endpoints are used in turn, and a call is repeated where that is
- * certainly harmless.
+ * Sends etcd calls to the cluster. It uses the endpoints round-robin, and retries a call only if
+ * that is known to be safe.
  */
 
 import { present } from '../../base/assert.js'
@@ -33,32 +33,32 @@ import { isOfLearner, LastingRefusals } from './refusals.js'
 import { Responses } from './responses.js'
 import { WatchPool } from './watch-pool.js'
 
-/** A member answers these by itself. Operators need them most when it has no leader. */
+/** A member serves these without a leader, which is when operators need them most. */
 const LOCAL_PATHS: readonly string[] = [STATUS, HASH_KV, DEFRAGMENT, REPORT_BACKUP].map(
   ({ path }) => path,
 )
 
 export interface Call {
   readonly repeat: Repeat
-  /** Over all attempts. Default: the client's `requestTimeoutMs`. */
+  /** Total for all attempts. Default: the client's `requestTimeoutMs`. */
   readonly timeoutMs?: number | undefined
   readonly signal?: AbortSignal | undefined
-  /** `signal` only prevents further attempts, as the caller has to undo the one under way. */
+  /** `signal` only stops retries, because the caller must undo the attempt in flight. */
   readonly finishesAttempt?: boolean
-  /** A member without a leader may answer. */
+  /** A member without a leader may respond. */
   readonly serializable?: boolean
   readonly endsIfSilent?: boolean | undefined
   readonly answerBytesMax?: number | undefined
   readonly uploadMsMax?: number | undefined
 }
 
-/** For tables, which can send a write again without harm. Programs cannot. */
+/** Internal options for tables, whose writes are safe to retry. Applications cannot set them. */
 export interface OwnCallOptions extends CallTimeout {
   /** A write ends as Indeterminate as soon as its endpoint is silent. */
   readonly endsIfSilent?: boolean
-  /** For a read: a larger answer is refused before it is received. */
+  /** For reads: a larger response is rejected before it is downloaded. */
   readonly answerBytesMax?: number
-  /** For a write: its timeout restarts whenever its upload makes progress, for this much longer. */
+  /** For writes: upload progress restarts the timeout, extending it by at most this much. */
   readonly uploadMsMax?: number
 }
 
@@ -123,7 +123,7 @@ export class Calls {
     return traced(method.path, signal, () => this.#counted(this.#prefixed(method), request, call))
   }
 
-  /** An aborted call counts until its attempt has ended. */
+  /** Enforces `inflightMax`. An aborted call counts until its attempt has finished. */
   async #counted<Req, Res>(method: UnaryMethod<Req, Res>, request: Req, call: Call): Promise<Res> {
     if (this.#inflight >= this.#settings.inflightMax)
       throw new ClientError(
@@ -168,8 +168,8 @@ export class Calls {
   }
 
   /**
-   * Yields the responses to a read, which is repeated until the first one arrives. The timeout
-   * applies to each of them. Throws ClientError, or the reason of `signal`.
+   * Yields the responses of a streaming read, retrying until the first one arrives. The timeout
+   * applies to each response. Throws ClientError, or the reason of `signal`.
    */
   async *read<Req, Res>(
     method: StreamMethod<Req, Res>,
@@ -257,7 +257,7 @@ export class Calls {
     await present(this.#login, 'the login').replace(outdated, this.#loginAt(this.#next()))
   }
 
-  /** Called when an endpoint did not answer in time. Released types have this name. */
+  /** Marks an endpoint as slow after a timeout. The name is kept for released types. */
   readonly wasSilent = (endpoint: string): void => {
     if (this.closed) return
     this.#channels.liveness.wasSlow(this.#channels.to(endpoint))
@@ -311,7 +311,7 @@ export class Calls {
         failureOf: (thrown) => {
           const error = asRpcError(thrown)
           if (error.code === Code.DEADLINE_EXCEEDED) this.wasSilent(channel.endpoint)
-          // Each member would give the same answer.
+          // Every member would return the same oversized response.
           if (answerBytesMax !== undefined && error.message.includes('message larger than max'))
             return {
               type: 'Refused',
@@ -357,8 +357,8 @@ export class Calls {
   }
 
   /**
-   * Returns the channel of the next endpoint that is not `asked` or silent, or null. Slow and
-   * unavailable ones come last, and those that cannot be reached at the moment after them.
+   * Returns the channel of the next endpoint that is neither in `asked` nor silent, or null. It
+   * prefers healthy endpoints, then slow or unavailable ones, then those that failed to connect.
    */
   nextBesides(asked: readonly string[]): Channel | null {
     const { endpoints } = this

@@ -65,11 +65,11 @@ export interface SerializableOption extends CallTimeout {
 }
 
 /**
- * A client of etcd's v3 API, for Quorate clusters (Raft or PBFT) and for etcd itself. It tries the
- * given endpoints one after the other, repeats requests where that is certainly harmless, and
- * reports if the outcome of a request is unknown.
+ * A client of etcd's v3 API, for Quorate clusters (Raft or PBFT) and for etcd itself. It uses the
+ * given endpoints in turn, retries a request only if that is known to be safe, and reports when the
+ * outcome of a request is unknown.
  *
- * It trusts the member that answers. If single members must not be trusted, use `Client` with
+ * It trusts the member that responds. If single members must not be trusted, use `Client` with
  * `pbft`.
  *
  *     await using client = new EtcdClient({ endpoints: ['127.0.0.1:2379'] })
@@ -93,7 +93,7 @@ export class EtcdClient {
   }
 
   /**
-   * Sets the value of a key. Not repeated if it may have been executed; it then throws
+   * Sets the value of a key. Not retried if it may have been executed; it then throws
    * `Indeterminate`.
    */
   async put(
@@ -149,7 +149,7 @@ export class EtcdClient {
   }
 
   /**
-   * Deletes a key or a range of keys. Not repeated if it may have been executed; it then throws
+   * Deletes a key or a range of keys. Not retried if it may have been executed; it then throws
    * `Indeterminate`.
    */
   async delete(
@@ -161,7 +161,7 @@ export class EtcdClient {
     return this.#calls.unary(methods.DELETE_RANGE, kv.deleteRequest(key, options), call)
   }
 
-  /** Starts a transaction, which `commit` sends. It is repeated like a read if it only reads. */
+  /** Starts a transaction, which `commit` sends. A read-only transaction is retried like a read. */
   txn(options: CallTimeout = {}): Txn {
     checkOptions('txn', options)
     return new Txn(async (request): Promise<TxnResponse> => {
@@ -190,7 +190,8 @@ export class EtcdClient {
   }
 
   /**
-   * Takes the lock without waiting. Returns null if another holds it, or has asked for it first.
+   * Tries to take the lock without waiting. Returns null if another holds it, or has asked for it
+   * first.
    *
    * @example
    * await using lock = await client.tryLock('jobs/nightly')
@@ -232,13 +233,13 @@ export class EtcdClient {
     )
   }
 
-  /** Ends a lease and deletes its keys. */
+  /** Revokes a lease and deletes its keys. */
   async revoke(id: string, options: CallTimeout = {}): Promise<LeaseRevokeResponse> {
     checkOptions('revoke', options)
     return this.#calls.unary(methods.LEASE_REVOKE, { ID: leaseId(id) }, callOf('write', options))
   }
 
-  /** Renews a lease once. The answer's TTL is 0 if the cluster does not know the lease. */
+  /** Renews a lease once. The response's TTL is 0 if the cluster does not know the lease. */
   async keepAliveOnce(id: string, options: CallTimeout = {}): Promise<LeaseKeepAliveResponse> {
     checkOptions('keepAliveOnce', options)
     return (await askKeepAlive(this.#calls, leaseId(id), options)).response
@@ -319,7 +320,7 @@ export class EtcdClient {
     )
   }
 
-  /** Ends one alarm, or all of them by default. Returns the alarms that were active. */
+  /** Clears one alarm, or all of them by default. Returns the alarms that were active. */
   async disarm(alarm: AlarmMember = NO_ALARM, options: CallTimeout = {}): Promise<AlarmResponse> {
     checkOptions('disarm', options)
     const clear = (one: AlarmMember) =>
@@ -351,7 +352,7 @@ export class EtcdClient {
     return this.#calls.unary(methods.AUTH_STATUS, {}, callOf('read', options))
   }
 
-  /** Adds a user. Without a password it is known by its certificate alone. */
+  /** Adds a user. Without a password the user can authenticate only by certificate. */
   userAdd(
     name: string,
     password: string | null,
@@ -470,7 +471,7 @@ export class EtcdClient {
     return this.#ask(endpoint, methods.STATUS, {}, options)
   }
 
-  /** Resolves when the member has given back the memory and disk space that compactions have freed. */
+  /** Resolves when the member has released the memory and disk space freed by compactions. */
   async defragment(endpoint: string, options: CallTimeout = {}): Promise<void> {
     checkOptions('defragment', options)
     await this.#calls.at(endpoint, methods.DEFRAGMENT, {}, options.timeoutMs, options.signal)
@@ -486,7 +487,7 @@ export class EtcdClient {
   }
 
   /**
-   * Yields the member's state as an etcd database in pieces, the last one being the SHA-256 of the
+   * Yields the member's state as an etcd database, in chunks. The last chunk is the SHA-256 of the
    * others. Not linearizable: it contains what this member has applied. Throws ClientError if it is
    * incomplete. With `reports`, the member counts it as saved only after `reportBackup`.
    */
@@ -499,9 +500,9 @@ export class EtcdClient {
   }
 
   /**
-   * Tells a member how a backup has ended, for its status and alerts. `error` is absent if it was
-   * saved, and `isSource` false if it was read from another member. Throws ClientError, also with
-   * etcd and releases before 0.5.0.
+   * Reports a backup's outcome to a member, for its status and alerts. Omit `error` if the backup
+   * was saved; set `isSource` to false if it was read from another member. Throws ClientError; etcd
+   * and releases before 0.5.0 do not support the call.
    */
   static async reportBackup(
     client: EtcdClient,
@@ -509,7 +510,7 @@ export class EtcdClient {
     { error = '', isSource = true }: { readonly error?: string; readonly isSource?: boolean } = {},
     options: CallTimeout = {},
   ): Promise<void> {
-    // Static, since a further method would break programs that pass an object in a client's place.
+    // Static, because a new instance method would break applications' stand-ins for this class.
     await client.#ask(endpoint, methods.REPORT_BACKUP, { error, isSource }, options)
   }
 
@@ -532,7 +533,7 @@ export class EtcdClient {
     )
   }
 
-  /** Asks one member, for requests that change nothing. */
+  /** Sends a read-only request to one member. */
   async #ask<Req, Res>(
     endpoint: string,
     method: UnaryMethod<Req, Res>,
@@ -546,9 +547,7 @@ export class EtcdClient {
     }
   }
 
-  /**
-   * Ends all calls and watches, and stops renewing leases. Calls without an answer are rejected.
-   */
+  /** Rejects all pending calls, closes all watches, and stops renewing leases. */
   close(): void {
     this.#calls.close()
   }

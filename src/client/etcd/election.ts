@@ -25,7 +25,7 @@ export class Leadership {
     this.#held = held
   }
 
-  /** The leader's key in the store. It is deleted when the leader resigns or its lease ends. */
+  /** The leader's key in the store. It is deleted when the leader resigns or its lease expires. */
   get key(): string {
     return this.#held.place.key
   }
@@ -48,7 +48,7 @@ export class Leadership {
     return abortable(signal, () => writePlace(this.#calls, place, lease, { value, signal }))
   }
 
-  /** Ends the leadership, so that the next candidate leads. The signal ends only the wait. */
+  /** Resigns, so that the next candidate leads. `signal` cancels only the wait, not the request. */
   resign(options?: Pick<CallTimeout, 'signal'>): Promise<void> {
     checkOptions('resign', options, 'signal')
     return giveBackUntil(this.#held, options?.signal)
@@ -62,7 +62,7 @@ export class Leadership {
 
 /** An election, in which one client leads at a time. `EtcdClient.election` returns it. */
 export class Election {
-  /** The name that `client.election` got. The keys of the candidates begin with it and a slash. */
+  /** The name passed to `client.election`. Candidates' keys have the prefix `name/`. */
   readonly name: string
   readonly #calls: Calls
 
@@ -107,8 +107,8 @@ export class Election {
   }
 
   /**
-   * Yields the leader whenever it or its value changes. Of several quick changes only the last may
-   * be reported.
+   * Yields the leader whenever the leader or its value changes. Changes in quick succession may be
+   * coalesced into the last one.
    */
   async *observe(options: { readonly signal?: AbortSignal } = {}): AsyncGenerator<KeyValue> {
     checkOptions('observe', options, 'signal')

@@ -40,8 +40,8 @@ export interface LeaseOptions extends CallTimeout {
 }
 
 /**
- * Rejects with ClientError. If the outcome is unknown, a lease may exist that nobody renews. It
- * expires by itself.
+ * Grants a lease. Rejects with ClientError. If the outcome is unknown, a lease that nobody renews
+ * may exist until it expires.
  */
 export async function grantLease(
   calls: Calls,
@@ -53,7 +53,7 @@ export async function grantLease(
     TTL: String(Math.ceil(duration('ttl', 'seconds', ttl))),
     ID: leaseId(options.id ?? '0'),
   }
-  // If the cluster chooses the id, a repeat leaves at most a lease without keys, which expires.
+  // If the cluster chooses the id, a retry at worst leaves an unused lease, which expires.
   const repeat = request.ID === '0' ? 'repeatable' : 'write'
   const granted = await calls.unary(LEASE_GRANT, request, callOf(repeat, options))
   if (granted.error !== '') throw new ClientError('InvalidRequest', granted.error)
@@ -66,7 +66,7 @@ export async function grantLease(
 
 /** A lease that is kept alive until it is revoked, released or lost. */
 export class Lease {
-  /** The lease's id in decimal. Pass it as `lease` to `put`, and the key ends with the lease. */
+  /** The lease's id in decimal. A key that is put with this `lease` is deleted when it expires. */
   readonly id: string
   /** Seconds granted by the cluster, which may be more than requested. */
   readonly ttl: number
@@ -96,25 +96,22 @@ export class Lease {
   }
 
   /**
-   * Aborted with the ClientError `LeaseLost` as soon as the lease has or may have expired. What it
-   * holds must not be relied on any more. Not aborted by `revoke` or `release`.
+   * Aborted with the ClientError `LeaseLost` as soon as the lease has or may have expired. Its keys
+   * and locks can no longer be relied on. Not aborted by `revoke` or `release`.
    */
   get lost(): AbortSignal {
     return this.#lost.signal
   }
 
-  /** For the locks that a lease holds. `released` is aborted when it is revoked, released or lost. */
+  /** Lease state for locks. `released` is aborted when the lease is revoked, released or lost. */
   static lifeOf(lease: Lease): { readonly released: AbortSignal; readonly isRenewed: boolean } {
-    // Static, since a further member would break applications that pass an object in a lease's place.
+    // Static, because a new instance member would break applications' stand-ins for this class.
     return #released in lease
       ? { released: lease.#released.signal, isRenewed: lease.#keeps }
       : { released: AbortSignal.abort(), isRenewed: false }
   }
 
-  /**
-   * Renews the lease once and returns its seconds. Throws `LeaseLost` if the cluster does not know
-   * it.
-   */
+  /** Renews the lease once and returns its TTL in seconds. Throws `LeaseLost` if it has expired. */
   async keepAliveOnce(options: CallTimeout = {}): Promise<number> {
     checkOptions('keepAliveOnce', options)
     const { ttl, sentAt } = await askKeepAlive(this.#calls, this.id, options)
@@ -134,14 +131,14 @@ export class Lease {
     return this.#calls.unary(LEASE_TIME_TO_LIVE, request, callOf('read', options))
   }
 
-  /** Ends the lease and deletes its keys. */
+  /** Revokes the lease and deletes its keys. */
   async revoke(options: CallTimeout = {}): Promise<void> {
     checkOptions('revoke', options)
     this.release()
     try {
       await this.#calls.unary(LEASE_REVOKE, { ID: this.id }, callOf('repeatable', options))
     } catch (error) {
-      // It does not exist any more, perhaps because of an earlier attempt whose answer was lost.
+      // The lease no longer exists. An earlier attempt whose response was lost may have revoked it.
       if (!(error instanceof ClientError) || error.code !== Code.NOT_FOUND) throw error
     }
   }
@@ -151,7 +148,7 @@ export class Lease {
     return this.revoke()
   }
 
-  /** Stops renewing the lease. It ends when its time is over. */
+  /** Stops renewing the lease, which then expires after its TTL. */
   release(): void {
     this.#done = true
     this.#forget()
@@ -168,7 +165,7 @@ export class Lease {
       : setTimeout(() => this.#look(), leftMs(this.#state, now)).unref()
   }
 
-  /** The caller renews it with `keepAliveOnce`. */
+  /** Checks for expiry of a lease that the caller renews with `keepAliveOnce`. */
   #look(): void {
     if (isLost(this.#state, performance.now())) this.#lose('its TTL has elapsed')
     else this.#schedule()
@@ -182,7 +179,7 @@ export class Lease {
     const longestMs = Math.max(attemptTimeoutMs, requestTimeoutMs)
     const timeoutMs = Math.min(longestMs, leftMs(this.#state, now))
     // An outstanding request is not cancelled when the next member is asked. Otherwise a cluster
-    // that answers slowly could never renew a lease.
+    // that responds slowly could never renew a lease.
     const asked = failed(this.#state, now + silentMs)
     this.#state = asked
     const onSilent = (): void => {
@@ -191,7 +188,7 @@ export class Lease {
     keepAlive(this.#calls, this.id, { timeoutMs, silentMs, onSilent }).then(
       (answer) => this.#onAnswer(answer),
       () => {
-        // `lost` reports it once the time is over.
+        // Ignore the error: `lost` is aborted if the TTL elapses without a renewal.
         if (this.#state === asked) this.#state = failed(asked, performance.now())
         if (!this.#done) this.#schedule()
       },
@@ -202,7 +199,7 @@ export class Lease {
   #onAnswer({ ttl, sentAt }: KeepAliveResult): void {
     const next = answered(ttl, sentAt)
     if (next === null) return this.#lose('it has expired')
-    // A later request may have been answered before.
+    // The response to a later request may have arrived first.
     if (this.#done || next.deadline <= this.#state.deadline) return
     this.#state = next
     this.#schedule()
@@ -217,7 +214,7 @@ export class Lease {
   }
 }
 
-/** Without a reason, each abort would create an exception. */
+/** The abort reason. Without one, every abort would allocate an exception. */
 const RELEASED = 'released'
 
 function lost(id: string, why: string): ClientError {
@@ -231,15 +228,12 @@ export function hexOf(id: string): string {
 
 interface KeepAliveResult {
   readonly ttl: number
-  /** When the answered request was sent (ms). */
+  /** When the acknowledged request was sent (ms). */
   readonly sentAt: number
   readonly response: LeaseKeepAliveResponse
 }
 
-/**
- * Renews any lease once, with attempts until the client's timeout. `ttl` is 0 if the lease is
- * unknown.
- */
+/** Renews a lease by id, retrying until the timeout. `ttl` is 0 if the lease is unknown. */
 export function askKeepAlive(
   calls: Calls,
   id: string,
@@ -275,9 +269,9 @@ const AGAIN: readonly string[] = ['NoLeader', 'Unavailable', 'Overloaded']
 
 interface Renewal {
   readonly timeoutMs: number
-  /** A member that does not answer within this time is asked last from then on. */
+  /** A member that does not respond within this time is marked as slow and tried last. */
   readonly silentMs: number
-  /** Called if the member does not even answer a probe. The attempt goes on. */
+  /** Called if the member does not even respond to a probe. The attempt continues. */
   readonly onSilent?: () => void
   /** Default: the next endpoint. */
   readonly at?: { readonly endpoint: string; readonly observer: CallObserver }

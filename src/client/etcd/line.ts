@@ -1,7 +1,7 @@
 /**
- * The queue for a lock or an election, as in etcd's own recipes, so that the clients of both
- * exclude each other. Each waiting client has a key of its lease below a common prefix, and the one
- * whose key was created first is next.
+ * The wait queue of a lock or an election. It follows etcd's own recipes, so both kinds of client
+ * exclude each other. Each waiter creates a key, attached to its lease, under a common prefix. The
+ * key with the lowest create revision holds the lock.
  */
 import { randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -25,14 +25,14 @@ export interface LinePosition {
   /** Create revision of the key. A later holder always has a greater one. */
   readonly revision: number
   /**
-   * The last known revision that wrote the key. Late requests name an earlier one and have no
-   * effect.
+   * The key's last known mod revision. Writes are conditional on it, so a delayed request, which
+   * carries an older revision, has no effect.
    */
   written: number
   readonly ticket: Ticket | null
 }
 
-/** A key that exists as long as the position. */
+/** A guard key that is deleted together with the position. See `takeTicket`. */
 export interface Ticket {
   readonly key: string
   readonly revision: number
@@ -42,28 +42,28 @@ export interface Line {
   readonly name: string
   readonly lease: Lease
   readonly value: Bytes
-  /** Null if the lease ends with the position. */
+  /** Null if the lease is revoked when the position is given up. */
   readonly ticket: Ticket | null
 }
 
 /**
- * Creates a key for one attempt, for leases that outlive the position. An attempt whose answer was
- * lost may be executed after the position was given up, and would then take it without anybody
- * knowing. It names the ticket, which does not exist any more.
+ * Creates a guard key for one acquisition, if the lease outlives the position. A delayed request to
+ * join the queue could execute after the client has left, and would hold the lock unnoticed. That
+ * request is conditional on the ticket, which is deleted on leaving.
  */
 export async function takeTicket(
   calls: Calls,
   { name, lease }: Pick<Line, 'name' | 'lease'>,
   signal?: AbortSignal,
 ): Promise<Ticket> {
-  // Outside the queue, but where a client that may use the queue can write.
+  // Outside the queue's prefix, but in a range that the queue's users may write.
   const key = `${name}.tickets/${hexOf(lease.id)}/${randomUUID()}`
   const create = txn(calls, signal)
     .if(compare.createRevision(key, '=', 0))
     .success(op.put(key, '', { lease: lease.id }))
     .failure(op.get(key))
   const response = await create.commit().catch(async (error: unknown) => {
-    // It may exist all the same, and would remain as long as the lease.
+    // The ticket may have been created anyway, and would remain until the lease expires.
     const remove = txn(calls).success(op.delete(key))
     await remove.commit().catch(() => {})
     throw error
@@ -72,10 +72,7 @@ export async function takeTicket(
   return { key, revision: kv?.createRevision ?? response.header?.revision ?? 0 }
 }
 
-/**
- * Takes the last position. If it is repeated after an unknown outcome, it finds the position that
- * it took.
- */
+/** Joins the end of the queue. A retry after an unknown outcome finds the existing position. */
 export async function takePlace(
   calls: Calls,
   line: Line,
@@ -95,7 +92,7 @@ export async function takePlace(
   const [kv] = rangeOf(response)?.kvs ?? []
   if (kv === undefined) throw gone({ key })
   const place = { prefix, key, revision: kv.createRevision, written: kv.modRevision, ticket }
-  // The key is written again, so that an earlier attempt to delete it has no effect.
+  // Rewrite the key, so that a delayed request to delete it has no effect.
   if (ticket !== null || !isSame(line.value, kv.value))
     await writePlace(calls, place, line.lease, line)
   return place
@@ -117,12 +114,12 @@ export async function writePlace(
     const [kv] = rangeOf(response)?.kvs ?? []
     if (!response.succeeded && kv?.createRevision !== place.revision) throw gone(place)
     place.written = kv?.modRevision ?? response.header?.revision ?? 0
-    // Written meanwhile, perhaps by an earlier attempt whose answer was lost.
+    // The key may have been written by an earlier attempt whose response was lost.
     if (response.succeeded || (kv !== undefined && isSame(value, kv.value))) return
   }
 }
 
-/** Deletes the key unless another client has written it. */
+/** Deletes the position's key and ticket. A key that was re-created since is left alone. */
 export async function leavePlace(calls: Calls, place: LinePosition): Promise<void> {
   const ticket = place.ticket === null ? [] : [op.delete(place.ticket.key)]
   for (;;) {
@@ -197,7 +194,7 @@ export async function lossOf(
   return new ClientError('LeaseLost', `${key} was deleted`)
 }
 
-/** Returns false if the history is compacted, so that the caller has to read again. */
+/** Waits for the key's deletion. Returns false after a compaction: the caller must reread. */
 async function deletionOf(
   calls: Calls,
   key: Bytes,
@@ -217,7 +214,7 @@ async function deletionOf(
   return isDeleted
 }
 
-/** A transaction that may be repeated, since it names the revision that it changes. */
+/** Starts a transaction that is safe to retry, because it is conditional on a revision. */
 function txn(calls: Calls, signal?: AbortSignal): Txn {
   const call = { repeat: 'repeatable', signal, finishesAttempt: true } as const
   return new Txn((request) => calls.unary(TXN, request, call))

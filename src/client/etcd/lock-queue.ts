@@ -1,6 +1,6 @@
 /**
- * Queues the holds of one name by one lease within this process. As in etcd's own recipes all of
- * them use the same key, so the cluster cannot keep them apart.
+ * Serializes local acquisitions of one lock name under one lease. As in etcd's own recipes they all
+ * use the same key, so the cluster cannot tell them apart.
  */
 export class LockQueues {
   readonly #byName = new Map<string, Queue>()
@@ -9,7 +9,7 @@ export class LockQueues {
     return this.#byName.get(name)?.isTaken ?? false
   }
 
-  /** Resolves when all earlier holds have ended. Throws the signal's reason. */
+  /** Resolves when all earlier local holders have finished. Throws the signal's reason. */
   async take(name: string, signal: AbortSignal): Promise<LockTurn> {
     const queue = this.#byName.get(name) ?? { last: null, isTaken: false, waiting: new Set() }
     this.#byName.set(name, queue)
@@ -36,12 +36,12 @@ interface Queue {
   /** The current or last holder. */
   last: LockTurn | null
   isTaken: boolean
-  /** In the order of their requests. A request that is given up is removed. */
+  /** Waiters in arrival order. An aborted waiter is removed. */
   readonly waiting: Set<() => void>
 }
 
 export class LockTurn {
-  /** Whether another hold of this process has had the lock since. */
+  /** Whether another local caller has acquired the lock since this turn. */
   readonly isPassedOn: () => boolean
   readonly #passOn: () => void
   readonly #forget: () => void
@@ -63,7 +63,7 @@ export class LockTurn {
     this.#passOn()
   }
 
-  /** Ends the hold after the lock was certainly released. */
+  /** Ends the turn and drops an unused queue. Call it once the key is known to be deleted. */
   close(): void {
     this.end()
     this.#forget()

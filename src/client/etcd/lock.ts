@@ -19,7 +19,7 @@ import {
 } from './line.js'
 import type { LockTurn } from './lock-queue.js'
 
-/** Lease time in seconds, as in etcd's sessions. */
+/** The default lease TTL in seconds. */
 const TTL_S = 10
 /** A holder starts to watch its key after this time, so that a brief hold needs no watch. */
 const WATCH_DELAY_MS = 100
@@ -28,7 +28,7 @@ const WATCH_DELAY_MS = 100
 export interface HoldOptions {
   /** Seconds until others can take the lock after this process has failed. Default 10. */
   readonly ttl?: number
-  /** A lease for the lock, which continues after its release. Default: a new one. */
+  /** The lease to attach the lock to. It outlives the lock. Default: a new lease. */
   readonly lease?: Lease
   /** Gives up waiting for the lock. */
   readonly signal?: AbortSignal
@@ -74,7 +74,7 @@ async function enter(
   { ttl = TTL_S, lease: given, signal }: HoldOptions,
 ): Promise<{ readonly held: Held; readonly isFirst: boolean }> {
   throwIfAborted(signal)
-  // All such names would be one lock.
+  // Such values would all be converted to the same few strings, and so share a lock.
   if (name == null || String(name) === '[object Object]') throw invalid('a name', 'a string', name)
   if (given !== undefined && given?.lost === undefined)
     throw invalid('lease', 'what client.lease() returns', given)
@@ -86,14 +86,14 @@ async function enter(
     if (given === undefined) return lease.revoke()
     if (turn === null || turn.isPassedOn()) return
     try {
-      // The position may have been taken although the answer was lost. Taking it again finds it.
+      // An attempt whose response was lost may have joined the queue. A retry finds its position.
       if (line !== null) {
         place ??= await takePlace(calls, line)
         await leavePlace(calls, place)
       }
       turn.close()
     } finally {
-      // If this failed the key may still exist, and the next hold of this process finds it.
+      // After a failure the key may still exist. The next local acquisition reuses it.
       turn.end()
     }
   }
@@ -109,14 +109,14 @@ async function enter(
     const held = { place, lease, giveBack }
     return { held: isFirst ? watched(calls, held, given === undefined) : held, isFirst }
   } catch (error) {
-    // The key is deleted or expires with the lease. A given lease may hold more and is kept.
+    // The key is deleted or expires with the lease. A caller's lease may hold other keys: keep it.
     if (given === undefined) lease.release()
     await giveBack().catch(() => {})
     throw error
   }
 }
 
-/** Anybody may delete the holder's key, and the next in the queue then takes the lock. */
+/** Watches the holder's key. Any client may delete it, which hands the lock to the next waiter. */
 function watched(calls: Calls, held: Held, ownsLease: boolean): Held {
   const { place, lease } = held
   const { released, isRenewed } = Lease.lifeOf(lease)
@@ -144,7 +144,7 @@ function watched(calls: Calls, held: Held, ownsLease: boolean): Held {
   return { place, lease, giveBack, lost: AbortSignal.any([lease.lost, deleted.signal]) }
 }
 
-/** Gives it back even if the signal is aborted already, as its lease would be renewed for ever. */
+/** Releases even if the signal is already aborted, or the lease would be renewed forever. */
 export function giveBackUntil(held: Held, signal: AbortSignal | undefined): Promise<void> {
   const given = held.giveBack()
   given.catch(() => {})
@@ -170,7 +170,7 @@ export class Lock {
     return this.#held.place.revision
   }
 
-  /** The holder's key in the store. It is deleted when the lock is released or its lease ends. */
+  /** The holder's key. It is deleted when the lock is released or its lease expires. */
   get key(): string {
     return this.#held.place.key
   }
@@ -181,8 +181,8 @@ export class Lock {
   }
 
   /**
-   * Releases the lock. If the outcome is unknown, it ends with its lease or with the next hold of
-   * this name by the lease. The signal ends only the wait for that.
+   * Releases the lock. If the outcome is unknown, the key stays until the lease expires or locks
+   * this name again. `signal` cancels only the wait, not the request.
    */
   release(options?: Pick<CallTimeout, 'signal'>): Promise<void> {
     checkOptions('release', options, 'signal')

@@ -1,6 +1,6 @@
 /**
- * Keeps a user logged in, as etcd's clients do: logs in before the first call, and again when a
- * member says that the token is not valid any more. Such a call was not executed, so it is repeated.
+ * Keeps a user logged in, as etcd's clients do. It logs in before the first call, and again when a
+ * member rejects the token. The rejected call was not executed, so it is retried.
  */
 import { AUTH_ERRORS } from '../../machine/auth/errors.js'
 import { Code, RpcError } from '../../rpc/status.js'
@@ -8,7 +8,7 @@ import { verdictOfError } from '../verdict.js'
 
 /** The user as whom a client logs in (docs/users.md). */
 export interface User {
-  /** The name that `quorate user add` got. */
+  /** The user's name, as passed to `quorate user add`. */
   readonly name: string
   /** The user's password. The client sends it at each login, so use TLS. */
   readonly password: string
@@ -38,9 +38,9 @@ const TRANSIENT: readonly Code[] = [
 
 export class Login {
   readonly #user: User
-  /** Empty while the cluster has no users; null before the first login and after a token has ended. */
+  /** Empty while authentication is disabled. Null before a login, and after a token is rejected. */
   #token: string | null = null
-  /** By endpoint. A member that does not answer delays no call to another. */
+  /** Logins in flight, by endpoint, so that an unresponsive member delays no call to another. */
   readonly #pending = new Map<string, Promise<string>>()
   /** Whether the last login was rejected, and `renew` has not reported that yet. */
   #isRejected = false
@@ -49,12 +49,12 @@ export class Login {
     this.#user = user
   }
 
-  /** Returns the token as it is known, or null. */
+  /** The cached token, or null. */
   get token(): string | null {
     return this.#token === '' ? null : this.#token
   }
 
-  /** Calls `send` with a token, or with null if the cluster has no users. */
+  /** Calls `send` with a token, or with null if authentication is disabled. */
   async call<T>(member: LoginMember, send: (token: string | null) => Promise<T>): Promise<T> {
     for (let refusals = 0; ; refusals++) {
       const isRenewed = refusals > 0 && this.#token === null
@@ -63,16 +63,16 @@ export class Login {
         return await send(token || null)
       } catch (error) {
         if (!(error instanceof RpcError) || !isOutdated(error.message) || isRenewed) throw error
-        // The token that another call has got meanwhile is tried once. It may be outdated as well,
-        // since a restart of the member ends all earlier ones.
+        // If another call has fetched a token meanwhile, try it once. It may be outdated too,
+        // because a member's restart invalidates all earlier tokens.
         if (this.#token === token || refusals > 0) this.#token = null
       }
     }
   }
 
   /**
-   * To be called with the error of a stream. Returns whether a new login may help. It has begun
-   * then. A rejection is reported once, because the user may be created or changed later.
+   * Handles a stream's error. Starts a new login and returns true if that may help. A rejected
+   * login returns false only once, because the user may be created or changed later.
    */
   renew(reason: string, member: LoginMember): boolean {
     if (!isOutdated(reason)) return false
@@ -86,7 +86,7 @@ export class Login {
     return true
   }
 
-  /** Resolves when there is another token than this outdated one. Rejects with RpcError. */
+  /** Replaces the outdated token, unless that has already happened. Rejects with RpcError. */
   async replace(outdated: string | null, member: LoginMember): Promise<void> {
     if (this.token === outdated) this.#token = null
     await this.#valid(member)
@@ -102,7 +102,7 @@ export class Login {
       try {
         return await shared
       } catch (error) {
-        // The attempt had only the time of the call that began it.
+        // The shared login used the timeout of the call that started it, which may be shorter.
         const isLate = error instanceof RpcError && error.code === Code.DEADLINE_EXCEEDED
         if (!isLate || performance.now() >= end) throw error
       }
@@ -130,14 +130,14 @@ export class Login {
 
 /** Whether a login has failed because of the user or its password. */
 export function isRejection(error: RpcError): boolean {
-  // A learner refuses every login, with the code of a wrong request.
+  // A learner rejects every login, with a code that otherwise means an invalid request.
   const { type } = verdictOfError(error)
   const isOfEndpoint =
     type === 'NotLeader' || type === 'Unreachable' || error.message.includes('HTTP status code 5')
   return !TRANSIENT.includes(error.code) && !isOfEndpoint && error.message !== NOT_ENABLED
 }
 
-/** The reason of a cancelled watch has the text within other words. */
+/** Matches substrings, because a watch's cancel reason embeds the error in other text. */
 export function isOutdated(reason: string): boolean {
   return OUTDATED.some((text) => reason.includes(text))
 }

@@ -60,5 +60,5 @@ export const HASH_KV = unaryMethod(MaintenanceDefinition, maintenance.hashKV)
 export const DEFRAGMENT = unaryMethod(MaintenanceDefinition, maintenance.defragment)
 export const MOVE_LEADER = unaryMethod(MaintenanceDefinition, maintenance.moveLeader)
 export const SNAPSHOT = streamMethod(MaintenanceDefinition, maintenance.snapshot)
-/** Not one of etcd's. */
+/** A Quorate extension, which etcd does not have. */
 export const REPORT_BACKUP = unaryMethod(QuorateDefinition, QuorateDefinition.methods.reportBackup)

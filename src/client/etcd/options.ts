@@ -13,8 +13,8 @@ export interface EtcdClientOptions {
    */
   readonly endpoints: readonly string[]
   /**
-   * The client asks for the members at once and then at this interval, and uses their client URLs
-   * as its endpoints. Default: it keeps the given ones.
+   * How often to refresh the endpoints from the members' client URLs. The first refresh is
+   * immediate. Default: the client keeps the given endpoints.
    */
   readonly syncEndpointsMs?: number
   /** Added to each key that is sent, and removed from each key that is returned: `'billing/'`. */
@@ -26,13 +26,13 @@ export interface EtcdClientOptions {
   /** Time for a call over all its attempts. Default 5,000. */
   readonly requestTimeoutMs?: number
   /**
-   * After this time without a byte of an answer, a request that may be repeated is also sent to
-   * another member. The first answer counts. Default 1,500.
+   * After this time without a byte of the response, a request that is safe to retry is also sent to
+   * another member. The first response wins. Default 1,500.
    */
   readonly attemptTimeoutMs?: number
   /** Concurrent calls. Further ones fail as Overloaded. Default 4,096. */
   readonly inflightMax?: number
-  /** The client logs in with it, and again when necessary. Has no effect while users are off. */
+  /** Credentials for automatic login. Ignored while authentication is disabled. */
   readonly user?: User
   /** For tests: replaces the way to connect. */
   readonly dial?: Dial

@@ -1,6 +1,6 @@
 /**
- * The methods of etcd's API that carry keys, with codecs that add and remove a prefix. So watches,
- * locks and elections need not know of it.
+ * Wraps the etcd methods that carry keys in codecs that add and remove the key prefix. Watches,
+ * locks and elections therefore need not handle the prefix.
  */
 import type { WatchRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import type { Codec } from '../../rpc/types.js'

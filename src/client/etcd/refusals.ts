@@ -1,10 +1,10 @@
 /**
- * Watches, live queries and workers try again for ever, and an outage is not worth a report. But some
- * refusals last until an operator acts. If every endpoint keeps giving one, the program is warned once.
+ * Emits one warning if every endpoint keeps rejecting the client for a reason that an operator must
+ * fix. Watches, live queries and workers retry forever, and would otherwise hide it.
  */
 import { shownEndpoint } from '../endpoints.js'
 
-/** A member that joins is a learner for a moment, too. Refusals that are further apart are unrelated. */
+/** The minimum duration (joining members are briefly learners) and maximum gap of rejections. */
 const LASTING_MS = 10_000
 
 const CAUSES = {

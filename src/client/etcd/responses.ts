@@ -8,7 +8,7 @@ export class Responses<Res> {
   #ended: { readonly error: RpcError | null } | null = null
   #wake: () => void = () => {}
 
-  /** The stream's only request must have been written, unless it has more. */
+  /** Half-closes the stream unless `hasMoreRequests` is set, so write the request first. */
   constructor(
     stream: ClientStream<Res, never>,
     signal?: AbortSignal,

@@ -7,12 +7,12 @@ import type { Calls } from './calls.js'
 import { SNAPSHOT } from './methods.js'
 import { Responses } from './responses.js'
 
-/** A member that sends nothing for so long is given up (ms). It measures a large store before it sends. */
+/** The idle timeout. It is long because a member measures its store before the first byte. */
 const SILENCE_MS_MAX = 60_000
 
 interface SnapshotOptions {
   readonly signal?: AbortSignal | undefined
-  /** You will call `reportBackup`. Otherwise the member counts what it has sent as saved. */
+  /** The caller will call `reportBackup`. Otherwise the member counts a sent backup as saved. */
   readonly reports?: boolean
 }
 
@@ -23,7 +23,7 @@ export async function* readSnapshot(
 ): AsyncGenerator<Uint8Array, void> {
   const member = endpointOf(endpoint, calls.settings.secure)
   await abortable(signal, () => calls.loggedIn(member))
-  // Also from a member that has lost its leader.
+  // Omit the `hasleader` metadata, so that a member without a leader also serves the snapshot.
   const metadata = reports === true ? { [REPORTS_BACKUP]: 'true' } : {}
   const { stream } = calls.streamAt(member, SNAPSHOT, {}, { metadata })
   const responses = new Responses(stream, signal)

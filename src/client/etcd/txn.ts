@@ -12,7 +12,7 @@ import { leaseId, oneOf, whole } from '../arguments.js'
 import { checkOptions } from '../known-options.js'
 import * as kv from '../kv.js'
 
-/** How a comparison relates what the key has, on the left, to the given value. */
+/** A comparison operator. The key's field is on the left, and the given value on the right. */
 export type Comparator = '=' | '!=' | '<' | '>'
 
 const RESULTS: { readonly [K in Comparator]: Compare['result'] } = {
@@ -94,12 +94,12 @@ export class Txn {
     return this.#with({ compare: [...this.request.compare, ...compares] })
   }
 
-  /** Adds operations for the case that they hold. */
+  /** Adds operations to run if all comparisons hold. */
   success(...operations: readonly RequestOp[]): Txn {
     return this.#with({ success: [...this.request.success, ...operations] })
   }
 
-  /** Adds operations for the case that one does not. */
+  /** Adds operations to run if any comparison fails. */
   failure(...operations: readonly RequestOp[]): Txn {
     return this.#with({ failure: [...this.request.failure, ...operations] })
   }
@@ -114,7 +114,7 @@ export class Txn {
   }
 }
 
-/** Returns whether the transaction may be repeated. One that only reads always may. */
+/** Classifies the transaction for retries: `read` if it only reads, otherwise `write`. */
 export function repeatOf(request: TxnRequest): Repeat {
   const reads = [...request.success, ...request.failure].every(({ request: one }) => {
     if (one?.$case === 'requestTxn') return repeatOf(one.value) === 'read'

@@ -24,7 +24,7 @@ const PAUSE_MS_MAX = 1_000
 const LARGE_BODY_BYTES = 256 * 1024
 /** Error of a member with the maximum number of watches. */
 const FULL = 'etcdserver: too many requests'
-/** Errors of a member that concern the caller, whatever is around them. */
+/** Authentication and permission errors, which may be embedded in other text. */
 const NOT_PERMITTED = /permission denied|user name is empty|invalid auth token|auth store is old/
 
 export class WatchPool {

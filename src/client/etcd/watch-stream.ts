@@ -1,6 +1,6 @@
 /**
- * One gRPC stream that carries many watches, with a heartbeat that only a member can answer. A proxy
- * responds to PING itself, and cuts streams that are idle.
+ * One gRPC stream that carries many watches, with a heartbeat that only a member can respond to. A
+ * proxy responds to PING itself, and cuts streams that are idle.
  */
 import { EMPTY } from '../../base/bytes.js'
 import type {
@@ -24,7 +24,7 @@ const MISSED_MAX = 2
 const UNCONFIRMED_MAX = 1_024
 /** The size of a create request without its keys. */
 const CREATE_BYTES = 20
-/** The id in a rejection, and in the progress of the whole stream. */
+/** The watch id of a rejection, and of a progress response for the whole stream. */
 const NO_WATCH = -1
 /** A server that ignores the client's ids starts at 0. */
 const FIRST_ID = 1
@@ -41,8 +41,8 @@ const EMPTY_RANGE: WatchCreateRequest = {
   fragment: false,
 }
 /**
- * Every release of Quorate rejects this id with its own name. Only the stream can identify its
- * server, since a proxy may send any other call elsewhere.
+ * A create request that identifies the server: every Quorate release rejects it with a reason that
+ * starts with `quorate: `. It must use this stream, as a proxy may route other calls elsewhere.
  */
 const IDENTIFY: WatchCreateRequest = {
   ...EMPTY_RANGE,
@@ -54,7 +54,7 @@ const IDENTIFY: WatchCreateRequest = {
 export interface Subscription {
   /** It does not keep the process alive. */
   readonly isBackground: boolean
-  /** Its consumer is behind, so it does not exist at the server. It still belongs to a stream. */
+  /** Cancelled at the server because its consumer is behind. It still belongs to a stream. */
   isPaused: boolean
   /** Only watches of the same group share a stream. */
   group: number
@@ -118,7 +118,7 @@ export class WatchStream {
    * server gets one at a time. Null until the first watch is created.
    */
   #confirmsInOrder: boolean | null = null
-  /** Whether its progress follows all earlier events, which etcd 3.4 does not ensure. Null: unknown. */
+  /** Whether the server sends progress after all earlier events (not etcd 3.4). Null: unknown. */
   #ordersProgress: boolean | null = null
   #progressRequests = 0
   /** The number of the oldest progress request without a response. */
@@ -149,7 +149,7 @@ export class WatchStream {
     }, calls.settings.requestTimeoutMs).unref()
     this.#stopObserving = this.#observe('stream')
     this.#stopWaiting = this.#observe('call')
-    // Within one process, nothing can cut the stream.
+    // An in-process channel cannot be cut, so it needs no heartbeat.
     if (channel.heardAt !== undefined)
       this.#heartbeat = setInterval(() => this.#beat(), HEARTBEAT_MS).unref()
     stream.onMessage((response) => {
@@ -292,7 +292,7 @@ export class WatchStream {
     this.#events.onCancelled(this, watch, response.cancelReason)
   }
 
-  /** A watch that was confirmed after the request may still lack older events. */
+  /** Advances the watches confirmed before the request. Later ones may still lack older events. */
   #onProgress({ header, canceled }: WatchResponse): void {
     const request = this.#awaitedProgress
     if (request === null || header === undefined || canceled) return

@@ -59,7 +59,7 @@ export interface OwnWatchOptions extends WatchOptions {
 
 /** One change of one key. */
 export interface WatchEvent {
-  /** `delete` also stands for a key whose lease has ended. */
+  /** `delete` also stands for a key whose lease has expired. */
   readonly type: 'put' | 'delete'
   /** For a deletion: the key, and the revision that deleted it. */
   readonly kv: KeyValue

@@ -15,7 +15,7 @@ import type { Channels } from '../channels.js'
 import type { PbftTrust } from './connect-cluster.js'
 import type { Trust } from './trust.js'
 
-/** The replica's text becomes a line of what is signed, so it must not add further lines. */
+/** The challenge becomes one line of the signed text, so it must not contain line breaks. */
 const CHALLENGE_TEXT = /^[!-~]{1,256}$/
 
 export type Caller = Pick<Channels, 'call'>
@@ -35,7 +35,7 @@ class CallSigner implements Caller {
   readonly #channels: Caller
   readonly #cluster: Trust
   readonly #signer: Signer
-  /** The last one of each replica. */
+  /** The latest challenge from each replica. */
   readonly #challenges = new Map<string, string>()
 
   constructor(channels: Caller, cluster: Trust, signer: Signer) {
@@ -45,10 +45,10 @@ class CallSigner implements Caller {
   }
 
   /**
-   * The name of the replica comes from the cluster file, never from the endpoint:
-   * 1. An operator sends a fault to the faulty n4.
-   * 2. n4 answers with the name and a challenge of n1.
-   * 3. n4 passes the signed call on, and two replicas are faulty.
+   * The replica's name comes from the cluster file, never from the endpoint. Otherwise:
+   * 1. An operator sends a fault injection request to the faulty n4.
+   * 2. n4 responds with n1's name and challenge.
+   * 3. n4 relays the signed call to n1, and now two replicas are faulty.
    */
   async call<Req, Res>(
     channel: Channel,

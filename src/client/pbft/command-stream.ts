@@ -14,7 +14,7 @@ import type { Channel, ClientStream } from '../../rpc/types.js'
 import { STATUS, SUBMIT_COMMANDS } from '../methods.js'
 import { SignedReplyBatch } from './signed-reply-batch.js'
 
-/** A client has one session at a time, but requests of earlier ones may still be answered. */
+/** A client has one session at a time, but requests of earlier ones may still get replies. */
 export const SESSIONS_MAX = 4
 
 export type RawCommandStream = ClientStream<SubmitCommandsResponse, SubmitCommandsRequest>
@@ -22,9 +22,9 @@ export type RawCommandStream = ClientStream<SubmitCommandsResponse, SubmitComman
 /** No callback runs inside a call of `write` or `cancel`. */
 export interface CommandEvents {
   answered(batch: SignedReplyBatch, answer: VouchedAnswer): void
-  /** The replica rejected the request, or gave it up. */
+  /** The replica rejected the request, or abandoned it. */
   refused(result: Result): void
-  /** After `write` returned false: there is space again. */
+  /** Called when the stream can accept writes again after `write` returned false. */
   drained(): void
   /** The stream has ended. PERMISSION_DENIED: the replica sends no replies to this client's key. */
   closed(error: RpcError | null): void
@@ -64,7 +64,7 @@ export function replicaReport(channel: Channel, timeoutMs: number): Promise<Repl
   return isShared(channel) ? channel.replicaReport(timeoutMs) : freshReport(channel, timeoutMs)
 }
 
-/** Asks even if the connection is shared and has a report. Throws RpcError. */
+/** Fetches a report, bypassing a shared connection's cache. Throws RpcError. */
 export async function freshReport(channel: Channel, timeoutMs: number): Promise<ReplicaReport> {
   const { name, pbft } = await channel.unary(STATUS, {}, { timeoutMs })
   return { name, epochProofs: pbft?.epochProofs ?? [] }
@@ -80,9 +80,7 @@ function isShared(channel: Channel): channel is SharedChannel {
   return 'commands' in channel
 }
 
-/**
- * Leaves out a manifest that the command before has as well. Changes the commands.
- */
+/** Omits each manifest that repeats the previous command's. Mutates the commands. */
 export function manifestsOnce(message: SubmitCommandsRequest): SubmitCommandsRequest {
   let before: Uint8Array | undefined
   for (const command of message.commands) {
@@ -108,7 +106,7 @@ function ownStream(stream: RawCommandStream, events: CommandEvents): CommandStre
     events.closed(error)
   }
   stream.onMessage(({ results, refused, vouched }) => {
-    // First the reasons, then the rejections.
+    // Report a denied key before the rejections that it caused.
     if (refused.length > 0) {
       close(refusedToHear())
       stream.cancel()

@@ -1,6 +1,6 @@
 /**
- * Reads a backup that f+1 replicas confirm, after its command was ordered. All replicas sign the length
- * and the digest of their file. One of those that agree sends it.
+ * Downloads a backup that f+1 replicas confirm, after the backup command was ordered. Each replica
+ * signs the length and digest of its file, and one of the matching replicas sends the file.
  */
 import { createHash } from 'node:crypto'
 import { equalBytes } from '../../base/bytes.js'
@@ -20,28 +20,28 @@ import { Code, RpcError } from '../../rpc/status.js'
 import type { ClientStream } from '../../rpc/types.js'
 import { Responses } from '../etcd/responses.js'
 
-/** A replica has the timeout for each so many bytes. A limit on silence alone would let it drip for ever. */
+/** The minimum transfer per timeout. An idle timeout alone would let a replica trickle forever. */
 const BYTES_PER_TIMEOUT = 4 * 1024 * 1024
 /** Time for f+1 replicas to hash their stores. */
 const CONFIRM_MS_MAX = 600_000
-/** The replicas keep the state while they hear from the client. */
+/** Replicas retain the backup's state only while the client sends keep-alives. */
 const KEEP_ALIVE_MS = 5_000
-/** Of a reason, which a faulty replica may have chosen. */
+/** Truncates error texts, which a faulty replica controls. */
 const REASON_CHARS_MAX = 200
 
 type Stream = ClientStream<ConfirmBackupResponse, ConfirmBackupRequest>
 
 interface Setup {
   readonly clusterId: string
-  /** Of the command that was ordered. */
+  /** The id of the ordered backup command. */
   readonly id: Uint8Array
   readonly signer: Signer
   readonly keyring: Keyring
-  /** In the order in which they are asked for the file, each with its replica if that is known. */
+  /** Endpoints in download order, each with its replica's name if known. */
   readonly endpoints: ReadonlyMap<string, NodeId | undefined>
   readonly timeoutMs: number
   open(endpoint: string): Stream
-  /** Gets a line for each replica that is passed over. */
+  /** Called for each replica that is skipped, with the reason. */
   warn(text: string): void
 }
 
@@ -50,7 +50,7 @@ interface Source {
   readonly stream: Stream
   readonly responses: Responses<ConfirmBackupResponse>
   replica: NodeId | undefined
-  /** What it has signed. */
+  /** The size and digest that the replica has signed. */
   sum: BackupSum | null
   isRefused: boolean
 }
@@ -67,7 +67,7 @@ export class ConfirmedBackup {
   readonly #keepAlive: NodeJS.Timeout
   #sender: Source | null = null
 
-  /** Call `close` in the end. */
+  /** Opens a stream to each endpoint. The caller must call `close`. */
   constructor(setup: Setup) {
     this.#setup = setup
     this.#sources = [...setup.endpoints].map(([endpoint, replica]) => {
@@ -81,8 +81,9 @@ export class ConfirmedBackup {
   }
 
   /**
-   * Returns the replicas that have confirmed the file. If its pieces throw, `write` has to discard them and
-   * pass the error on. It is then called with those of another replica.
+   * Passes the file's chunks to `write`, and returns the replicas that confirmed it. If the
+   * iterator throws, `write` must discard the chunks and rethrow; it is then called for another
+   * replica.
    */
   async save(write: (pieces: AsyncIterable<Uint8Array>) => Promise<void>): Promise<NodeId[]> {
     const { sum, tookMs } = await this.#agreement()
@@ -108,7 +109,7 @@ export class ConfirmedBackup {
     throw new UnconfirmedError('no replica has sent the backup that was confirmed')
   }
 
-  /** Tells the replicas how it has ended. `error` is empty if the backup was saved. */
+  /** Reports the outcome to the replicas. `error` is empty if the backup was saved. */
   async close(error: string): Promise<void> {
     clearInterval(this.#keepAlive)
     await Promise.all(
@@ -121,7 +122,7 @@ export class ConfirmedBackup {
     )
   }
 
-  /** Once f+1 agree, the others get as long again and one timeout, so that a false one is named. */
+  /** Waits for f+1 matching digests, then as long again plus a timeout, to expose a false one. */
   async #agreement(): Promise<{ readonly sum: BackupSum; readonly tookMs: number }> {
     const { keyring, timeoutMs } = this.#setup
     const needed = weakQuorum(keyring.replicaKeys.newest.length)
@@ -155,7 +156,7 @@ export class ConfirmedBackup {
     const greeting = (await source.responses.next(timeoutMs))?.step
     if (greeting?.$case !== 'replica' || !keyring.replicaKeys.has(greeting.value))
       throw new Error('it is not a replica of the cluster')
-    // Under a false name it would get the signature with which to take another replica's copy.
+    // Prefer the known name. With a false one, a replica could get a claim for another's copy.
     source.replica ??= greeting.value
     const copy = { clusterId, replica: source.replica, id }
     const claim = { id, signature: signer.sign(claimBytes(copy)) }
@@ -169,7 +170,7 @@ export class ConfirmedBackup {
     return sum
   }
 
-  /** A replica counts once, at however many endpoints it answers. */
+  /** Returns the distinct replicas that signed this sum. One may serve several endpoints. */
   #signers(sum: BackupSum): NodeId[] {
     const same = this.#sources.filter((one) => one.sum !== null && isSame(one.sum, sum))
     return [...new Set(same.flatMap(({ replica }) => replica ?? []))].sort()
@@ -191,7 +192,7 @@ export class ConfirmedBackup {
       if (leftMs <= 0) throw new SourceError(TOO_SLOW)
       leftMs = Math.min(limitMs, leftMs + (timeoutMs * piece.length) / BYTES_PER_TIMEOUT)
       size += piece.length
-      // Each piece costs the caller a write, so small ones would stall it as well.
+      // Each chunk costs the caller a write, so tiny chunks could also stall the download.
       if (piece.length < PAGE_BYTES) throw new SourceError(`${FALSE}: a page is incomplete`)
       if (size > sum.size) throw new SourceError(`${FALSE}: it is longer than the confirmed one`)
       hash.update(piece)

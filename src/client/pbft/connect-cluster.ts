@@ -1,4 +1,4 @@
-/** Connects a PBFT client to its cluster: finds out the replicas and their keys, and links each endpoint. */
+/** Connects a PBFT client: determines the replicas and their keys, and links each endpoint. */
 
 import { randomInt } from 'node:crypto'
 import { Keyring } from '../../consensus/authentication/keyring.js'
@@ -26,11 +26,11 @@ import { ReplySubscriptions } from './reply-subscriptions.js'
 import { fingerprint, type Trust, trustOnFirstUse } from './trust.js'
 
 const AGAIN_MS_MAX = 3_200
-/** The part of `primaryMs` for which a query waits for Q equal answers. */
+/** The fraction of `primaryMs` for which a query waits for Q matching replies. */
 const UNORDERED_SHARE = 0.2
 
 /**
- * Whose answers a client of a PBFT cluster accepts, and how it signs. `readPbftTrust` reads it from
+ * Whose replies a client of a PBFT cluster accepts, and how it signs. `readPbftTrust` reads it from
  * files.
  */
 export interface PbftTrust {
@@ -67,10 +67,10 @@ export interface ConnectedCluster {
   readonly voice: Voice
   /** The replicas' keys. */
   readonly keyring: Keyring
-  /** Changes with the replicas. */
+  /** Updated in place when the membership changes. */
   readonly links: readonly ReplicaLink[]
   readonly subscriptions: ReplySubscriptions<ReplicaLink>
-  /** Links the replicas of the keyring's newest epoch, and returns the input that tells the core. */
+  /** Links the replicas of the keyring's newest epoch, and returns the core's `Epoch` input. */
   follow(): PbftClientInput
 }
 
@@ -108,7 +108,7 @@ export async function connectCluster(meeting: ClusterOptions): Promise<Connected
   channels.liveness.endpoints = () => links.map(({ endpoint }) => endpoint)
   const relink = (changes: readonly KeyChange[]) =>
     followChanges(links, changes, { endpoints, linkTo })
-  // The given endpoints may be older than the file.
+  // The configured endpoints may predate membership changes in the cluster file.
   if (links.length < replicas.length) relink(cluster.changes ?? [])
   const subscriptions = new ReplySubscriptions(links, core.faultyMax)
   let linked = core.epoch
@@ -125,7 +125,7 @@ export async function connectCluster(meeting: ClusterOptions): Promise<Connected
   return { core, voice: { ...voice, macs }, keyring, links, subscriptions, follow }
 }
 
-/** Closes the links to removed replicas, and links added ones at the endpoints that Q have signed. */
+/** Closes links to removed replicas, and links added ones at their quorum-signed endpoints. */
 function followChanges(
   links: ReplicaLink[],
   changes: readonly KeyChange[],

@@ -8,7 +8,7 @@ interface StatusClient {
 }
 
 /**
- * Returns null if too few endpoints answer. A faulty node can make a client choose PBFT, which
+ * Returns null if too few endpoints respond. A faulty node can make a client choose PBFT, which
  * trusts no single node, but never Raft.
  */
 export function protocolOf(
@@ -35,7 +35,7 @@ export function protocolOf(
   })
 }
 
-/** Returns false also if no endpoint answers. */
+/** Returns whether the cluster runs PBFT. Returns false if no endpoint responds. */
 export async function speaksPbft(client: StatusClient, timeoutMs: number): Promise<boolean> {
   return (await protocolOf(client, timeoutMs)) === 'pbft'
 }

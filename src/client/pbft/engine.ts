@@ -1,6 +1,6 @@
 /**
- * Runs the pure PBFT client (`consensus/client/pbft-step.ts`) over real streams. It signs all
- * requests of a turn together, and accepts only replies that a replica has signed.
+ * Drives the pure PBFT client (`consensus/client/pbft-step.ts`) over real streams. It signs all
+ * requests of an event loop turn together, and accepts only replies that a replica has signed.
  */
 
 import { randomBytes } from 'node:crypto'
@@ -38,23 +38,20 @@ import type { Loss, ReplicaLink } from './link.js'
 import type { SignedReplyBatch } from './signed-reply-batch.js'
 import { Program, Signing } from './signing.js'
 
-/**
- * Deadlines and lost replies are noticed this late at most. A tick takes 4 µs, for each client of
- * the process.
- */
+/** The maximum delay in detecting deadlines and lost replies. A tick takes 4 µs per client. */
 const TICK_MS = 25
 
 const TYPES = { command: 'Command', enable: 'Enable', query: 'Query' } as const
 
 export interface PbftSetup extends PbftTrust {
   readonly channels: Channels
-  /** Shared with the other clients of a program; absent: this one signs and verifies alone. */
+  /** State shared with other clients. Absent: this client signs and verifies alone. */
   readonly connections?: Shared
-  /** Whether a command may pass a backlog of others. */
+  /** Whether a command may overtake a backlog of others. */
   readonly isUrgent?: (command: Uint8Array) => boolean
 }
 
-/** What the clients of a program share in addition to their connections. */
+/** What the clients of a process share in addition to their connections. */
 export interface Shared {
   signing: Signing | null
   /** By trusted cluster. What one client has verified, the others need not verify again. */
@@ -115,7 +112,7 @@ export class PbftEngine {
     return core === undefined ? null : { view: core.view, primary: believedPrimary(core) }
   }
 
-  /** Endpoints that do not answer, and why. */
+  /** Endpoints that do not respond, and why. */
   get unreachable(): ReadonlyMap<string, string> {
     return this.#unreachable
   }
@@ -182,7 +179,7 @@ export class PbftEngine {
     this.#inFlight = new InFlightRequests(this.#cluster, this.#signing)
   }
 
-  /** Goes on in the keyring's newest epoch. Another client with that keyring may have learned it. */
+  /** Moves to the keyring's newest epoch, which a client sharing the keyring may have learned. */
   #follow(): void {
     const cluster = this.#cluster
     if (cluster === null || this.#closed) return
@@ -252,7 +249,7 @@ export class PbftEngine {
     const { session, seq, outcome } = result
     const entry = this.#inFlight?.of(result)
     entry?.outstanding?.delete(link)
-    // An unsigned answer does not count.
+    // Ignore an unsigned reply.
     if (entry === undefined || outcome?.$case === 'answer') return
     if (outcome?.$case === 'invalid') {
       const copies = 1 + (entry.invalid.get(link.endpoint)?.copies ?? 0)
@@ -311,14 +308,14 @@ export class PbftEngine {
     if (this.#settings.failFast) this.#failFast()
   }
 
-  /** Returns why no result can be accepted even if all endpoints answer, or null. */
+  /** Returns why no result can be accepted even if all endpoints respond, or null. */
   #whyTooFew(): string | null {
     const known = this.#cluster?.links.length ?? this.nodes.length
     if (known > this.#faultyMax) return null
     return `too few endpoints: ${this.#faultyMax + 1} replicas have to agree, and the client knows only ${known}`
   }
 
-  /** Waits for the report of each endpoint, which may name replicas that were added. */
+  /** Fails calls for lack of endpoints, but only after all have reported: they may name more. */
   #failIfTooFew(): void {
     const why = this.#whyTooFew()
     if (why !== null && this.#cluster?.links.every(({ name }) => name !== null))
@@ -334,11 +331,12 @@ export class PbftEngine {
   }
 
   /**
-   * More than f cannot all be faulty, and other replicas would reject it as well. But a machine's
-   * check has to refuse every copy:
-   * 1. The primary has applied the entry that raises the version, and accepts a new kind of command.
-   * 2. Two backups have not, and refuse it.
-   * 3. It is executed, although its caller would have been told otherwise.
+   * Fails a request that more than f replicas reject as invalid, since one of them is correct. A
+   * rejection by the state machine's check counts only once every copy is rejected. Otherwise:
+   * 1. The primary has applied the entry that raises the version, and accepts a new kind of
+   *    command.
+   * 2. Two backups have not applied it, and reject the command.
+   * 3. The command is executed, although its caller was told that it failed.
    *
    * Whether an upgrade is accepted also depends on what each replica knows. A denial waits for every copy
    * too. Other rejections do not, since their cause is often a replica that does not respond.

@@ -1,7 +1,6 @@
 /**
- * The requests that wait for f+1 replies. Each is signed once, together with the others of one turn
- * of the event loop (signing.ts). For each it is known which replicas it was sent to and which
- * replies have come.
+ * Tracks the requests that wait for f+1 replies: which replicas each was sent to, and which replies
+ * have arrived. Each is signed once, with the others of its event loop turn (signing.ts).
  */
 
 import { requestDigest, type Voice } from '../../consensus/authentication/sealed.js'
@@ -78,7 +77,7 @@ export class InFlightRequests implements SigningClient {
 
   send(one: Send): void {
     if (this.#toSend.push(one) > 1) return
-    // Only after a reply. A loop of requests that fail at once would never let input in.
+    // Skip batching only after a reply. A loop of requests that fail at once would starve I/O.
     const isAlone = this.#byNumber.size === 0 && (this.#lone?.answers.length ?? 0) > 0
     this.#lone = null
     this.#signing.ask(this, isAlone)
@@ -151,14 +150,14 @@ export class InFlightRequests implements SigningClient {
     for (const link of this.#links) link.flush()
   }
 
-  /** A stream loses nothing, so another copy would only queue behind the last one. */
+  /** Whether the last copy is still pending. Streams are reliable, so a resend would only queue. */
   #isOutstanding({ outstanding }: InFlightRequest, link: ReplicaLink): boolean {
     const copy = outstanding?.get(link)
     if (copy === undefined || copy.generation !== link.generation) return false
     return this.#core.now - copy.sentAt < OUTSTANDING_MS_MAX
   }
 
-  /** Whether its operation is still open. */
+  /** Whether the request's operation is still pending. */
   #isOpen(request: Request): boolean {
     return this.#core.byNumber.has(numberOf(request))
   }

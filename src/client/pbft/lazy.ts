@@ -1,4 +1,4 @@
-/** The PBFT engine, loaded when it is first needed: a client of Raft does without the curves. */
+/** Loads the PBFT engine on first use, so that Raft clients do not load elliptic curve code. */
 import type { Operation } from '../../consensus/client/state.js'
 import { ClientError } from '../errors.js'
 import type { Settings } from '../options.js'

@@ -25,9 +25,9 @@ import type { SignedReplyBatch } from './signed-reply-batch.js'
 
 /** Time before a lost stream is opened again. */
 const REOPEN_MS_MIN = 100
-/** Time between two questions about later epochs. A faulty replica can claim one in each reply. */
+/** The minimum interval between epoch queries. A faulty replica can claim a new epoch per reply. */
 const ASK_MS_MIN = 250
-/** A timed request without a reply is replaced by another after this time. */
+/** If the request sampled for latency gets no reply in this time, another one is sampled. */
 const SAMPLE_MS_MAX = 5_000
 /** The share of the measured read latency that remains after a faster read. */
 const LATENCY_DECAY = 0.75
@@ -39,22 +39,22 @@ export interface LinkEvents {
   /** The replica's name in the cluster file; null if the file does not give it. */
   readonly expected: NodeId | null
   /**
-   * Proves to one replica that the holder may receive replies for this key. Each replica gets its
-   * own proof: with those for others a faulty one could use up the subscriptions that they allow
-   * for the key.
+   * Returns a proof, valid at one replica only, that this client may receive replies for its key.
+   * If it were valid elsewhere, a faulty replica could use it to exhaust the key's subscriptions at
+   * other replicas.
    */
   proof(replica: NodeId): Uint8Array
-  /** The replica reports changes of the replicas, which are to be verified. */
+  /** Called with a replica's report, whose membership changes are not verified yet. */
   learn(report: ReplicaReport): void
   answered(link: ReplicaLink, batch: SignedReplyBatch, answer: VouchedAnswer): void
-  /** The replica rejected a request or gave it up. */
+  /** The replica rejected a request or abandoned it. */
   refused(link: ReplicaLink, result: Result): void
   lost(link: ReplicaLink, loss: Loss): void
-  /** The replica answers. */
+  /** Called when the stream to the replica opens. */
   up(link: ReplicaLink): void
 }
 
-/** `unordered`: a query that the replica is to answer from its own state. */
+/** `unordered` marks a query that the replica serves from its own state, without ordering it. */
 type Outgoing = Request & { readonly unordered?: true; readonly deadline?: number | undefined }
 
 /** Why a stream was lost. */
@@ -85,7 +85,7 @@ export class ReplicaLink {
   #opening = false
   #reopenAt = 0
   #askAt = 0
-  /** Why it was lost last. Requests fail with this reason until it may be opened again. */
+  /** The cause of the last stream loss. Requests fail with it until the stream may be reopened. */
   #reason: Pick<Loss, 'why' | 'denied'> = { why: 'connection lost', denied: false }
   #outgoing: Outgoing[] = []
   #held = false
@@ -98,13 +98,13 @@ export class ReplicaLink {
     this.#events = events
   }
 
-  /** Requests leave with the next `flush`, together. */
+  /** Queues a request for the next `flush`. */
   send(request: Outgoing): void {
     this.#outgoing.push(request)
     if (this.#stream === null) this.open(performance.now())
   }
 
-  /** Its requests wait here until it has answered a probe. */
+  /** While the replica is silent, requests stay queued until it responds to a probe. */
   get isSilent(): boolean {
     return this.#events.liveness.avoids(this.#channel)
   }
@@ -143,12 +143,12 @@ export class ReplicaLink {
     )
   }
 
-  /** The replica that is meant: as in the cluster file, or as it reports. */
+  /** The replica's name from the cluster file, or else the name that it reports. */
   get replica(): NodeId | null {
     return this.#events.expected ?? this.name
   }
 
-  /** Asks for the proofs of later epochs. After a failure the next reply is a reason to ask again. */
+  /** Fetches the proofs of later epochs. After a failure, the next reply triggers a retry. */
   askForEpochs(now: number): void {
     if (this.#closed || now < this.#askAt) return
     this.#askAt = Number.POSITIVE_INFINITY
@@ -162,7 +162,7 @@ export class ReplicaLink {
       })
   }
 
-  /** Whether the replica sends replies to all requests under this key, or only to those sent to it. */
+  /** On: the replica replies to all requests under this key. Off: only to those sent to it. */
   subscribe(on: boolean): void {
     if (on === this.#subscribed) return
     this.#subscribed = on

@@ -35,9 +35,9 @@ export class ReplySubscriptions<L extends ReplySource> {
   /** An operation succeeded. `by`: the links that brought the accepted reply. */
   agreed(by: ReadonlySet<L>, primary?: L): void {
     if (this.#subscribed !== null || ++this.#successes < this.#needed) return
-    // A link may also bring replies of other replicas, so these can be fewer than f+1.
+    // A link may relay other replicas' replies, so there can be fewer than f+1 links.
     if (by.size <= this.#faultyMax) return
-    // The primary replies to what it was sent in any case, so it is one of them until that fails.
+    // The primary replies to the requests sent to it anyway, so prefer it until the first failure.
     const first = primary !== undefined && this.#needed === SUCCESSES_MIN ? [primary] : []
     const chosen = new Set([...new Set([...first, ...by])].slice(0, by.size))
     this.#subscribed = chosen
@@ -45,9 +45,9 @@ export class ReplySubscriptions<L extends ReplySource> {
   }
 
   /**
-   * An operation succeeded after the reduction. A new primary takes the place of the replica that
-   * was subscribed longest, once that one is no longer needed for requests to the old primary.
-   * After a failure it has to show first that it replies: `hasAgreed`, to this operation.
+   * Records a success after the reduction. A new primary is subscribed, and replaces the oldest
+   * subscription once requests to the old primary no longer need it. After an earlier failure, the
+   * new primary must first have sent a matching reply to this operation (`hasAgreed`).
    */
   ledBy(primary: L, hasAgreed: boolean): void {
     const chosen = this.#subscribed
@@ -73,7 +73,7 @@ export class ReplySubscriptions<L extends ReplySource> {
     this.#needed = Math.min(2 * this.#needed, SUCCESSES_MAX)
   }
 
-  /** Called before the links change with the replicas. */
+  /** Called before a membership change updates the links. */
   follow(faultyMax: number): void {
     this.subscribeAll()
     this.#faultyMax = faultyMax

@@ -1,8 +1,8 @@
 /**
- * One stream to a replica for many clients. All requests of a turn are sent in one message, and the
- * replica joins its replies as well. Replies are delivered by session, and each client claims its
- * own. The reply to a request that opens a session goes to all clients, and is recognized by its
- * nonce.
+ * One stream to a replica for many clients. All requests of an event loop turn are sent in one
+ * message, and the replica batches its replies too. Replies are delivered by session, and each
+ * client claims its own. The reply to a request that opens a session goes to all clients, and is
+ * recognized by its nonce.
  */
 import { latin1Decode, latin1Encode } from '../../base/latin1.js'
 import { PRINCIPAL_BYTES, principalOf } from '../../consensus/auth.js'
@@ -92,7 +92,7 @@ export class SharedStream {
       for (const share of this.#shares)
         for (const message of share.unsent.splice(0)) this.#add(share, message)
       this.#flush()
-      // The messages that waited here may have filled it again.
+      // Flushing the queued messages may have filled the stream again.
       if (!this.#held) for (const share of [...this.#shares]) share.drained()
     })
     stream.onEnd(() => stream.end())
@@ -147,7 +147,7 @@ export class SharedStream {
   }
 
   #receive({ results, refused, vouched }: SubmitCommandsResponse): void {
-    // First the reasons, then the rejections.
+    // Report denied keys before the rejections that they caused.
     for (const key of refused)
       for (const share of [...(this.#byKey.get(latin1Decode(key)) ?? [])]) {
         share.lost(refusedToHear())
@@ -159,7 +159,7 @@ export class SharedStream {
         this.#tell(answer.session, (share) => share.answered(batch, answer))
   }
 
-  /** Calls the client that has claimed the session, or all clients if there is none yet. */
+  /** Calls the client that claimed the session. Session 0, an open request, goes to all clients. */
   #tell(session: number, tell: (share: Share) => void): void {
     if (session === 0) for (const share of [...this.#shares]) tell(share)
     else {

@@ -1,7 +1,7 @@
 /**
  * Replies of one replica under one signature, or under one MAC if they are all for one client that
- * shares a key with the replica. On a shared connection a signature is for many clients. Those with
- * the same keyring verify it once.
+ * shares a key with the replica. On a shared connection a signature is for many clients. Clients
+ * that share a keyring verify it once.
  */
 
 import { equalBytes } from '../../base/bytes.js'
@@ -29,12 +29,12 @@ export class SignedReplyBatch {
     return this.#voucher.replica
   }
 
-  /** The replica's view when it answered. */
+  /** The replica's view when it replied. */
   get view(): number {
     return this.#voucher.view
   }
 
-  /** Whether the replica that it names signed it. `voice` belongs to the client that asks. */
+  /** Verifies the batch's signature or MAC. `voice` holds the calling client's keys. */
   isAuthentic(keyring: Keyring, voice: Voice): boolean {
     const { seal } = this.#voucher
     if (seal.length === MAC_BYTES) return this.#isMaced(voice)

@@ -1,8 +1,8 @@
 /**
- * Signs all requests of one turn of the event loop together. Clients that share connections can use
- * the program's key if enough of them have requests at the same time: each gives that key a warrant
- * for its session (authentication/warrants.ts), and a replica verifies one signature instead of one for
- * each client. All other clients sign for themselves.
+ * Signs all requests of one event loop turn together. If enough clients that share connections have
+ * requests at once, each delegates its session to a process-wide key with a warrant
+ * (consensus/authentication/warrants.ts). A replica then verifies one signature instead of one per
+ * client. All other clients sign for themselves.
  */
 import { randomBytes } from 'node:crypto'
 import {
@@ -18,8 +18,8 @@ import type { Request } from '../../consensus/contract.js'
 import { nodeSuite } from '../../crypto/node.js'
 
 /**
- * With fewer clients than this it is cheaper that each signs for itself. Every replica verifies the
- * program's signature, but only the primary verifies a client's own, as the others check its MACs.
+ * With fewer clients, signing individually is cheaper. Every replica verifies the shared key's
+ * signature, but only the primary verifies a client's own, as the others check its MACs.
  */
 const WARRANTED_CLIENTS_MIN = 5
 
@@ -42,8 +42,8 @@ export class Signing {
   }
 
   /**
-   * Signs the client's requests at the end of this turn. To be called once per turn. `isAlone`: no
-   * more of its requests are expected, so the primary can begin while this process reads other input.
+   * Signs the client's requests at the end of this event loop turn. Call it once per turn. With
+   * `isAlone` no more requests are expected, so signing does not wait for other I/O.
    */
   ask(asker: SigningClient, isAlone = false): void {
     if (this.#askers.push(asker) > 1) return
@@ -94,7 +94,7 @@ interface UnsignedRequests {
   readonly inSession: readonly Request[]
 }
 
-/** A program's key. It is generated when first needed and never stored. */
+/** The process-wide signing key. It is generated on first use and never stored. */
 export class Program {
   #signer: Signer | null = null
   /**

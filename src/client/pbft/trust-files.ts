@@ -1,4 +1,4 @@
-/** The trust of a PBFT client from the files that `quorate pki` writes. */
+/** Loads a PBFT client's trusted keys from the files that `quorate pki` writes. */
 import type { PbftTrust } from './connect-cluster.js'
 
 /** The files for `readPbftTrust`, as `quorate pki` writes them. */
@@ -20,7 +20,7 @@ export interface PbftTrustFiles {
  *     const client = new Client({ endpoints, pbft })
  */
 export async function readPbftTrust({ clusterFile, keyFile }: PbftTrustFiles): Promise<PbftTrust> {
-  // Loaded when needed: clients of Raft do without keys.
+  // Imported lazily, because Raft clients need no key code.
   const { readClusterFile } = await import('../../crypto/cluster-file.js')
   const cluster = readClusterFile(clusterFile)
   if (keyFile === undefined) return { cluster }

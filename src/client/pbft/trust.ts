@@ -16,7 +16,7 @@ export interface Trust {
   readonly replicas: readonly NamedKey[]
   /** Past changes of the replicas and their keys, oldest first. */
   readonly changes?: readonly KeyChange[]
-  /** By name, as `host:port`, as far as known. */
+  /** The known endpoints (`host:port`), by replica name. */
   readonly endpoints?: ReadonlyMap<string, string>
 }
 
@@ -80,7 +80,7 @@ function keyChangesIn(pbft: PbftStatus | undefined): KeyChange[] {
   return (pbft?.keyChanges ?? []).flatMap((bytes) => decodeKeyChange(bytes) ?? [])
 }
 
-/** The same for all who trust the same replicas. */
+/** Returns a string that is equal for equal sets of trusted replicas. */
 export function fingerprint({ clusterId, replicas, changes = [] }: Trust): string {
   const keys = replicas.map(({ name, publicKey }) => `${name}=${toHex(publicKey)}`).sort()
   const former = changes.map((one) => toHex(encodeKeyChange({ ...one, signatures: [] })))
