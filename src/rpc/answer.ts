@@ -1,6 +1,4 @@
-/**
- * Builds the headers of a server's answers: those before the messages, and the status after them.
- */
+/** Builds the header blocks of a gRPC response: the initial headers and the status trailers. */
 
 import type { Field, Fields } from './http2/fields.js'
 import type { Block, Stream } from './http2/stream.js'
@@ -32,12 +30,12 @@ function fieldsOf({ code, text, trailers }: Status): Field[] {
   return fields
 }
 
-/** The status after messages. */
+/** Returns the trailers that follow a response's messages. */
 export function trailersOf(status: Status): Block {
   return { common: NONE, own: fieldsOf(status) }
 }
 
-/** Sends only a status; headers and status are one block then. */
+/** Sends a trailers-only response: the headers and the status in one block. */
 export function sendStatusAlone(stream: Stream, status: Status): void {
   stream.send({ ...HEADERS, own: fieldsOf(status) })
   stream.end()

@@ -1,8 +1,8 @@
 import { SMALL_RESPONSE_BYTES_MAX } from '../base/response-size.js'
 
-/** A call takes more memory than a response of this size, and the number of calls is limited. */
+/** Responses up to this size always fit: a call itself takes more, and calls are limited. */
 const TINY_RESPONSE_BYTES_MAX = 512
-/** What small responses may use beyond the budget, as a share of it. */
+/** The fraction by which small responses may exceed the budget. */
 const SMALL_RESPONSES_SHARE = 1 / 4
 
 /**
@@ -16,8 +16,8 @@ export class ByteBudget {
   #wasExceeded = false
 
   /**
-   * `onReserved` is called with each size. What was released may still be garbage in memory, so a
-   * process with little memory has to collect it in time.
+   * `onReserved` is called with the size of each reservation. Released buffers stay in memory until
+   * they are collected, so a process with little memory uses this to trigger garbage collection.
    */
   constructor(bytesMax: number, onReserved: (bytes: number) => void = () => {}) {
     this.#bytesMax = bytesMax
@@ -30,8 +30,9 @@ export class ByteBudget {
   }
 
   /**
-   * As `reserve`, for a call that has `queuedBytes` unsent already. Calls that hold little have a budget
-   * of their own. Otherwise clients that do not read would fail the Puts and keep-alives of all others.
+   * Reserves a response for a call that already has `queuedBytes` unsent. Calls that hold little
+   * may exceed the budget, or clients that do not read would fail everyone else's Puts and
+   * keep-alives.
    */
   reserveResponse(bytes: number, queuedBytes = 0): boolean {
     const total = bytes + queuedBytes

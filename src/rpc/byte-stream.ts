@@ -1,6 +1,6 @@
 /**
- * What HTTP/2 runs on, for clients and peers alike. Sockets implement it in a process
- * (socket-stream.ts, port.ts), and a simulated network in a run of whole nodes.
+ * The transport under HTTP/2, for clients and peers alike. Sockets implement it in production
+ * (socket-stream.ts, port.ts), and a simulated network does in the whole-node simulator.
  */
 import type { X509Certificate } from 'node:crypto'
 import type { RequestListener } from 'node:http'
@@ -17,47 +17,47 @@ export interface ByteStream {
   readonly remote: string
   /** The other end's verified certificate; null for plaintext, or if none was requested. */
   readonly certificate: X509Certificate | null
-  /** It was dialled, and the other machine has not answered yet. */
+  /** True for a dialled stream until the TCP connection is established. */
   readonly isConnecting: boolean
-  /** The address of its host name is not known yet. Absent: it is. */
+  /** True while the host name is being resolved. Default false. */
   readonly isResolving?: boolean
-  /** DNS does not answer, so it was dialled at the last address of its host name. */
+  /** True if DNS did not respond, so the host's last known address was dialled. */
   readonly hasStaleAddress?: boolean
-  /** Its host name has several addresses of one IP version. Absent: it has not. */
+  /** True if the host name has several addresses of one IP version. Default false. */
   readonly hasAlternatives?: boolean
-  /** Null until the other machine has answered the dial, and for a Unix socket. Absent: null. */
+  /** The address that accepted the dial. Null or absent until then, and for a Unix socket. */
   readonly reached?: Reached | null
   /** A write is pending. Write again after `onDrain`. */
   readonly isBlocked: boolean
   readonly isClosed: boolean
   /** How often a full buffer became writable again. That happens only if the other end reads. */
   readonly drains: number
-  /** Returns whether the caller may change the bytes now. Otherwise the stream keeps them. */
+  /** Returns true if the caller may reuse the buffer. Otherwise the stream retains it. */
   write(bytes: Buffer): boolean
   /** The bytes are valid until the callback returns. */
   onData(callback: (bytes: Buffer) => void): void
   onDrain(callback: () => void): void
   /** Each callback is called once, with the reason if there is one. */
   onClose(callback: (error: Error | null) => void): void
-  /** Sends nothing after what was written. The stream closes when the other end has ended, too. */
+  /** Half-closes after the written data. The stream closes once the other end does the same. */
   end(): void
   /** Closes at once. */
   destroy(error?: Error): void
-  /** Whether the open stream keeps the process from ending. It does at first. */
+  /** Sets whether the open stream keeps the process alive. Initially true. */
   holdProcess(holds: boolean): void
 }
 
 export interface Reached {
   /** `address:port`, which can be dialled without a lookup. */
   readonly authority: string
-  /** From the end of the lookup to the answer: a round trip or more. */
+  /** The time from the end of the DNS lookup to the connection: at least one round trip. */
   readonly connectMs: number
 }
 
 export interface StreamClock {
   /** Monotonic ms. */
   now(): number
-  /** The timer does not keep the process from ending. `refresh` starts it again. */
+  /** Starts a timer that does not keep the process alive. `refresh` restarts it. */
   after(ms: number, task: () => void): { refresh(): void }
 }
 
@@ -72,9 +72,9 @@ export interface Target {
   readonly avoided?: readonly string[]
 }
 
-/** Where streams come from. */
+/** Creates outgoing streams and listening ports. */
 export interface Network {
-  /** It finds the addresses for `dial`. */
+  /** The DNS resolver that `dial` uses. */
   readonly resolver?: Pick<Resolver, 'follow'>
   /** `onOpen` is called when bytes may be written: with TLS, once the server is verified. */
   dial(target: Target, onOpen: () => void): ByteStream
@@ -90,7 +90,7 @@ export interface PortOptions {
   readonly onHttp2: (stream: ByteStream, first: Buffer) => void
   /** Called for each connection that is closed because of `limits.connectionsMax`. */
   readonly onRejected: () => void
-  /** Whether the port and its connections keep the process from ending. Default: they do. */
+  /** Whether the port and its connections keep the process alive. Default: they do. */
   readonly holdsProcess?: boolean
 }
 

@@ -22,7 +22,7 @@ export type CallHead =
 export class CallHeads {
   readonly #routes: ReadonlyMap<string, Route>
   readonly #headerBytesMax: number
-  /** A list that a client sends repeatedly is decoded once and is the same object each time. */
+  /** Caches results by header list. HPACK returns the same object for a repeated list. */
   readonly #known = new WeakMap<HeaderList, CallHead>()
 
   constructor(routes: ReadonlyMap<string, Route>, headerBytesMax: number) {

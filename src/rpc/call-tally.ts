@@ -7,7 +7,7 @@ export interface Tally {
   readonly method: string
   readonly type: 'unary' | 'bidi_stream'
   started: number
-  /** Messages. */
+  /** Counts of messages. */
   received: number
   sent: number
   /** By status code. */
@@ -22,13 +22,13 @@ export interface Tally {
 }
 
 interface Durations {
-  /** As `handled`, with the limits `DOUBLING_S`. */
+  /** Like `handled`, but with the bucket bounds `DOUBLING_S`. */
   readonly counts: number[]
   /** Seconds. */
   sum: number
 }
 
-/** From 1 ms on, so that the bucket is the number of bits of the milliseconds. */
+/** Bucket bounds that double from 1 ms, so a duration's bucket is its bit length in ms. */
 export const DOUBLING_S: readonly number[] = Array.from({ length: 14 }, (_, i) => 2 ** i / 1000)
 
 /** The buckets of etcd's histogram. */
@@ -49,7 +49,7 @@ export interface ClientCalls {
 
 const ZEROS = { started: 0, received: 0, sent: 0 } as const
 
-/** Receives the requests that took longer than `ms`, except those that may wait without end. */
+/** Receives unary calls that took longer than `ms`, except those that may block indefinitely. */
 export interface SlowCalls {
   readonly ms: number
   report(path: string, ms: number): void

@@ -1,6 +1,6 @@
 /**
- * The common part of the server's calls: what the handler knows, the deadline, the end, and how
- * long the server waits for the client.
+ * The base class of server calls: the handler's context, the deadline, completion, and timeouts for
+ * clients that stall.
  */
 import type { X509Certificate } from 'node:crypto'
 import { HEADERS, OK, sendStatusAlone, trailersOf } from './answer.js'
@@ -50,12 +50,10 @@ export abstract class Call implements CallContext, StreamUser, MayStall {
   #isFinished = false
   /** The status was sent, or the client has disconnected. */
   protected isOver = false
-  /**
-   * The tick since which the server waits for the rest of a message; updated when a part arrives.
-   */
+  /** The tick at which the wait for the rest of a message began. `#readAt`: its last data. */
   #readsSince: number
   #readAt: number
-  /** The tick at which a part of the answer was sent last. */
+  /** The last tick at which part of the response was sent. */
   #sentAt: number
 
   constructor({ client, stream, headers, timeoutMs, isGzip }: CallOrigin, open: OpenCalls) {
@@ -82,11 +80,11 @@ export abstract class Call implements CallContext, StreamUser, MayStall {
   /** Ends the call for a reason other than its handler. */
   protected abstract interrupt(error: RpcError): void
   /**
-   * The client has not read its answer for too long. `short`: the budget for others' answers is
-   * used up.
+   * Called when the client has not read its response for too long. `short`: the shorter timeout
+   * applied, because other calls need the memory.
    */
   protected abstract stalled(short: boolean): void
-  /** This many bytes of an answer were sent. */
+  /** This many bytes of the response were sent. */
   protected abstract sent(bytes: number): void
   protected abstract closed(): void
 
@@ -194,8 +192,8 @@ export abstract class Call implements CallContext, StreamUser, MayStall {
       this.interrupt(new RpcError(Code.DEADLINE_EXCEEDED, text))
     }
     if (!this.stream.hasUnsent) return
-    // If the stream's own window is open, it waits for the connection, which may be busy with other
-    // answers.
+    // If the stream's own window is open, it is waiting for the connection, which may be busy with
+    // other responses.
     const isNext = this.stream.sendable > 0
     const sentAt = isNext ? Math.max(this.#sentAt, this.client.sentAt) : this.#sentAt
     const isInTheWay = sentAt <= (this.isContended ? short : unread)
@@ -222,7 +220,7 @@ export abstract class Call implements CallContext, StreamUser, MayStall {
     this.#callbacks = null
   }
 
-  /** Returns true if a status may be sent now. It is the only one: later calls return false. */
+  /** Marks the call as over. Returns true, at most once, if a status may be sent now. */
   protected settle(): boolean {
     if (this.isOver) return false
     this.isOver = true
@@ -254,7 +252,7 @@ export abstract class Call implements CallContext, StreamUser, MayStall {
   }
 
   #onDeadline(): void {
-    // It was answered, but the client did not read the answer.
+    // The response is complete, but the client has not read it.
     if (this.isOver) return this.stream.reset(Errors.CANCEL)
     this.#cancel()
     this.interrupt(new RpcError(Code.DEADLINE_EXCEEDED, 'Deadline exceeded'))

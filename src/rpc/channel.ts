@@ -54,7 +54,7 @@ export function connect(
   })
 }
 
-/** Connections in use. */
+/** The shared connections that are in use, by endpoint and number. */
 const SHARED = new Map<string, { readonly link: Link; channels: number }>()
 
 class LinkedChannel implements Channel {

@@ -15,7 +15,7 @@ import { Code, RpcError, type Trailers, toCode } from './status.js'
 import type { CallOptions } from './types.js'
 
 const DEADLINE_MS_MAX = 2 ** 31 - 1
-/** A client limits each answer, and not all of them together. */
+/** Clients limit the size of each response, but have no total budget. */
 const UNLIMITED = { reserve: () => true, release: () => {} }
 
 export interface ClientCallOptions extends CallOptions {
@@ -33,7 +33,7 @@ export class ClientCall implements StreamUser, RawStream {
   readonly #timer: NodeJS.Timeout | null
   #giveUp: () => void = () => {}
   #stream: Stream | null = null
-  /** Waits for the stream. */
+  /** Messages that were written before the stream opened. */
   #messages: readonly Outgoing[] | null = null
   #onWritten: (() => void) | null = null
   #isEnding = false
@@ -124,7 +124,7 @@ export class ClientCall implements StreamUser, RawStream {
 
   onHeaders(headers: HeaderList): void {
     this.#response = headers
-    // The body is a proxy's error page, for example.
+    // A body that is not gRPC, such as a proxy's error page, must not be parsed as messages.
     if (!isGrpc(headers)) this.#fail(statusOf(headers, null) ?? httpError(headers))
   }
 
@@ -244,14 +244,14 @@ function unsent(text: string): RpcError {
   return new RpcError(Code.UNAVAILABLE, text, {}, 'unsent')
 }
 
-/** Uses a different text than servers that reject a request, so that the two can be told apart. */
+/** Prefixes the text, so that it cannot be mistaken for a server's rejection of the request. */
 function unreadable({ code, message }: RpcError): RpcError {
   return new RpcError(code, `the response cannot be read: ${message}`)
 }
 
 /**
- * Status for each reset code, as defined by gRPC. None of them is the server's decision about the
- * request.
+ * Maps HTTP/2 reset codes to statuses, as gRPC defines. None of them tells whether the request was
+ * executed.
  */
 const OF_RESETS: ReadonlyMap<ErrorCode | null, Code> = new Map([
   [null, Code.UNAVAILABLE],
@@ -266,7 +266,7 @@ function lost(code: ErrorCode | null): RpcError {
   return new RpcError(OF_RESETS.get(code) ?? Code.INTERNAL, text)
 }
 
-/** Status for the HTTP status of a proxy, as defined by gRPC. */
+/** Maps a proxy's HTTP status to a gRPC status, as gRPC defines. */
 const OF_HTTP: ReadonlyMap<string, Code> = new Map([
   ['400', Code.INTERNAL],
   ['401', Code.UNAUTHENTICATED],

@@ -1,4 +1,4 @@
-/** The HTTP/2 connections of a server: their limits, keepalive and end. */
+/** Manages a server's HTTP/2 connections: limits, keepalive and shutdown. */
 
 import { randomBytes } from 'node:crypto'
 import type { ByteStream } from './byte-stream.js'
@@ -10,7 +10,7 @@ import { http2SettingsOf, PROGRESS_BYTES_MIN, type ServerLimits } from './limits
 import type { MayStall, OpenCalls, StallLimits } from './open-calls.js'
 
 const PING_BYTES = 8
-/** Time for clients to learn that the server closes. Until then their requests are served. */
+/** The grace period for clients to receive GOAWAY. New requests are served until it ends. */
 const LEARNS_MS_MAX = 1_000
 
 export type OnCall = (client: ClientConnection, stream: Stream, headers: HeaderList) => void
@@ -62,7 +62,7 @@ export class Clients {
     session.connection.receive(first)
   }
 
-  /** Each connection ends after its last call. */
+  /** Shuts down gracefully: each connection closes after its last call. */
   close(): void {
     for (const { session } of this.#all)
       if (session.isHeld) session.destroy()
@@ -75,20 +75,20 @@ export class Clients {
 }
 
 /**
- * Whether the client uses another server as soon as this one rejects a request. Quorate's clients
- * do, while they would wait seconds for a connection. They limit the window, but not the number of
- * pushed streams, as do clients with grpc-js, on which the first release was built. gRPC's libraries
- * for Go (no limits), Java and C (both limits) differ. A client that is mistaken for one of Quorate's
- * gets an error instead of no connection.
+ * Guesses from its SETTINGS whether a client fails over as soon as a request is rejected. Quorate's
+ * clients do, but would wait seconds for a held connection. They limit the window but not the
+ * number of pushed streams, like grpc-js, which the first release used. gRPC for Go sets neither
+ * limit, and gRPC for Java and C sets both. A client that is misidentified gets an error instead of
+ * a held connection.
  */
 function choosesAnotherServer(limits: Readonly<Settings> | null): boolean {
   return limits !== null && limits.streamsMax === Number.POSITIVE_INFINITY
 }
 
-/** Closed if it does not answer a ping, or reads nothing while others' answers are rejected. */
+/** A client's connection. Closed if it misses a ping, or stops reading while memory is short. */
 export class ClientConnection implements MayStall {
   readonly session: Session
-  /** The tick at which a part of any answer was sent last. */
+  /** The last tick at which part of any response was sent. */
   sentAt: number
   readonly #open: OpenCalls
   readonly #timeoutMs: number
@@ -125,8 +125,8 @@ export class ClientConnection implements MayStall {
     const { drains } = stream
     this.#deadline = setTimeout(() => {
       this.#deadline = null
-      // Reading is a sign of life too: much data may be queued before the ping.
-      // So is an upload, behind which the client's response may wait.
+      // A client that reads is alive: much data may be queued ahead of the ping. So is one that
+      // uploads, since its acknowledgement may be queued behind the upload.
       const isUploading = this.session.receivedBytes - receivedBytes >= PROGRESS_BYTES_MIN
       if (stream.drains === drains && !isUploading) this.session.destroy()
     }, this.#timeoutMs).unref()

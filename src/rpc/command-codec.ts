@@ -101,7 +101,7 @@ function decodeBatch(bytes: Uint8Array): SubmitCommandsRequest {
   return r.ok ? { commands, listen } : readGenerated(bytes)
 }
 
-/** Called before decoding. Damaged bytes are left to the reader, which reports them. */
+/** Counts the commands before decoding. Malformed bytes are left for the decoder to report. */
 function checkCount(bytes: Uint8Array): void {
   // Each command has at least two bytes.
   if (bytes.length <= 2 * COMMANDS_MAX) return
@@ -167,7 +167,7 @@ function readCommand(r: Reader, length: number): Command | null {
   }
 }
 
-/** Throws for a string that is not UTF-8. The default replaces such bytes, which would change a key. */
+/** Throws on invalid UTF-8. The default reader replaces such bytes, which would change a key. */
 class StrictReader extends BinaryReader {
   override string(): string {
     return super.string(true)

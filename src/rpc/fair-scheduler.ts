@@ -2,15 +2,15 @@
  * Limits the time that clients' requests take in each turn of the event loop, and takes them from
  * one client after the other. The rest waits for later turns. Without this:
  * 1. A client sends 200 requests for the values of the first 100,000 keys.
- * 2. One round of the quorum confirms all of these reads, and they are answered in one turn.
+ * 2. One quorum round confirms all of these reads, and they are served in one turn.
  * 3. The leader does nothing else for 20 s, and the others elect a new one.
  */
 
-/** Consensus and the machine need their part of a turn of 20 ms, too. A single task may take longer. */
+/** The clients' share of a 20 ms turn; consensus and apply need the rest. One task may overrun. */
 const SHARE_MS = 5
 
 export class FairScheduler {
-  /** By client. */
+  /** Queued tasks by client. */
   readonly #waiting = new Map<object, (() => void)[]>()
   /** Monotonic ms; null: nothing has run in this turn yet. */
   #began: number | null = null
@@ -31,8 +31,8 @@ export class FairScheduler {
   }
 
   /**
-   * Runs a task that is complete when it returns, which most requests are. Runs it at once or when
-   * it is its turn.
+   * Runs a synchronous task, as most requests are, either immediately or when it is the client's
+   * turn.
    */
   runWhole(client: object, task: () => void): void {
     if (this.#isRunning || this.#waiting.size > 0 || this.isOver) this.#wait(client, task)

@@ -34,7 +34,7 @@ export interface StreamOptions<In, Out> {
   readonly queuedBytesMax: number
   /** Limits the queues of all streams together. */
   readonly budget?: ByteBudget
-  /** `end` ends the whole call, not only our half. Messages that arrive later are dropped. */
+  /** If true, `end` ends the whole call instead of half-closing it. Later messages are dropped. */
   readonly endsCall?: boolean
   /** Called when everything was sent and `end` was called. */
   readonly finish: () => void

@@ -6,7 +6,7 @@ import type { WorkLimits } from './work-queue.js'
 const KIB = 1024
 const MIB = 1024 * KIB
 
-/** Fewer bytes are no sign of life: pings and heartbeats, or a link that is too slow to be of use. */
+/** Less than this is not progress: it is only pings, or a link that is too slow to be useful. */
 export const PROGRESS_BYTES_MIN: number = 8 * KIB
 
 export interface ServerLimits extends CallBounds {
@@ -21,7 +21,7 @@ export interface ServerLimits extends CallBounds {
    * Later the socket is closed.
    */
   readonly handshakeMsMax: number
-  /** A connection that is idle for this long gets a ping, and is closed if it does not answer. */
+  /** A connection that is idle for this long gets a ping, and is closed if it does not respond. */
   readonly keepaliveMs: number
   readonly keepaliveTimeoutMs: number
   /** Bytes that a connection may send before we read them; half of this for a single stream. */
@@ -53,7 +53,7 @@ export const CLIENT_PORT_LIMITS: ServerLimits = {
   stallMsMax: 30_000,
 }
 
-/** Few callers with much traffic. */
+/** The peer port has few callers with much traffic. */
 export const PEER_PORT_LIMITS: ServerLimits = {
   ...CLIENT_PORT_LIMITS,
   receiveBytesMax: 8 * MIB,
@@ -67,11 +67,11 @@ export const PEER_PORT_LIMITS: ServerLimits = {
   streamHighWaterBytes: 8 * MIB,
 }
 
-/** Limits for all JSON requests and answers of a port together. Their text is in V8's heap. */
+/** Limits for all JSON requests and responses of a port together. Their text is in V8's heap. */
 export interface JsonLimits {
   /** Bodies that are being read or wait for their turn. */
   readonly bodiesBytesMax: number
-  /** Answers that were not sent yet. */
+  /** Responses that were not sent yet. */
   readonly unreadJsonBytesMax: number
 }
 
@@ -81,8 +81,8 @@ export const JSON_LIMITS: JsonLimits = {
 }
 
 /**
- * Shares of the memory that all callers of a port together may make a node hold. The smallest one is
- * two of the largest requests.
+ * The fractions of memory that all callers of a port together may make a node hold. No budget is
+ * smaller than two requests of the maximum size.
  */
 const RECEIVING_SHARE = 1 / 32
 const UNREAD_SHARE = 1 / 8
@@ -105,7 +105,7 @@ export function limitsWithin<T extends ServerLimits>(
   }
 }
 
-/** A sorted range collects all of its keys before it reserves anything. */
+/** Memory per concurrent long read. A sorted range collects all keys before it reserves any. */
 const MEMORY_BYTES_PER_READ = 1_024 * MIB
 const READS_MAX = 4
 const WAITERS_MAX = 10_000
@@ -128,9 +128,7 @@ export function jsonWorkLimits({ unreadJsonBytesMax: bytes }: JsonLimits): WorkL
 
 export interface ChannelLimits {
   readonly receiveBytesMax: number
-  /**
-   * Time until the other side's system accepts the connection, which a busy process does not delay.
-   */
+  /** The TCP connect timeout. The peer's kernel accepts, so a busy process does not delay it. */
   readonly connectMsMax: number
   readonly keepaliveMs: number
   readonly keepaliveTimeoutMs: number

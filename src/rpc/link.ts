@@ -21,13 +21,13 @@ import type { ChannelState } from './types.js'
 /** Prefix of endpoints with TLS. */
 const SECURE = 'https://'
 const SOCKET = /^unix(s?):\/\/(.+)$/
-/** Maximum size of the headers of answers. */
+/** Maximum size of the headers of responses. */
 const HEADER_BYTES_MAX = 64 * 1024
 /** From the start of the connection until HTTP/2 is ready. */
 const DIAL_MS_MAX = 20_000
-/** The time for a first handshake if the host name has another address. It doubles with each attempt. */
+/** The first handshake timeout if the host has another address to try. It doubles per attempt. */
 const HANDSHAKE_MS_MIN = 2_000
-/** Beyond this number, the address that was avoided first is tried like any other. */
+/** The maximum number of avoided addresses. Beyond it, the oldest is forgotten. */
 const AVOIDED_MAX = 16
 const PING_BYTES = 8
 /** Limits the interval of pings, which doubles whenever a server reports too many of them. */
@@ -38,7 +38,7 @@ export const REFUSED = 'connection refused'
 export const NO_CONNECTION = 'no connection in time'
 export const NO_SUCH_HOST = 'no such host'
 export const NO_DNS_ANSWER = 'DNS does not answer'
-/** The end of a reason. The peer may be down, or have another address by now. */
+/** A suffix for error texts. The peer may be down, or may have moved to another address. */
 export const AT_LAST_ADDRESS: string = ` at its last address, and ${NO_DNS_ANSWER}`
 
 /** Called once, with the connection or the reason why there is none. */
@@ -49,7 +49,7 @@ export class Link {
   readonly isSecure: boolean
   /** `host:port` */
   readonly authority: string
-  /** Of a Unix socket, or null. */
+  /** The path of a Unix socket, or null. */
   readonly #path: string | null
   readonly #tls: ClientTls | null
   readonly #network: Pick<Network, 'dial'>
@@ -68,8 +68,8 @@ export class Link {
   #avoided: readonly string[] = []
   readonly #waiting = new Set<OnLink>()
   /**
-   * Sends the ping that was due while there was no call. Otherwise short calls never notice a dead
-   * connection: each times out between two pings.
+   * Sends the ping that was skipped while there was no call. Otherwise short calls never detect a
+   * dead connection, because each one times out between two pings.
    */
   #missedPing: (() => void) | null = null
   #redial: NodeJS.Timeout | null = null
@@ -105,7 +105,7 @@ export class Link {
     return this.#session?.heardAt ?? Number.NEGATIVE_INFINITY
   }
 
-  /** Why a call that waits has no connection yet. */
+  /** The reason why a waiting call has no connection yet. */
   get delay(): string {
     return this.#dialled === null ? NO_CONNECTION : delayOf(this.#dialled)
   }
@@ -170,7 +170,7 @@ export class Link {
     const giveUp = () => stream.destroy(new Error(delayOf(stream)))
     const timer = setTimeout(giveUp, DIAL_MS_MAX)
     const connecting = setTimeout(
-      // Events that came while this process stood still are handled first.
+      // `setImmediate` lets events that arrived during a process pause be handled first.
       () => setImmediate(() => stream.isConnecting && giveUp()),
       this.#limits.connectMsMax,
     )
@@ -196,7 +196,7 @@ export class Link {
     })
   }
 
-  /** The system of a frozen process still accepts connections. Waiting calls continue to wait. */
+  /** Redials if the handshake stalls, as a frozen process's kernel still accepts connections. */
   #tryNextAddress(stream: ByteStream): void {
     if (this.#dialled !== stream || stream.isClosed) return
     if (stream.hasAlternatives !== true || !stream.reached) return
@@ -217,7 +217,7 @@ export class Link {
     const session: Session = new Session('client', stream, {
       settings: { streamsMax: 0, windowBytes, headerBytesMax: HEADER_BYTES_MAX },
       // Only the client opens streams, and each has its limit. With a limit for all of them, one
-      // that is read slowly would hold up the answers to the other calls.
+      // that is read slowly would hold up the responses to the other calls.
       windowBytes: WINDOW_BYTES_MAX,
       buffers: this.#buffers,
       onReady: () => {
@@ -257,7 +257,7 @@ export class Link {
         before = session.receivedBytes
         timer.refresh()
       }
-      // An answer that came while this process stood still is read first.
+      // `setImmediate` lets an ACK that arrived during a process pause be read first.
       const timer = setTimeout(() => setImmediate(judge), this.#limits.keepaliveTimeoutMs).unref()
       unanswered = timer
       session.connection.pings.send(randomBytes(PING_BYTES), () => {

@@ -4,7 +4,7 @@ import { programBytes } from './program-bytes.js'
 import { Code, RpcError } from './status.js'
 import type { ClientStream, Codec, ServerStream } from './types.js'
 
-/** From so many unread bytes on the writer has to wait, and from the second number on the call fails. */
+/** At this many unread bytes the writer must wait. Above QUEUED_BYTES_MAX the call fails. */
 const PAUSE_BYTES = 256 * 1024
 const QUEUED_BYTES_MAX = 128 * 1024 * 1024
 
@@ -23,7 +23,7 @@ export class LocalStream<In, Out> implements ClientStream<In, Out>, ServerStream
   #owner: Owner | null = null
   #inbox: Uint8Array[] = []
   #inboxBytes = 0
-  /** What follows the inbox: the end of the other's half, and the end of the call. */
+  /** Delivered after the inbox: the other side's half-close, then the call's status. */
   #isEndDue = false
   #status: RpcError | null | undefined
   #hasEnded = false

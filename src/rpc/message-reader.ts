@@ -26,9 +26,9 @@ export class MessageReader {
    * the buffer grows with the bytes received.
    */
   isKnown = false
-  /** If so, each message has to go through `unpack`. */
+  /** If true, each message must be passed through `unpack`. */
   acceptsGzip = false
-  /** Of the message that was begun last. */
+  /** Whether the most recently started message is compressed. */
   #isCompressed = false
   #budget: Budget
   /** The bytes to read next. */
@@ -92,7 +92,7 @@ export class MessageReader {
     const whole = wholeLength(chunk, at, left, this)
     if (whole instanceof RpcError) return whole
     if (left < whole) return this.#begin(chunk, at, whole)
-    // Copied, because the piece is a view of a larger buffer.
+    // Copied, because the chunk is a view of a larger buffer.
     const message = memoryFor(whole - HEAD_BYTES)
     chunk.copy(message, 0, at + HEAD_BYTES, at + whole)
     this.#at = at + whole

@@ -1,8 +1,8 @@
 /**
- * Limits what the open calls of a server hold in memory. A client that sends half a request, or
- * does not read its answer, could hold memory indefinitely. Its call is ended after a while, and
- * soon if others are rejected because a budget is used up. A stream queues little, so it may wait
- * unread until then.
+ * Limits the memory that a server's open calls hold. A client that sends half a request, or does
+ * not read its response, could hold memory indefinitely. Its call is ended after a timeout, which
+ * is shorter if a budget is exhausted and other calls are rejected. A streaming call queues little,
+ * so it may stay unread until a budget is exhausted.
  */
 import { PassingMap } from '../base/passing-map.js'
 import { ByteBudget } from './byte-budget.js'
@@ -16,25 +16,25 @@ export interface CallBounds {
   readonly callsMax: number
   /** Bytes of incomplete requests. */
   readonly receivingBytesMax: number
-  /** Bytes of answers that were not sent yet. */
+  /** Bytes of responses that were not sent yet. */
   readonly unreadBytesMax: number
-  /** Time for a whole message to arrive, and for a client to read a part of an answer. */
+  /** Time for a whole message to arrive, and for a client to read a part of a response. */
   readonly stallMsMax: number
-  /** Called with the size of each request and answer that is held (byte-budget.ts). */
+  /** Called with the size of each request and response that is held (byte-budget.ts). */
   readonly onReserved?: (bytes: number) => void
 }
 
 const TICK_MS = 1_000
-/** Used instead when a budget is used up. */
+/** The stall timeout, in ticks, while a budget is exhausted. */
 const SHORT_TICKS = 4
 const NEVER = Number.NEGATIVE_INFINITY
 
-/** Calls that wait for their client since before these ticks are ended. */
+/** Cutoff ticks. A call that has been waiting for its client since a cutoff is ended. */
 export interface StallLimits {
   readonly long: number
   /** For calls whose client has sent nothing, while others' requests are rejected. */
   readonly receiving: number
-  /** For calls whose client has read nothing, while others' answers are rejected. */
+  /** For calls whose client has read nothing, while others' responses are rejected. */
   readonly unread: number
   /** For calls whose client has read nothing, while others wait for their reservation. */
   readonly short: number
@@ -82,7 +82,7 @@ export class OpenCalls {
     this.#calls.delete(number)
   }
 
-  /** The server closes. */
+  /** Ends the calls that could last forever, when the server shuts down. */
   endEndless(): void {
     for (const call of this.#calls.values()) call.endIfEndless()
   }

@@ -32,12 +32,12 @@ const SNIFFED_BYTES = 4
 const TLS_HANDSHAKE = 0x16
 /** Length of the HTTP/2 preface and the header of the first SETTINGS frame. */
 const HTTP2_OPENING_BYTES = 24 + 9
-/** The system reduces it to its maximum, which Go uses too: 4,096 on Linux. Node's default is 511. */
+/** The kernel caps this at its maximum (4,096 on Linux), which Go uses. Node's default is 511. */
 const BACKLOG = 65_535
 
 /**
- * Connections that are accepted above the limit, so that a full port still answers probes. Each has
- * to ask for one of these pages, and is closed after the answer.
+ * Extra connections above the limit, so that a full port still serves health probes. Each must
+ * request one of the PROBED pages, and is closed after the response.
  */
 export const PROBES_KEPT = 16
 const PROBED = /^\/(health|livez|readyz|metrics|version)(?![^/?])/
@@ -118,7 +118,7 @@ export class SharedPort implements Port {
     this.#tls?.stop()
   }
 
-  /** Node would also close connections whose answer is complete, but not sent yet. */
+  /** Waits for all responses, because Node's `close` would drop ones that are not flushed yet. */
   #closeIdleHttp(): void {
     if (this.#responses.size === 0) this.#http?.close(() => {})
   }
@@ -144,7 +144,7 @@ export class SharedPort implements Port {
         maxHeaderSize: this.#options.limits.headerBytesMax,
         headersTimeout: this.#options.limits.handshakeMsMax,
         requestTimeout: 30_000,
-        // As in Go. A client that sends a request while the server closes would get an error.
+        // No idle timeout, as in Go: a request that races with the close would fail.
         keepAliveTimeout: 0,
         connectionsCheckingInterval: 1_000,
       },
@@ -175,7 +175,7 @@ export class SharedPort implements Port {
     })
     // The HTTP server never listens itself, but it checks its timeouts only after this event.
     http.emit('listening')
-    // Clients that close their side after the request still get an answer. Node's types lack the
+    // Clients that close their side after the request still get a response. Node's types lack the
     // option.
     return Object.assign(http, { httpAllowHalfOpen: true })
   }
@@ -258,7 +258,7 @@ export class SharedPort implements Port {
         // Deno may give its parser the next bytes from the system before those that were put back.
         if ('Deno' in globalThis) socket.read()
       } else {
-        // TLS on a plaintext port, or garbage: there is no way to answer.
+        // TLS on a plaintext port, or garbage: there is no way to respond.
         socket.destroy()
       }
     }

@@ -1,6 +1,6 @@
 /**
- * Finds the addresses of host names, such that a name whose lookup hangs harms no other. Node runs
- * two lookups at a time for the whole process, and cannot cancel one. So without this:
+ * Resolves host names so that one hanging lookup does not block the others. Node runs two lookups
+ * at a time for the whole process, and cannot cancel one. Without this:
  *
  * 1. A host is lost, and each lookup of its name takes 10 s to fail.
  * 2. Its peers dial it every few seconds, and each attempt adds a lookup to the queue.
@@ -10,35 +10,35 @@ import dns from 'node:dns'
 import { isIP } from 'node:net'
 import { systemCode } from '../base/error-code.js'
 
-/** A lookup that takes longer is late. It leaves a peer half of its time to connect. */
+/** A slower lookup counts as late. This leaves half of a peer's connect timeout for TCP. */
 const LATE_MS = 1_000
-/** No caller waits longer. The lookup goes on, and its answer is kept for the next one. */
+/** The longest that a caller waits. The lookup continues, and its result is cached. */
 const WAIT_MS_MAX = 20_000
-/** After a lookup that hung. It is longer than a pause between two dials, so other names get a turn. */
+/** The pause after a hung lookup. It exceeds the redial backoff, so other names get a turn. */
 export const REST_MS = 3_000
-/** Beyond these, the name that was not used for the longest time is forgotten. */
+/** The cache size. Beyond it, the least recently used name is evicted. */
 const NAMES_MAX = 1_024
 
 export interface Found {
   readonly addresses: readonly string[]
-  /** DNS does not answer, and these are the addresses of its last answer. */
+  /** True if DNS does not respond, so these are the last known addresses. */
   readonly isStale: boolean
 }
 
-/** Called when DNS stops answering in time for a name, and when it does again. */
+/** Called when lookups of a name start to fail or run late, and when they recover. */
 export type OnSilence = (host: string, isSilent: boolean) => void
 
 interface Name {
-  /** The last answer. Null if there was none, or if it was that the name does not exist. */
+  /** The last result. Null if there was none, or if the name does not exist. */
   addresses: readonly string[] | null
   isSilent: boolean
-  /** When the last lookup has ended, if it was late and found nothing. */
+  /** When the last lookup ended, if it was late and failed. */
   hungAt: number | null
 }
 
 /** Its promises resolve with null if the name was found, and otherwise with the error. */
 interface Lookup {
-  /** It is late, or the one before it has hung. */
+  /** True if this lookup is late, or the previous one hung. */
   mayHang: boolean
   readonly untilLate: Promise<unknown>
   readonly untilGivenUp: Promise<unknown>
@@ -64,7 +64,7 @@ export class Resolver {
     return { addresses: name.addresses, isStale: error !== null }
   }
 
-  /** Returns a function that ends the calls. */
+  /** Subscribes to DNS failures and recoveries. Returns a function that unsubscribes. */
   follow(listener: OnSilence): () => void {
     this.#listeners.add(listener)
     for (const [host, { isSilent }] of this.#names) if (isSilent) listener(host, true)
@@ -81,7 +81,7 @@ export class Resolver {
     return name
   }
 
-  /** Returns null if the name has to wait. Names that hang take turns, so that two do not fill Node's pool. */
+  /** Starts a lookup, or returns null. Hung names take turns, so they cannot fill Node's pool. */
   #lookUp(host: string, name: Name): Lookup | null {
     if (name.hungAt !== null) {
       const isTaken = [...this.#running.values()].some(({ mayHang }) => mayHang)
@@ -98,7 +98,7 @@ export class Resolver {
       },
       (error: unknown) => {
         this.#running.delete(host)
-        // Some systems report a server that does not answer as a name that does not exist.
+        // Some systems report a server that does not respond as a name that does not exist.
         const isGone = systemCode(error) === 'ENOTFOUND' && !isLate
         if (isGone) name.addresses = null
         name.hungAt = isLate ? performance.now() : null
@@ -130,7 +130,7 @@ export class Resolver {
 function within(ms: number, ended: Promise<unknown>, otherwise: () => unknown): Promise<unknown> {
   return new Promise((resolve) => {
     let hasEnded = false
-    // An answer that came while this process stood still is handled first.
+    // `setImmediate` lets a result that arrived during a process pause be handled first.
     const timer = setTimeout(() => setImmediate(() => hasEnded || resolve(otherwise())), ms).unref()
     void ended.then((result) => {
       hasEnded = true
@@ -144,7 +144,7 @@ function noAnswer(host: string): Error {
   return Object.assign(new Error(`DNS does not answer for ${host}`), { code: 'EAI_AGAIN' })
 }
 
-/** Asks as `net.connect` does. For an address it finds the name, since that needs the same pool. */
+/** Resolves like `net.connect`. An IP address gets a reverse lookup, which uses the same pool. */
 function askSystem(host: string): Promise<readonly string[]> {
   const hints = process.platform === 'win32' ? 0 : dns.ADDRCONFIG
   return new Promise((resolve, reject) => {
@@ -157,5 +157,5 @@ function askSystem(host: string): Promise<readonly string[]> {
   })
 }
 
-/** There is one for the process, like the pool that it protects. */
+/** One resolver per process, like the thread pool that it protects. */
 export const SYSTEM_RESOLVER: Resolver = new Resolver(askSystem)

@@ -31,8 +31,8 @@ export interface ServerOptions {
   /** Called for each connection that is closed because of `limits.connectionsMax`. */
   readonly onRejected?: () => void
   /**
-   * Until it resolves, gRPC clients that have several servers get no connection, so that they use
-   * another one. Requests that arrive nevertheless are passed to the handlers. Absent: ready.
+   * Until this resolves, connections are held without SETTINGS, so that gRPC clients use another
+   * server. Requests that arrive anyway are passed to the handlers. Absent: ready.
    */
   readonly ready?: Promise<unknown>
   /**

@@ -31,7 +31,7 @@ export const incidents = methodsOf(IncidentsDefinition)
 export const health = methodsOf(HealthDefinition)
 
 const ofPeers = methodsOf(PeerDefinition)
-/** Each begins with a Hello. */
+/** Every peer stream begins with a Hello, which limits the size of its first message. */
 const greeted = { firstBytesMax: HELLO_BYTES_MAX }
 export const peer = {
   ...ofPeers,

@@ -2,7 +2,7 @@
 import { concat } from '../base/bytes.js'
 import { utf8Encode } from '../base/utf8.js'
 
-/** A trailer of the replica. */
+/** The trailer in which the replica sends its challenge. */
 export const CHALLENGE = 'quorate-challenge'
 /** A header: challenge, nonce, public key and signature, with spaces between them. */
 export const SIGNATURE = 'quorate-signature'

@@ -1,4 +1,4 @@
-/** The byte stream of a process: a socket of Node, with or without TLS. */
+/** Implements ByteStream with a Node socket, with or without TLS. */
 import type { X509Certificate } from 'node:crypto'
 import { writeSync } from 'node:fs'
 import { connect, isIP, type LookupFunction, Socket } from 'node:net'
@@ -19,9 +19,9 @@ const TLS_WRITE_MS = 100
 /** Bun and Deno imitate Node's sockets, but not their descriptors. */
 const IS_NODE = !('bun' in process.versions || 'deno' in process.versions)
 
-/** All sockets read into it, one after the other. */
+/** One read buffer that all sockets share. */
 const READ_BUFFER = Buffer.allocUnsafeSlow(256 * 1024)
-/** After so many in a row a socket waits for the next turn. Node would read 2 MiB in one. */
+/** A socket yields the event loop after this many full reads. Node would read 2 MiB per turn. */
 const FULL_READS_MAX = 2
 
 const CLOCK: StreamClock = {
@@ -183,9 +183,9 @@ export class SocketStream implements ByteStream {
 }
 
 /**
- * Writes past Node's stream, which makes objects and a callback for each write. Returns how many
- * bytes the system took. The descriptor is internal to Node, and Windows has none: the stream then
- * writes everything. It also reports the errors.
+ * Writes to the descriptor, bypassing Node's stream, which allocates for each write. Returns the
+ * bytes written. The descriptor is internal to Node, and Windows has none; the stream then writes
+ * everything. The stream also reports any error.
  */
 function writeDirectly(socket: Socket, bytes: Buffer): number {
   if (!socket.writable || socket.connecting || socket.writableLength > 0) return 0
@@ -203,9 +203,9 @@ interface ReadingSocket {
 }
 
 /**
- * Reads past Node's stream, which allocates 64 KiB for each read. This is what the option `onread`
- * does, but Node has none for accepted sockets. If its internals are not as expected, the stream
- * goes on reading. It reports the end and the errors in any case.
+ * Reads into READ_BUFFER, bypassing Node's stream, which allocates 64 KiB for each read. The option
+ * `onread` does this, but not for accepted sockets. If Node's internals are not as expected, the
+ * stream keeps reading. It always reports the end and errors.
  */
 function readDirectly(socket: Socket, callback: (bytes: Buffer) => void): void {
   const inner = socket as unknown as ReadingSocket

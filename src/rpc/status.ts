@@ -60,7 +60,7 @@ export class VerbatimError extends RpcError {}
 export const NOT_EXECUTED = 'quorate-not-executed'
 export const WITH_NOT_EXECUTED: Trailers = { [NOT_EXECUTED]: 'yes' }
 
-/** Message of a server that may have executed the request but cannot buffer the answer. */
+/** Message of a server that may have executed the request but cannot buffer the response. */
 export const ANSWER_NOT_BUFFERED =
   'quorate: the request may have been executed, but too many answers are waiting to be read'
 
@@ -70,10 +70,10 @@ export function isGoClient(userAgent = ''): boolean {
 }
 
 /**
- * Returns the message with which a client receives the error. A request that this server has not
- * executed may be sent to another one, but some clients know that only from the message:
- * - etcd's Go client repeats a write after a single message.
- * - Quorate 0.1.0's client, which uses grpc-js, repeats it after some of etcd's.
+ * Returns the error text to send to this client. A request that this server has not executed may be
+ * retried elsewhere, but some clients can tell that only from the text:
+ * - etcd's Go client retries a write after one specific text.
+ * - Quorate 0.1.0's client, which uses grpc-js, retries it after some of etcd's texts.
  */
 export function messageFor(error: RpcError, userAgent = ''): string {
   const { code, message, trailers } = error

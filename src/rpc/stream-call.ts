@@ -43,7 +43,7 @@ export class StreamCall extends Call implements RawStream {
   }
 
   /**
-   * A caller's only call holds one message at most, so it leaves the shared budget. Otherwise:
+   * Lifts the size limit. A one-per-caller stream also leaves the shared budget. Otherwise:
    * 1. A faulty replica begins messages that use up the budget, and never completes them.
    * 2. Each message of a correct replica that arrives in pieces fails its stream.
    */

@@ -72,9 +72,9 @@ export interface CallContext {
   readonly partialMessage?: Uint8Array | undefined
   /** Lifts a stream's `firstBytesMax`. Call it while handling the message that authenticates the caller. */
   admit?(): void
-  /** Time until the client's deadline, or Infinity. The server ends the call by itself then. */
+  /** Time until the client's deadline, or Infinity. The server ends the call automatically then. */
   remainingMs(): number
-  /** The client has disconnected or the deadline has passed: nobody would receive an answer. */
+  /** The client has disconnected or the deadline has passed: nobody would receive a response. */
   readonly cancelled: boolean
   /** Calls back once when the call is cancelled, or at once if it already is. */
   onCancelled(callback: () => void): void
@@ -141,7 +141,7 @@ export type Sealing = { opens(encoded: Uint8Array): boolean } & (
       sealOf(encoded: Uint8Array): Uint8Array
     }
   | {
-      /** Returns the message with its seal. For programs: `Connections` exports this type. */
+      /** Returns the message with its seal. Kept because `Connections` exposes this type. */
       seal(encoded: Uint8Array): Uint8Array
     }
 )
@@ -183,7 +183,7 @@ interface MessageStream<In, Out> {
 
 export interface ServerStream<In, Out> extends MessageStream<In, Out> {
   fail(error: RpcError): void
-  /** Reports a request of the stream that was refused, while the stream goes on. Set by an audit. */
+  /** Reports a rejected request while the stream continues. Set by the audit log. */
   readonly refused?: (error: RpcError) => void
 }
 
@@ -197,16 +197,16 @@ export interface CallOptions {
   readonly metadata?: Readonly<Record<string, string>>
   /** A channel may ignore it. */
   readonly observer?: CallObserver | undefined
-  /** The call does not keep the process from ending. */
+  /** The call does not keep the process alive. */
   readonly isBackground?: boolean
-  /** Takes the place of the channel's limit for a message that it receives. A channel may ignore it. */
+  /** Overrides the channel's maximum size of a received message. A channel may ignore it. */
   readonly answerBytesMax?: number | undefined
 }
 
 export interface CallObserver {
   /** `cancel` ends the call with CANCELLED, and does nothing after its end. */
   began(cancel: () => void, requestBytes?: number): void
-  /** Some bytes of the answer have arrived. */
+  /** Some bytes of the response have arrived. */
   received(): void
   /** The server has consumed data that was sent no later than the end of the request. */
   uploaded?(): void
@@ -242,10 +242,7 @@ export interface Channel {
   close(): void
 }
 
-/**
- * What clients may use at an address. `either` is for the time in which they change from one to the
- * other.
- */
+/** What clients may use at an address. `either` is for a migration between plaintext and TLS. */
 export type Security = 'plaintext' | 'tls' | 'either'
 
 export interface Listening {

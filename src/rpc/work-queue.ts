@@ -1,7 +1,8 @@
 /**
  * Limits the costly work that runs for callers, and the memory of its responses
  * (docs/internals/overload.md). A job may need one of a few slots, bytes for its response, or both.
- * It gets whatever is free at once. Otherwise it waits, until its turn or until its caller leaves.
+ * It starts at once if they are free. Otherwise it waits until its turn, or until its caller
+ * leaves.
  */
 import { answerNotBuffered, Code, callerDisconnected, RpcError } from './status.js'
 import type { CallContext } from './types.js'
@@ -84,9 +85,9 @@ export class WorkQueue {
   #waitersForBytes = 0
   /** Since when some job has been waiting (monotonic ms). */
   #busySince = 0
-  /** How long a job keeps its slot, judging by the last ones. */
+  /** An estimate of how long a job holds its slot, from recent jobs. */
   #runMs = 0
-  /** The age at which the last caller without a deadline left. It stands in for their deadlines. */
+  /** How long the last caller without a deadline waited. It estimates such callers' timeouts. */
   #assumedTimeoutMs = Number.POSITIVE_INFINITY
 
   constructor(limits: WorkLimits, memory?: ResponseMemory) {
@@ -98,7 +99,7 @@ export class WorkQueue {
     return this.#waiters.size
   }
 
-  /** For how long jobs have been waiting without a break. */
+  /** How long the queue has been continuously non-empty. */
   get busyMs(): number {
     return this.#waiters.size === 0 ? 0 : performance.now() - this.#busySince
   }
@@ -154,8 +155,8 @@ export class WorkQueue {
   }
 
   /**
-   * Gives up what the job has, so that no two jobs wait for each other, and resolves when it has what
-   * it needs. Rejects with RpcError if the queue is full or the caller leaves.
+   * Releases the job's slot and bytes, to prevent deadlock, and resolves when its need is met.
+   * Rejects with RpcError if the queue is full or the caller leaves.
    */
   wait(job: Job, need: Need): Promise<void> {
     this.abort(job)

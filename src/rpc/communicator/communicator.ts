@@ -1,7 +1,7 @@
 /**
- * Connects a node to its peers: one outgoing stream to each, kept open, and the service on which
- * peers reach this node. Messages arrive complete, from a verified member and in the order of their
- * stream, or not at all. The core sends again what matters.
+ * Connects a node to its peers. It keeps one outgoing stream open to each, and serves the streams
+ * that they open. Messages arrive intact, from a verified member and in stream order, or not at
+ * all. The consensus core retransmits what it needs.
  */
 import { seededRandom } from '../../base/random.js'
 import type { Member, SnapshotDelivery, SnapshotMeta } from '../../consensus/contract.js'
@@ -36,7 +36,7 @@ import {
   type PeerTraffic,
 } from './types.js'
 
-/** More members than are added while one is away. */
+/** Bounds `#newcomers`. Far fewer members are added while one node is down. */
 const NEWCOMERS_MAX = 16
 
 export class Communicator implements CommunicatorPort {
@@ -49,11 +49,11 @@ export class Communicator implements CommunicatorPort {
   /** One per peer, including one that is paused because the peer is blocked. */
   readonly #senders = new Map<NodeId, SnapshotSender>()
   readonly #opening = new Set<NodeId>()
-  /** A follower that is elected while it sends would otherwise try again with each heartbeat. */
+  /** Defers failing a second send until the first ends, or a leader would retry per heartbeat. */
   readonly #nextInLine = new Map<NodeId, (end: SnapshotDelivery) => void>()
-  /** Peers that have introduced themselves, and are in no list of members yet. The oldest first. */
+  /** Peers that have introduced themselves but are not in the membership yet, oldest first. */
   readonly #newcomers = new Map<NodeId, Introduction>()
-  /** Data directories of the members that formed the cluster. */
+  /** The data directory uid of each member. */
   #uids: ReadonlyMap<NodeId, string> = new Map()
   #features: Features = NO_FEATURES
   #closed = false
@@ -145,7 +145,7 @@ export class Communicator implements CommunicatorPort {
     return this.#incoming.arriving()
   }
 
-  /** Reports each message that `send` took and that this node then drops. */
+  /** Registers a callback for each message that `send` accepted and this node then dropped. */
   watchDrops(onDropped: NonNullable<Host['onDropped']>): void {
     this.#host.onDropped = onDropped
   }
@@ -182,7 +182,7 @@ export class Communicator implements CommunicatorPort {
     })
   }
 
-  /** Requests a part of a snapshot. A lost request is repeated by the caller. */
+  /** Requests a part of a snapshot. The caller retries lost requests. */
   askPart(from: NodeId, snapshot: Uint8Array, part: Uint8Array): void {
     const endpoint = this.#links.get(from)?.endpoint
     if (!this.#closed && this.#host.formed) this.#asker.ask(from, endpoint, { snapshot, part })
@@ -193,7 +193,7 @@ export class Communicator implements CommunicatorPort {
     this.#asker.leave(from)
   }
 
-  /** Replaces what our Hello says about formation, and sends it to every peer. */
+  /** Replaces the bootstrap payload of our Hello, and sends it to every peer. */
   setBootstrap(bootstrap: BootstrapFor): void {
     this.#host.bootstrap = bootstrap
     this.announce()
@@ -204,7 +204,7 @@ export class Communicator implements CommunicatorPort {
     for (const link of this.#links.values()) link.announce()
   }
 
-  /** Replaces the offer in our Hello, and sends it to every peer if it has changed. */
+  /** Sets the leader priority in our Hello, and sends the Hello to every peer if it changed. */
   offerToLead(priority: number | null): void {
     if (priority === (this.#host.leaderPriority ?? null)) return
     this.#host.leaderPriority = priority ?? undefined
@@ -222,11 +222,11 @@ export class Communicator implements CommunicatorPort {
   }
 
   /**
-   * The cluster has formed with these data directories: messages are exchanged from now on, with
-   * these members only.
+   * Records that the cluster has bootstrapped with these members and data directories. From now on
+   * messages are exchanged, and only with these members.
    */
   setFormed(members: readonly Member[]): void {
-    // An initial member that started late may lead, although this node's log does not bind it yet.
+    // An initial member that started late may be leader before our log records its directory.
     const known = members.filter(({ id, uid }) => uid !== '' || addedAt(id) > 1)
     this.#uids = new Map(known.map((member) => [member.id, member.uid]))
     this.#host.formed = true
@@ -242,8 +242,8 @@ export class Communicator implements CommunicatorPort {
   }
 
   /**
-   * Returns what the peer can read according to its latest Hello, or null if there was none since
-   * the start.
+   * Returns the features that the peer supports, from its latest Hello. Null if no Hello has
+   * arrived since startup.
    */
   readableBy(id: NodeId): Features | null {
     return this.#host.readable.get(id) ?? null
@@ -273,37 +273,37 @@ export class Communicator implements CommunicatorPort {
     return this.#host.linkFaults.plan.blocked
   }
 
-  /** Whether our stream to it is open. */
+  /** Whether our outgoing stream to the peer is open. */
   connected(id: NodeId): boolean {
     return this.#links.get(id)?.connected === true
   }
 
-  /** Since when its stream to us is open (monotonic ms), or null if it is not. */
+  /** When the peer's incoming stream opened (monotonic ms), or null if it has none. */
   calledSince(id: NodeId): number | null {
     return this.#incoming.openSince(id)
   }
 
-  /** Since when a start of it calls in vain, as it does not answer at its address. Otherwise null. */
+  /** When the peer's still unverified process first connected, or null if there is none. */
   unconfirmedSince(id: NodeId): number | null {
     return this.#links.get(id)?.unconfirmedSince ?? null
   }
 
-  /** By its last answer. Returns null without an open stream, or if the peer reports no time. */
+  /** The peer's clock offset. Null without an open stream, or if the peer reports no time. */
   clockOf(id: NodeId): ClockOffset | null {
     return this.#links.get(id)?.clock ?? null
   }
 
-  /** As the peer says on its open stream. */
+  /** Whether the peer reported a full disk on its open stream. */
   hasFullDisk(id: NodeId): boolean {
     return this.#incoming.conditionOf(id)?.isDiskFull === true
   }
 
-  /** Returns undefined if the peer has no open stream, or does not report its list. */
+  /** The peer's summary of its client list. Undefined if it has no stream or reports none. */
   clientListOf(id: NodeId): ClientListSummary | undefined {
     return this.#incoming.conditionOf(id)?.clientList
   }
 
-  /** Returns null while our stream to it works, and before the first attempt has ended. */
+  /** Why our stream to the peer fails. Null while it works, and during the first attempt. */
   failureOf(id: NodeId): LinkFailure | null {
     return this.#links.get(id)?.failure ?? null
   }
@@ -312,7 +312,7 @@ export class Communicator implements CommunicatorPort {
     return this.#senders.has(id)
   }
 
-  /** Counters of each peer since the start. */
+  /** Each peer's traffic counters since startup. */
   traffic(): PeerTraffic[] {
     return [...this.#links].map(([id, link]) => ({
       id,
@@ -342,11 +342,11 @@ export class Communicator implements CommunicatorPort {
   }
 
   /**
-   * A member that has not joined has no data directory, and every caller with its id is refused.
-   * But this node may only lack the entry:
+   * Returns the member's data directory uid, or undefined to accept any. A member that has not
+   * joined has none, so every caller with its id is rejected, unless our log may be behind:
    * 1. C has the entry that adds D, and is down while D joins.
    * 2. D becomes leader.
-   * 3. C returns. Only D could send it the entry with D's directory.
+   * 3. C returns. Only D can send it the entry with D's directory.
    */
   #uidOf(id: NodeId): string | undefined {
     const uid = this.#uids.get(id)

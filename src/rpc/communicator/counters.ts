@@ -1,4 +1,4 @@
-/** Counts messages sent, received and dropped since the start, by reason. */
+/** Counts the peer messages that were sent, received and dropped since startup. */
 
 export class Counters {
   messagesSent = 0
@@ -29,13 +29,13 @@ export class Counters {
   dials = 0
   connects = 0
   refusals = 0
-  /** Of the machine of a silent leader, and those of them that it has not answered. */
+  /** TCP probes of a silent leader's machine, and how many of them got no response. */
   probes = 0
   probesUnanswered = 0
   snapshotsSent = 0
   snapshotBytesSent = 0
 
-  /** Under the names that `status` and metrics show. */
+  /** Returns the counters under the names that `status` and metrics show. */
   asMap(): Map<string, number> {
     const out = new Map<string, number>()
     for (const [key, value] of Object.entries(this))

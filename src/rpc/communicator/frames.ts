@@ -15,14 +15,14 @@ export class Frames {
     this.#groupId = groupId
   }
 
-  /** Messages are never changed after they are sent. A frame that will be sealed needs no checksum. */
+  /** Returns a frame for the messages, which must not change later. Sealed frames skip the CRC. */
   of(messages: Uint8Array[], isSealed = false): PeerFrame {
     const last = isSealed === this.#isLastSealed ? this.#last : null
     if (last !== null && areSame(last.messages, messages)) return last
     this.#isLastSealed = isSealed
     let checksum = 0
     if (!isSealed) for (const bytes of messages) checksum = crc32c(bytes, checksum)
-    // No spread: V8 would add the fields after it in a slow way, for a hundredth of a Put's CPU.
+    // No spread: V8 adds fields after a spread slowly, which costs 1 % of a Put's CPU time.
     this.#last = {
       configurationEpoch: FIRST_EPOCH,
       groupId: this.#groupId,

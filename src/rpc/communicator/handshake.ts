@@ -1,4 +1,4 @@
-/** Decides which peers may connect: the Hello that opens every stream, and its answer. */
+/** The peer handshake: builds and validates the Hello that opens every stream, and its reply. */
 import { randomBytes } from 'node:crypto'
 import { EMPTY, equalBytes } from '../../base/bytes.js'
 import {
@@ -18,7 +18,7 @@ import {
 } from '../../gen/quorate/peer/v1/peer.js'
 import type { BootstrapFor, Identity, MachineHandshake, ShownEpochs } from './types.js'
 
-/** Version of the streams between peers. Others are refused. */
+/** The version of the peer protocol. Peers with another version are rejected. */
 const PROTOCOL_VERSION = 1
 
 const NONCE_BYTES = 12
@@ -34,7 +34,7 @@ export const OF_SECOND_CLUSTER: Refusal = {
 /** The members that a handshake may come from, and their data directories. */
 export interface Members {
   has(id: NodeId): boolean
-  /** Undefined while it is not known; any is accepted then. */
+  /** The member's data directory uid. Undefined if unknown, in which case any is accepted. */
   uidOf(id: NodeId): string | undefined
   /** Whether this member was permanently removed from the cluster. */
   wasRemoved(id: NodeId): boolean
@@ -77,8 +77,8 @@ export function readableBy({ features }: Pick<Hello, 'features'>): Features {
 }
 
 /**
- * Returns null if the sender is welcome. The order matters: a stranger learns only that it is in
- * the wrong cluster.
+ * Returns why a Hello is rejected, or null. The order of checks matters: an outsider learns only
+ * that it is in the wrong cluster.
  */
 export function refusalOf(self: Identity, members: Members, hello: Hello): Refusal | null {
   if (hello.clusterId === self.formerClusterId)
@@ -120,8 +120,8 @@ export function makeReply(
   const tells = refusal === null || concernsDirectory(refusal)
   return {
     nodeId: self.nodeId,
-    // Where members trust each other, anyone who knows a directory's uid could pretend to be a
-    // start of it.
+    // Without peer authentication, anyone who knows a directory's uid could impersonate this
+    // member, so reveal it only when needed.
     uid: tells ? self.uid : '',
     nonce: hello.nonce.subarray(0, NONCE_BYTES),
     incarnation: self.incarnation,
@@ -135,7 +135,7 @@ export function makeReply(
   }
 }
 
-/** Tells the caller only which node this is, and which keys were replaced. */
+/** Builds a challenge. It reveals only this node's identity, and which keys were replaced. */
 export function makeChallenge(
   self: Identity,
   hello: Hello,
@@ -148,16 +148,16 @@ export function makeChallenge(
 }
 
 /**
- * Whether the refused peer is told the details of its data directory: a wiped member has to see
- * what the cluster was formed with, and an old copy which start is known. Two members that have
- * both restarted confirm each other by their refusals. All others get no details.
+ * Whether a rejection includes this node's uid and bootstrap data. A wiped member needs them to see
+ * how the cluster was bootstrapped, and a stale copy to see the known incarnation. Two members that
+ * both restarted verify each other through such rejections. Other rejections have no details.
  */
 export function concernsDirectory({ code }: Refusal): boolean {
   return code === RefusalCode.UID || code === RefusalCode.START || code === RefusalCode.UNCONFIRMED
 }
 
 export type ReplyVerdict =
-  /** The answer to an earlier Hello. */
+  /** The reply to an earlier Hello. */
   | { readonly type: 'stale' }
   | { readonly type: 'refused'; readonly refusal: Refusal }
   | { readonly type: 'welcome' }
@@ -165,9 +165,9 @@ export type ReplyVerdict =
 export function judgeReply(members: Members, hello: Hello, reply: HelloReply): ReplyVerdict {
   if (!equalBytes(hello.nonce, reply.nonce)) return { type: 'stale' }
   const { refusal } = reply
-  // 1. A Byzantine replica refuses us and signs a start of a directory whose uid has 65,000
-  //    letters. 2. We would keep it and repeat it in each of our Hellos. 3. They would exceed the
-  //    size limit, and every honest peer would refuse us.
+  // Even a rejection must have sane fields. 1. A Byzantine replica rejects us and signs an
+  // incarnation with a uid of 65,000 characters. 2. We store it and repeat it in every Hello. 3.
+  // Our Hellos exceed the size limit, and every correct peer rejects us.
   if (refusal !== undefined && (!concernsDirectory(refusal) || isSaneIdentity(reply)))
     return { type: 'refused', refusal }
   if (reply.nodeId !== hello.targetNodeId)

@@ -40,7 +40,7 @@ export interface Host {
     limits: Partial<ChannelLimits>,
     onDial?: (socket: ByteStream) => void,
   ) => Channel
-  /** Makes a caller a peer until the log says whether it is a member. */
+  /** Treats a caller as a peer until the log shows whether it is a member. */
   readonly admit: (id: NodeId, introduction: Introduction) => void
   /** As `PeerLink.residentFor`. */
   readonly residentFor: (caller: Hello) => Resident

@@ -1,6 +1,6 @@
 /**
- * The peer service: streams opened by peers. Frames are accepted only after a Hello that was
- * welcomed.
+ * Serves the streams that peers open to this node. Frames are accepted only after a successful
+ * Hello.
  */
 
 import { crc32c } from '../../base/crc32c.js'
@@ -34,9 +34,7 @@ import { PEER_CHANNEL } from './link.js'
 import { CallerProof } from './proof.js'
 import { type Objection, STOPPING } from './types.js'
 
-/**
- * Limit for the bytes of a frame besides its messages. If there are more, each message is copied.
- */
+/** Messages are copied out of a frame with more padding than this. See `isPadded`. */
 const FRAME_REST_BYTES = 64 * 1024
 /** A peer with more unread replies is disconnected, as all peers share the budget for them. */
 const UNREAD_BYTES_MAX = 1024 * 1024
@@ -68,9 +66,9 @@ interface Welcomed {
   readonly uid: string
   readonly leaderPriority: number | undefined
   readonly condition: Hello['condition']
-  /** When the stream was first welcomed (monotonic ms). */
+  /** When the stream's first Hello was accepted (monotonic ms). */
   readonly since: number
-  /** The bytes of its messages, complete or not, when `arriving` last reported it. */
+  /** The message bytes received, partial ones included, when `arriving` last reported the peer. */
   reportedBytes: number
 }
 
@@ -80,7 +78,7 @@ interface Answer {
   readonly outcome: 'welcome' | 'challenged' | 'refused'
 }
 
-/** Answers a Hello. A refusal is counted, and logged once. */
+/** Validates a Hello and builds the reply. A rejection is counted, and logged once. */
 export function answerHello(host: Host, proof: CallerProof, hello: Hello): Answer {
   const { identity, members, counters, log } = host
   const epochs = host.options.proof?.epochs
@@ -88,11 +86,11 @@ export function answerHello(host: Host, proof: CallerProof, hello: Hello): Answe
   const isNew = isNewMember(host, hello)
   const found = refusalOf(identity, isNew ? { ...members, has: () => true } : members, hello)
   const isForeign = host.options.secondCluster?.met(hello) === true
-  // Two clusters may have one id. A member of the other would end if it heard that it was removed.
+  // Two clusters may share an id. A member of the other would exit if told that it was removed.
   const isUnlisted = found?.code === RefusalCode.REMOVED || found?.code === RefusalCode.MEMBER
   const judged = isForeign && isUnlisted ? OF_SECOND_CLUSTER : found
-  // A caller that looks for another cluster or node is told so now, because it could not answer a
-  // challenge.
+  // Reject a caller that is looking for another cluster or node right away, because it could not
+  // respond to a challenge.
   const isForUs =
     judged === null ||
     concernsDirectory(judged) ||
@@ -100,7 +98,7 @@ export function answerHello(host: Host, proof: CallerProof, hello: Hello): Answe
     judged.code === RefusalCode.VERSION
   const missing = isForUs ? proof.demand(hello) : null
   if (missing !== null && 'challenge' in missing) {
-    // The data directory of a replica follows from its key.
+    // A replica's uid is derived from its key, so a mismatch may mean that its key was replaced.
     const isFormer = judged?.code === RefusalCode.UID
     const shown = isFormer ? epochs?.after(hello.configurationEpoch) : undefined
     return {
@@ -125,10 +123,10 @@ export function answerHello(host: Host, proof: CallerProof, hello: Hello): Answe
     const wallMs = identity.protocol === 'pbft' ? Date.now() : undefined
     return { reply: { ...reply, wallMs, returnsProbes: true }, outcome: 'welcome' }
   }
-  // Each restart begins like this.
+  // Every restarted peer is rejected until it is verified, so do not count or log this.
   if (isUnconfirmed) return { reply, outcome: 'refused' }
   counters.refusals++
-  // The entry that adds the caller may be on its way. The caller logs a refusal that lasts.
+  // The entry that adds the caller may be in flight. The caller logs a persistent rejection.
   if (refusal.code === RefusalCode.MEMBER && addedAt(hello.nodeId) > 1)
     return { reply, outcome: 'refused' }
   // A stranger could vary its text to fill the log.
@@ -138,8 +136,8 @@ export function answerHello(host: Host, proof: CallerProof, hello: Hello): Answe
 }
 
 /**
- * Whether the caller says that it was added, and this node cannot know. It has to prove itself as
- * any member does. Refusing it could stop a cluster that has a majority:
+ * Whether the caller claims to be a new member that this node's log may not have yet. It must
+ * authenticate like any member. Rejecting it could stall a cluster that has a majority:
  * 1. C is down while A and B add D.
  * 2. D becomes leader, or A fails and the others need C's vote for D.
  * 3. C returns. Only D could send it the entry that adds D.
@@ -161,24 +159,24 @@ function objectionTo(host: Host, hello: Hello, isProven: boolean): Refusal | nul
 export class Incoming {
   readonly #host: Host
   readonly #greeted: (id: NodeId) => void
-  /** For each peer the stream that was welcomed last. Earlier ones are replaced. */
+  /** Each peer's most recently accepted stream, which replaces earlier ones. */
   readonly #current = new Map<NodeId, Welcomed>()
   readonly #bytesFrom = new Map<NodeId, number>()
   readonly #calls = new WeakMap<ExchangeStream, CallContext>()
   #closed = false
 
-  /** `greeted` is called when a peer has opened a stream and is welcome. */
+  /** `greeted` is called when a peer has opened a stream and its Hello is accepted. */
   constructor(host: Host, greeted: (id: NodeId) => void) {
     this.#host = host
     this.#greeted = greeted
   }
 
-  /** Bytes of messages since the start. */
+  /** The message bytes received from the peer since startup. */
   bytesFrom(id: NodeId): number {
     return this.#bytesFrom.get(id) ?? 0
   }
 
-  /** It grows with each byte on the peer's connection, also within a message. */
+  /** The bytes received on the peer's connection, including those of incomplete messages. */
   connectionBytes(id: NodeId): number {
     const stream = this.#current.get(id)?.stream
     return (stream && this.#calls.get(stream)?.connectionBytes) ?? 0
@@ -268,7 +266,7 @@ export class Incoming {
     stream.onClose(() => {
       clearTimeout(silent)
       clearInterval(confirming)
-      // A stream that was replaced says nothing about its peer.
+      // The close of a replaced stream does not mean that the peer has disconnected.
       if (caller === null || this.#current.get(caller.id)?.stream !== stream) return
       this.#current.delete(caller.id)
       if (this.#closed) return
@@ -278,8 +276,8 @@ export class Incoming {
   }
 
   /**
-   * The caller's ping waits behind its frames. Without any response it would close a connection that
-   * is only slow, and then send everything again.
+   * Periodically acknowledges incoming data. The peer's ping is queued behind its frames, so
+   * without a response it would close a connection that is merely slow, and then resend everything.
    */
   #confirmProgress(stream: ExchangeStream): NodeJS.Timeout {
     let before = 0
@@ -292,7 +290,7 @@ export class Incoming {
     return setInterval(confirm, PEER_CHANNEL.keepaliveMs).unref()
   }
 
-  /** Returns null if the peer is not welcome yet, or was refused and the stream has ended. */
+  /** Returns the accepted caller. Null if it was challenged, or rejected and the stream ended. */
   #onHello(
     stream: ExchangeStream,
     proof: CallerProof,

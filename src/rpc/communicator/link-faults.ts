@@ -1,6 +1,6 @@
 /**
- * Faults injected into a node's outgoing links. Messages, handshakes and snapshots to peers ask
- * here first; answers to clients do not.
+ * Faults injected into a node's outgoing links. They apply to peer messages, handshakes and
+ * snapshots, but not to responses to clients.
  */
 import type { RandomState } from '../../base/random.js'
 import {
@@ -31,12 +31,12 @@ export class LinkFaults {
     return this.#plan
   }
 
-  /** Time until the partition heals by itself; 0 if it does not. */
+  /** Time until the partition heals automatically; 0 if it does not. */
   get ttlLeftMs(): number {
     return this.#partitionEnd.leftMs
   }
 
-  /** Time until the other faults end by themselves; 0 if they do not. */
+  /** Time until the other faults expire; 0 if they do not. */
   get faultsTtlLeftMs(): number {
     return this.#faultsEnd.leftMs
   }

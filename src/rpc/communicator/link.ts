@@ -37,24 +37,24 @@ export const PEER_CHANNEL = {
  * detect that, because a proxy responds to them itself.
  */
 const SILENCE_MS_MAX = PEER_CHANNEL.keepaliveMs + PEER_CHANNEL.keepaliveTimeoutMs
-/** A stream that is open for so long has answered a ping that was sent behind its first data. */
+/** A stream that stays open this long has acknowledged a ping sent after its first data. */
 const PROVEN_MS = 2 * SILENCE_MS_MAX
 
 /**
- * The peer needs some round trips to call a start back, or to learn that a member was added. So many
- * refusals until then are no news.
+ * Rejections that are not logged, because the peer needs a few round trips to verify a restarted
+ * process or to learn that a member was added.
  */
 const QUIET_REFUSALS_MAX = 5
-/** Limits the processes that call as one member, and are remembered. */
+/** The maximum number of unverified processes that are tracked per member. */
 const UNCONFIRMED_MAX = 8
-/** A refused caller tries again within this time, as long as it runs. */
+/** A rejected caller retries within this time, as long as it is running. */
 const RECALL_MS_MAX = 5_000
 
-/** A process that calls as the peer. */
+/** A process that claims to be the peer, and is not verified yet. */
 interface Unconfirmed {
-  /** The number of Hellos that were made before its first call. */
+  /** The number of Hellos that we had created when it first connected. */
   readonly hellos: number
-  /** Its first and its last call (ms). */
+  /** When it first and last connected (ms). */
   readonly since: number
   readonly at: number
 }
@@ -66,10 +66,10 @@ interface Connection {
   readonly proof: ListenerProof
   /** The Hello sent last. */
   hello: Hello
-  /** When it was sent (ms), or null once it is answered. */
+  /** When `hello` was sent (ms), or null once its reply has arrived. */
   helloAt: number | null
   readonly dialedAt: number
-  /** The peer's wall clock less our monotonic one, which stays true if our wall clock is set. */
+  /** The peer's wall clock minus our monotonic clock, which survives changes of our wall clock. */
   clock: ClockOffset | null
   up: boolean
   /** When the stream was opened (ms). */
@@ -87,9 +87,9 @@ export class PeerLink {
   readonly #id: NodeId
   readonly endpoint: string
   readonly #outbox: Outbox
-  /** Since the start. */
+  /** Counters since startup. */
   readonly traffic = { bytesSent: 0, sendsFailed: 0, disconnects: 0 }
-  /** Of the machine at the other end of the open stream. Null without one, and for a Unix socket. */
+  /** Probes the peer's machine. Null without an open stream, and for a Unix socket. */
   machine: MachineProbe | null = null
   #socket: ByteStream | null = null
   #connection: Connection | null = null
@@ -98,13 +98,13 @@ export class PeerLink {
   #failures = 0
   #failure: LinkFailure | null = null
   #flushing = false
-  /** Our Hello has changed while the peer was blocked or had not answered the first one. */
+  /** Our Hello changed while the peer was blocked or had not replied to the first one. */
   #stale = false
   #closed = false
   #hellos = 0
-  /** The process that has answered last, and the number of the Hello that it has answered. */
+  /** The process that last replied at the peer's address, and the number of that Hello. */
   #resident: (Pick<Hello, 'uid' | 'incarnation'> & { readonly hello: number }) | null = null
-  /** By incarnation, the oldest first. */
+  /** Unverified processes by incarnation, oldest first. */
   readonly #unconfirmed = new Map<number, Unconfirmed>()
   #quietRefusals = 0
 
@@ -129,7 +129,7 @@ export class PeerLink {
     return this.#connection?.returnsProbes === true
   }
 
-  /** Where large packets are dropped, each stream opens well. So after a break, opening proves nothing. */
+  /** A reopened stream does not clear the failure at once: a link may drop only large packets. */
   get failure(): LinkFailure | null {
     const connection = this.#connection
     if (connection?.up !== true || this.#failure === null) return this.#failure
@@ -150,10 +150,11 @@ export class PeerLink {
   }
 
   /**
-   * Returns who answers at the peer's address, and asks there if that is unknown. An open stream
-   * does not show that another process runs. Only an answer to a Hello after the caller's first does:
+   * Returns which process runs at the peer's address, and sends a Hello there if that is unknown.
+   * Only a reply to a Hello sent after the caller appeared proves another process. An open stream
+   * does not:
    * 1. The peer's machine loses power, and its stream stays open on our side.
-   * 2. The machine is back, and the peer calls. It would be told that it is a copy.
+   * 2. The machine restarts, and the peer connects. It would be told that it is a copy.
    */
   residentFor({ uid, incarnation }: Hello): Resident {
     const resident = this.#resident
@@ -164,7 +165,7 @@ export class PeerLink {
     this.#unconfirmed.set(incarnation, { hellos, since, at })
     const [oldest = 0] = this.#unconfirmed.keys()
     if (this.#unconfirmed.size > UNCONFIRMED_MAX) this.#unconfirmed.delete(oldest)
-    // A further Hello would make the answer to the last one stale.
+    // Another Hello would invalidate the reply to the outstanding one.
     if (this.connected && this.#connection?.helloAt === null) this.announce()
     this.greeted()
     return 'unknown'
@@ -191,10 +192,9 @@ export class PeerLink {
   }
 
   /**
-   * Called when our Hello has changed. The peer gets the new one only after it has answered the
-   * first:
+   * Sends our changed Hello, but only after the peer has replied to the first one. Otherwise:
    * 1. A member restarts every 200 ms, which changes the Hello each time.
-   * 2. An answer takes 250 ms, so it always belongs to an outdated Hello and is ignored.
+   * 2. A reply takes 250 ms, so it always belongs to an outdated Hello and is ignored.
    * 3. No peer at that distance would ever be connected.
    */
   announce(): void {
@@ -332,9 +332,9 @@ export class PeerLink {
       if (reply.refusal === undefined || !concernsDirectory(refusal) || reply.nodeId !== this.#id)
         return
       this.#answeredBy(reply)
-      // Only then can a wiped member or an old copy detect that it is one.
+      // A wiped member or a stale copy detects its condition only from this rejection's data.
       options.onHello(heard)
-      // A cluster forms only by what members say on open streams.
+      // Bootstrap may count only what members report on open streams.
       if (isUnconfirmed) options.onGone(this.#id)
       return
     }
@@ -359,13 +359,13 @@ export class PeerLink {
     options.onHello(heard)
   }
 
-  /** Whether nothing shows that a namesake has answered. Most refusals name no directory. */
+  /** False if the reply comes from another node with this id. Most rejections carry no uid. */
   #isOfMember({ nodeId, uid, refusal }: HelloReply): boolean {
     if (nodeId !== this.#id || refusal?.code === RefusalCode.CLUSTER) return false
     return uid === '' || uid === (this.#host.members.uidOf(nodeId) || uid)
   }
 
-  /** Answers to all but the last Hello are stale, and do not get here. */
+  /** Records the process that replied to the latest Hello. Stale replies never get here. */
   #answeredBy({ uid, incarnation }: Pick<Hello, 'uid' | 'incarnation'>): void {
     this.#resident = { uid, incarnation, hello: this.#hellos }
     this.#unconfirmed.delete(incarnation)
@@ -432,7 +432,7 @@ export class PeerLink {
     connection.channel.close()
     this.traffic.sendsFailed += this.#outbox.clear()
     if (connection.up) this.traffic.disconnects++
-    // A peer that accepts us and disconnects at once is treated like one that does not answer.
+    // A peer that accepts us and disconnects at once is treated like one that does not respond.
     const lasted =
       connection.up && performance.now() - connection.upAt >= this.#host.limits.backoffMsMax
     if (lasted) this.#failures = 0

@@ -2,22 +2,22 @@
 import type { CommunicatorEvent } from './types.js'
 
 /**
- * Limits a caller that alternates between refusals for different reasons, or between being refused
- * and welcomed.
+ * Rate-limits the log for a caller that alternates between rejection reasons, or between being
+ * rejected and accepted.
  */
 const REFUSALS_AGAIN_MS_MIN = 10_000
 /** Limits the reasons that are logged for one peer between two connections. */
 const REASONS_MAX = 8
 
-/** Peers are few and unknown names are not kept, so this stays small. */
+/** A deduplicating event log. Its maps stay small, because unknown peer names are not stored. */
 export class ChangeLog {
   readonly #sink: (event: CommunicatorEvent) => void
   readonly #last = new Map<string, string>()
-  /** For each peer the reasons for which it could not be reached since it was last connected. */
+  /** For each peer, the logged reasons why it was unreachable since it was last connected. */
   readonly #unreachable = new Map<string, Set<string>>()
   /**
-   * For each peer the reasons for which it was refused since it was last welcomed, and when (ms)
-   * that was last logged.
+   * For each peer, the rejection codes since it was last accepted, and when (ms) one was last
+   * logged.
    */
   readonly #refused = new Map<string, { readonly codes: Set<string>; at: number }>()
 
@@ -29,7 +29,7 @@ export class ChangeLog {
     if (event.type === 'snapshot-failed' || this.#isNews(event)) this.#sink(event)
   }
 
-  /** The peer was welcomed, so its next refusal is logged again. */
+  /** The peer was accepted, so its next rejection is logged again. */
   welcomed(peer: string): void {
     const refused = this.#refused.get(peer)
     if (refused !== undefined && performance.now() - refused.at >= REFUSALS_AGAIN_MS_MIN)
@@ -46,11 +46,11 @@ export class ChangeLog {
     return true
   }
 
-  /** A peer that refused connections may be back with a certificate that has expired. */
+  /** Each distinct reason is logged: a peer may restart with an expired certificate. */
   #isNewReason({ peer, reason }: { readonly peer: string; readonly reason: string }): boolean {
     const reasons = this.#unreachable.get(peer) ?? new Set()
     this.#unreachable.set(peer, reasons)
-    // Ports and times vary between attempts. That is no change.
+    // Ignore ports and times, which vary between attempts.
     const plain = reason.replace(/[0-9]+/g, '')
     if (reasons.has(plain) || reasons.size === REASONS_MAX) return false
     reasons.add(plain)

@@ -1,22 +1,23 @@
 /**
- * Tells a lost machine from a paused process (PROTOCOL 14). A probe opens TCP connections to the
- * address of a peer's open stream, and closes them without a byte. The peer's kernel accepts them
- * even while the process is blocked. A port does not log or count a connection that sends nothing.
+ * Distinguishes a lost machine from a paused process (PROTOCOL 14). A probe opens TCP connections
+ * to the address of a peer's open stream, and closes them without a byte. The peer's kernel accepts
+ * them even while the process is blocked. A port does not log or count a connection that sends
+ * nothing.
  */
 import { systemCode } from '../../base/error-code.js'
 import type { ProbeTimes } from '../../replica/surroundings.js'
 import type { ByteStream, Reached } from '../byte-stream.js'
 import type { Host } from './host.js'
 
-/** A probe waits for so many round trips at least, in as many steps. */
+/** A probe runs for this many steps, each at least one round trip long. */
 const STEPS = 4
-/** The first steps each begin an attempt, since the system repeats a lost packet only after 1 s. */
+/** The first steps each open a connection, as the kernel resends a lost SYN only after 1 s. */
 const ATTEMPTS = 3
-/** The shortest round trip of this time counts. The others include delays of a process. */
+/** The window in which the minimum round trip is taken. Longer ones include process delays. */
 const ROUND_TRIPS_MS = 12_000
-/** Beyond this number the oldest is dropped, which makes a probe wait longer. */
+/** The maximum number of samples. Dropping the oldest can only make a probe wait longer. */
 const ROUND_TRIPS_MAX = 8
-/** Any other error is an answer, as a refusal is, or says nothing about the peer, as EMFILE. */
+/** Any other error proves the machine alive (ECONNREFUSED) or is a local problem (EMFILE). */
 const NO_ROUTE = /^E(HOSTUNREACH|HOSTDOWN|NETUNREACH|NETDOWN|TIMEDOUT)$/
 
 interface Probe {
@@ -66,7 +67,7 @@ export class MachineProbe {
   }
 
   #step(probe: Probe, step: number): void {
-    // A large message on a slow link is a long silence, and delays the answers as well.
+    // Any byte ends the probe: a large message on a slow link also delays the probe's responses.
     if (probe.isHeard()) return this.#end(probe, probe.pauseMs)
     if (step === STEPS) {
       this.#end(probe, probe.pauseMs)
@@ -77,11 +78,11 @@ export class MachineProbe {
     const since = performance.now()
     const next = (): void => {
       if (this.#running !== probe) return
-      // This process has stood still, and perhaps its machine with it. The probe is void.
+      // This process was paused, and perhaps its whole machine. Discard the probe.
       if (performance.now() - since > 3 * probe.stepMs) this.#end(probe, 0)
       else this.#step(probe, step + 1)
     }
-    // An answer that has arrived is handled before the timer that it would have stopped.
+    // `setImmediate` lets a response that has already arrived be handled before the timeout.
     setTimeout(() => setImmediate(next), probe.stepMs).unref()
   }
 

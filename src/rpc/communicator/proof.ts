@@ -1,9 +1,8 @@
 /**
- * Proves that the other end of a stream is the member that it claims to be. Its certificate must
- * not be that of another member. In clusters whose members share a secret, the listener answers the
- * first Hello with a challenge. The caller repeats its Hello, sealed with keys that only these two
- * members can derive, and everything that follows is sealed as well
- * (consensus/authentication/peer-session.ts).
+ * Authenticates the other end of a peer stream. Its certificate must not be that of another member.
+ * If the members share a secret, the listener replies to the first Hello with a challenge. The
+ * caller repeats its Hello, sealed with keys that only these two members can derive, and everything
+ * that follows is sealed as well (consensus/authentication/peer-session.ts).
  */
 import { randomBytes, type X509Certificate } from 'node:crypto'
 import { equalBytes } from '../../base/bytes.js'
@@ -45,7 +44,7 @@ export function helloTo(host: Host, id: NodeId): Hello {
   }
 }
 
-/** Used by the listener: the proof of the caller. */
+/** The listener's side: authenticates the caller. */
 export class CallerProof {
   readonly #host: Host
   readonly #stream: Sealable
@@ -67,8 +66,8 @@ export class CallerProof {
   }
 
   /**
-   * Returns what the Hello lacks: the answer to this challenge, or any possibility of a proof. Null
-   * if nothing is missing.
+   * Returns a challenge that the caller must meet, a rejection if it cannot be authenticated, or
+   * null if no further proof is needed.
    */
   demand(hello: Hello): Pick<HelloReply, 'challenge' | 'gmac'> | Refusal | null {
     const { identity, members, options } = this.#host
@@ -122,7 +121,7 @@ export class CallerProof {
   }
 }
 
-/** Used by the caller: the proof of the listener. */
+/** The caller's side: authenticates the listener. */
 export class ListenerProof {
   readonly #host: Host
   readonly #stream: Sealable
@@ -138,13 +137,13 @@ export class ListenerProof {
     return this.#isGiven
   }
 
-  /** It is proven to be the member that we called, or does not have to prove it. */
+  /** Whether the listener is authenticated, or the cluster does not require authentication. */
   get isEnough(): boolean {
     const { options, members } = this.#host
     return this.#isGiven || options.proof?.isRequired(members.features()) !== true
   }
 
-  /** `challenged`: the Hello has to be sent once more. */
+  /** Validates a reply. `challenged` means that the Hello must be sent again, now sealed. */
   judge(hello: Hello, reply: HelloReply): ReplyVerdict | { readonly type: 'challenged' } {
     const { identity, members, options } = this.#host
     const { targetNodeId: id, nonce, incarnation } = hello
@@ -186,7 +185,7 @@ export function certificateProblem(
   return `${id} shows the certificate of ${holdersIn(names).join(', ').slice(0, 200)}`
 }
 
-/** Returns the TLS options for a connection to this member, which fails if the other end is another. */
+/** Returns TLS options that reject a server with another member's certificate. */
 export function tlsTo(options: CommunicatorOptions, tls: ClientTls, id: NodeId): ClientTls {
   return {
     ...tls,

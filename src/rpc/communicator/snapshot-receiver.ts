@@ -21,9 +21,9 @@ import { CallerProof } from './proof.js'
 
 type SnapshotStream = ServerStream<SnapshotRequest, SnapshotResponse>
 
-/** Longer than the sender waits, so that the sender gives up first. */
+/** A multiple of the sender's stall timeout, so that the sender gives up first. */
 const STALLS_MAX = 3
-/** While files are verified, the sender hears so often within the time that it waits. */
+/** Progress reports per stall timeout, which keep the sender waiting while files are verified. */
 const REPORTS_PER_STALL = 4
 
 export class SnapshotReceiver {

@@ -21,9 +21,9 @@ import type { Host } from './host.js'
 import { PEER_CHANNEL } from './link.js'
 import { helloTo, ListenerProof } from './proof.js'
 
-/** The receiver verifies and syncs the whole file before it answers. */
+/** Stall timeouts allowed at the end, where the receiver verifies and syncs the whole file. */
 const FINISH_STALLS_MAX = 6
-/** More than the list of a checkpoint can name. */
+/** Exceeds the number of files that a checkpoint can list. */
 const PRESENT_RANGES_MAX = 65_536
 
 export class SnapshotSender {
@@ -74,12 +74,12 @@ export class SnapshotSender {
     this.#progress()
   }
 
-  /** Delivered or failed. After a block its stream may still be open. */
+  /** True once delivered or failed. The stream may still be open if the peer is blocked. */
   get over(): boolean {
     return this.#over
   }
 
-  /** Ends it, and closes a stream left open by a block. */
+  /** Aborts the transfer, and closes a stream that was left open because the peer is blocked. */
   close(): void {
     this.#fail('the node is stopping')
     this.#channel.close()
@@ -170,7 +170,7 @@ export class SnapshotSender {
     this.#pump()
   }
 
-  /** Returns true if the rate is exceeded; a timer continues then. */
+  /** Returns true if the rate limit is exceeded. A timer then resumes sending. */
   #mustWait(): boolean {
     const ms = this.#nextMs - performance.now()
     if (ms <= 1) return false

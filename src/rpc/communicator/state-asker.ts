@@ -1,6 +1,6 @@
 /**
  * Requests parts of snapshots from peers, on separate connections so that no message waits behind
- * them. The caller repeats lost requests, which also opens a new stream if the last one has ended.
+ * them. The caller retries lost requests, which also opens a new stream if the last one has ended.
  * A blocked peer gets no requests, and its stream stays open until the block is lifted.
  */
 import type { NodeId } from '../../consensus/ids.js'

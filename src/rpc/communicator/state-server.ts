@@ -1,6 +1,6 @@
 /**
- * Sends parts of this node's snapshot to peers that request them: one stream per peer, a bounded number of requests at
- * a time, and all peers together at the snapshot rate. Injected faults apply to the answers as to any message.
+ * Serves parts of this node's snapshot to peers: one stream per peer, a bounded number of pending
+ * requests, and one rate limit for all peers. Injected faults apply to the responses too.
  */
 import type { NodeId } from '../../consensus/ids.js'
 import {
@@ -19,7 +19,7 @@ import { CallerProof } from './proof.js'
 
 type StateStream = ServerStream<StateRequest, StateResponse>
 
-/** Unanswered requests per peer. Further ones are dropped, and the peer repeats them. */
+/** The maximum pending requests per peer. Further ones are dropped, and the peer retries. */
 const QUESTIONS_MAX = 32
 const HASH_BYTES = 32
 
@@ -168,7 +168,7 @@ class Serving {
  */
 export class Pace {
   readonly #bytesPerSecond: number
-  /** In the order of their turns. */
+  /** Waiting senders, in arrival order. */
   readonly #waiting = new Set<() => void>()
   #nextMs = 0
   #timer: NodeJS.Timeout | null = null

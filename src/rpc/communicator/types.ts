@@ -10,13 +10,13 @@ import type { SkippingSender, SnapshotSink } from '../../replica/snapshots/sink.
 import type { Network } from '../byte-stream.js'
 import type { ClientTls } from '../tls/dial.js'
 
-/** With these words a node ends its peers' streams when it stops in good order. */
+/** The error text with which a node ends its peers' streams in a graceful shutdown. */
 export const STOPPING = 'the node is stopping'
 
-/** With these words a node refuses a start that it has not met at its member's address. */
+/** The rejection text for a process that is not verified at its member's address yet. */
 export const NOT_AT_ADDRESS = 'this start has not answered at the address of its member'
 
-/** Who answers at the address of the member that a caller claims to be. */
+/** Which process responds at the address of the member that a caller claims to be. */
 export type Resident = 'caller' | 'another' | 'unknown'
 
 /** How this node identifies itself to its peers. */
@@ -39,7 +39,7 @@ export interface Identity {
 export interface HelloHeard {
   readonly nodeId: NodeId
   readonly uid: string
-  /** What the peer says about formation; not interpreted here. */
+  /** The peer's bootstrap payload, which is opaque to the communicator. */
   readonly bootstrap: Uint8Array
 }
 
@@ -50,12 +50,12 @@ export interface Introduction {
   readonly label: string
 }
 
-/** Why a caller with a valid identity is refused nevertheless. */
+/** Why a caller with a valid identity is still rejected. */
 export interface Objection {
   /**
-   * `signature`: its statements are not signed with its key. `start`: it is an old copy.
-   * `malformed`: no honest member sends this. `cluster`: it has formed another cluster.
-   * `unconfirmed`: it has not answered at its address. `copy`: its original answers there.
+   * `signature`: its statements are not signed with its key. `start`: its data is a stale copy.
+   * `malformed`: no correct member sends this. `cluster`: it has bootstrapped another cluster.
+   * `unconfirmed`: it is not verified at its address. `copy`: the original is running there.
    */
   readonly code: 'signature' | 'start' | 'malformed' | 'cluster' | 'unconfirmed' | 'copy'
   readonly text: string
@@ -67,24 +67,24 @@ export interface Objection {
  */
 export interface PartsHost {
   /**
-   * A peer requests a part of our snapshot. Call `told` with null to send no answer, and with a
-   * null `part` if it is not available.
+   * Called when a peer requests a part of our snapshot. Call `done` with null to send no response,
+   * or with a null `part` if the part is not available.
    */
   asked(
     snapshot: Uint8Array,
     part: Uint8Array,
     done: (told: { readonly part: Uint8Array | null } | null) => void,
   ): void
-  /** A peer's answer, not verified yet. */
+  /** Called with a peer's response, which is not verified yet. */
   answered(from: NodeId, part: Uint8Array, data: Uint8Array | null): void
 }
 
-/** What handshakes say about state machines. */
+/** Exchanges and checks state machine identities during the handshake. */
 export interface MachineHandshake {
   own(): PeerMachine
   /** Returns why a member with this machine cannot work with this node, or null. */
   problem(id: NodeId, machine: PeerMachine): string | null
-  /** A member has named its machine, or none if it runs a release up to 0.3.0. */
+  /** Called with a member's machine, which is undefined for releases up to 0.3.0. */
   heard(id: NodeId, machine: PeerMachine | undefined): void
 }
 
@@ -105,23 +105,23 @@ export interface ShownEpochs {
   readonly epochProofs: Uint8Array[]
 }
 
-/** What handshakes say about PBFT's epochs, before either end has proved its identity. */
+/** Exchanges PBFT membership epochs during the handshake, before either end is authenticated. */
 export interface HandshakeEpochs {
   /** The newest epoch that is proven to this node. */
   readonly known: number
-  /** For a caller in this epoch whose key may have been replaced. */
+  /** Returns the changes after this epoch, for a caller whose key may have been replaced. */
   after(epoch: number): ShownEpochs
   heard(shown: ShownEpochs): void
-  /** A caller says that it knows this epoch. */
+  /** Called with the epoch that a caller claims to know. */
   claimed(epoch: number): void
 }
 
-/** Returns what a handshake tells this peer about formation. */
+/** Returns the bootstrap payload to send to this peer in a handshake. */
 export type BootstrapFor = (peer: NodeId) => Uint8Array
 
 export interface CommunicatorOptions {
   readonly machines?: MachineHandshake
-  /** What members tell each other about disks, backups and clients. `heard` gets it from welcome callers. */
+  /** Exchanges the state of disks, backups and clients. Only accepted callers reach `heard`. */
   readonly condition?: { own(): PeerCondition; heard(condition: PeerCondition): void }
   readonly identity: Identity
   /** The endpoints of all other members: `host:port` or `https://host:port`. */
@@ -132,7 +132,7 @@ export interface CommunicatorOptions {
   readonly tls?: ClientTls
   /** Default: sockets. */
   readonly network?: Network
-  /** For jitter and injected faults; new at each start. */
+  /** Seeds jitter and injected faults. It differs at each startup. */
   readonly seed: number
   /** Sent in every handshake; replaced by `setBootstrap`. */
   readonly bootstrap: BootstrapFor
@@ -148,30 +148,30 @@ export interface CommunicatorOptions {
   readonly labelOf?: (id: NodeId) => string
   /** Whether this member was permanently removed. Absent: members cannot be removed. */
   readonly wasRemoved?: (id: NodeId) => boolean
-  /** Returns how others reach this node, if they may not know it. */
+  /** Returns this node's address and name, for peers that may not know it yet. */
   readonly introduction?: () => Introduction | null
-  /** Whether a caller with this id may have been added or have joined meanwhile. Absent: none may. */
+  /** Whether this id may have been added or have joined without our log knowing. Default: no. */
   readonly mayBeNew?: (id: NodeId) => boolean
   readonly secondCluster?: {
-    /** Gets each call, and each answer that is refused. Returns whether it is of a second cluster. */
+    /** Called for each Hello and each rejection. True if the peer is in a second cluster. */
     met(peer: PeerMet): boolean
-    /** This peer has refused us as a member of one. */
+    /** Called when a peer rejects us as a member of a second cluster. */
     toldBy(id: NodeId): void
   }
-  /** A peer reports that this node was removed. `bootstrap`: of the Hello that it has refused. */
+  /** Called when a peer reports that this node was removed. `bootstrap` is from our Hello. */
   readonly onRemoved?: (by: NodeId, bootstrap: Uint8Array) => void
   /**
-   * Called before a caller is welcomed. Returns why it must not take part, or null. `isProven`: it
-   * has proved its identity. `resident` calls the member's address if it does not know yet.
+   * Called before a caller is accepted. Returns why it must be rejected, or null. `isProven`: the
+   * caller is authenticated. `resident` contacts the member's address if it does not know yet.
    */
   readonly objection: (
     heard: HelloHeard,
     isProven: boolean,
     resident: () => Resident,
   ) => Objection | null
-  /** A peer reports that another process with this data directory answers at this member's address. */
+  /** Called when a peer finds another process with our data directory at our address. */
   readonly onCopy?: (by: NodeId) => void
-  /** What members tell each other about their addresses. `heard` gets it unless the caller is outdated. */
+  /** Exchanges member addresses. `heard` is not called for an outdated caller. */
   readonly address?:
     | {
         own(to: NodeId): PeerAddress | undefined
@@ -190,7 +190,7 @@ export interface CommunicatorOptions {
     snapshot: SnapshotMeta,
     done: (source: SnapshotSource | null) => void,
   ) => void
-  /** A peer begins to send a snapshot. Returns the reason as a string to refuse it. */
+  /** Called when a peer starts to send a snapshot. Returns a sink, or a reason to reject it. */
   readonly receiveSnapshot: (
     from: NodeId,
     meta: Uint8Array,
@@ -199,12 +199,12 @@ export interface CommunicatorOptions {
   ) => SnapshotSink | string
   /** Absent: peers get no parts. */
   readonly parts?: PartsHost
-  /** A Hello on an open stream was answered after this many seconds. */
+  /** Called with the round-trip time of each Hello. */
   readonly onRoundTrip?: (peer: NodeId, seconds: number) => void
   readonly log: (event: CommunicatorEvent) => void
 }
 
-/** Who a peer says that it is. */
+/** The identity that a peer claims. */
 export interface PeerMet extends HelloHeard {
   readonly clusterId: string
   readonly label: string
@@ -239,9 +239,9 @@ export interface LinkFailure {
   readonly reason: string
   /** Whether the peer has refused the handshake. */
   readonly isRefused: boolean
-  /** Whether it began with an orderly stop of the peer. */
+  /** Whether the failure began with a graceful shutdown of the peer. */
   readonly isAnnounced: boolean
-  /** Streams in a row that have opened, and were then lost. */
+  /** The number of consecutive streams that opened and then broke. */
   readonly breaks: number
 }
 
@@ -250,7 +250,7 @@ export interface PeerTraffic {
   readonly id: NodeId
   /** Our stream to it is open. */
   readonly connected: boolean
-  /** Bytes of messages since the start. */
+  /** Message bytes since startup. */
   readonly bytesSent: number
   readonly bytesReceived: number
   /** Messages dropped because there was no stream, its queue was full, or they were too large. */
@@ -275,8 +275,8 @@ export interface CommunicatorLimits {
   /** Larger messages are dropped, as no peer accepts them. */
   readonly messageBytesMax: number
   /**
-   * From the start of the connection to the answer to our Hello. Each attempt costs both sides a TLS
-   * handshake, so members with little CPU need one that lasts.
+   * The timeout from dialling to the reply to our Hello. It is generous because each attempt costs
+   * both sides a TLS handshake, which is slow on members with little CPU.
    */
   readonly handshakeMsMax: number
   /** Interval of the Hellos that measure the round trip of an open stream. */
@@ -311,7 +311,7 @@ export const COMMUNICATOR_LIMITS: CommunicatorLimits = {
   snapshotStallMs: 10_000,
 }
 
-/** How far a peer's wall clock is ahead of ours, give or take `errorMs`. */
+/** How far a peer's wall clock is ahead of ours, plus or minus `errorMs`. */
 export interface ClockOffset {
   readonly ms: number
   readonly errorMs: number

@@ -1,6 +1,6 @@
 /**
- * Reads from the descriptors at which path etcd's gateway serves each method, and how its messages
- * look there.
+ * Derives from the protobuf descriptors the path and the JSON codec of each method of etcd's
+ * gateway.
  */
 import {
   createFileRegistry,
@@ -27,7 +27,7 @@ interface HttpRule {
   readonly additionalBindings: readonly HttpRule[]
 }
 
-/** Alias in etcd 3.4. */
+/** Each `/v3/` path is also served under `/v3beta/`, as in etcd 3.4. */
 const OLDER = ['/v3/', '/v3beta/'] as const
 
 export function etcdBindings(): Binding[] {

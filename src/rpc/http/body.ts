@@ -4,7 +4,7 @@ import type { ByteBudget } from '../byte-budget.js'
 
 /**
  * How much of a rejected body is still read: a client that is disconnected while it sends does not
- * see the answer.
+ * see the response.
  */
 const DROPPED_BYTES_MAX = 64 * 1024 * 1024
 

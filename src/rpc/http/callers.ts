@@ -15,7 +15,7 @@ export interface CallersAllowed {
   readonly origins: ReadonlySet<string>
 }
 
-/** Returns false if the request was rejected and answered. */
+/** Checks Host and Origin. Returns false if it has rejected the request with an error. */
 export function letIn(
   request: IncomingMessage,
   response: ServerResponse,
@@ -54,7 +54,7 @@ function isOurs(host: string, hosts: ReadonlySet<string>): boolean {
   const bracketed = /^\[([^\]]*)\](?::\d*)?$/.exec(host)?.[1]
   if (bracketed !== undefined) return isIP(bracketed) === 6
   const name = host.replace(/:\d*$/, '').toLowerCase()
-  // With a dot at its end, a full name is not looked up in the domains of the search list.
+  // A trailing dot marks a fully qualified name, which clients use to bypass the search list.
   const isListed = hosts.has(name) || hosts.has(name.replace(/\.$/, ''))
   return isIP(name) === 4 || name === 'localhost' || isListed
 }

@@ -11,7 +11,7 @@ import type { CallContext, Reservation } from '../types.js'
 /** Prefix of headers that carry metadata. */
 const METADATA = 'grpc-metadata-'
 
-/** Maximum of a timer. Longer deadlines are not enforced. */
+/** The longest delay that a timer supports. Longer deadlines are not enforced. */
 const TIMER_MS_MAX = 2 ** 31 - 1
 
 export class HttpContext implements CallContext {
@@ -91,10 +91,10 @@ export class HttpContext implements CallContext {
 
   metadata(key: string): string | undefined {
     const { headers, url } = this.#request
-    // Marks calls of etcd's JSON gateway, for which a certificate names no user.
+    // This key marks calls of etcd's JSON gateway, where a certificate identifies no user.
     if (key === 'grpcgateway-accept')
       return url?.startsWith('/dashboard/') ? undefined : (headers.accept ?? '*/*')
-    // A token is sent in HTTP's own header.
+    // The token is sent in the standard Authorization header.
     const value =
       headers[METADATA + key] ?? (key === 'token' ? headers.authorization : headers[key])
     return Array.isArray(value) ? value[0] : value
@@ -108,13 +108,13 @@ export class HttpContext implements CallContext {
     )
   }
 
-  /** Not supported: JSON answers have no trailers. */
+  /** Not supported: JSON responses have no trailers. */
   setTrailer(): void {}
 }
 
 /**
- * The client has closed its side before it got an answer. It may have disconnected or only finished
- * sending, as `nc -N` does. Answers that are ready soon are still sent, but nothing waits for long.
+ * Calls back if the client half-closes before it has a response. It may have disconnected, or only
+ * finished sending, as `nc -N` does. A quick response is still sent, but long waits end.
  */
 export function onHalfClosed(
   { socket }: IncomingMessage,

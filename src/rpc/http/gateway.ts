@@ -27,7 +27,7 @@ export interface GatewayOptions extends Partial<JsonLimits> {
   readonly streamHighWaterBytes: number
   readonly streamQueuedBytesMax: number
   readonly onError: (error: unknown, path: string) => void
-  /** Called with the size of each body and answer that is held (byte-budget.ts). */
+  /** Called with the size of each body and response that is held (byte-budget.ts). */
   readonly onReserved?: (bytes: number) => void
   /** Counts these calls like those over gRPC. */
   readonly tally?: CallTally
@@ -159,7 +159,7 @@ interface UnaryCall {
   readonly startedAt: number
 }
 
-/** Answers once: with the handler's result, or with an error at the deadline. */
+/** Responds exactly once: with the handler's result, or with an error at the deadline. */
 async function answer(
   { route, json }: Page & { readonly route: { readonly kind: 'unary' } },
   options: GatewayOptions & Budgets,
@@ -192,7 +192,7 @@ async function answer(
   }
 }
 
-/** Converts a response, and counts its text until it is sent. Throws RpcError. */
+/** Converts a response to JSON, and charges it to the budget until sent. Throws RpcError. */
 async function textOf(
   message: Uint8Array,
   json: JsonCodec,

@@ -1,6 +1,6 @@
 /**
  * Reads a call that is sent as JSON with POST. Returns its messages and remaining time, or the HTTP
- * error to answer with.
+ * error to respond with.
  */
 import type { IncomingMessage } from 'node:http'
 import type { ByteBudget } from '../byte-budget.js'
@@ -54,7 +54,7 @@ export async function readJsonCall(
   try {
     const messages = of.parse(body.toString('utf8'))
     if (askedMs === null) return invalid(`invalid grpc-timeout: ${request.headers['grpc-timeout']}`)
-    // The time runs from when the request was complete.
+    // The timeout counts from when the whole body had arrived.
     const timeoutMs = askedMs - (performance.now() - wholeAt)
     return timeoutMs > 0 ? { messages, timeoutMs } : toHttpError(late())
   } catch (error) {

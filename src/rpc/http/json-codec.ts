@@ -49,7 +49,7 @@ export interface JsonCodec {
   writeLong(message: Uint8Array, beforePart?: () => void): Promise<string>
 }
 
-/** Maximum encoded size of an answer. Its JSON needs about 25 times as much memory. */
+/** Maximum encoded size of a response. Its JSON needs about 25 times as much memory. */
 const JSON_ANSWER_BYTES_MAX = 32 * 1024 * 1024
 
 function tooLarge(bytes: number): RpcError {
@@ -132,7 +132,7 @@ function knownIn(field: DescField, value: JsonValue): JsonValue {
   return Array.isArray(value) ? value.map((one) => known(schema, one)) : known(schema, value)
 }
 
-/** Whether JSON represents the field as a string. Parsing it takes longer than linear time. */
+/** Whether the field is a 64-bit integer. Parsing its digits takes superlinear time. */
 function isInteger64({ scalar }: DescField): boolean {
   return scalar !== undefined && INTEGERS_64.has(scalar)
 }

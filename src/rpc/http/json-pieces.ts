@@ -1,6 +1,6 @@
 /**
- * Converts a long message to JSON in pieces. Several megabytes of small items take seconds, and a
- * leader that is busy for that long loses its leadership. Each piece has some of the fields and is
+ * Converts a long message to JSON in chunks. Several megabytes of small items take seconds, and a
+ * leader that blocks for that long loses its leadership. Each chunk has some of the fields and is
  * converted as a message of its own.
  */
 import { setImmediate as turn } from 'node:timers/promises'

@@ -1,8 +1,7 @@
 /**
- * Serves one request at a time per connection, as Go's server does. HTTP/1.1 permits clients to
- * send the next request early, and Node passes on all of them. But when a client disconnects, Node
- * only reports it for the request that is being answered. The others would never end if they had
- * begun.
+ * Serves one request at a time per connection, as Go's server does. HTTP/1.1 permits pipelining,
+ * and Node dispatches all pipelined requests at once. But it reports a disconnect only for the
+ * request whose response is being written, so the handlers of the others would never end.
  */
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
@@ -20,7 +19,7 @@ export class Pipeline {
   readonly #turns = new WeakMap<Socket, Turn>()
   readonly #onIdle: (socket: Socket) => void
 
-  /** `onIdle` is called when all requests of an open connection are answered. */
+  /** `onIdle` is called when all requests of an open connection are complete. */
   constructor(listener: RequestListener, onIdle: (socket: Socket) => void) {
     this.#onIdle = onIdle
     this.#listener = listener
@@ -34,7 +33,7 @@ export class Pipeline {
     else socket.destroy()
   }
 
-  /** Whether the connection serves nobody, or a client that does not read its answer. */
+  /** Whether the connection has no request, or a client that does not read its response. */
   isStalled(socket: Socket): boolean {
     const turn = this.#turns.get(socket)
     return turn === undefined || turn.response.writableLength > 0 || socket.writableLength > 0
@@ -44,7 +43,7 @@ export class Pipeline {
     this.#turns.set(socket, turn)
     turn.response.once('close', () => {
       const next = turn.waiting.shift()
-      // After an answer that closes the connection, no request is served.
+      // After a response that closes the connection, no request is served.
       if (next === undefined || socket.destroyed || socket.writableEnded) {
         this.#turns.delete(socket)
         if (socket.writable) this.#onIdle(socket)

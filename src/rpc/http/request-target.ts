@@ -1,9 +1,9 @@
-/** What a request of HTTP/1.1 is addressed to (RFC 9112, 3.2). */
+/** Validates and normalizes the target of an HTTP/1.1 request (RFC 9112, 3.2). */
 import type { IncomingMessage } from 'node:http'
 
 /**
- * Whether there are several Host headers. Such a request is rejected, as a proxy may have gone by
- * another one than we would. Node rejects those without any.
+ * Whether there are several Host headers. Such a request is rejected, because a proxy may have used
+ * a different one than we would. Node itself rejects requests without any.
  */
 export function hasSeveralHosts({ rawHeaders }: IncomingMessage): boolean {
   const names = rawHeaders.filter((_, i) => i % 2 === 0)

@@ -1,6 +1,6 @@
 /**
- * A stream over HTTP/1.1. The body contains all requests, and the answers are lines of
- * `{"result":...}`. An error is the last line, or the whole answer if it comes first.
+ * A streaming call over HTTP/1.1. The body contains all requests, and each response is a line of
+ * `{"result":...}`. An error is the last line, or the whole body if it comes first.
  */
 import { type ServerResponse, STATUS_CODES } from 'node:http'
 import type { ByteBudget } from '../byte-budget.js'
@@ -128,7 +128,7 @@ export class HttpStream implements ServerStream<unknown, unknown> {
     this.#onClose = callback
   }
 
-  /** Not needed: all requests are here, and they are limited. */
+  /** A no-op: all requests have already arrived, and their number is limited. */
   pause(): void {}
 
   resume(): void {}

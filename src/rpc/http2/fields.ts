@@ -18,7 +18,7 @@ export class HeaderList {
   readonly fields: Fields
   /** Whether fields are missing because the limit was exceeded. */
   readonly isTruncated: boolean
-  // Checked once, as the object stands for many equal lists.
+  // Validation results are cached, because one object represents many equal lists.
   #isRequest: boolean | null = null
   #isResponse: boolean | null = null
   #isTrailers: boolean | null = null
@@ -74,7 +74,7 @@ const OF_A_CONNECTION = new Set([
   'transfer-encoding',
   'upgrade',
 ])
-/** Fields that mean something else to each reader if they are repeated. */
+/** Fields that must not repeat, because different parsers would pick different values. */
 const ONCE = new Set(['content-length', 'host'])
 const NAME = /^:?[!-9;-@[-~]+$/
 /** No line breaks or zero bytes, and no white space at either end. */

@@ -71,7 +71,7 @@ export function readFrame(bytes: Buffer, at: number, frame: Frame): boolean {
   return true
 }
 
-/** Returns how many more bytes the beginning of a frame needs: for its head, or else for its end. */
+/** Returns how many bytes a partial frame lacks: to complete its header, or else its payload. */
 export function bytesMissing(begun: Buffer): number {
   return HEAD_BYTES + (begun.length < HEAD_BYTES ? 0 : begun.readUIntBE(0, 3)) - begun.length
 }

@@ -1,6 +1,7 @@
 /**
- * Data that arrived for a paused stream. Small frames are joined, as each would take more memory
- * alone. Much data is kept in blocks, since copying a whole window would hold up the event loop.
+ * Buffers data for a paused stream. Small frames are merged, as separate buffers would take more
+ * memory. Large amounts are kept in blocks, since copying a whole window would block the event
+ * loop.
  */
 
 const BLOCK_BYTES = 64 * 1024

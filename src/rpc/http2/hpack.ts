@@ -7,7 +7,7 @@ import { Errors, Http2Error } from './errors.js'
 import { type Field, type Fields, fieldBytes, HeaderList } from './fields.js'
 import { decodeHuffman, encodeHuffman, huffmanLength } from './huffman.js'
 
-/** Appendix A. */
+/** RFC 7541, appendix A. */
 const STATIC_TABLE: Fields = `
 :authority | :method=GET | :method=POST | :path=/ | :path=/index.html | :scheme=http | :scheme=https |
 :status=200 | :status=204 | :status=206 | :status=304 | :status=400 | :status=404 | :status=500 |
@@ -89,9 +89,9 @@ export class Decoder {
   readonly #table: DynamicTable
   readonly #tableBytesMax: number
   readonly #listBytesMax: number
-  /** Decoded blocks since entries last moved, as clients repeat the same few. */
+  /** Caches decoded blocks until the table changes, because clients repeat the same few. */
   readonly #known = new Map<string, HeaderList>()
-  /** The one that was used last. Comparing with it needs no new string. */
+  /** The most recent cache entry. Comparing against it allocates no string. */
   #lastKey = ''
   #lastList: HeaderList | null = null
   #bytes: Buffer = Buffer.alloc(0)
@@ -216,7 +216,7 @@ const NONE: Fields = []
 /** Encodes frequent fields as one index each, and all others as text. */
 export class Encoder {
   readonly #table = new DynamicTable(TABLE_BYTES)
-  /** Encoded lists since entries last moved, as the same ones are sent repeatedly. */
+  /** Caches encoded lists until the table changes, because the same ones are sent repeatedly. */
   readonly #known = new Map<Fields, string>()
   #tableBytes = TABLE_BYTES
   /** The smallest size since the last block; null if unchanged. */
@@ -285,7 +285,7 @@ export class Encoder {
   }
 }
 
-/** Without indexes and Huffman codes: for a field that is sent once, they cost more than its bytes. */
+/** Writes a literal without indexing or Huffman coding, which do not pay for a one-off field. */
 function writePlain(out: Buffer, at: number, { name, value }: Field): number {
   out[at] = 0
   return writePlainText(out, writePlainText(out, at + 1, name), value)

@@ -24,7 +24,7 @@ const CODES = new Uint32Array(LENGTHS.length)
  */
 const TABLES: Int16Array[] = [new Int16Array(256)]
 
-// Codes are numbered by their length, then by symbol. Each start of a process comes by here.
+// Assigns codes by length, then by symbol. This runs at every startup, so it must be cheap.
 const symbols = Array.from(LENGTHS, (length, symbol) => ({ length, symbol }))
 let next = 0
 let last = 0

@@ -1,7 +1,7 @@
 /**
  * The output of a connection. Each stream with something to send gets one frame in turn, so that a
- * large answer does not delay the others. Header blocks are encoded when they are written, so that
- * the other side's table changes in the same order.
+ * large response does not delay the others. Header blocks are encoded when they are written, so
+ * that the other side's table changes in the same order.
  */
 import { setBytes } from '../../base/bytes.js'
 import { widen } from './flow-control.js'
@@ -25,7 +25,7 @@ export class Output {
   #last: Stream | null = null
   /** Streams with DATA that wait for the connection's window. */
   readonly #starved = new Set<Stream>()
-  /** The first control frame is kept apart. Mostly there is no other, and an emptied array needs new memory. */
+  /** The first control frame. There is rarely a second, and refilling an empty array allocates. */
   #control: Buffer | null = null
   readonly #moreControl: Buffer[] = []
   #controlBytes = 0

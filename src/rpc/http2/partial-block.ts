@@ -10,7 +10,7 @@ const BLOCK_FRAME_BYTES = 64
 
 export class PartialBlock {
   readonly stream: number
-  /** Those of HEADERS. */
+  /** The flags of the HEADERS frame. */
   readonly flags: number
   readonly #parts: Buffer[] = []
   #bytes = 0

@@ -1,17 +1,17 @@
-/** PING (RFC 9113, 6.7): sends them, and answers those of the other side, perhaps a little later. */
+/** Sends PING frames (RFC 9113, 6.7), and acknowledges the peer's, sometimes with a delay. */
 import type { PassingMap } from '../../base/passing-map.js'
 import { connectionFrame, Flag, FrameType } from './frames.js'
 import type { Stream } from './stream.js'
 
 /**
- * gRPC's library for Go sends this PING after most answers, to measure how much data fits into the
- * line. Its keepalive probes have another payload.
+ * The payload of grpc-go's BDP ping, which it sends after most responses to estimate the
+ * bandwidth-delay product. Its keepalive pings have another payload.
  */
 const MEASUREMENT: Buffer = Buffer.from([2, 4, 16, 16, 9, 14, 7, 7])
 const MEASURED: Buffer = connectionFrame(FrameType.PING, Flag.ACK, MEASUREMENT)
 /**
- * It averages the times of the first ones, so a late answer would count for long. Of the later ones
- * only the last two or three matter. Until more data than this was sent, none of them does.
+ * grpc-go averages its first samples, so one late ACK would skew it for long. Later, only the last
+ * two or three matter. None matters until more than MEASURED_BYTES_MIN were sent.
  */
 const FIRST_MEASUREMENTS = 10
 const MEASURED_BYTES_MIN = 8 * 1024
@@ -20,9 +20,9 @@ export class Pings {
   readonly #control: (frame: Buffer) => void
   readonly #onHeld: (() => void) | undefined
   readonly #sent: { readonly payload: Buffer; readonly onAnswer: () => void }[] = []
-  /** Whether the answer to a measurement leaves with the next output. */
+  /** Whether the ACK of a BDP ping is deferred to the next output. */
   #isHeld = false
-  /** `onHeld` was not called for it yet. */
+  /** Whether `onHeld` has yet to be called for the deferred ACK. */
   #isNew = false
   #measurements = 0
 
@@ -52,7 +52,7 @@ export class Pings {
     this.#isNew = true
   }
 
-  /** Sends the answer that waits for other output, if there is one. */
+  /** Sends the deferred ACK, if there is one. */
   release(): void {
     if (!this.#isHeld) return
     this.#isHeld = false
@@ -60,9 +60,9 @@ export class Pings {
   }
 
   /**
-   * Called when everything that has arrived was read, since a request usually follows the PING. Its
-   * answer waits only for a response that is due. While data is being sent, the client needs it at
-   * once: it widens its window by what arrives until then. `dataBytes`: sent on this connection.
+   * Decides whether to keep deferring the ACK, once all input is read, since a request usually
+   * follows the ping. It waits only for a response that is due. While data is being sent, the
+   * client needs it at once to size its window. `dataBytes`: the total sent on this connection.
    */
   settle(streams: PassingMap<Stream>, dataBytes: number): void {
     if (!this.#isHeld) return

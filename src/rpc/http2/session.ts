@@ -8,7 +8,7 @@ import { OUTPUT_BYTES } from './output.js'
 
 const FREE_BUFFERS_MAX = 4
 
-/** Buffers for the output of many connections, used one after the other. */
+/** A pool of output buffers that many connections share. */
 export class OutputBuffers {
   readonly #free: Buffer[] = []
 
@@ -22,7 +22,7 @@ export class OutputBuffers {
 }
 /** Time for the other side to read why the connection was ended. */
 const FAREWELL_MS = 1_000
-/** Maximum time for which the answer to a PING waits for other output. */
+/** The longest that a PING's ACK is deferred while it waits for other output. */
 const PING_HELD_MS = 1_000
 
 export class Session {
@@ -82,8 +82,8 @@ export class Session {
   }
 
   /**
-   * Ends a server's connection after its open streams, and a client's soon, whatever the other side
-   * does.
+   * Closes gracefully. A server waits for its open streams. A client closes after FAREWELL_MS,
+   * whatever the server does.
    */
   close(): void {
     if (!this.#isClient) return this.connection.goAway()
@@ -91,13 +91,13 @@ export class Session {
     this.stream.clock.after(FAREWELL_MS, () => this.destroy())
   }
 
-  /** At once. */
+  /** Closes immediately. */
   destroy(): void {
     this.stream.destroy()
     this.connection.close(null)
   }
 
-  /** The timer begins anew for each PING, and mostly ends after the last one, with nothing to do. */
+  /** One timer, restarted for each PING. It usually fires only after the last, and does nothing. */
   readonly #answerPingSoon = (): void => {
     this.#pingTimer ??= this.stream.clock.after(PING_HELD_MS, () => this.connection.pings.release())
     this.#pingTimer.refresh()
@@ -125,7 +125,7 @@ export class Session {
     if ((connection.error !== null || connection.streams.isDone) && !stream.isBlocked) this.#end()
   }
 
-  /** Reads and drops further data: closing a stream with unread data would lose our last frames. */
+  /** Half-closes and discards input: closing with unread data would lose our last frames. */
   #end(): void {
     if (this.#isEnding) return
     this.#isEnding = true

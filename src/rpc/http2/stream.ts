@@ -76,7 +76,7 @@ export class Stream implements ReceiveWindow {
   rest: Uint8Array[] | null = null
   /** Bytes of `data` that were sent. */
   sent = 0
-  /** The size of the connection's DATA up to this stream's last frame. */
+  /** The connection's total DATA bytes sent, up to this stream's last frame. */
   sentThrough = 0
   trailers: Block | null = null
   isEnding = false
@@ -153,7 +153,7 @@ export class Stream implements ReceiveWindow {
   /** Delivers the held data, until the user pauses again. */
   resume(): void {
     this.#isPaused = false
-    // The user is still reading a block, and the loop below it goes on.
+    // A reentrant call from `onData`: the loop that is already running continues.
     if (this.#isResuming) return
     this.#isResuming = true
     try {

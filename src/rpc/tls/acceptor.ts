@@ -23,7 +23,7 @@ export interface ServerTls {
   ) => string | null | Promise<string | null>
   /** Called when a connection is rejected. */
   readonly onRejected?: (reason: string, remoteAddress: string) => void
-  /** Called when the client has ended the handshake, perhaps as it does not accept our certificate. */
+  /** Called when the client aborts the handshake, perhaps because it rejects our certificate. */
   readonly onRefused?: (reason: string, remoteAddress: string) => void
 }
 

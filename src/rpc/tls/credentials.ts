@@ -1,6 +1,6 @@
 /**
  * The certificate, key and trusted authorities of one side of TLS. Changed files are read again for
- * the next connection. If they are damaged, the previous content stays in use.
+ * the next connection. If they are invalid, the previous content stays in use.
  */
 import { constants, createHash, createPrivateKey, type X509Certificate } from 'node:crypto'
 import { statSync } from 'node:fs'
@@ -108,8 +108,8 @@ export class Credentials {
   }
 
   /**
-   * Whether this certificate is revoked, or one that was shown with it as an issuer. Clients that
-   * resume a session show no issuers, but they cannot resume one from before a file has changed.
+   * Whether this certificate or one of its presented issuers is revoked. A resumed session presents
+   * no issuers, but a session from before a file changed cannot be resumed.
    */
   isRevoked(certificate: X509Certificate): boolean {
     const { revoked } = this.#current()
@@ -134,7 +134,7 @@ export class Credentials {
   }
 }
 
-/** Also changes if a link points to another file, as in a Kubernetes volume. */
+/** Fingerprints the files' metadata. It follows symlinks, which Kubernetes volumes swap. */
 function lookOf(files: readonly string[]): string {
   let look = ''
   for (const file of files) {
@@ -142,7 +142,7 @@ function lookOf(files: readonly string[]): string {
       const { dev, ino, size, ctimeNs } = statSync(file, { bigint: true })
       look += `${dev}:${ino}:${size}:${ctimeNs} `
     } catch {
-      // Reading it names the cause.
+      // The error is reported when the file is read.
       look += 'none '
     }
   }

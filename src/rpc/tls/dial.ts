@@ -7,7 +7,7 @@ import { Credentials } from './credentials.js'
 
 export interface ClientTls {
   readonly credentials: Credentials
-  /** Accepts any certificate. The data is encrypted, but anybody may receive it. */
+  /** Accepts any certificate. Traffic is encrypted, but the server is not authenticated. */
   readonly skipVerify?: boolean
   /** The expected name in the server's certificate. Default: the host of the endpoint. */
   readonly serverName?: string
@@ -15,7 +15,7 @@ export interface ClientTls {
   readonly objection?: (certificate: X509Certificate) => string | null
 }
 
-/** Returns the options of a client without its own, which trusts Node's authorities. */
+/** Returns the default options: no client certificate, and Node's trusted authorities. */
 export function defaultTls(): ClientTls {
   return { credentials: new Credentials({}) }
 }

@@ -20,10 +20,10 @@ export function isFor(certificate: X509Certificate, host: string): boolean {
   return certificate.checkHost(host, { subject: 'never' }) !== undefined
 }
 
-/** Both reject if nothing is found. */
+/** Forward and reverse DNS lookups. Both reject if nothing is found. */
 export interface Resolver {
   addressesOf(host: string): Promise<readonly string[]>
-  /** Each finds a part of the names of an address. */
+  /** Reverse lookups, each of which may find only some of an address's names. */
   readonly namesOf: readonly ((address: string) => Promise<readonly string[]>)[]
 }
 
@@ -71,7 +71,7 @@ async function belongsTo(
   )
 }
 
-/** Whether one of them is true. The others may take until the resolver gives up. */
+/** Resolves at the first true result, since the other lookups may hang until they time out. */
 function isAny(answers: readonly Promise<boolean>[]): Promise<boolean> {
   const found = answers.map(async (one) => (await one) || Promise.reject(new Error('not found')))
   return Promise.any(found).catch(() => false)

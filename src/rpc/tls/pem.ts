@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs'
 import { messageOf, systemCode } from '../../base/error-code.js'
 import { pemOrDer } from '../../crypto/text-file.js'
 
-/** A file is missing, damaged, or does not fit the others. The message names it. */
+/** A file is missing, malformed, or does not match the others. The message names it. */
 export class TlsError extends Error {
   override readonly name = 'TlsError'
 }
