@@ -1,6 +1,7 @@
 /**
- * Applies the rules of methods.ts before a handler runs, in this order: does the member serve, has
- * it a leader, is it a voter, may the caller do this? Refusals and changes go to the audit trail.
+ * Admission control. Applies the rules of methods.ts before a handler runs, in this order: the
+ * member serves, has a leader, is a voter, and permits the caller. Rejections and changes are
+ * audited.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -26,34 +27,34 @@ import { type AuditTrail, addressOf, isRefusal, namesIn } from './etcd/users/tra
 import { HTTP_RULES, type HttpPath, type MethodRules, RULES } from './methods.js'
 
 /**
- * Pause before a request is rejected for want of a leader. A client with a single endpoint tries it
- * a hundred times, which then takes longer than a request waits for a leader.
+ * The pause before rejecting a request for lack of a leader. A client with one endpoint retries 100
+ * times, so its retries then last longer than a request would wait for a leader.
  */
 const PAUSE_MS = 50
 
 export interface MemberView {
   leaderKnown(): boolean
   readonly electionTimeoutMs: number
-  /** For how long no request could be ordered; 0 if one can be now. Absent: always 0. */
+  /** How long no request could be ordered; 0 if one can be now. Absent: always 0. */
   leaderlessMs?(): number
   /** Returns why the member serves nothing, or null. Absent: it always serves. */
   unavailable?(): string | null
-  /** Whether the member has known a leader and caught up since its start. Absent: it has. */
+  /** Whether the member has seen a leader and caught up since startup. Absent: true. */
   hasStarted?(): boolean
-  /** Returns why a new member has not been ready yet, or null. Absent: it is not new. */
+  /** Returns why a new member is not ready yet, or null. Absent: it is not new. */
   joining?(): string | null
   /** Absent: it votes. */
   isLearner?(): boolean
 }
 
-/** Each part may be absent, and its rules do not apply then. */
+/** The inputs of admission control. The rules of an absent part are skipped. */
 export interface Gate {
   /** Only etcd's API has rules about the member. */
   readonly member?: MemberView | undefined
   readonly identity?: Identity | undefined
-  /** Over PBFT a signature names the user. Returns whether users are on. */
+  /** Returns whether authentication is enabled. For PBFT, where a signature identifies the user. */
   readonly needsSignature?: (() => boolean) | undefined
-  /** With it, a unary call that needs a user or root may be signed for this replica. */
+  /** Verifies signed unary calls, which can satisfy a rule that needs a user or root. */
   readonly signedCalls?: CallVerifier | undefined
   readonly trail?: AuditTrail | undefined
 }
@@ -61,7 +62,7 @@ export interface Gate {
 interface Door extends Gate {
   readonly path: string
   readonly rules: MethodRules
-  /** Of the requests of a unary method. */
+  /** The request codec of a unary method. */
   readonly codec?: Codec<unknown> | undefined
 }
 
@@ -80,7 +81,7 @@ export function admitted(routes: readonly Route[], gate: Gate): Route[] {
   })
 }
 
-/** The same for a step that a call of this method passes in place of its handler. */
+/** Applies a method's admission rules to `step`, which runs instead of the method's handler. */
 export function admittedCall<Req>(
   { path }: UnaryMethod<Req, unknown>,
   gate: Gate,
@@ -96,7 +97,7 @@ export async function admitHttp(gate: Gate, path: HttpPath, context: CallContext
   try {
     requireServed(door, null)
     await allow(door, context)
-    // A handler that only leaves out keys would show the rest to anybody.
+    // Require an existing user. A handler that only filters keys would show the rest to anybody.
     if (rules.needs === 'rights' && identity?.enabled === true && identity.nameOf(context) === '')
       throw authError(AUTH_ERRORS[identity.callerOf(context) === null ? 'userEmpty' : 'denied'])
   } catch (error) {
@@ -117,7 +118,7 @@ function admitCall<Req>(door: Door, handler: UnaryHandler<Req, unknown>): typeof
       const allowed = allow(door, context, request)
       if (allowed !== null) await allowed
       if (rules.isChange !== true) return await handler(request, context)
-      // Determined before the change, which may end the caller's own token.
+      // Identify the user first, because the change may invalidate the caller's own token.
       const before = identity?.nameOf(context) ?? ''
       const response = await handler(request, context)
       const user = identity?.admittedAs(context) ?? before
@@ -132,7 +133,7 @@ function admitCall<Req>(door: Door, handler: UnaryHandler<Req, unknown>): typeof
     requireMember(door, context)
     if (rules.isChange === true || hasUsers(door) || isSentAway(door, request, context))
       return inSteps(request, context)
-    // Most calls need no promise of their own.
+    // Fast path: most calls need no extra promise.
     requireServed(door, request)
     return handler(request, context)
   }
@@ -144,7 +145,7 @@ function admitStream(
   streams: LeaderStreams | null,
 ): typeof handler {
   return (own, context) => {
-    // Users may be turned on while the stream is open.
+    // Authentication may be enabled while the stream is open.
     const refused = (error: RpcError): void => {
       if (hasUsers(door)) report(door, error, context)
     }
@@ -168,12 +169,11 @@ function admitStream(
 }
 
 /**
- * Throws RpcError while the member serves nothing, or if the call requires a leader and there is
- * none. Before the member has started, the reason is never "no leader", which etcd's clients take for
- * the end of a watch:
+ * Throws RpcError if the member is not serving, or if the call requires a leader and there is none.
+ * During startup the error is never "no leader", on which etcd's clients end a watch:
  * 1. Two of three members run. The third restarts, but cannot connect to them.
  * 2. A client with all three endpoints asks it for a watch.
- * 3. The client has to try another member instead of ending the watch.
+ * 3. The client must try another member instead of ending the watch.
  */
 function requireMember({ member }: Door, context: CallContext): void {
   if (member === undefined) return
@@ -188,9 +188,9 @@ function asksForLeader(context: CallContext): boolean {
 }
 
 /**
- * A member without a leader for longer than an election takes rejects etcd's Go clients, which then
- * use another member by themselves. Others wait for a leader, because a rejection would be their
- * answer.
+ * Whether to reject a call because there has been no leader for longer than an election takes. Only
+ * etcd's Go clients are rejected, because they fail over automatically. Others would surface the
+ * error, so they wait for a leader.
  */
 function isSentAway({ member, rules }: Door, request: unknown, context: CallContext): boolean {
   if (member?.leaderlessMs === undefined || rules.isOwn === true) return false
@@ -199,7 +199,7 @@ function isSentAway({ member, rules }: Door, request: unknown, context: CallCont
 }
 
 /**
- * Throws RpcError at a learner, and until a new cluster has its first users. A member that joins still
+ * Throws RpcError at a learner, and until a new cluster has its first users. A joining member still
  * serves logins, watches and what an operator needs. `request` is null for a stream.
  */
 function requireServed({ member, identity, rules }: Door, request: unknown): void {
@@ -260,8 +260,8 @@ async function allowLater(
 }
 
 /**
- * Of a request only names are reported, and only if it succeeded: a wrong name may be a password
- * that was typed into the wrong field.
+ * Audits a rejected request. It logs no names from the request, because a wrong name may be a
+ * password that was typed into the wrong field.
  */
 function report(door: Door, error: unknown, context: CallContext): void {
   const { identity, trail, path: method } = door

@@ -1,6 +1,6 @@
 /**
- * Admits calls that a client has signed for this PBFT replica, each once. They are not ordered, since
- * an operator needs them most while there is no quorum. So the users of this replica's state decide.
+ * Admits calls that a client has signed for this PBFT replica, each only once. They are not
+ * ordered, because operators need them most without a quorum. So permissions come from local state.
  */
 import { createHmac, randomBytes } from 'node:crypto'
 import { AUTH_ERRORS } from '../machine/auth/errors.js'
@@ -9,9 +9,9 @@ import { bytesToSign, CHALLENGE } from '../rpc/signed-call.js'
 import { Code, RpcError } from '../rpc/status.js'
 import { authError, notServing } from './etcd/errors.js'
 
-/** A call that was held back on its way is refused after this time. */
+/** How long a challenge is valid. This rejects calls that were delayed in transit. */
 export const CHALLENGE_MS = 30_000
-/** With so many nonces, all challenges end and the nonces are forgotten. */
+/** The size of the replay cache. When it is full, clear it and invalidate all challenges. */
 export const NONCES_MAX = 4_096
 const HEADER = /^(([0-9]{1,15})\.[0-9a-f]{64}) ([0-9a-f]{32}) ([0-9a-f]{64}) ([0-9a-f]{128})$/
 
@@ -23,7 +23,7 @@ export interface CallKeys {
 }
 
 interface KnownUsers extends Pick<KvMachine['auth'], 'user' | 'actsAs'> {
-  /** Returns why they may be older than before this start, or null. */
+  /** Returns why the users may be older than before this restart, or null. */
   catchingUp(): string | null
 }
 
@@ -32,7 +32,7 @@ export class CallVerifier {
   readonly #auth: KnownUsers
   readonly #now: () => number
   readonly #nonces = new Set<string>()
-  /** It is never stored, so that a restart ends the challenges together with the nonces. */
+  /** Never stored, so that a restart invalidates the challenges when it loses the nonces. */
   #secret: Uint8Array | null = null
 
   /** `now`: monotonic ms. */
@@ -74,7 +74,7 @@ export class CallVerifier {
     this.#secret = null
   }
 
-  /** A challenge takes no memory, as anybody can ask for one. */
+  /** Challenges are stateless HMACs, because any caller can request one. */
   #challengeAt(ms: number): string {
     this.#secret ??= randomBytes(32)
     return `${ms}.${createHmac('sha256', this.#secret).update(String(ms)).digest('hex')}`

@@ -56,7 +56,7 @@ export function identified(
     : { ...request, command }
 }
 
-/** Returns why these features, this version of the machine or this signed change cannot be proposed, or null. */
+/** Returns why this feature upgrade, machine version or signed change is rejected, or null. */
 export function enablingRefusal(command: Uint8Array, node: ServedNode): string | null {
   const admin = decodeAdminChange(command)
   if (admin !== null) return adminRefusal(admin, node)
@@ -72,12 +72,12 @@ export function enablingRefusal(command: Uint8Array, node: ServedNode): string |
     return 'this cluster runs Raft: its members have no keys to change'
   const missing = [...unreadable(featuresOf(change), node.replica.features)]
   if (missing.length === 0) return null
-  // It enables them, too. The machine of a replica that leaves may be lost.
+  // The change enables these features too. Do not require the departing replica, which may be lost.
   const named = featureSet(missing.filter((feature) => feature !== 'upgrade'))
   return node.members.cannotEnable(named, change.replica)
 }
 
-/** Keeps a change out of the log while some replica may be unable to read it. */
+/** Returns why a signed change is rejected, e.g. some replica may be unable to read it. */
 export function adminRefusal(change: AdminChange, node: ServedNode): string | null {
   const { requests, replica, members } = node
   if (requests.signed == null) return 'this cluster runs Raft: its members cannot sign changes'
@@ -87,7 +87,7 @@ export function adminRefusal(change: AdminChange, node: ServedNode): string | nu
   return members.cannotEnable(features)
 }
 
-/** `manifest`: that of the command before it in the message, if it has none itself. */
+/** `manifest`: the previous command's manifest in the message, if this command has none. */
 export function toRequest(command: Command, manifest = command.manifest): Request {
   const { session, seq, ackedThrough, auth, readOnly } = command
   return {

@@ -23,9 +23,9 @@ import { Code, RpcError } from '../rpc/status.js'
 import type { ServerStream } from '../rpc/types.js'
 import { type Backups, REPORT_MS_MAX, SLICE_MS } from './etcd/backups.js'
 
-/** Maximum number of states that are kept at once. A further one displaces one without a client. */
+/** The maximum number of frozen stores. A further one evicts one that no client has claimed. */
 const HELD_MAX = 4
-/** A state keeps garbage in memory, so it is dropped when its client has been silent for so long. */
+/** A frozen store pins garbage in memory, so it is dropped if its client is silent this long. */
 const SILENCE_MS_MAX = 30_000
 
 type Stream = ServerStream<ConfirmBackupRequest, ConfirmBackupResponse>
@@ -35,7 +35,7 @@ interface Setup {
   readonly voice: Voice
   readonly kv: Pick<KvMachine, 'freeze' | 'listenBackups' | 'alarms' | 'compactRevision'>
   readonly backups: Pick<Backups, 'ended' | 'abandoned' | 'record'>
-  /** Fault injection: returns what takes the place of a piece of the file. */
+  /** Fault injection: returns the bytes to send instead of a chunk of the file. */
   readonly lie?: (piece: Uint8Array) => Uint8Array
 }
 
@@ -51,7 +51,7 @@ export class ConfirmedBackups {
   readonly #setup: Setup
   /** By id in hex, oldest first. */
   readonly #held = new Map<string, Held>()
-  /** Calls that are ahead of this replica's execution. The port limits their number. */
+  /** Calls whose backup command this replica has not applied yet. The port limits their number. */
   readonly #waiting = new Set<() => void>()
 
   constructor(setup: Setup) {
@@ -80,7 +80,7 @@ export class ConfirmedBackups {
     stream.onClose(stopWaiting)
     stream.onMessage(({ step }) => {
       if (claim !== null || step?.$case !== 'claim') return
-      // Anybody may send it, and it is kept for a while.
+      // Check the size, because the claim is unauthenticated and is retained for a while.
       if (step.value.id.length + step.value.signature.length !== BACKUP_ID_BYTES + SIGNATURE_BYTES)
         return stream.fail(new RpcError(Code.INVALID_ARGUMENT, 'the claim is malformed'))
       claim = { id: new Uint8Array(step.value.id), signature: new Uint8Array(step.value.signature) }
@@ -101,7 +101,7 @@ export class ConfirmedBackups {
     const silence = setTimeout(() => this.#drop(held), SILENCE_MS_MAX).unref()
     const held: Held = { ...order, store: this.#setup.kv.freeze(), silence, isClaimed: false }
     this.#held.set(id, held)
-    // Not now, in the middle of an entry.
+    // Deferred, because this runs in the middle of applying an entry.
     setImmediate(() => {
       for (const look of this.#waiting) look()
     })
@@ -147,7 +147,7 @@ export class ConfirmedBackups {
         backups.ended(step.value.error || null, step.value.isSource)
         stream.end()
       } else if (held.isConfirmed && !isSent && this.#blocksWrites(held)) {
-        // Otherwise one slow sender could keep the stores of all others full.
+        // Otherwise one replica's slow transfer could keep all other replicas' stores full.
         held.whyDropped = 'its store became full meanwhile, and needed the space'
         this.#drop(held)
       }
@@ -183,7 +183,7 @@ export class ConfirmedBackups {
 
   async *#pieces(held: Held): AsyncGenerator<Uint8Array> {
     const { voice, lie } = this.#setup
-    // Replicas may execute one entry in different views, so the file names none.
+    // Replicas may execute the same entry in different views, so the file has a fixed term.
     const origin = { clusterId: voice.clusterId, appliedIndex: held.index, term: 1 }
     const steps = exportStore(held.store, origin)
     for (let until = 0; ; ) {

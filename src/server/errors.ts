@@ -38,7 +38,7 @@ export function unavailable(why: string): RpcError {
   return notExecuted(Code.UNAVAILABLE, why)
 }
 
-/** The trailer tells clients that the request was not executed, whatever the text says. */
+/** Returns an error whose trailer says that the request was not executed. */
 export function notExecuted(code: Code, message: string): RpcError {
   return new RpcError(code, message, WITH_NOT_EXECUTED)
 }

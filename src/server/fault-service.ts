@@ -7,7 +7,7 @@ import { invalid } from './errors.js'
 import { shutRoute } from './etcd/shut.js'
 import type { FaultSwitch } from './served-node.js'
 
-/** A day. Beyond the limit of timers the fault would end at once. */
+/** One day. A TTL beyond the limit of timers would end the fault at once. */
 const TTL_MS_MAX = 86_400_000
 
 export function shutFaultRoutes(): Route[] {

@@ -7,7 +7,7 @@ import { Code, RpcError } from '../rpc/status.js'
 import { type Route, unary } from '../rpc/types.js'
 
 const PART_BYTES = 256 * 1024
-/** Each may keep as much memory as the recorder. A further one replaces the oldest. */
+/** Limits captures, as each may hold as much memory as the recorder. The oldest is evicted. */
 const CAPTURES_MAX = 2
 const CAPTURE_KEPT_MS = 60_000
 
@@ -23,7 +23,7 @@ export interface IncidentSource {
 interface Capture {
   readonly frames: readonly Frame[]
   readonly timer: NodeJS.Timeout
-  /** The frame that is being read, how much of it has been, and the position that this is. */
+  /** The read cursor: the next frame, the encoded bytes not yet sent, and their offset. */
   frame: number
   rest: Uint8Array
   position: number
@@ -71,7 +71,7 @@ export function incidentRoutes(source: IncidentSource): Route[] {
   ]
 }
 
-/** Frames get their checksums only here, so that no turn has to compute all of them. */
+/** Encodes frames on demand, so that no single turn computes all their checksums. */
 function nextPart(capture: Capture, position: number): ReadIncidentResponse {
   if (position !== capture.position)
     throw new RpcError(

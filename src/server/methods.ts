@@ -1,4 +1,4 @@
-/** What each method and HTTP route of the client port requires. One without its row does not compile. */
+/** The admission rules of each method and HTTP route of the client port. The types require all. */
 import { present } from '../base/assert.js'
 import { INCIDENTS_ROLE } from '../machine/auth/rights.js'
 import {
@@ -14,19 +14,19 @@ import {
 import { faultInjection, incidents, quorate } from '../rpc/services.js'
 
 export interface MethodRules {
-  /** While users are on. `rights`: the handler checks them for each command or watch. */
+  /** Applies if authentication is enabled. `rights`: the handler checks each command or watch. */
   readonly needs: 'nothing' | 'rights' | 'user' | 'root'
   /** Over PBFT, a built-in role that suffices in place of `root`. */
   readonly role?: string
-  /** A learner serves what etcd's learners serve, so that clients use a voter for the rest. */
+  /** A learner serves this method, as in etcd. It rejects others, so that clients use a voter. */
   readonly atLearner?: true
-  /** It is answered from the member's own state, so a leader is not waited for. */
+  /** The method is served from the member's own state, without waiting for a leader. */
   readonly isOwn?: true
-  /** The same two hold for a request that asks for a serializable read. */
+  /** A serializable request is treated as `atLearner` and `isOwn`. */
   readonly maySerialize?: true
-  /** It changes users, roles or members, and goes to the audit trail. */
+  /** The method changes users, roles or members, and is audited. */
   readonly isChange?: true
-  /** Over PBFT it is served while users are on: it is signed, or tells that the cluster runs PBFT. */
+  /** PBFT serves it without a signed call: its payload is signed, or it reveals the protocol. */
   readonly isSigned?: true
 }
 
@@ -44,7 +44,7 @@ function rows<S extends Record<string, { readonly path: string }>>(
   return Object.entries(service).map(([name, { path }]) => [path, present(rules[name])])
 }
 
-/** By path. */
+/** The rules of each gRPC method, by path. */
 export const RULES: ReadonlyMap<string, MethodRules> = new Map([
   ...rows(etcdKv, {
     range: { ...RIGHTS, maySerialize: true },
@@ -135,8 +135,8 @@ export const RULES: ReadonlyMap<string, MethodRules> = new Map([
 ])
 
 /**
- * The routes besides the JSON gateway, which runs the methods above, and the dashboard's files, which
- * have no data. Here `rights` also requires that the user exists.
+ * The rules of the HTTP routes, apart from the JSON gateway, which runs the methods above, and the
+ * dashboard's static files. Here `rights` also requires that the user exists.
  */
 export const HTTP_RULES = {
   '/version': OPEN,

@@ -147,7 +147,7 @@ function query(
   const reason = node.requests.machineRefusal?.(request.keyValue === true) ?? null
   if (reason !== null) throw invalid(reason)
   const ask = async () => {
-    // Entries may be applied before a long query ends, which does not see them.
+    // Read the index first: a long query does not see the entries applied while it runs.
     const appliedIndex = node.replica.appliedIndex()
     return { answer: await run(request.query), appliedIndex }
   }
@@ -159,8 +159,7 @@ function query(
   requireServing(node)
   return new Promise((resolve, reject) => {
     node.requests.read(timeoutOf(node, context), (outcome) => {
-      // An exception of an embedder's state machine only fails the call. Thrown further it would
-      // end the process.
+      // An exception from a custom state machine must fail only the call, not the process.
       if (outcome.type === 'Ready') resolve(askInTurn(node, context, ask))
       else reject(readError(outcome, node))
     })
@@ -213,7 +212,7 @@ async function setJoinToken(
   return { authority: node.members.memberAuthority?.() ?? EMPTY }
 }
 
-/** Returns null unless the call has to be passed on, because the leader has no client port. */
+/** Returns null unless the call has to be forwarded, because the leader has no client port. */
 function callsToPassOn(
   { members }: ServedNode,
   outcome: ChangeOutcome | undefined,

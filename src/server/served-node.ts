@@ -36,7 +36,7 @@ export interface ServedRequests {
   /** Null with Raft, where nothing is signed. */
   readonly signed?: SignedSubmissions | null
   /**
-   * Returns why the state machine does not take a client's call, or null. `isKeyValue`: the client has
+   * Returns why the state machine rejects a client's call, or null. `isKeyValue`: the client has
    * marked it as one of the key-value store.
    */
   machineRefusal?(isKeyValue: boolean, request?: Request): string | null
@@ -45,7 +45,7 @@ export interface ServedRequests {
   read(timeoutMs: number, done: ReadDone, way?: Way): void
   /**
    * Queries the state machine as it is now. Returns a promise if that takes long. `principal`: the
-   * key whose rights the query has. The work ends when the `requester` leaves.
+   * key whose permissions the query has. The work ends when the `requester` leaves.
    */
   query(
     query: Uint8Array,
@@ -66,9 +66,9 @@ export interface ServedMembers {
   clientEndpointOf(name: NodeId): string
   /** Returns null if the transfer has begun. */
   transferLeadership(to: NodeId): TransferRefusal | null
-  /** The changes as any member accepts them. Null if they need the signatures of operators. */
+  /** The membership calls, which any member accepts. Null if changes need operators' signatures. */
   calls?(): MemberCalls | null
-  /** Only the leader does it. Absent if the members cannot change. */
+  /** Works only on the leader. Absent if the members cannot change. */
   replaceMember?(
     request: { readonly member: string; readonly peerUrls: readonly string[] },
     timeoutMs: number,
@@ -86,7 +86,7 @@ export type Sender = Pick<Requester, 'peer' | 'path' | 'cancelled'>
 export interface Way {
   /** Whether a node that does not lead forwards the request, and waits while there is no leader. */
   readonly forward: boolean
-  /** PBFT: its client turns to a backup only by sending the request to all replicas. */
+  /** PBFT: the client contacts a backup only by broadcasting the request to all replicas. */
   readonly isBroadcast?: boolean
 }
 

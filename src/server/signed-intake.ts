@@ -9,7 +9,7 @@
 const MESSAGES_PER_TURN = 4
 
 export class SignedIntake {
-  /** A stream has at most one entry, and is paused meanwhile. So the limit of open calls bounds this. */
+  /** Bounded by the call limit: a stream has at most one entry, and is paused meanwhile. */
   readonly #waiting: (() => void)[] = []
   #taken = 0
 

@@ -37,15 +37,15 @@ import type {
  */
 const LISTENERS_MAX = 4_096
 const LISTENERS_OF_KEY_MAX = 16
-/** Maximum size of several answers under one seal, which must fit into one message. */
+/** The maximum size of the results under one seal, which must fit into one message. */
 const SEALED_BYTES_MAX = 256 * 1024
 /**
- * An answer of at least this size is sent once per turn, however often it was requested. Signing it
- * costs more than comparing.
+ * A result of at least this size is sent once per turn, however often it was requested. Signing it
+ * costs more than detecting duplicates.
  */
 const LARGE_BYTES = 16 * 1024
 
-/** Maximum bytes of answers to reads without ordering in one turn. Further ones are declined. */
+/** The maximum bytes of unordered read results per turn. Further reads are declined. */
 const READ_BYTES_MAX = 16 * 1024 * 1024
 
 export interface SignedRepliesSetup {
@@ -55,12 +55,12 @@ export interface SignedRepliesSetup {
   readonly replicaKeys?: ReplicaKeys
   view(): number
   readonly machine: {
-    /** Nobody gets the answer of another client. */
+    /** Returns a request's cached result, but never another client's. */
     storedAnswer(request: Request): Uint8Array | null
   }
   /** As in `Replica`. Absent: all reads have to be ordered. */
   readUnordered?(request: Request, done: (read: UnorderedAnswer | null) => void): void
-  /** Fault injection: returns what is sent instead of an answer, or null for nothing. */
+  /** Fault injection: returns what is sent instead of a result, or null for nothing. */
   readonly lie?: ((answer: Uint8Array) => Uint8Array | null) | null
   /** Called when a reply is sent, also for a request that came through another replica. */
   onReply?(request: Request): void
@@ -137,11 +137,11 @@ export class SignedReplies implements SignedSubmissions {
   }
 
   /**
-   * Waits for a request, identified by its digest instead of session and seq:
+   * Waits for a request, identified by its digest. With session and seq instead:
    * 1. A waits for its request (4, 9).
-   * 2. B, with another key, has a request (4, 9) ordered before it. It is rejected, as the session
+   * 2. B, with another key, gets a request (4, 9) ordered first. It is rejected, as the session
    *    belongs to A.
-   * 3. By number A would learn that its request was rejected, although it is executed.
+   * 3. A is told that its request was rejected, although it is executed.
    */
   expect(request: Request, waiting: ReplyWaiter): Expected {
     const key = this.keyOf(request)

@@ -37,14 +37,14 @@ export interface SignedSubmissions {
    * `isUnordered`: it is only for `read`.
    */
   refusal(request: Request, isUnordered?: boolean): string | null
-  /** Answers a query without ordering it, or calls `declined`. */
+  /** Serves a query without ordering it, or calls `declined`. */
   read(request: Request, waiting: ReplyWaiter, declined: () => void): void
   /**
    * Sends the reply to a request that was executed and not acknowledged, so that it need not be
    * ordered again. Returns false if there is none.
    */
   stored(request: Request, hear: Hear): boolean
-  /** Notifies the caller when exactly this request is applied, unless it is cancelled before. */
+  /** Notifies the caller when exactly this request is applied, unless it is cancelled first. */
   expect(request: Request, waiting: ReplyWaiter): Expected
   /**
    * Sends the replies to all requests under the client's key to `hear`. Returns the key (latin1)

@@ -1,4 +1,4 @@
-/** Finds the tables in a node's own store, and reads their gauges. It checks no rights. */
+/** Finds the tables in a node's own store, and reads their gauges. It checks no permissions. */
 import type { KvMachine } from '../machine/kv/kv-machine.js'
 import { isReserveLease } from '../machine/kv/reserve.js'
 import { FORMAT, type Span, startingWith, WRITERS } from '../tables/format/paths.js'
@@ -8,7 +8,7 @@ const DEFAULT_PREFIX = '/tables/'
 const PREFIXES_MAX = 10
 const PREFIX_BYTES_MAX = 256
 const LEASE_VISITS_MAX = 10_000
-/** For each prefix. A table has one for its rows, one for its deletions, and two for each index. */
+/** The limit per prefix. A table has a folder for rows, one for deletions, and two per index. */
 const FOLDER_VISITS_MAX = 1_000
 const OF_QUEUE = /^([\w-]{1,64}(?:~cron)?)~(?:due\/|dead\/|dead~deleted$)/
 
@@ -16,7 +16,7 @@ type Keys = Pick<KvMachine, 'countKeys' | 'firstKey' | 'leases'>
 
 export class StoredTables {
   readonly #keys: Keys
-  /** The queues by prefix, in latin1. One that has no key left keeps its series. */
+  /** Queue names by prefix, in latin1. An emptied queue stays, so that its metrics continue. */
   readonly #known = new Map<string, Set<string>>()
 
   constructor(keys: Keys) {
@@ -34,7 +34,7 @@ export class StoredTables {
     return Promise.all(all)
   }
 
-  /** A prefix may be anywhere among the keys. But whoever writes has a receipt below it, with a lease. */
+  /** Finds table prefixes through leases: each writer has a leased receipt key under its prefix. */
   #findPrefixes(): void {
     const exists = (prefix: string) =>
       this.#keys.countKeys({ low: prefix + FORMAT.path, high: `${prefix}${FORMAT.path}\0` }) > 0
@@ -48,7 +48,7 @@ export class StoredTables {
     for (const lease of this.#keys.leases.all()) {
       if (++visits > LEASE_VISITS_MAX) return
       if (!isReserveLease(lease.id)) continue
-      // Its other key is a ticket.
+      // The lease has the receipt key, and possibly a ticket key before it.
       const [first = '', second = first] = lease.keys
       const receipt = `${WRITERS}/${lease.id}`
       if (second.endsWith(receipt)) add(second.slice(0, -receipt.length))

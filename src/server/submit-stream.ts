@@ -31,14 +31,14 @@ import type {
 
 /** Maximum number of commands without a result. Reading continues at half of it. */
 const INFLIGHT_MAX = 8_192
-/** Maximum bytes of answers for a listener that does not read. */
+/** Maximum bytes of replies for a listener that does not read. */
 const UNREAD_BYTES_MAX = 64 * 1024 * 1024
 /**
  * Maximum number of signed commands in a message. Each may need up to three verifications of 100
  * µs, during which the node does nothing else.
  */
 const SIGNED_MAX = 1_024
-/** Maximum bytes of answers in a message, as repeated requests get repeated answers. */
+/** The maximum result bytes per message. Retried requests can repeat large results. */
 const BATCH_BYTES_MAX = 1024 * 1024
 
 const TO_BE_ORDERED = {
@@ -51,9 +51,9 @@ type SubmitCall = ServerStream<SubmitCommandsRequest, SubmitCommandsResponse>
 export interface SubmitHooks {
   /** Adds the caller to a command. Throws RpcError if the caller may not send it. */
   identify(request: Request): Request
-  /** Receives each command that was executed, with its answer. */
+  /** Receives each command that was executed, with its result. */
   answered(request: Request, answer: Uint8Array): void
-  /** Receives why a command was rejected before. */
+  /** Called when a command is rejected before it is proposed. */
   refused(error: RpcError): void
   /** The call. Its ordered reads are skipped once it has ended. */
   readonly sender?: Sender
@@ -100,14 +100,14 @@ class SubmitStream {
    * replica they were sent to.
    */
   readonly #hear: Hear = (vouched) => {
-    // A client that does not read loses replies, and can repeat its requests.
+    // A client that does not read loses replies, and can retry its requests.
     if (this.#vouchedAnswers < INFLIGHT_MAX && this.#vouchedBytes < UNREAD_BYTES_MAX)
       this.#vouch(vouched)
   }
   /** Receives the replies to requests of this stream whose key has no listener. */
   readonly #hearOwn: Hear = (vouched, asked) => {
     this.#inflight -= asked
-    // Only clients that listen are paused while they do not read.
+    // Only a stream with listeners drops replies while its client does not read.
     if (this.#listening.size > 0) this.#hear(vouched, asked)
     else this.#vouch(vouched)
   }
@@ -138,7 +138,7 @@ class SubmitStream {
     try {
       this.#take(message)
     } catch (error) {
-      // Outside the stream's own callback, an exception would end the process.
+      // Outside the stream's own callback, an exception would crash the process.
       this.#stream.fail(
         error instanceof RpcError ? error : new RpcError(Code.INTERNAL, 'internal error'),
       )
@@ -170,7 +170,7 @@ class SubmitStream {
     this.#regulate()
   }
 
-  /** Returns the commands that may be proposed, and answers the others with the reason. */
+  /** Returns the commands that may be proposed, and rejects the others with the reason. */
   #taken(commands: readonly Command[]): { command: Command; request: Request }[] {
     const taken: { command: Command; request: Request }[] = []
     let manifest: Uint8Array | undefined
@@ -200,8 +200,8 @@ class SubmitStream {
   }
 
   /**
-   * Handles a listen request. A key without a proof ends its listener: other replicas reply to the
-   * earlier requests of this stream, and later ones are answered here. A rejected one affects no
+   * Handles a listen request. A key without a proof unsubscribes: other replicas reply to this
+   * stream's earlier requests, and this one replies to later ones. A rejected request affects no
    * other listener of this stream.
    */
   #listen(wish: Uint8Array): void {
@@ -213,7 +213,7 @@ class SubmitStream {
       return
     }
     const listening = this.#node.requests.signed?.listen(wish, this.#hear) ?? null
-    // Not an error: a faulty replica with proofs for others may have used up the places. This
+    // Not an error: a faulty replica that replays proofs may have used up the listener slots. This
     // stream still gets the replies to its own requests.
     if (listening === 'full') return
     if (listening === null) {
@@ -248,7 +248,7 @@ class SubmitStream {
     const { session, seq } = command
     const { commandTimeoutMs } = this.#node.requests
     const asked = command.timeoutMs > 0 ? command.timeoutMs : commandTimeoutMs
-    // As for a single command, so that nothing is kept for weeks.
+    // Capped, as for a unary command, so that a client cannot pin a request for weeks.
     const timeoutMs = Math.min(asked, commandTimeoutMs)
     const { signed } = this.#node.requests
     if (signed != null && isUnordered(command)) this.#read(signed, request)
@@ -306,7 +306,7 @@ class SubmitStream {
     this.#vouched.push(vouched)
     this.#vouchedAnswers += vouched.answers.length
     this.#vouchedBytes += bytesOfVouched(vouched)
-    // The reply is complete for this turn.
+    // This turn's replies are already batched, so flush immediately.
     this.#flush()
   }
 
@@ -382,7 +382,7 @@ function bytesOfVouched({ answers }: Vouched): number {
   return bytes
 }
 
-/** The answered request with this number was another one, so the outcome of this one is unknown. */
+/** A result for this session and seq belonged to another request: the outcome is unknown. */
 export function displaced(outcome: SubmitOutcome): Exclude<SubmitOutcome, { type: 'Answer' }> {
   if (outcome.type !== 'Answer') return outcome
   return { type: 'Indeterminate', reason: 'another request took its number' }

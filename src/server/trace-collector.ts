@@ -1,4 +1,4 @@
-/** Has all nodes record while a command runs, and reads their steps. The command line and the dashboard use it. */
+/** Traces one command across all nodes and collects their steps, for the CLI and dashboard. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf } from '../base/error-code.js'
 import type { NodeId, RequestId } from '../consensus/ids.js'
@@ -18,13 +18,13 @@ import type { UnaryMethod } from '../rpc/types.js'
 /** How long the nodes beyond the quorum get to finish, after the command has ended. */
 const STRAGGLERS_MS = 1_000
 const PAUSE_MS = { first: 20, max: 200 }
-/** Nodes record so much longer than the command may take, unless the trace is ended. */
+/** Nodes record this much longer than the command's timeout, unless the trace is ended. */
 const SPARE_MS = 20_000
 
 export interface TraceTarget {
   readonly id: NodeId
   readonly name: string
-  /** Has a timeout. */
+  /** Calls the node. The implementation must apply a timeout. */
   call<Req, Res>(method: UnaryMethod<Req, Res>, request: Req): Promise<Res>
 }
 
@@ -45,7 +45,7 @@ export class TraceCollector {
     this.#nodes = targets.map((target) => ({ ...emptyLane(), ...target, started: null }))
   }
 
-  /** Rejects with RpcError if the caller may not trace. Any other node that fails is unknown. */
+  /** Starts recording. Rejects if the caller may not trace; failing nodes are marked unknown. */
   async start(commandTimeoutMs: number): Promise<void> {
     const ttlMs = Math.min(Math.ceil(commandTimeoutMs) + SPARE_MS, 2 ** 31)
     let isDenied = false
@@ -83,7 +83,7 @@ export class TraceCollector {
     }
     const endMs = performance.now() + STRAGGLERS_MS
     for (let ms = PAUSE_MS.first; ; ms = Math.min(2 * ms, PAUSE_MS.max)) {
-      // A read at once would delay the last steps of the other nodes.
+      // Pause first, because an immediate read would delay the other nodes' last steps.
       await sleep(ms)
       if (isComplete(await read(false)) || performance.now() >= endMs) return read(true)
     }
@@ -111,7 +111,7 @@ async function readSteps(node: Source, filters: TraceFilter[], end: boolean): Pr
   const { name, nowMs: fromMs } = node.started
   try {
     const { found, isTruncated } = await timed(node, incidents.readTrace, { name, filters, end })
-    // A faulty replica may send anything. The trace has not lasted longer for it than for the client.
+    // A faulty replica may send anything, so bound its times by the duration that we measured.
     const toMs = fromMs + 1.01 * (performance.now() - (node.readings[0]?.askedMs ?? 0))
     const isValid = ({ kind, atMs, waitedMs }: RecordedStep) =>
       RECORDED_KINDS.some((one) => one === kind) &&
@@ -132,7 +132,7 @@ function isTime(ms: number): boolean {
   return ms >= 0 && ms < 2 ** 40
 }
 
-/** A client sends its command under a new number if the last one was certainly not executed. */
+/** Matches all of the command's seqs: a client uses a new one if an attempt was not executed. */
 function filterOf(part: Part, requests: readonly RequestId[], nodes: readonly Lane[]): TraceFilter {
   const own = requests.filter(({ session }) => (session === 0) === (part === 'opening'))
   const session = own.at(-1)?.session ?? 0

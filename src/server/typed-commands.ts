@@ -1,8 +1,8 @@
 /**
  * SubmitCommand without a session: `put`, `get`, `delete` and `raw`.
  *
- * A command of the store becomes a call of the port's own etcd API, with the caller's metadata. So
- * rights, quota and audit are decided in one place. Over PBFT this also means that a node or gateway
+ * A store command becomes a call of the port's own etcd API, with the caller's metadata. So
+ * permissions, quota and audit are handled in one place. Over PBFT, a node or gateway therefore
  * signs nothing that the caller could not have had signed through etcd's API.
  */
 import { isUtf8 } from 'node:buffer'
@@ -33,13 +33,13 @@ export interface TypedParts {
   readonly commandBytesMax: number
   /** Throws RpcError if the command has to be sent elsewhere. */
   readonly admit?: UnaryHandler<SubmitCommandRequest, unknown>
-  /** Runs `raw` on a program's own state machine. Absent for the store. */
+  /** Runs `raw` on a custom state machine. Absent for the store. */
   readonly runRaw?: UnaryHandler<Uint8Array, Uint8Array>
 }
 
 /**
- * The commands that are a request of etcd's API as it is. Those with a password are not: the log has
- * its hash, which the handler would drop, and the user would get an empty password.
+ * The commands whose payload is an unchanged etcd request. Commands with a password are not: they
+ * carry its hash, which the handler would drop, leaving the user with an empty password.
  */
 const METHODS: Readonly<Record<number, { readonly path: string }>> = {
   [CommandTag.PUT]: etcdKv.put,
@@ -70,7 +70,7 @@ const METHODS: Readonly<Record<number, { readonly path: string }>> = {
 
 const FIELDS = ['put', 'get', 'delete', 'raw', 'command'] as const
 
-/** Returns the routes of a port, whose own SubmitCommand then gets only the commands of sessions. */
+/** Adds typed commands to a port's routes. Its own SubmitCommand gets only session commands. */
 export function withTypedCommands(routes: readonly Route[], parts: TypedParts): Route[] {
   return routes.map((route) => {
     if (route.kind !== 'unary' || route.method.path !== quorate.submitCommand.path) return route
@@ -100,7 +100,7 @@ async function run(
   return { answer: EMPTY, ...resultOf(request, result) }
 }
 
-/** Returns bytes of their own: the log keeps a command, and must not keep a connection's buffer. */
+/** Builds the command in a new buffer, so that the log does not retain a connection's buffer. */
 function commandOf(request: SubmitCommandRequest): Uint8Array {
   const given = FIELDS.filter((field) => request[field] !== undefined)
   if (given.length === 0) throw invalid(`command is not provided: set one of ${FIELDS.join(', ')}`)

@@ -23,7 +23,7 @@ export type DashboardRequest = Pick<IncomingMessage, 'headers' | 'socket'>
 export interface AccessRules {
   /** Names of this node in lower case. */
   readonly names: ReadonlySet<string>
-  /** Whether each request is checked against the rights of its user. */
+  /** Whether each request is checked against the permissions of its user. */
   hasUsers(): boolean
 }
 

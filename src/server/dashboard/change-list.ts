@@ -1,10 +1,10 @@
-/** Lists the newest changes below a prefix. The number is limited, however many there are. */
+/** Lists a bounded number of the newest changes under a key prefix. */
 import type { Version } from '../../machine/kv/version.js'
 import type { Change, ChangesAnswer } from '../../replica/dashboard-answers.js'
 import { base64 } from './key-list.js'
 
 const CHANGES_MAX = 50
-/** Maximum number of revisions and changes that are searched for one answer. */
+/** Maximum number of revisions and changes that are searched for one response. */
 const REVISIONS_MAX = 2_000
 const EVENTS_MAX = 10_000
 /** Length of the part of a value that is listed. */
@@ -18,12 +18,12 @@ export interface ChangeLog {
   eventsSince(revision: number, eventsMax: number): readonly Version[] | null
 }
 
-/** `since`: the revision of the previous answer, or 0. */
+/** `since`: the revision of the previous response, or 0. */
 export function listChanges(log: ChangeLog, prefix: string, since: number): ChangesAnswer {
   const { revision, compactRevision } = log
   let from = Math.max(since + 1, revision - REVISIONS_MAX + 1, compactRevision, 1)
   let events = eventsFrom(log, from)
-  // The limit leaves out the newest events, which are the ones to list.
+  // The limit cuts off the newest events, which are the ones wanted, so narrow the range.
   while (events.length >= EVENTS_MAX && from < revision) {
     from = Math.ceil((from + revision) / 2)
     events = eventsFrom(log, from)

@@ -1,6 +1,5 @@
 /**
- * Serves the dashboard on the client port over HTTP/1.1: checks the access, and answers with the
- * page's files and data.
+ * Serves the dashboard's files and data on the client port over HTTP/1.1, after checking access.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { join } from 'node:path'
@@ -33,9 +32,9 @@ const GATEWAY: ReadonlyMap<string, boolean> = new Map([
 export interface PageParts {
   readonly mayWrite: boolean
   readonly access: AccessRules
-  /** Rejects with RpcError unless the caller has what the route's row requires. */
+  /** Rejects with RpcError unless the caller meets the route's rule in HTTP_RULES. */
   admit(path: HttpPath, context: CallContext): Promise<void>
-  /** Folder with the built pages: `dist/web`. */
+  /** The directory of the built pages: `dist/web`. */
   readonly folder: string
   onError(error: unknown, path: string): void
 }
@@ -55,7 +54,7 @@ export function createDashboard(parts: PageParts & RequestParts): Dashboard {
   return servePage(parts, pageRequests(parts), 'start the node with --dashboard=write')
 }
 
-/** `advice` says how to get a page that may write. */
+/** `advice` tells the user how to enable writes. */
 export function servePage(
   parts: PageParts,
   requests: ReadonlyMap<HttpPath, PageRequest>,
@@ -157,8 +156,8 @@ function fieldsOf(text: string): Readonly<Record<string, unknown>> {
 }
 
 /**
- * Converts bytes to hex. A Buffer has its own conversion to JSON, so it is looked up in the object
- * again.
+ * A JSON replacer that converts bytes to hex. It reads the original from `this`, because a Buffer's
+ * `toJSON` has already replaced `value`.
  */
 function withHex(this: Readonly<Record<string, unknown>>, key: string, value: unknown): unknown {
   const given = this[key]

@@ -22,7 +22,7 @@ export const PAGE_HEADERS = {
   'Referrer-Policy': 'no-referrer',
 } as const
 
-/** The names that the build creates. None leads out of the folder. */
+/** Matches the file names that the build creates. None can escape the directory. */
 const FILE = /^(?:assets\/)?[A-Za-z0-9_-][A-Za-z0-9_.-]*$/
 const compress = promisify(gzip)
 

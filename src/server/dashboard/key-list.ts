@@ -12,7 +12,7 @@ export interface Keys {
 }
 
 const ENTRIES_MAX = 200
-/** Maximum number of keys visited for one answer. Deleted ones count until they are compacted. */
+/** The maximum keys visited per response. Deleted keys count until they are compacted. */
 const VISITS_MAX = 20_000
 const SLASH = '/'
 /** Replaces the last slash of a folder's name to get a key after all keys of the folder. */

@@ -1,6 +1,6 @@
 /**
- * Answers the tab "Tables" from a node's own store. Each request gets a client of its own, whose calls
- * pass the node's checks with the token or certificate of the page's user.
+ * Serves the "Tables" tab from a node's own store. Each request gets its own client, whose calls
+ * are authorized with the token or certificate of the page's user.
  */
 import { OWN_NODE } from '../../client/endpoints.js'
 import { EtcdClient } from '../../client/etcd/client.js'
@@ -10,7 +10,7 @@ import { Inspector } from '../../tables/tools/inspector.js'
 import { answerTables, asRpcError, textOf } from './table-answers.js'
 import type { TablePath } from './table-requests.js'
 
-/** A write that has waited for its turn gives it back after its answer. */
+/** Delays closing the client, since a write releases its turn only after its response. */
 const LINGER_MS = 1_000
 
 interface Served {
@@ -38,7 +38,7 @@ export async function answerOwnTables(
   let tables: Inspector | undefined
   try {
     tables = new Inspector(client, { prefix })
-    // What this node has, also while there is no quorum.
+    // Stale reads of this node's state work even without a quorum.
     return await answerTables(path, { tables, fields, context }, { consistency: 'stale' })
   } catch (error) {
     throw asRpcError(error)

@@ -1,7 +1,4 @@
-/**
- * Keeps the last status of the other members. It is requested while a page is open, and at a
- * limited rate.
- */
+/** Caches the status of the other members. It polls them at a limited rate while a page is open. */
 import type { StatusResponse } from '../../gen/quorate/v1/quorate.js'
 import { quorate } from '../../rpc/services.js'
 import { Code, RpcError } from '../../rpc/status.js'

@@ -15,8 +15,8 @@ export class Recent {
   #agreed = { timeMs: 0, seenAt: 0 }
 
   /**
-   * Returns the callback for a request that is sent now. Only one request at a time is measured, so
-   * that many concurrent ones cost nothing.
+   * Wraps a request's callback to sample its latency. Only one request at a time is measured, so
+   * that concurrent ones cost nothing.
    */
   timed<Outcome extends { readonly type: string }>(
     done: (outcome: Outcome) => void,
@@ -40,8 +40,8 @@ export class Recent {
   }
 
   /**
-   * To be called at each tick. `now`: monotonic ms. `executed`: number of requests since the first.
-   * `timeMs`: agreed time of the last entry.
+   * To be called at each tick. `now`: monotonic ms. `executed`: the total number of executed
+   * requests. `timeMs`: agreed time of the last entry.
    */
   tick(now: number, { executed, timeMs }: { readonly executed: number; readonly timeMs: number }) {
     if (timeMs !== this.#agreed.timeMs) this.#agreed = { timeMs, seenAt: now }
@@ -53,7 +53,7 @@ export class Recent {
     this.#times = []
     this.samples.push({
       atMs: Date.now(),
-      // A snapshot may have replaced the state by an older count.
+      // Installing a snapshot may have lowered the count.
       requestsPerSecond: Math.max(0, ((executed - last.executed) * 1_000) / (now - last.at)),
       medianMs: times[times.length >> 1] ?? null,
       slowestMs: times.at(-1) ?? null,

@@ -1,6 +1,6 @@
 /**
- * The requests of the dashboard's page to its node, in addition to etcd's JSON gateway. Each has
- * the rights of its caller.
+ * The dashboard's data requests to its node, in addition to etcd's JSON gateway. Each runs with its
+ * caller's permissions.
  */
 import type { TargetFaults } from '../../gen/quorate/v1/faults.js'
 import { AUTH_ERRORS } from '../../machine/auth/errors.js'
@@ -28,7 +28,7 @@ import type { RequestWatcher } from './traced-put.js'
 
 /** Timeout of a call to another member. */
 const TIMEOUT_MS = 5_000
-/** A traced write waits so long for a member that does not answer, and may take so long in all. */
+/** Timeouts of a traced write: for each call to a member, and in total. */
 const TRACE_MS = { call: 2_000, total: 30_000 }
 
 /** The state of a node's own report, which is always current. */
@@ -47,10 +47,10 @@ export interface RequestParts {
   readonly routes: readonly Route[]
   /** Null for an embedder's state machine. */
   readonly store: (Keys & LeaseStore & ChangeLog) | null
-  /** Of the node's own client. */
+  /** Observers of the requests that the node's own client sends. */
   readonly watchers: Set<RequestWatcher>
   members(): readonly Member[]
-  /** Of all prefixes, whoever asks. */
+  /** The gauges of all table prefixes, without a permission check. */
   gauges(): Promise<readonly Gauges[]>
   samples(): readonly Sample[]
   /** Agreed time, by which leases expire (ms). */
@@ -87,15 +87,15 @@ type Fields = {
 
 export interface PageRequest {
   readonly isWrite: boolean
-  /** Of its body, if that may be larger than usual. */
+  /** The maximum body size, if it differs from the default. */
   readonly bytesMax?: number
-  /** If it may take longer than usual. */
+  /** The timeout, if it differs from the default. */
   readonly timeoutMs?: number
   /** Throws RpcError. */
   answer(fields: Fields, context: CallContext): unknown
 }
 
-/** By path. */
+/** Returns the request handlers by path. */
 export function pageRequests(parts: RequestParts): ReadonlyMap<HttpPath, PageRequest> {
   const { self, store } = parts
   const peers = new PeerReports({ connect: parts.connect, now: () => performance.now() })
@@ -138,7 +138,7 @@ export function pageRequests(parts: RequestParts): ReadonlyMap<HttpPath, PageReq
     )
     const nodes = members.map(({ id, name, endpoint }): NodeReport => {
       const report = id === self ? { ...HEARD, status: own } : explained(peers.of(id))
-      // Its bytes become hex when it is sent.
+      // The cast holds because its bytes are converted to hex when it is sent.
       return { id, name, endpoint, ...report, status: report.status as NodeStatus | null }
     })
     const { mayWrite } = parts
@@ -237,7 +237,7 @@ export function pageRequests(parts: RequestParts): ReadonlyMap<HttpPath, PageReq
     ...tableRequests(async (path, fields, context) => {
       stored(store)
       parts.requireRead(context, below(nameOf(fields, 'prefix')))
-      // Most nodes never need the code of tables.
+      // Imported lazily, because most nodes never need the tables code.
       return (await import('./own-tables.js')).answerOwnTables(parts, path, fields, context)
     }),
   ])
@@ -276,7 +276,7 @@ function stored<Store>(store: Store | null): Store {
   return store
 }
 
-/** Returns bytes in base64 as a text with one character for each. */
+/** Decodes a base64 field into a latin1 string, with one character per byte. */
 function textOf(fields: Fields, name: keyof Fields): string {
   return Buffer.from(nameOf(fields, name), 'base64').toString('latin1')
 }

@@ -1,4 +1,4 @@
-/** Answers the requests of the tab "Tables" with an inspector. Throws RpcError. */
+/** Serves the requests of the "Tables" tab with an Inspector. Throws RpcError. */
 import type {
   JobState,
   JobsAnswer,
@@ -21,7 +21,7 @@ import type { TablePath } from './table-requests.js'
 const ROWS_PER_PAGE = 50
 const JOBS_PER_PAGE = 25
 const TIMEOUT_MS = 5_000
-/** Any other is FAILED_PRECONDITION. */
+/** gRPC codes by error kind. The default is FAILED_PRECONDITION. */
 const CODES: Partial<Record<TablesErrorKind, Code>> = {
   Invalid: Code.INVALID_ARGUMENT,
   Unavailable: Code.UNAVAILABLE,
@@ -77,7 +77,7 @@ async function rows({ tables, fields, options }: Call): Promise<RowsAnswer> {
   if (search === '') return rowsAnswer(await page(undefined))
   const typed = index === '' ? keyOfText(search) : valueOfText(search)
   const found = await page(typed)
-  // Many texts begin with digits.
+  // If the search parsed as a number or JSON and found nothing, retry it as a string.
   return rowsAnswer(found.count === 0 && typed !== search ? await page(search) : found)
 }
 
@@ -106,7 +106,7 @@ async function saveRow({ tables, fields, options }: Call): Promise<SavedAnswer> 
     else {
       const row = parseRow(textOf(fields, 'text'))
       const expires = textOf(fields, 'expires', '') || null
-      // The inspector checks them.
+      // The cast is safe because the inspector validates the dates.
       const dates = fields.dates as DatePlaces | undefined
       await tables.set(table, key, { row, dates, expires }, { ...options, ifRevision })
     }
@@ -157,7 +157,7 @@ async function cancelJobs(call: Call): Promise<MendedAnswer> {
   return { count: Number(await tables.cancel(queue, textOf(fields, 'id'), { ...options, state })) }
 }
 
-/** The batches go on for as long as the page waits for the answer. */
+/** Returns options that stop a batch operation once the page stops waiting. */
 function whileAwaited({ context, options }: Call) {
   let isStopped = false
   // A node's port keeps a connection open that the browser has closed, so `cancelled` stays false.

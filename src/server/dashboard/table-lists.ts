@@ -1,4 +1,4 @@
-/** Turns what the inspector of tables finds into answers of a bounded size for the page. */
+/** Converts the table inspector's results into responses of bounded size for the page. */
 import type { Cell, JobEntry, RowsAnswer, TablesAnswer } from '../../replica/dashboard-tables.js'
 import type { ListedJob } from '../../tables/api/job-api.js'
 import { isPlainObject } from '../../tables/format/json.js'

@@ -3,9 +3,9 @@ import type { CallContext } from '../../rpc/types.js'
 import type { HttpPath } from '../methods.js'
 import type { PageRequest } from './requests.js'
 
-/** A row has up to 1.4 MB, and is quoted once more. */
+/** A row has up to 1.4 MB, and its JSON is escaped once more in the request. */
 const ROW_BYTES_MAX = 3 * 1024 * 1024
-/** For all jobs of a state. */
+/** The timeout for retrying or cancelling all jobs in one state. */
 const BATCHES_MS_MAX = 3_600_000
 
 const REQUESTS = {

@@ -1,4 +1,4 @@
-/** Serves the dashboard's tab "Tables" without a node, on a port of loopback. */
+/** Serves the dashboard's "Tables" tab without a node, on a loopback port. */
 import { createHash, randomBytes, timingSafeEqual } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
@@ -17,15 +17,15 @@ import { tableRequests } from './table-requests.js'
 const HOST = '127.0.0.1'
 const KEY_BYTES = 16
 const CONNECTIONS_MAX = 100
-/** The page waits for this answer before it shows why the tables are out of reach. */
+/** Kept short, because the page shows that tables are unreachable only after this response. */
 const NOTICE_TIMEOUT_MS = 2_000
 
 export interface TablesPageParts extends Pick<PageParts, 'mayWrite' | 'folder' | 'onError'> {
   readonly tables: Inspector
   readonly prefix: string
-  /** Says where the tables are. */
+  /** Describes where the tables are stored, for display. */
   readonly place: string
-  /** 0: any free one. */
+  /** 0 picks a free port. */
   readonly port: number
 }
 
@@ -34,7 +34,7 @@ export async function serveTablesPage(
   parts: TablesPageParts,
 ): Promise<{ readonly url: string; close(): void }> {
   const { tables, prefix, place, mayWrite } = parts
-  // The page has the rights of the command, which the other users of this machine must not get.
+  // The page has the CLI command's permissions. This key keeps other local users out.
   const key = randomBytes(KEY_BYTES).toString('hex')
   const admit: PageParts['admit'] = async (_path, context) => {
     if (timingSafeEqual(digestOf(context.metadata(PAGE_HEADER) ?? ''), digestOf(key))) return

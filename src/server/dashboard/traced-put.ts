@@ -7,7 +7,7 @@ import { PutRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import type { CommandTrace } from '../../replica/trace/trace.js'
 import { TraceCollector, type TraceTarget } from '../trace-collector.js'
 
-/** Gets each request that the node's own client sends for a command, or for the session that it needs. */
+/** Called for each request that the node's own client sends for a command or its session. */
 export type RequestWatcher = (command: Uint8Array, id: RequestId) => void
 
 interface TracedPutParts {
@@ -29,7 +29,7 @@ export async function tracedPut(
   const requests: RequestId[] = []
   let own: Uint8Array | undefined
   const watcher: RequestWatcher = (command, id) => {
-    // The command begins with its type and its user. An equal one of a later call is another object.
+    // Match the suffix, after the tag and the user. An equal later command is another object.
     if (equalBytes(command.subarray(-request.length), request)) own ??= command
     if (command === own) requests.push(id)
   }

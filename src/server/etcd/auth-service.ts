@@ -1,7 +1,7 @@
 /**
- * etcdserverpb.Auth. Passwords are hashed and compared here, so that none gets into the log. The
- * first user or role enables the feature in the whole cluster; until then nothing is ordered, and a
- * member can go back to a release without users.
+ * etcdserverpb.Auth. Passwords are hashed and compared here, so that no plaintext reaches the log.
+ * The first user or role enables the feature in the whole cluster. Until then no auth command is
+ * ordered, so a member can be downgraded to a release without users.
  */
 
 import type { Features } from '../../consensus/features.js'
@@ -43,15 +43,15 @@ export interface UsersParts {
   /** Absent: tokens are simple ones. */
   readonly jwts?: Jwts
   /**
-   * Whether this is the one-time password of `root` in this member's data directory. It is true
-   * once. Absent: there is no such password.
+   * Checks the one-time `root` password in this member's data directory, and consumes it. Absent:
+   * there is no such password.
    */
   readonly isFromDisk?: (password: string) => Promise<boolean>
 }
 
 const ANY_READ = encodeCommand(CommandTag.AUTH_STATUS, new Uint8Array(0))
 const USERS: Features = new Set(['users'])
-/** How often a login begins again because users have changed while its password was compared. */
+/** The maximum attempts of a login, which restarts if users change during the password check. */
 const LOGINS_MAX = 10
 
 /** `users`: null at a gateway. */
@@ -61,7 +61,7 @@ export function authRoutes(parts: AuthParts): Route[] {
   return users === null ? gatewayRoutes(parts, without) : usersRoutes({ ...parts, users }, without)
 }
 
-/** The replicas check the rights of the gateway's key. No password is sent to them. */
+/** The replicas check the permissions of the gateway's key. No password is sent to them. */
 function gatewayRoutes(parts: AuthParts, without: readonly Route[]): Route[] {
   function route<Req, Res>(
     method: UnaryMethod<Req, Res>,
@@ -76,7 +76,7 @@ function gatewayRoutes(parts: AuthParts, without: readonly Route[]): Route[] {
       try {
         return await run()
       } catch (error) {
-        // The store knows these commands once the feature is enabled.
+        // The store rejects these commands as unknown until the feature is enabled.
         if (!(error instanceof RpcError) || error.message !== KV_ERRORS.unknownCommand.message)
           throw error
       }
@@ -89,7 +89,7 @@ function gatewayRoutes(parts: AuthParts, without: readonly Route[]): Route[] {
     throw authError(AUTH_ERRORS.keysOnly)
   }
   return [
-    // A client with a password goes on without one when it hears that there are no users.
+    // Report that authentication is disabled, so a client with a password continues without it.
     ...without.filter(({ method }) => method.path === etcdAuth.authenticate.path),
     route(etcdAuth.authStatus, CommandTag.AUTH_STATUS),
     route(etcdAuth.userAdd, CommandTag.USER_ADD, (request) => {
@@ -130,7 +130,7 @@ interface Parts extends AuthParts {
 function usersRoutes(parts: Parts, without: readonly Route[]): Route[] {
   const { identity, auth, passwords } = parts.users
 
-  /** `before`: what is done before the request becomes a command. */
+  /** `before` transforms the request before it becomes a command. */
   function route<Req, Res>(
     method: UnaryMethod<Req, Res>,
     tag: CommandTag,
@@ -140,7 +140,7 @@ function usersRoutes(parts: Parts, without: readonly Route[]): Route[] {
     const none = without.find((one) => one.method.path === method.path)
     return unary(method, async (request, context) => {
       if (!parts.backend.serving()) throw notServing()
-      // Another member may have created the first one.
+      // Another member may have created the first user or role.
       if (auth.untouched) await readAll(parts, context)
       if (auth.untouched && !creates && none?.kind === 'unary')
         return (await none.handler(request, context)) as Res
@@ -151,7 +151,7 @@ function usersRoutes(parts: Parts, without: readonly Route[]): Route[] {
     })
   }
 
-  /** Only for those who may: a hash takes 60 ms of a thread. */
+  /** Hashes a password, but authorizes the caller first: a hash takes 60 ms of a thread. */
   const hashed = async (password: string, context: CallContext): Promise<string> => {
     if (passwords === null) throw authError(AUTH_ERRORS.keysOnly)
     if (identity.enabled) await identity.admitRoot(context)
@@ -170,7 +170,7 @@ function usersRoutes(parts: Parts, without: readonly Route[]): Route[] {
   }
 
   return [
-    // As from etcd 3.7 on, a client may ask whether it has to log in.
+    // As in etcd 3.7 and later, this needs no login, so a client can ask whether it needs one.
     unary(etcdAuth.authStatus, async (_, context) => {
       if (!parts.backend.serving() || !identity.serves) throw notServing()
       await readAll(parts, context)
@@ -186,7 +186,7 @@ function usersRoutes(parts: Parts, without: readonly Route[]): Route[] {
 
 /**
  * Compares the password with this member's state, then orders the login with the revision of that
- * state. If users have changed meanwhile, the login is rejected and begins again.
+ * state. If users have changed meanwhile, the login is rejected and retried.
  */
 async function authenticate(
   parts: Parts,
@@ -216,7 +216,8 @@ async function authenticate(
       if (!isOwner) throw authError(AUTH_ERRORS.loginFailed)
     }
     if (jwts !== undefined) return { header: header(), token: await jwts.sign({ name, revision }) }
-    // A member forgets the logins that it applies while it catches up, so it would refuse this token.
+    // A member forgets the logins that it applies while it catches up, so it would reject this
+    // token.
     if (!parts.backend.caughtUp()) throw notServing()
     const secret = newSecret()
     const login = AuthenticateRequest.encode({ name, password: digestOf(secret) }).finish()
@@ -241,7 +242,7 @@ async function readAll(parts: CommandParts, context: CallContext): Promise<void>
   const outcome = await backend.read(timeoutOf(parts, context))
   if (outcome.type === 'Ready') return
   if (outcome.type !== 'Unsupported') throw etcdError(outcome)
-  // Over PBFT reads are ordered. Whatever this one answers, what was ordered before is applied.
+  // PBFT orders reads. Whatever this one returns, all earlier entries have been applied.
   const ordered = await backend.submit(ANY_READ, timeoutOf(parts, context), true)
   if (ordered.type !== 'Result') throw etcdError(ordered)
 }
@@ -258,7 +259,7 @@ function timeoutOf({ backend }: CommandParts, context: CallContext): number {
 /** etcd's value before any change. */
 const AUTH_REVISION = 1
 
-/** Answers as etcd does in a cluster that never had users or roles, unless the call adds one. */
+/** Responds as etcd does in a cluster that never had users or roles. No route adds one. */
 function noUsersRoutes({ headers, revision }: AuthParts): Route[] {
   const header = () => headers.of(revision())
   const refuse = (error: RpcError) => () => {

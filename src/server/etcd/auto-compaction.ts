@@ -1,6 +1,6 @@
 /**
- * Automatic compaction as in etcd: removes what is older than a time or a number of revisions. Only
- * the leader does it, unless the replicas vote.
+ * Automatic compaction as in etcd: removes history older than a time or a number of revisions. The
+ * leader does it, except over PBFT, where the replicas vote.
  */
 import { CompactionRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { CommandTag, encodeCommand } from '../../machine/kv/commands.js'
@@ -19,7 +19,7 @@ const REVISION_MODE_MS = 5 * 60_000
 const PERIOD_MS_MAX = 3_600_000
 /** How often the revision is recorded in a period, which determines the accuracy. */
 const NOTES_PER_PERIOD = 10
-/** Writes of this size that are older than the period are worth an early compaction. */
+/** Compact early once this many written bytes are older than the period. */
 export const EARLY_BYTES = 1024 * 1024
 
 interface Note {
@@ -33,11 +33,11 @@ export interface CompactionParts {
   readonly votes?: Votes
   readonly store: { readonly revision: number; readonly compactRevision: number }
   leads(): boolean
-  /** Asked before each compaction. */
+  /** Checked before each compaction; false skips it. */
   isWanted?(): boolean
   /**
-   * A total that only grows. With it, a busy store is compacted after each tenth of the period, and
-   * so holds little more than one period of history instead of up to two.
+   * The total bytes written. If given, a busy store is compacted after each tenth of the period,
+   * and so holds little more than one period of history instead of up to two.
    */
   writtenBytes?(): number
   /** Called after each compaction. */
@@ -47,7 +47,7 @@ export interface CompactionParts {
 export class AutoCompaction {
   readonly #parts: CompactionParts
   readonly #retention: Retention
-  /** Recorded revisions and their times, oldest first, beginning with one that is old enough. */
+  /** Samples of the revision, oldest first. Only the first may be older than the period. */
   #notes: Note[] = []
   /** The `writtenBytes` up to the revision of the last compaction that was due. */
   #compactedBytes = 0

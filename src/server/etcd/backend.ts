@@ -1,6 +1,6 @@
 /**
- * What etcd's services need of the cluster behind them: commands, and reads. A node that takes part
- * has a store of its own; a gateway has none, and accepts what f+1 replicas say.
+ * The interface through which etcd's services submit commands and reads. A member has its own
+ * store. A gateway has none, and accepts the result that f+1 replicas report.
  */
 
 import type { Features } from '../../consensus/features.js'
@@ -42,11 +42,11 @@ export interface EtcdBackend extends MemberView {
   readonly commandTimeoutMs: number
 }
 
-/** Over PBFT a replica only votes for maintenance. Each promise resolves when the attempt has ended. */
+/** PBFT: replicas vote for maintenance. Each promise resolves when the attempt has ended. */
 export interface Votes {
   /** False over Raft, and until the upgrade to 0.6.0 is finished. A member then acts alone. */
   readonly areEnabled: boolean
-  /** Whether this replica's vote for the alarm NOSPACE stands. */
+  /** Whether this replica currently votes for the NOSPACE alarm. */
   readonly asksForAlarm: boolean
   askForAlarm(isWanted: boolean): Promise<void>
   cast(subject: Subject, value: number): Promise<void>

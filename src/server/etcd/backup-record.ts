@@ -1,11 +1,11 @@
 /**
- * How the last backups of the cluster have ended. Any member may serve the next one, so the members
- * pass this on in their handshakes. It is in memory only, and lasts while one of them runs.
+ * The outcomes of the cluster's latest backups. Any member may serve the next one, so members
+ * gossip this in their handshakes. It is not stored, and lasts while any member runs.
  */
 
-/** Of a reason, which a client chooses and each handshake carries. */
+/** Truncates the error text, which a client chooses and every handshake carries. */
 const ERROR_CHARS_MAX = 300
-/** A later time comes from a wrong clock, and would hide what happens until then. */
+/** Times further ahead are ignored: a wrong clock would otherwise mask all later backups. */
 const CLOCK_SKEW_MS_MAX = 3_600_000
 
 /** Times are ms since 1970, and 0 if none is known. */
@@ -23,7 +23,7 @@ export class BackupRecord {
   /** `error`: null if it was saved. */
   ended(error: string | null): void {
     const { savedAtMs, failedAtMs } = this.last
-    // Later than all that is known, even if the clock of another member is ahead.
+    // Newer than every known outcome, even if another member's clock is ahead.
     const atMs = Math.max(Date.now(), savedAtMs + 1, failedAtMs + 1)
     this.last =
       error === null

@@ -12,10 +12,10 @@ import type { ServerStream } from '../../rpc/types.js'
 import { BackupRecord, type LastBackups } from './backup-record.js'
 import { ETCD_VERSION } from './version.js'
 
-/** Yields pieces of the file, null during other work, and the file's size if that is known. */
+/** Yields chunks of the file, null while it does other work, and the file's size once known. */
 export type BackupSteps = Generator<Uint8Array | number | null, undefined>
 
-/** The store as a file of etcd, as of the first pull. */
+/** Exports the store as an etcd database file, frozen at the first `next`. */
 export function* storeBackup(kv: { freeze(): FrozenStore }, origin: Origin): BackupSteps {
   const store = kv.freeze()
   try {
@@ -36,7 +36,7 @@ const BACKUPS_MAX = 2
 const STALL_MS_MAX = 60_000
 /** Length of a slice, after which other work gets its turn. */
 export const SLICE_MS = 4
-/** After its last byte, a client has so long to verify a backup and to report it. */
+/** How long a client has after the last byte to verify a backup and report the result. */
 export const REPORT_MS_MAX = 600_000
 const CUT_OFF = 'it was not read to its end'
 
@@ -68,14 +68,14 @@ export class Backups {
   }
 
   /**
-   * A client has left. Its backup has failed unless the record changes from `before`. It may report to other
-   * members only.
+   * Called when a client has left. Its backup counts as failed unless the record changes from
+   * `before` in time, as it does if the client reports to another member.
    */
   abandoned(before: LastBackups): void {
     if (this.record.last === before) this.#awaitReport(() => this.record.last === before)
   }
 
-  /** The same pieces as `send`, for the node's own process. `check` throws to end them early. */
+  /** Yields the same chunks as `send`, within this process. `check` throws to stop early. */
   async *read(check: () => void): AsyncGenerator<Uint8Array, void> {
     if (this.#open >= BACKUPS_MAX) throw tooMany()
     this.#open++
@@ -84,7 +84,7 @@ export class Backups {
       for (const step of this.#source()) {
         if (ArrayBuffer.isView(step)) {
           hash.update(step)
-          // Pieces may share memory, and a reader may keep one.
+          // Copied, because chunks may share memory and the reader may retain them.
           yield new Uint8Array(step)
         } else await nextLoop()
         check()
@@ -95,14 +95,14 @@ export class Backups {
     }
   }
 
-  /** `isReported`: the client will say whether it has saved it. Otherwise sent counts as saved. */
+  /** `isReported`: the client will report the result. Otherwise a sent backup counts as saved. */
   send(stream: BackupStream, isReported = false): void {
     if (this.#open >= BACKUPS_MAX) return stream.fail(tooMany())
     this.#open++
     const steps = this.#source()
     const sending = new Sending(stream, steps)
     const before = this.record.last
-    // A fast client drains the stream within the same turn, which would then get slice after slice.
+    // Yield first: a fast client drains within the same turn, and would hog the event loop.
     stream.onDrain(() => setImmediate(() => sending.goOn()))
     stream.onClose((error) => {
       sending.stop()
@@ -115,7 +115,7 @@ export class Backups {
     sending.goOn()
   }
 
-  /** Whether it was saved is not known. So it ends no failure that a client has reported. */
+  /** Records a transfer without a report. It cannot clear a failure that a client reported. */
   #sent(error: RpcError | null): void {
     const { savedAtMs, failedAtMs, error: before } = this.record.last
     if (error !== null) this.ended(`${CUT_OFF}: ${error.message}`)
@@ -148,7 +148,7 @@ class Sending {
     clearTimeout(this.#stalled)
   }
 
-  /** Continues. An error in a backup does not affect the node. */
+  /** Resumes sending. An error fails only the backup, not the node. */
   goOn(): void {
     try {
       this.#goOn()
@@ -157,7 +157,7 @@ class Sending {
     }
   }
 
-  /** Continues until the client has enough for now or the slice ends. */
+  /** Sends until the stream is full or the time slice ends. */
   #goOn(): void {
     clearTimeout(this.#stalled)
     const until = performance.now() + SLICE_MS

@@ -42,7 +42,7 @@ export interface ClusterParts {
 
 export function clusterRoutes(parts: ClusterParts): Route[] {
   const { ids } = parts
-  /** Names the command that replaces a key instead. etcd's error for an unknown member comes first. */
+  /** Rejects a change and names the PBFT command instead. "Member not found" takes precedence. */
   const refuse = (request: { readonly ID: string }) => {
     if (ids.nameOf(request.ID) === null)
       throw new RpcError(Code.NOT_FOUND, 'etcdserver: member not found')
@@ -71,7 +71,7 @@ export function clusterRoutes(parts: ClusterParts): Route[] {
   ]
 }
 
-/** For a PBFT node that submits no requests. */
+/** MemberList from local state, for a PBFT node that cannot submit requests. */
 export function ownListRoute(parts: Omit<ClusterParts, 'backend' | 'changes'>): Route {
   return unary(etcdCluster.memberList, () => ({
     header: parts.headers.of(0),

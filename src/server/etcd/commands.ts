@@ -1,6 +1,6 @@
 /**
  * Handles etcd's requests as commands of the state machine. The request's bytes become the command,
- * and the machine's answer becomes the response with a completed header. Neither is decoded, except
+ * and the machine's result becomes the response with a completed header. Neither is decoded, except
  * to reject what the machine would reject anyway.
  */
 import { setImmediate as nextLoop } from 'node:timers/promises'
@@ -28,7 +28,7 @@ export interface CommandParts {
   readonly backend: EtcdBackend
   readonly headers: Headers
   readonly space: SpaceGuard
-  /** Absent if there is no local store. Both resolve when the space is back, or throw RpcError. */
+  /** Absent without a local store. Both resolve when the space is freed, or throw RpcError. */
   readonly defragmenter?:
     | { defragment(): Promise<void>; finishCompaction(): Promise<void> }
     | undefined
@@ -43,7 +43,7 @@ export interface CommandParts {
 /** What a command needs to know of the call that sends it. */
 export type CommandCall = Requester & Pick<CallContext, 'yieldTurn' | 'metadata' | 'certificate'>
 
-/** As `runCommand`, with a faster way for plain Puts, the most common writes. They are not decoded. */
+/** Like `runCommand`, with a fast path that does not decode plain Puts, the most common writes. */
 export function runWrite(
   parts: CommandParts,
   tag: CommandTag,
@@ -71,8 +71,8 @@ export function runWrite(
 }
 
 /**
- * Whether a command of the node's own program was rejected since a change of users got ahead of it.
- * Other clients then log in again. This one has no login, so its command is repeated here.
+ * Whether an in-process command was rejected because a change of users was applied first. Other
+ * clients log in again and retry. The in-process client has no login, so it is retried here.
  */
 function isOvertaken(
   { identity }: CommandParts,
@@ -113,12 +113,12 @@ async function run(
   if (space.needsCompaction(decoded, command.length)) await space.makeSpace(decoded, command.length)
   space.admit(decoded, command.length)
   const timeoutMs = Math.min(caller.remainingMs(), backend.commandTimeoutMs)
-  // Users may be turned on while a read is confirmed, and then it needs a caller.
+  // Evaluated late: authentication may be enabled while a read is being confirmed.
   const sent = () => parts.identity?.withCaller(caller, command) ?? command
   let step = firstStep(decoded, backend)
   if (step.type === 'Query') {
-    // First applies what the leader sent before the request arrived, which may be a write of the
-    // same client through another member.
+    // Yield, so that entries received before this request are applied first. One may be the same
+    // client's write through another member.
     await nextLoop()
     await caller.yieldTurn()
     step = firstStep(decoded, backend)
@@ -162,7 +162,7 @@ function complete(
   const response = payload(result)
   const { length } = response
   if (length <= SMALL_RESPONSE_BYTES_MAX) return headers.complete(response)
-  // The result of a query has its reservation already. That of a command belongs to its session.
+  // A query's result has a reservation already. A command's belongs to its session: copy it.
   const inPlace = headers.completeInPlace(result)
   if (inPlace !== null) return inPlace
   const copy = () => completeLater(headers, response)

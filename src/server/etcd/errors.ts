@@ -1,4 +1,4 @@
-/** etcd's own texts and codes for requests that are not served, as its clients compare them. */
+/** Errors for requests that are not served. They use etcd's texts, which its clients compare. */
 import { utf8Decode } from '../../base/utf8.js'
 import { KV_ERRORS, type KvError } from '../../machine/kv/errors.js'
 import type { ReadOutcome, SubmitOutcome } from '../../replica/driver/outcomes.js'
@@ -45,10 +45,10 @@ export function codeOf(code: number): Code {
   return Object.values(Code).find((one) => one === code) ?? Code.UNKNOWN
 }
 
-/** Clients know it by its beginning, if a proxy has dropped the trailers. */
+/** Clients recognize this text by its prefix if a proxy has dropped the trailers. */
 const NOT_SERVING = 'the node is starting or stopping, or has had no quorum since its start'
 
-/** For requests to a node that is starting or stopping. `why` is for people. */
+/** The error of a node that is starting or stopping. `why` is a human-readable reason. */
 export function notServing(why = NOT_SERVING): RpcError {
   return notExecuted(Code.UNAVAILABLE, why)
 }

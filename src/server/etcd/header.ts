@@ -1,5 +1,5 @@
 /**
- * The header of every response. The state machine writes the revision only, so that its answer is
+ * The header of every response. The state machine writes the revision only, so that its result is
  * the same on all nodes. The other fields are inserted into the encoded response.
  */
 
@@ -11,7 +11,7 @@ import type { ResponseHeader } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 
 /** Tags of the response's field 1, and of the header's revision and term. */
 const HEADER_TAG = 0x0a
-/** Position after its tag and length. */
+/** The offset of the header's content, after its tag and length. */
 const HEADER_AT = 2
 const REVISION_TAG = 0x18
 const TERM_TAG = 0x20
@@ -67,15 +67,15 @@ export class Headers {
   }
 
   /**
-   * The same without a copy, for a result of the machine with its status byte, which this overwrites.
-   * Returns null if it has no margin.
+   * Like `complete`, but overwrites the start of a machine result, status byte included, instead of
+   * copying it. Returns null if its buffer has no spare bytes in front.
    */
   completeInPlace(result: Uint8Array): Uint8Array | null {
     const end = 1 + headerEnd(result.subarray(1))
     return replaceHead(result, end, this.complete(result.subarray(1, end)))
   }
 
-  /** The same for a response of any size, which is copied in steps. */
+  /** Like `complete`, but copies a large response in steps. */
   *completeInSteps(response: Uint8Array): Steps<Uint8Array> {
     const end = headerEnd(response)
     const header = this.complete(response.subarray(0, end))

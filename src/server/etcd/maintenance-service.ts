@@ -1,4 +1,4 @@
-/** etcdserverpb.Maintenance: one member from the operator's view. */
+/** etcdserverpb.Maintenance: status, alarms, hashes, backups and leader transfer. */
 import { setTimeout } from 'node:timers/promises'
 import type { NodeId } from '../../consensus/ids.js'
 import {
@@ -40,7 +40,7 @@ export interface MemberStatus {
   readonly term: number
   readonly commitIndex: number
   readonly appliedIndex: number
-  /** Current problems in words; empty if there are none. */
+  /** Descriptions of the current problems; empty if there are none. */
   readonly problems: readonly string[]
   readonly isLearner?: boolean
 }
@@ -56,7 +56,7 @@ export interface StoreView {
   hashAt(revision: number): number
 }
 
-/** What the calls need that a member serves with any state machine. */
+/** The dependencies of the calls that a member serves with any state machine. */
 export interface MemberParts
   extends Pick<
     MaintenanceParts,
@@ -131,7 +131,7 @@ export function maintenanceRoutes(parts: MaintenanceParts): Route[] {
   ]
 }
 
-/** Size of etcd's file when it is new, since etcdctl divides by the size. */
+/** The minimum reported size, that of a new etcd file, because etcdctl divides by the size. */
 const EMPTY_STORE_BYTES = 20_480
 
 /** Interval of checks for the new leader: a tick, as in etcd. */
@@ -176,7 +176,7 @@ function sendSnapshot(
   else stream.fail(notServing())
 }
 
-/** JSON leaves out a 0, which is the hash of an empty store. etcd's is never 0. */
+/** Never returns 0, an empty store's hash, because JSON would omit it and etcd's is never 0. */
 function hashOf(view: StoreView, revision: number): number {
   return view.hashAt(revision) || 1
 }
@@ -200,7 +200,7 @@ function hashKv(parts: MaintenanceParts, asked: number) {
   return { header: headers.of(view.revision), hash, compactRevision, hashRevision: revision }
 }
 
-/** Answers when this member sees the new leader. */
+/** Transfers leadership, and resolves when this member sees the new leader. */
 async function moveLeader(
   { ids, transferLeadership, status }: MemberParts,
   target: string,
@@ -211,7 +211,7 @@ async function moveLeader(
   const refusal = transferLeadership(name ?? NOBODY)
   if (refusal?.type === 'NotLeader')
     throw new RpcError(Code.FAILED_PRECONDITION, 'etcdserver: not leader')
-  // The member leads already.
+  // The target is already the leader.
   if (name !== null && status().leader === name) return
   if (refusal !== null)
     throw new RpcError(Code.FAILED_PRECONDITION, 'etcdserver: bad leader transferee')

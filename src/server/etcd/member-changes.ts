@@ -28,9 +28,9 @@ export interface MemberChanges {
   isLeader(): boolean
   /** Whether this node's list of members has a change that is not committed yet. */
   isChanging(): boolean
-  /** Ends when the change is complete. It waits while another one is under way. */
+  /** Resolves when the change is complete. It waits while another change is in progress. */
   change(change: MemberChange, timeoutMs: number): Promise<ChangeOutcome>
-  /** Passes a call on to the leader. Null: another member has passed it on to this one. */
+  /** Forwards a call to the leader. Null if the call was already forwarded to this member. */
   readonly passOn: PassOn | null
 }
 
@@ -78,10 +78,10 @@ const REFUSALS: { readonly [K in ChangeRefusal]: readonly [Code, string] } = {
 
 /** Limit for calls without a deadline (ms). */
 const CHANGE_MS_MAX = 30_000
-/** Pause before a change is repeated that no leader has taken up (ms). */
+/** The pause before retrying a change that no leader has accepted (ms). */
 const PAUSE_MS = 50
 
-/** A call that is carried out here if this node leads, and otherwise passed on to the leader. */
+/** A call that runs here if this node is the leader, and is otherwise forwarded to the leader. */
 export interface LeaderCall<Req, Res> {
   readonly route: Route
   /** Rejects with RpcError. `call`: null for the node's own process. */
@@ -224,13 +224,13 @@ function changing<Req, Res>(
   return { run, route: unary(method, (request, call) => run(request, call, call.remainingMs())) }
 }
 
-/** Whether no leader has taken the change up, as for a moment after the leader was removed. */
+/** Whether no leader has accepted the change, as happens briefly after a leader is removed. */
 function isUntouched(error: unknown): boolean {
   if (!(error instanceof RpcError)) return false
   return error.undelivered !== undefined || error.message === noLeader().message
 }
 
-/** Returns the error for a change that was not made here, or perhaps not. */
+/** Returns the error for a change that was rejected or has an unknown outcome. */
 export function changeError(
   outcome: Exclude<ChangeOutcome, { readonly type: 'Changed' | 'NotLeader' }>,
 ): RpcError {

@@ -1,7 +1,7 @@
 /**
- * KV.RangeStream. The next part is read when the client has taken the last one. The stream keeps
- * nothing of the store, so that a slow client costs no memory: as in etcd, a compaction of its
- * revision ends it.
+ * KV.RangeStream. Each part is read once the client has consumed the previous one. The stream pins
+ * nothing in the store, so a slow client costs no memory. As in etcd, it fails if its revision is
+ * compacted.
  */
 import { setImmediate as nextLoop } from 'node:timers/promises'
 import { concat } from '../../base/bytes.js'
@@ -86,7 +86,7 @@ async function* responsesTo(
     for await (const page of rangePages(request, ask)) yield [RangeResponse.encode(page).finish()]
     return
   }
-  // An ordinary read checks the rights, and fixes the revision.
+  // An ordinary read checks permissions and determines the revision.
   const { header, count } = await ask({ ...request, countOnly: true })
   const revision = request.revision > 0 ? request.revision : (header?.revision ?? 0)
   const range = keyRange(request.key, request.rangeEnd)
@@ -102,11 +102,11 @@ async function* responsesTo(
     identity?.requireRead(context, range)
     fields = readSlice(readPart, rest)
   }
-  // With the last key, since the API server of Kubernetes stops reading when its page is full.
+  // Send the summary with the last key: Kubernetes' API server stops reading at a full page.
   yield [...fields, RangeResponse.encode({ header, kvs: [], more, count }).finish()]
 }
 
-/** Reads the next keys, and takes them off `rest`. Throws RpcError. */
+/** Reads the next keys, and advances `rest` past them. Throws RpcError. */
 function readSlice(
   readPart: KvMachine['readPart'],
   rest: Omit<PartRequest, 'low' | 'keysMax' | 'bytesMax'> & { low: string; keysMax: number },

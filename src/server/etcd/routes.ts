@@ -44,7 +44,7 @@ export interface EtcdParts extends MemberView, Pick<WatchParts, 'refuses'> {
   readonly trail?: AuditTrail
   /** Absent if the members cannot change. */
   readonly changes?: MemberChanges
-  /** Returns `host:port`, or an empty string if it is not known yet. */
+  /** Returns a member's client endpoints; empty while they are unknown. */
   clientEndpointsOf(name: NodeId): readonly string[]
   status(): MemberStatus
   transferLeadership(to: NodeId): TransferRefusal | null

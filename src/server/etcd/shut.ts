@@ -1,6 +1,6 @@
 /**
- * etcd's API of a PBFT node without a client key of its own: it cannot submit requests.
- * Each method is rejected with that reason, not as unknown.
+ * Stub routes for etcd's API on a PBFT node that has no client key and so cannot submit requests.
+ * Each method is rejected with that reason, not as an unknown method.
  */
 import {
   etcdAuth,
@@ -37,7 +37,7 @@ const SERVICES = [
   etcdMaintenance,
 ]
 
-/** `open`: the routes that need no request. */
+/** Returns stubs for all of etcd's methods, except those that `open` serves. */
 export function shutEtcdRoutes(open: readonly Route[] = [], why = WHY): Route[] {
   return SERVICES.flatMap((service) => Object.values(service).map(shutRoute(why))).map(
     (shut) => open.find(({ method }) => method.path === shut.method.path) ?? shut,

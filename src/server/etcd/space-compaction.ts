@@ -7,14 +7,14 @@ import type { KvMachine } from '../../machine/kv/kv-machine.js'
 import type { EtcdBackend, Votes } from './backend.js'
 
 /**
- * Each compaction makes transactions that are under way start again. So one follows another only
- * after a pause, or once this share of the store's size has been written.
+ * Each compaction restarts the transactions in flight. So the next one waits for a pause, or until
+ * this fraction of the store's size has been written.
  */
 const WRITTEN_SHARE = 1 / 16
 const PAUSE_MS = { writeWaits: 1_000, nothingWaits: 5_000 }
 const WAIT_MS_MAX = 2_000
 const POLL_MS = 10
-/** A member whose key may not compact tries again after this time. */
+/** A member whose key lacks permission to compact retries after this time. */
 const DENIED_MS = 60_000
 
 export interface SpaceCompactionParts {
@@ -24,7 +24,7 @@ export interface SpaceCompactionParts {
     KvMachine,
     'revision' | 'compactRevision' | 'collectable' | 'bytesInUse' | 'counts'
   >
-  /** Whether the history may be given up. */
+  /** Whether the history may be discarded. */
   isAllowed(): boolean
   /** Called after each compaction. */
   compacted?(revision: number): void
@@ -32,13 +32,13 @@ export interface SpaceCompactionParts {
 
 export class SpaceCompaction {
   readonly #parts: SpaceCompactionParts
-  /** When the last compaction of any member was noticed, or when this replica has last voted. */
+  /** When any member's last compaction was noticed, or when this replica last voted. */
   #last = { compactRevision: -1, at: Number.NEGATIVE_INFINITY, putBytes: 0 }
   #deniedUntil = 0
   /** The revision of this replica's last vote. */
   #voted = 0
   #asking = false
-  /** Shared by all who wait. */
+  /** One poll timer that all waiters share. */
   #poll: Promise<void> | null = null
 
   constructor(parts: SpaceCompactionParts) {
@@ -94,10 +94,10 @@ export class SpaceCompaction {
   }
 
   /**
-   * A replica that votes pauses after its own votes only:
+   * Restarts the pause after any member's compaction, except when replicas vote. Otherwise:
    * 1. n1 has voted for revision 9,000, and the other correct replicas for 100.
-   * 2. The faulty n4 votes for 101, then for 102, and so on. Each is a compaction that frees nothing.
-   * 3. The pause of the others would never end.
+   * 2. The faulty n4 votes for 101, then 102, and so on. Each compaction frees nothing.
+   * 3. The other replicas' pause never ends.
    */
   #noteLast(): void {
     if (this.#parts.votes?.areEnabled === true) return

@@ -1,9 +1,9 @@
 /**
- * The storage quota of a member. It raises the alarm NOSPACE through the log if its store exceeds the
- * quota, if its memory is about to run out or would not suffice to delete the keys, or if it has to
- * lead with a full disk. All members then reject writes that need space. It clears the alarm after
- * there has been space for a while for what was rejected, whereas etcd waits for an operator.
- * Meanwhile tables free space with the help of a reserve.
+ * Enforces a member's storage quota. The member raises the NOSPACE alarm through the log if its
+ * store exceeds the quota, if its memory is about to run out or would not suffice to delete the
+ * keys, or if it has to lead with a full disk. All members then reject writes that need space. The
+ * member clears the alarm once the rejected writes would have fitted for a while, whereas etcd
+ * waits for an operator. During the alarm, tables can use a reserve to free space.
  *
  * A replica of PBFT only votes for the alarm, which is active while f+1 do.
  */
@@ -43,20 +43,20 @@ export interface SpaceParts {
   /** Whether no quota was configured. */
   readonly isDefault?: boolean
   readonly memory?: MemoryView
-  /** The memory that the pages may take, and what the process has left now. */
+  /** The memory limit of the store's pages, and the process's free memory. */
   readonly pages?: { readonly bytesMax: number; freeBytes(): number }
   readonly disk?: { isFull(): boolean; leads(): boolean; isAlone(): boolean }
   /** Whether the cluster has enabled the reserve. */
   hasReserve?(): boolean
   readonly compaction?: SpaceCompaction
-  /** Whether this member leads, and the one with this id is down or was removed. */
+  /** Whether this member is the leader, and the given member is down or was removed. */
   standsInFor?(member: string): boolean
-  /** Counts the commands that are refused here. */
+  /** Counts the commands that are rejected here. */
   readonly outcomes?: { proposalsFailed: number }
 }
 
 export interface MemoryView {
-  /** Whether there is not enough memory for so many more bytes. */
+  /** Whether there is too little memory for `bytes` more. */
   isLow(bytes: number): boolean
   look(): void
   /** Frees the memory of responses that have been sent. */
@@ -69,7 +69,7 @@ const GROWTH_MIN = 1.1
  * after `compact` still finds it.
  */
 const LOOKS_WITH_SPACE = 20
-/** A member with a full disk that leads at so many consecutive checks has found no successor. */
+/** A leader with a full disk at this many consecutive checks has found no successor. */
 const LOOKS_LEADING = 2
 /** Deletions that need no more memory than this are always accepted. */
 const SMALL_DELETION_BYTES = 4 * 1024 * 1024
@@ -81,18 +81,18 @@ const REQUEST_BYTES_MAX = 1.5 * 1024 * 1024
 export class SpaceGuard {
   readonly #parts: SpaceParts
   readonly #reserve: SpaceReserve
-  /** The smallest sizes of the store since the start. 0 if it was full then. */
+  /** The store's smallest sizes since startup, or 0 if it was full at startup. */
   #least = { inUse: 0, emptying: 0 }
-  /** Whether these are known, which they are once the member serves. */
+  /** Whether `#least` is valid, which it is once the member has caught up. */
   #isSettled = false
   /**
-   * Whether the alarm may have been raised before this start, and can be cleared. An operator
-   * clears the alarms that an operator raises.
+   * Whether this member may have raised the alarm, perhaps before a restart, and so may clear it.
+   * An alarm that an operator raised is left for the operator to clear.
    */
   #wasOver = true
   /**
-   * The largest write that was rejected since the alarm was raised. Unknown after a start, when it
-   * may have been any request.
+   * The largest write that was rejected since the alarm was raised. After a restart it is unknown,
+   * so the largest possible request is assumed.
    */
   #rejectedBytes: number
   #looksWithSpace = 0
@@ -126,12 +126,12 @@ export class SpaceGuard {
     return this.#parts.disk?.isFull() === true && this.#isAnyActive()
   }
 
-  /** Whether `makeSpace` has to come before `admit`. */
+  /** Whether `makeSpace` must be called before `admit`. */
   needsCompaction(command: Command | null, bytes: number): boolean {
     return this.#isShort(command, bytes) && this.#parts.compaction?.helps === true
   }
 
-  /** Throws if the history could not be compacted in time. That is no reason for an alarm. */
+  /** Compacts to make space. A timeout throws, but does not raise the alarm. */
   async makeSpace(command: Command, bytes: number): Promise<void> {
     const isDone = await this.#parts.compaction?.makeSpace(() => this.#isShort(command, bytes))
     if (isDone === false)
@@ -155,7 +155,7 @@ export class SpaceGuard {
   }
 
   /**
-   * For commands that do not pass `admit`. Returns null unless the store is above its quota without an
+   * For commands that bypass `admit`. Returns null unless the store is above its quota without an
    * alarm. Otherwise it resolves when history was compacted, or the alarm was raised.
    */
   enforceQuota(): Promise<void> | null {
@@ -172,22 +172,22 @@ export class SpaceGuard {
   }
 
   /**
-   * Compacts, if that is allowed. Votes may take long, as in a view change, and that is no reason for
-   * an alarm. `look` bounds what the store gains meanwhile.
+   * Compacts if allowed, and returns whether the store is still full. Slow votes, as in a view
+   * change, are no reason for an alarm. `look` bounds the store's growth meanwhile.
    */
   async #staysOver(): Promise<boolean> {
     const isDone = await this.#parts.compaction?.makeSpace(() => this.#isShort(null, 0))
     return (isDone !== false || this.#votes === null) && this.#isOver(0)
   }
 
-  /** Returns what this member lacks for the writes that it has refused, apart from its disk. */
+  /** Returns why this member rejects writes, disk aside. `ended`: the cause has gone away. */
   lack(): 'quota' | 'memory' | 'ended' | null {
     if (this.#exceedsQuota(this.#rejectedBytes)) return 'quota'
     if (this.#lacksMemory(0)) return 'memory'
     return this.#raises > 0 && this.#wasOver && this.#isActive() ? 'ended' : null
   }
 
-  /** For a member that does not `look` yet: returns what it would lack if it began now. */
+  /** Returns what a member that does not call `look` yet would lack if it started now. */
   forecast(): 'quota' | 'memory' | 'disk' | null {
     const { isDefault, memory, disk } = this.#parts
     if (isDefault !== true && this.#exceedsQuota(0)) return 'quota'
@@ -195,7 +195,7 @@ export class SpaceGuard {
     return disk?.isFull() === true ? 'disk' : null
   }
 
-  /** To be called twice a second. */
+  /** The periodic check, which raises or clears the alarm. Call it twice a second. */
   look(): void {
     const { memory, disk, compaction } = this.#parts
     memory?.look()
@@ -207,7 +207,7 @@ export class SpaceGuard {
     this.#clearForAbsent()
     if (isOver) return void this.#raiseAfterCompaction()
     if (this.#asking || !this.#isSettled) return
-    // No operator makes a vote, and one of an earlier start may be ordered late.
+    // A vote is never an operator's, and one from before a restart may be ordered late.
     this.#wasOver ||= this.#votes?.asksForAlarm === true
     if (!this.#wasOver) return
     if (!this.#isActive()) void this.#confirmEnd()
@@ -220,7 +220,7 @@ export class SpaceGuard {
    * Forgets the alarm once the cluster confirms that there is none. This member's store may lag:
    * 1. It raises the alarm, and loses power before its commit mark is on disk.
    * 2. It starts again, finds no leader, and serves the state before the alarm.
-   * 3. It applies the alarm. If it took that for an operator's, it would never clear it.
+   * 3. It applies the alarm. If it assumed that an operator raised it, it would never clear it.
    */
   async #confirmEnd(): Promise<void> {
     const { backend } = this.#parts
@@ -235,7 +235,7 @@ export class SpaceGuard {
     this.#rejectedBytes = 0
   }
 
-  /** Writes that do not pass `admit` go on meanwhile, so this waits only near the quota. */
+  /** Writes that bypass `admit` continue during a compaction, so wait only near the quota. */
   async #raiseAfterCompaction(): Promise<void> {
     const { store } = this.#parts
     const isNear = !this.#exceedsQuota(-reserveBytes(store.bytesInUse))
@@ -247,8 +247,8 @@ export class SpaceGuard {
   }
 
   /**
-   * A member that is down cannot clear its alarm. In a store that makes its own space, the leader
-   * does that once it has space itself. A member that returns without space raises the alarm again.
+   * Clears the alarm of a member that is down. In a store that compacts itself when full, the
+   * leader does this once it has space. A member that returns without space raises the alarm again.
    */
   #clearForAbsent(): void {
     const { store, compaction, standsInFor } = this.#parts
@@ -262,7 +262,7 @@ export class SpaceGuard {
       this.#ask(DEACTIVATE, absent.memberID)
   }
 
-  /** Null while a member raises its alarm alone. */
+  /** The replicas' votes, or null if each member raises its own alarm. */
   get #votes(): Votes | null {
     const { votes } = this.#parts
     return votes?.areEnabled === true ? votes : null
@@ -291,7 +291,7 @@ export class SpaceGuard {
     return this.#reserve.covers(command, bytes)
   }
 
-  /** For commands that do not pass `admit`, and that only an alarm stops. */
+  /** Checks the reserve for commands that bypass `admit`, which only an alarm stops. */
   exceedsReserve(decode: () => Command, bytes: number): boolean {
     if (!this.#isAnyActive()) return false
     const command = decode()
@@ -319,15 +319,15 @@ export class SpaceGuard {
     return (this.#lacksMemory(more) || this.#lacksDisk()) && store.space?.needsWrite !== true
   }
 
-  /** Until the member has caught up, the store is smaller than before this start. */
+  /** Records the store's initial size, but only after catching up: before, it is too small. */
   #trySettle(): boolean {
     if (!this.#isSettled && this.#parts.backend.caughtUp()) this.#settle()
     return this.#isSettled
   }
 
   /**
-   * A replica that votes accepts the write that crosses its quota. The others would not hear of a
-   * refusal, and so would neither compact nor raise the alarm.
+   * With votes, the write that crosses the quota is accepted. The other replicas would not learn of
+   * a rejection, and so would neither compact nor raise the alarm.
    */
   #exceedsQuota(more: number): boolean {
     const { quotaBytes } = this
@@ -380,9 +380,9 @@ export class SpaceGuard {
   }
 
   /**
-   * Raises the limits that nobody has configured to what the store holds, until it shrinks:
+   * Raises default limits to the store's size at startup, until the store shrinks. Otherwise:
    * 1. A container gets less memory.
-   * 2. Its node would reject every write, although its store has not grown.
+   * 2. Its node rejects every write, although its store has not grown.
    *
    * A store that was full before gains nothing by a restart.
    */
@@ -418,7 +418,7 @@ export class SpaceGuard {
     })
   }
 
-  /** An alarm from before the votes is cleared by a command, as it was raised. */
+  /** An alarm that a command raised, before votes were enabled, is also cleared by a command. */
   #submit(action: typeof ACTIVATE | typeof DEACTIVATE, memberID: string): Promise<unknown> {
     const { backend, member } = this.#parts
     const votes = memberID === member ? this.#votes : null

@@ -1,15 +1,15 @@
 /**
- * Bounds what marked commands (machine/kv/reserve.ts) may add to a full store. The reserve begins at
- * the size that the store had when it became full. Writes that were under way, a lower quota or a
- * lack of memory may have put that anywhere.
+ * Bounds what marked commands (machine/kv/reserve.ts) may add to a full store. The reserve is
+ * measured from the store's size when it became full, not from the quota. Writes in flight, a
+ * lowered quota or a lack of memory can make the two differ.
  */
 import type { Command } from '../../machine/kv/commands.js'
 import { storesValues } from '../../machine/kv/reserve.js'
 
-/** Half of it holds the largest request. */
+/** Half of the reserve must fit the largest request. */
 const RESERVE_BYTES_MIN = 4 * 1024 * 1024
 const RESERVE_SHARE = 1 / 16
-/** Leases are no part of the store's size, but take memory too. */
+/** The assumed size of a lease. The store's size excludes leases, but they take memory too. */
 const LEASE_BYTES = 256
 
 export interface Sizes {
@@ -31,7 +31,7 @@ export class SpaceReserve {
     this.#store = store
   }
 
-  /** Other writes go on until the alarm is in the log, so the size is taken again then. */
+  /** Records the size when full, and again at the alarm, since writes continue until then. */
   note(isOver: boolean, hasAlarm: boolean): void {
     if (!isOver && !hasAlarm) this.#fullBytes = null
     else if (this.#fullBytes === null || (hasAlarm && !this.#hadAlarm))
@@ -39,7 +39,7 @@ export class SpaceReserve {
     this.#hadAlarm = hasAlarm || (this.#hadAlarm && isOver)
   }
 
-  /** The end of a job may write any rows. It gets only half, so that deletions always find space. */
+  /** Whether the command fits. Completing a job may write rows; it gets half, so deletions fit. */
   covers(command: Command, bytes: number): boolean {
     const full = this.#fullBytes ?? this.#bytes
     const share = command.type === 'Txn' && storesValues(command.request) ? 1 / 2 : 1

@@ -1,4 +1,4 @@
-/** Streams that are opened late, or ended for their member. */
+/** Stream helpers: wrapping, deferred opening, and ending streams when there is no leader. */
 import { Code, RpcError } from '../../rpc/status.js'
 import type { ServerStream } from '../../rpc/types.js'
 
@@ -28,8 +28,8 @@ export function relayed<In, Out>(
 }
 
 /**
- * Opens a stream once `ready` resolves, and fails it with its RpcError. Keeps the first messages, which are few as the stream is
- * paused.
+ * Opens a stream once `ready` resolves, or fails it with the RpcError of `ready`. It buffers the
+ * first messages, which are few because the stream is paused.
  */
 export function openLater<In, Out>(
   stream: ServerStream<In, Out>,
@@ -71,8 +71,8 @@ export function openLater<In, Out>(
 }
 
 /**
- * Election timeouts without a leader after which streams end, and clients that can use another member
- * are sent there. An election normally takes less.
+ * The number of election timeouts without a leader after which streams end, and clients that can
+ * fail over are rejected. An election normally takes less.
  */
 export const LEADERLESS_MAX = 3
 
@@ -85,7 +85,7 @@ interface LeaderView {
   readonly electionTimeoutMs: number
 }
 
-/** Ends streams that require a leader if there is none, so that clients of an isolated member use another. */
+/** Ends streams that require a leader if there is none, so that their clients fail over. */
 export class LeaderStreams {
   readonly #view: LeaderView
   readonly #open = new Set<AnyStream>()

@@ -32,7 +32,7 @@ export interface WatchParts extends WatchStreamParts {
 
 const WATCHES_MAX = 1_000_000
 /**
- * Requests handled in one turn of the event loop, so that other work is not delayed:
+ * The maximum requests handled per event loop turn. Without this limit:
  * 1. A client requests 90,000 watches at once.
  * 2. All that has arrived is handled in one turn.
  * 3. The leader does nothing else for 2 to 5 s, and the others elect another one.
@@ -58,7 +58,7 @@ export function watchRoutes(parts: WatchParts): Route[] {
   ]
 }
 
-/** Returns errors as etcd's clients expect them: in the words of Go's gRPC, with the code's name. */
+/** Formats permission errors as etcd's clients expect: in grpc-go's format, with the code name. */
 function refusesOf(
   identity: Identity,
   context: CallerProof,
@@ -122,8 +122,8 @@ const WAITING_MAX = 1_024
 type WatchCall = ServerStream<WatchRequest, WatchResponse>
 
 /**
- * For a server without a store of its own. Returns the stream with its requests in order. Each one
- * that begins a watch waits for the cluster's revision, from a refresh that started after it.
+ * Wraps the stream for a server without its own store. Requests keep their order, and each create
+ * request waits for the cluster's revision, from a refresh that started after it arrived.
  */
 function refreshed(stream: WatchCall, refresh: () => Promise<void>): WatchCall {
   let waiting: WatchRequest[] = []

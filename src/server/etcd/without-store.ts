@@ -26,7 +26,7 @@ const NO_BACKUP =
 
 interface Parts extends ClusterParts, MemberView, Omit<MemberParts, 'store' | 'space'> {
   readonly trail: AuditTrail
-  /** A PBFT node without a client key gives its state to nobody, as with the store. */
+  /** True for a PBFT node without a client key, which serves no backups, as with the store. */
   readonly isStateClosed: boolean
   /** Size of the data directory. */
   diskBytes(): number

@@ -11,7 +11,7 @@ import type { OpenPath } from '../methods.js'
 export interface PageParts {
   /** Returns why writes and linearizable reads are not served now, or null. */
   notReady(): string | null
-  /** Asks the cluster. Resolves within a bounded time, with null if a quorum has answered. */
+  /** Checks for a quorum. Resolves within a bounded time, with null if a quorum has responded. */
   noQuorum?(): Promise<string | null>
   /** Returns why not even stale reads are served, or null. */
   notServing(): string | null
@@ -19,7 +19,7 @@ export interface PageParts {
   suspect?(): string | null
   /** The active alarms by etcd's names. */
   alarms(): readonly string[]
-  /** False if the process has failed or is about to end. */
+  /** False if the process has failed or is about to exit. */
   alive(): boolean
   /** Called for each request of `/health`. */
   probed?(healthy: boolean): void
@@ -36,7 +36,7 @@ type Check = () => string | null | Promise<string | null>
 
 type Page = (response: ServerResponse, asked: URLSearchParams) => void | Promise<void>
 
-/** Pages check no caller, so each needs a row that says so. */
+/** Pages authenticate no caller, so each path must be marked OPEN in HTTP_RULES. */
 type PagePath = OpenPath | `/${ProbeType}/${string}`
 
 /** Returns null for a path that is no page. */
@@ -95,7 +95,7 @@ function probePages(parts: PageParts, linearizable: Check): [path: PagePath, pag
   const serving = () => parts.notServing()
   const probes: { readonly [type in ProbeType]: ReadonlyMap<string, Check> } = {
     livez: new Map([['serializable_read', () => (parts.alive() ? null : 'the node is stopping')]]),
-    // NOSPACE is no reason to send clients elsewhere, as a full store still answers reads.
+    // NOSPACE is no reason to send clients elsewhere, as a full store still serves reads.
     readyz: new Map<string, Check>([
       ['data_corruption', () => (parts.alarms().includes('CORRUPT') ? 'ALARM CORRUPT' : null)],
       ['serializable_read', serving],
@@ -123,8 +123,8 @@ function probePages(parts: PageParts, linearizable: Check): [path: PagePath, pag
 }
 
 /**
- * A member that has lost its majority knows that only after a timeout, so each probe asks, as in
- * etcd. Probes need no login: those that come during one question share the next.
+ * Each probe checks for a quorum, as in etcd, because a member notices a lost majority only after a
+ * timeout. Probes need no login, so those that arrive during one check share the next.
  */
 function linearizableCheck(parts: PageParts): Check {
   let current: Promise<unknown> = Promise.resolve()

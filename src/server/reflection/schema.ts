@@ -1,4 +1,4 @@
-/** Answers requests of reflection from the descriptors of the public protos. */
+/** Serves gRPC reflection requests from the descriptors of the public protos. */
 import {
   createFileRegistry,
   type DescFile,

@@ -19,7 +19,7 @@ const METHODS = ['v1', 'v1alpha'].map((version) => ({
 /** Returns the routes of a port together with those that describe them. */
 export function withReflection(routes: readonly Route[]): Route[] {
   let schema: Schema
-  // The descriptors would slow down each start, and most nodes are never asked.
+  // Loaded lazily: the descriptors would slow down startup, and most nodes never need them.
   const load = async (): Promise<void> => {
     const { Schema } = await import('./schema.js').catch(() => {
       throw new RpcError(Code.INTERNAL, 'cannot load the descriptors: was the package replaced?')

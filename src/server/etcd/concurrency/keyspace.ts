@@ -1,6 +1,6 @@
 /**
- * The requests that locks and elections consist of. Each is ordered or linearizable like those of
- * clients.
+ * The key-value requests that implement locks and elections. Each is ordered or linearizable, like
+ * a client's request.
  */
 import {
   type Compare,
@@ -18,7 +18,7 @@ import { type CommandCall, type CommandParts, runCommand } from '../commands.js'
 
 export interface Found {
   readonly kv: KeyValue | null
-  /** The store's revision of the answer. */
+  /** The store's revision at the read. */
   readonly revision: number
 }
 
@@ -36,7 +36,8 @@ const BY_CREATION = 2
 const CREATED = 1
 
 /**
- * For requests that are necessary even if the caller has disconnected. They still have its rights.
+ * Returns a context for requests that must run even if the caller has disconnected. They keep the
+ * caller's permissions.
  */
 export function untilDone(call: CommandCall): CommandCall {
   return {
@@ -71,7 +72,7 @@ export class Keyspace {
     this.#call = withoutReservation(call)
   }
 
-  /** Returns the same for requests that are made after the call has ended. */
+  /** Returns a Keyspace whose requests still run after the call has ended. */
   afterwards(): Keyspace {
     return new Keyspace(this.#parts, untilDone(this.#call))
   }

@@ -20,7 +20,7 @@ export interface LockParts extends CommandParts {
   readonly hub: WatchHub
 }
 
-/** Time of a lease that the server grants if the client names none. Nobody renews it. */
+/** The TTL of the lease that the server grants if the client names none. Nobody renews it. */
 const LEASE_TTL_S = 60
 const SLASH = Uint8Array.of(0x2f)
 
@@ -66,9 +66,8 @@ export async function takePlace(
 }
 
 /**
- * Waits until no key with the prefix is older, and returns the revision of that moment. Throws if
- * the position is lost, because its lease ended or its key was deleted, and when the signal is
- * aborted. The position is then given up.
+ * Waits until no key with the prefix is older, and returns the revision at that point. Throws, and
+ * gives up the position, if the key is deleted or expires or the signal is aborted.
  */
 export async function awaitTurn(
   parts: LockParts,
@@ -94,7 +93,7 @@ export async function awaitTurn(
   } catch (error) {
     if (!isOurs) throw error
     const afterwards = keys.afterwards()
-    // If this fails as well, the key is deleted when the lease ends.
+    // If this fails as well, the key is deleted when the lease expires.
     await afterwards.ifCreatedAt(place.key, place.rev, [deleteOp(place.key)]).catch(() => {})
     throw error
   }
@@ -108,8 +107,8 @@ export function signalOf(context: CallContext): AbortSignal {
 }
 
 /**
- * Returns the error with the code that etcd uses. Its server calls itself as a client, and an
- * invalid request loses its code on the way, but not its text.
+ * Returns the error with the code that etcd uses. etcd's lock service calls its own server as a
+ * client, which turns these codes into UNKNOWN but keeps the text.
  */
 export function asOfAClient(error: unknown): unknown {
   const codes: readonly Code[] = [

@@ -62,7 +62,7 @@ async function run(parts: Parts, prefix: Uint8Array, closed: AbortSignal): Promi
   const { keys } = parts
   let told = 0
   const tell = (kv: KeyValue, revision: number) => {
-    // Read again after changes were lost, so it may be unchanged.
+    // After a compaction the leader is read again, and may be unchanged.
     if (kv.modRevision !== told) parts.tell(kv, revision)
     told = kv.modRevision
   }
@@ -81,7 +81,7 @@ async function run(parts: Parts, prefix: Uint8Array, closed: AbortSignal): Promi
     }
     if (closed.aborted) return
     tell(kv, revision)
-    // Until the term ends. Then the next position leads.
+    // Follow the leader's key until it is deleted. The next candidate then leads.
     await changes(
       parts,
       { key: latin1Decode(kv.key), end: '' },

@@ -1,6 +1,6 @@
 /**
- * Combines the keep-alives of all streams of a node into commands: those of one turn of the event
- * loop become one. While commands are in progress, new ones wait for the next.
+ * Batches the keep-alives of all of a node's streams: those of one event loop turn become one
+ * command. At the limit of commands in flight, new keep-alives wait for the next batch.
  */
 
 import type {
@@ -85,13 +85,13 @@ export class KeepAlives {
   }
 }
 
-/** Maximum number of unanswered keep-alives per stream. At this number it is paused. */
+/** The maximum pending keep-alives per stream. At this number the stream is paused. */
 const UNANSWERED_MAX = 1_024
 const UNANSWERED_LOW = 512
 
 /**
- * Serves one stream. `admit` rejects with RpcError if the client may not renew a lease, and returns
- * null if it need not be asked. Answers TTL 0 if the lease does not exist. If nothing can be ordered
+ * Serves one keep-alive stream. `admit` rejects with RpcError if the client may not renew a lease,
+ * and returns null if no check is needed. A missing lease gets TTL 0. If nothing can be ordered,
  * the stream fails, and the client opens another.
  */
 export function serveKeepAlives(

@@ -11,11 +11,11 @@ import { freeLeaseId } from './lease-id.js'
 
 export interface LeaseParts extends CommandParts {
   /**
-   * Sends a member's own commands. Keep-alives of many clients become one command, so their rights
-   * are checked before.
+   * Sends the member's own commands. Keep-alives of many clients share one command, so their
+   * permissions are checked before batching.
    */
   readonly ownBackend?: EtcdBackend
-  /** Receives the time of each granted lease. */
+  /** Receives the TTL of each granted lease. */
   readonly times?: { leaseGranted(ttlSeconds: number): void }
 }
 

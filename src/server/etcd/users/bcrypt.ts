@@ -1,4 +1,4 @@
-/** bcrypt on Node's threads. It is a compiled addon, so it is loaded with the first password. */
+/** bcrypt on Node's thread pool. It is a native addon, so it is loaded on first use. */
 
 import { messageOf } from '../../../base/error-code.js'
 import { requireInstalled } from '../../../crypto/package-files.js'

@@ -1,6 +1,6 @@
 /**
- * Reports what clients of `quorate.v1` change, and what they are refused. Their commands are bytes,
- * and a refusal is an answer like any other. Over PBFT the key that signed a command is its user.
+ * Audits the changes and rejections of `quorate.v1` clients. Their commands are opaque bytes, and a
+ * rejection is an ordinary result. Over PBFT the key that signed a command is its user.
  */
 import { toHex } from '../../../base/bytes.js'
 import { type AdminChange, adminChangeIn } from '../../../consensus/admin-change.js'
@@ -34,7 +34,7 @@ export class CommandAudit {
     this.#machine = machine
   }
 
-  /** To be called with the answer to each command, which is mostly a write without a report. */
+  /** Call this with each command's result. Most are ordinary writes, which are not audited. */
   answered(request: Sent, answer: Uint8Array, source: Source): void {
     if (answer[0] !== ANSWER_TAG.Ok) return
     const change = adminChangeIn(request)
@@ -49,7 +49,7 @@ export class CommandAudit {
     if (result[0] === 0) return
     const decoded = decodeResult(result)
     if (decoded === null || decoded.ok) return
-    // Only users that exist: a client can have any number of keys.
+    // Name only users that exist, because a client can generate any number of keys.
     this.refused(decoded.error, source, this.#machine.auth.user(userOf(request))?.name)
   }
 
@@ -77,7 +77,7 @@ export class CommandAudit {
     this.#trail.changed({ ...by, change: 'SignedChange', subject })
   }
 
-  /** Another key of a replica makes it another member. */
+  /** Audits key changes: a replica with a new key is effectively a different member. */
   #enabled(request: Sent, source: Source): void {
     const change = decodeKeyChange(request.command)
     if (change === null) return

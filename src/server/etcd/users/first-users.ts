@@ -1,7 +1,7 @@
 /**
- * Creates the user `root` and turns users on, before any client is served. That happens only where
- * they were never on: otherwise an operator has turned them off, and decides. All
- * members try it, so each step may have been done by another one.
+ * Creates the user `root` and enables authentication before any client is served. It does so only
+ * if authentication was never enabled, and so respects an operator who has disabled it. All members
+ * try this, so another member may already have done any step.
  */
 import type { Features } from '../../../consensus/features.js'
 import {
@@ -32,7 +32,7 @@ export interface FirstUsersParts {
    * an upgrade could lock all clients out:
    * 1. 0.4.0 ignores the password, because users or roles were changed before.
    * 2. The clients work without a login.
-   * 3. This release starts with the same settings, and turns users on.
+   * 3. This release starts with the same settings, and enables authentication.
    */
   readonly isNewSetting?: boolean
 }
@@ -40,7 +40,7 @@ export interface FirstUsersParts {
 export class FirstUsers {
   readonly #parts: FirstUsersParts
   #isDone = false
-  /** The steps below change what the store proves. */
+  /** Set once `create` starts, since its own changes would make the store look configured. */
   #hasBegun = false
   #hash: Promise<string> | null = null
 
@@ -48,7 +48,7 @@ export class FirstUsers {
     this.#parts = parts
   }
 
-  /** Whether clients can be served, as users are on or it is left to an operator to turn them on. */
+  /** Whether clients can be served: authentication is enabled, or is left to an operator. */
   get isDone(): boolean {
     const { auth, isNewSetting = false } = this.#parts
     const isDue = () =>
@@ -58,8 +58,8 @@ export class FirstUsers {
   }
 
   /**
-   * Hashes the password. Called while a new cluster forms, as this takes longer than all the rest:
-   * the library is loaded for it.
+   * Hashes the password in advance. Called during bootstrap, because loading the library and
+   * hashing take longer than all other steps.
    */
   prepare(): Promise<string> {
     const { passwords, password } = this.#parts
@@ -67,7 +67,7 @@ export class FirstUsers {
     return this.#hash
   }
 
-  /** Returns whether it is done. To be repeated otherwise, as there may be no leader yet. */
+  /** Runs the steps. Returns false if it must be retried, e.g. because there is no leader yet. */
   async create(): Promise<boolean> {
     const { backend } = this.#parts
     const timeoutMs = backend.commandTimeoutMs
@@ -87,7 +87,7 @@ export class FirstUsers {
       ),
       encodeCommand(CommandTag.AUTH_ENABLE, AuthEnableRequest.encode({}).finish()),
     ]
-    // What exists already is an error that changes nothing.
+    // Creating something that exists returns an error and changes nothing.
     for (const command of commands)
       if ((await backend.submit(command, timeoutMs)).type !== 'Result') return false
     return this.isDone
@@ -95,8 +95,9 @@ export class FirstUsers {
 }
 
 /**
- * Each change raises the revision by one. Users that were on have cost at least one change that the
- * store does not show: turning them off. If `root` or its role is missing, they have cost more.
+ * Infers from the auth revision, which each change raises by one, that authentication was never
+ * enabled. Otherwise at least one change, disabling it, left no trace in the state, and more if
+ * `root` or its role is missing.
  */
 export function wereNeverOn({ revision, users, roles }: AuthState): boolean {
   const ofUsers = users.reduce((sum, user) => sum + 1 + user.roles.length, 0)

@@ -1,7 +1,7 @@
 /**
- * Identifies the user of a request and checks its rights. A token takes precedence over the name in
- * a certificate. Another member may have granted a right a moment ago, so a request is denied only
- * after a linearizable read.
+ * Identifies the user of a request and checks its permissions. A token takes precedence over the
+ * name in a certificate. Another member may have just granted a permission, so a request is denied
+ * only after a linearizable read.
  */
 import type { X509Certificate } from 'node:crypto'
 import type { Features } from '../../../consensus/features.js'
@@ -37,7 +37,7 @@ export interface IdentityParts {
   serves?(): boolean
   /**
    * Over PBFT: the public key with which this node signs for its clients. All of them have the
-   * rights of this key, and the node adds no callers.
+   * permissions of this key, and the node adds no callers.
    */
   readonly ownKey?: Uint8Array
 }
@@ -47,7 +47,7 @@ const CERTIFICATE_OVER_JSON =
 
 const OWN_CALLER: KvError = { code: 3, message: 'quorate: a command cannot name its own caller' }
 
-/** No valid name of a header. */
+/** A metadata key that is not a valid header name, so that no remote client can send it. */
 const PROCESS_KEY = 'Of This Process'
 
 /** A command that only root may send. */
@@ -55,7 +55,7 @@ const FOR_ROOT: Command = { type: 'Auth', request: { type: 'Status' } }
 
 export class Identity {
   readonly #parts: IdentityParts
-  /** The users as which changes of users were admitted. */
+  /** The user that each auth request was admitted as. */
   readonly #admitted = new WeakMap<CallerProof, string>()
   #processSecret: string | null = null
 
@@ -63,7 +63,7 @@ export class Identity {
     this.#parts = parts
   }
 
-  /** Whether users are on, as far as this member has applied the log. */
+  /** Whether authentication is enabled, as far as this member has applied the log. */
   get enabled(): boolean {
     return this.#parts.machine.auth.enabled
   }
@@ -73,7 +73,7 @@ export class Identity {
     return this.#parts.serves?.() ?? true
   }
 
-  /** Returns metadata with which calls are root's. It never leaves the process, which has all data. */
+  /** Returns metadata that makes in-process calls run as root. The process has all data anyway. */
   proofOfProcess(): Readonly<Record<string, string>> {
     this.#processSecret ??= newSecret()
     return { [PROCESS_KEY]: this.#processSecret }
@@ -101,7 +101,7 @@ export class Identity {
     }
     const login = jwts.userOf(token)
     if (login === null) throw authError(AUTH_ERRORS.invalidToken)
-    // Each change of users ends it. Another member may have made one that this one does not know.
+    // Any change of users invalidates a JWT. This member may lag, hence `mustBeCurrent` below.
     if (login.revision < revision) throw authError(AUTH_ERRORS.oldRevision)
     const caller: User = { type: 'User', name: login.name, revision: login.revision }
     return this.#parts.features?.().has('senders') ? { ...caller, mustBeCurrent: true } : caller
@@ -132,8 +132,8 @@ export class Identity {
   }
 
   /**
-   * Returns the user of a client's request, or null while users are off and over PBFT. Throws
-   * RpcError if the request names none.
+   * Returns the user of a client's request, or null if authentication is disabled or over PBFT.
+   * Throws RpcError if the request names none.
    */
   userOf(call: CallerProof): User | null {
     if (!this.enabled || this.#parts.ownKey !== undefined) return null
@@ -163,8 +163,8 @@ export class Identity {
   }
 
   /**
-   * Resolves when this member has applied the login that made the request's token, or has verified
-   * the token. Null if it has.
+   * Resolves when this member has applied the login that created the request's token, or has
+   * verified the JWT. Returns null if there is nothing to wait for.
    */
   untilKnown(call: CallerProof): Promise<unknown> | null {
     const { ownKey, jwts } = this.#parts
@@ -185,16 +185,16 @@ export class Identity {
   }
 
   /**
-   * Returns the user as which a change of users was admitted, or null for another request. A member
-   * that lags may not know the token before, and the change may end it.
+   * Returns the user that an auth request was admitted as, or null for other requests. A lagging
+   * member may not know the token before the change, and the change may invalidate it.
    */
   admittedAs(call: CallerProof): string | null {
     return this.#admitted.get(call) ?? null
   }
 
   /**
-   * Resolves when this member knows whether a simple token has ended. Throws RpcError if it cannot
-   * find out. No log entry checks such a token again for root:
+   * Catches up, so that this member knows whether a simple token was revoked. Throws RpcError if it
+   * cannot. A root token is not checked again when the entry is applied, so otherwise:
    * 1. A member stops receiving from the leader.
    * 2. Root's password is changed, because its token was stolen.
    * 3. The member still accepts the token, and forwards a command that adds a user.
@@ -215,7 +215,7 @@ export class Identity {
 
   /**
    * Over PBFT: returns a token for what this member does alone, such as a backup. Commands still
-   * have the rights of the key that signs them.
+   * have the permissions of the key that signs them.
    */
   ownersToken(): string {
     const secret = newSecret()
@@ -227,14 +227,14 @@ export class Identity {
   async admitRoot(call: CallerProof): Promise<void> {
     const { ownKey, tokens } = this.#parts
     if (ownKey !== undefined && tokens.userOf(tokenOf(call) ?? '') === ROOT) return
-    // No log entry checks the token again, and another member may have ended it.
+    // No log entry checks the token again, and another member may have invalidated it.
     if (this.#parts.jwts !== undefined) await this.#catchUp()
     await this.#admitAs(call, FOR_ROOT)
   }
 
   /**
-   * Throws RpcError unless the user has the role `root`. Another member has identified it. Empty: the
-   * request named none.
+   * Throws RpcError unless the named user, whom another member has authenticated, has the role
+   * `root`. An empty name means that the request had no user.
    */
   async admitRootNamed(name: string): Promise<void> {
     const { revision } = this.#parts.machine.auth

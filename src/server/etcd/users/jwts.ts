@@ -1,6 +1,7 @@
 /**
- * etcd's JSON Web Tokens: any member with the public key verifies them, also after a restart. A token
- * has the revision of the users at the login, so each later change of users or roles ends it.
+ * etcd's JSON Web Tokens. Any member with the public key verifies them, even after a restart. A
+ * token carries the auth revision of its login, so any later change of users or roles invalidates
+ * it.
  */
 import type { KeyObject } from 'node:crypto'
 import { Code, RpcError } from '../../../rpc/status.js'
@@ -25,7 +26,7 @@ interface Verified extends JwtUser {
   readonly until: number
 }
 
-/** Verified tokens are kept, so that each is verified once. */
+/** The size of the cache of verified tokens. */
 const VERIFIED_MAX = 10_000
 
 type Outside = <T>(work: () => Promise<T>) => Promise<T>
@@ -62,7 +63,7 @@ export class Jwts {
     return found === undefined || found.until <= Date.now() ? null : found
   }
 
-  /** Afterwards `userOf` knows a valid token. */
+  /** Verifies the token and, if it is valid, caches it for `userOf`. */
   async verify(token: string): Promise<void> {
     const { algorithm, verifyingKey } = this.#config
     try {

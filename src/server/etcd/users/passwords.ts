@@ -12,14 +12,14 @@ export interface Bcrypt {
 }
 
 const LIMITS: WorkLimits = {
-  // Node has four threads for files, hashes and names by default.
+  // By default Node has four threads for file I/O, hashing and DNS lookups.
   width: 2,
-  // The last one waits for half a minute.
+  // The last waiter in a full queue waits about 30 s.
   waitersMax: 1_000,
   responseBytesMax: 0,
   heldBytesMax: 4 * 1024 * 1024,
 }
-/** bcrypt ignores everything after it, so two long passwords could be the same. */
+/** bcrypt ignores all later bytes, so two different long passwords could match. */
 export const PASSWORD_BYTES_MAX = 72
 
 export class Passwords {
@@ -40,8 +40,8 @@ export class Passwords {
   }
 
   /**
-   * `hash`: null or empty if the user does not exist or has no password. That takes as long as a
-   * wrong password for the hash `like`. Throws RpcError.
+   * Compares a password. `hash` is null or empty if the user is missing or has no password. That
+   * takes as long as a wrong password for the hash `like`, to reveal nothing. Throws RpcError.
    */
   async matches(
     password: string,
@@ -55,7 +55,7 @@ export class Passwords {
     return isSame && isKnown && !isTooLong(password)
   }
 
-  /** Returns a hash that no password has, with as many rounds as the other one. */
+  /** Returns a hash that matches no password, with the same cost as `like`. */
   #hashOfNobody(like: string): string {
     const cost = /^\$2[abxy]?\$(\d\d)\$/.exec(like)?.[1] ?? String(this.#cost).padStart(2, '0')
     return `$2b$${cost}$${'.'.repeat(53)}`

@@ -1,14 +1,14 @@
 /**
  * etcd's simple tokens: 16 letters, a dot, and the index of the entry that logged the user in. The
  * log has only a digest of the letters, so neither a log nor a backup can be used to log in. Each
- * member keeps the tokens in memory until they were not used there for a while.
+ * member keeps the tokens in memory until they have been unused there for the TTL.
  */
 import { createHash, randomInt } from 'node:crypto'
 import type { TokenListener } from '../../../machine/auth/auth-commands.js'
 
 /** Time that a token stays valid after its last use on a member, as in etcd (ms). */
 export const TOKEN_TTL_MS = 300_000
-/** Maximum number of tokens. One more ends the one that was not used for the longest time. */
+/** The maximum number of tokens. Beyond it, the least recently used one is evicted. */
 const TOKENS_MAX = 100_000
 const LETTERS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz'
 const SECRET_LETTERS = 16
@@ -25,15 +25,15 @@ export interface SimpleTokensOptions {
   /** Monotonic ms. */
   now(): number
   /**
-   * False while the member applies its log after a start. Logins from then are forgotten, as a
-   * replayed entry would make an expired token valid again.
+   * False while the member replays its log after startup. Replayed logins are ignored, because they
+   * would make an expired token valid again.
    */
   caughtUp(): boolean
   readonly ttlMs?: number
 }
 
 export class SimpleTokens implements TokenListener {
-  /** By digest. The one that was used last is the last. */
+  /** Logins by digest, least recently used first. */
   readonly #logins = new Map<string, Login>()
   readonly #options: SimpleTokensOptions
 

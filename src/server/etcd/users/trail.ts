@@ -1,4 +1,4 @@
-/** Reports changes of users, roles and members, and refused requests, which it also counts. */
+/** The audit log: reports changes of users, roles and members, and counts and logs rejections. */
 import { AUTH_ERRORS } from '../../../machine/auth/errors.js'
 import type { KvError } from '../../../machine/kv/errors.js'
 import { Code } from '../../../rpc/status.js'
@@ -85,8 +85,8 @@ const REFUSALS: ReadonlySet<string> = new Set([
 ])
 
 /**
- * Whether the error means that the caller lacks a right or is unknown. `isUser`: false if users are
- * on and the caller is none of them. Otherwise a missing user is one that the request names.
+ * Whether the error means that the caller lacks a permission or is unknown. `isUser` is false if
+ * authentication is enabled and the caller is no user; only then is "user not found" about it.
  */
 export function isRefusal({ code, message }: KvError, isUser: boolean): boolean {
   if (message === AUTH_ERRORS.userNotFound.message) return !isUser
@@ -104,12 +104,11 @@ export interface Refusal {
 
 export interface RefusalsOptions {
   report(refusal: Refusal, count: number): void
-  /** Calls back after so many ms. */
   later(ms: number, callback: () => void): void
 }
 
 const WINDOW_MS = 1_000
-/** Maximum number of users and addresses that are told apart. All others count together. */
+/** The maximum number of (user, address) pairs that are tracked. Others share one bucket. */
 const SOURCES_MAX = 1_000
 
 interface Source {
@@ -144,7 +143,7 @@ export class Refusals {
     this.#options.later(WINDOW_MS, () => this.#endWindow(key))
   }
 
-  /** Reports what has come since, and begins the next second. */
+  /** Reports the rejections of the past window, and starts the next one. */
   #endWindow(key: string): void {
     const { last = null, count = 0 } = this.#sources.get(key) ?? {}
     if (last === null) {

@@ -1,7 +1,7 @@
 /**
  * Metrics in Prometheus's format. They have etcd's names where they mean the same, so that
  * dashboards and alerts for etcd work. Quorate's own begin with `quorate_`. All but durations are
- * read when they are requested.
+ * read at scrape time.
  */
 
 import { Counter, Histogram, Registry } from 'prom-client'
@@ -28,7 +28,7 @@ import { Times } from './times.js'
 import { readWork, type WorkQueues } from './work.js'
 
 export interface MetricsView extends About {
-  /** Whether the figures of the process are included. Default true. */
+  /** Whether process metrics are included. Default true. */
   readonly hasProcess?: boolean
   readonly diskBytes?: () => { readonly log: number; readonly snapshots: number }
   /** Infinite while it is not known. */
@@ -68,7 +68,7 @@ const SLOW_APPLY_S = 0.1
 /** Weight of the newest sync in the moving average. */
 const NEWEST_SYNC = 0.1
 
-/** Counted one by one, each would find the code of the histograms out of the CPU's cache. */
+/** Syncs are recorded in batches: one at a time, the histogram code would miss the CPU cache. */
 const SYNCS_AT_ONCE = 256
 
 export class Metrics {
@@ -118,7 +118,7 @@ export class Metrics {
   /** Names of the registered counters. */
   readonly #counted = new Set<string>()
 
-  /** The log was synced, in so many seconds. */
+  /** Records the duration of a log sync. */
   readonly synced = (seconds: number): void => {
     const ms = seconds * 1_000
     const mean = this.syncMs ?? ms
@@ -138,12 +138,12 @@ export class Metrics {
     this.#roundTrip.observe({ To: hex(memberId) }, seconds)
   }
 
-  /** Records how long an entry was executed. */
+  /** Records how long applying an entry took. */
   applied(seconds: number): void {
     if (seconds > SLOW_APPLY_S) this.#slowApplies.inc()
   }
 
-  /** Returns what counts connections that this port rejects. */
+  /** Returns a function that counts a connection that this port rejected. */
   rejected(port: PortName): () => void {
     const counter = this.#rejected.labels({ port })
     return () => counter.inc()
@@ -205,7 +205,7 @@ export class Metrics {
     return { type: this.#registry.contentType, text }
   }
 
-  /** Leaves out those of the process. */
+  /** Returns the node's metrics, without the process metrics. */
   ofNode(): Promise<string> {
     // Registered here instead of in `read`, since the client port opens before the log, whose
     // counters are added later.

@@ -7,14 +7,12 @@ import { collectDefaultMetrics, Gauge, Registry } from 'prom-client'
  */
 const LOOK_MS = 100
 const LAGS = ['min', 'max', 'mean', 'p50', 'p90', 'p99']
-/**
- * Without samples the minimum is a number of 63 bits (ns). Larger values than this are left out.
- */
+/** Larger values are dropped: without samples, the reported minimum is 2^63 ns. */
 const SECONDS_MAX = 1e9
 
 let shared: Registry | undefined
 
-/** All nodes of a process share them: their observers never end, and would keep a closed node alive. */
+/** Shared by all nodes of a process: the observers never stop, and would retain a closed node. */
 export function processMetrics(): Registry {
   if (shared === undefined) {
     shared = new Registry()

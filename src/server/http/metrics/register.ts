@@ -1,6 +1,6 @@
 /**
- * Registers metrics that are read when they are requested, so that a counter on the hot path is a
- * plain number.
+ * Registers metrics that are read at scrape time, so that a counter on the hot path is a plain
+ * number.
  */
 import { Counter, Gauge, type Metric, type Registry } from 'prom-client'
 

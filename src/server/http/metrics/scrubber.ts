@@ -7,7 +7,7 @@ type Numbers = Pick<LogScrubber, 'counts' | 'damagedFiles'>
 
 export interface Scrubbers {
   readonly scrubber: Pick<Scrubber, 'counts' | 'damagedFiles'>
-  /** Of the log and of the small files. */
+  /** The scrubbers of the log and of the small files. */
   readonly others: readonly Numbers[]
 }
 

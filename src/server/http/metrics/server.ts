@@ -6,7 +6,7 @@ import type { Register } from './register.js'
 
 export interface ServerView {
   readonly leader: string | null
-  /** A learner keeps the name of a leader that has long been lost. */
+  /** Needed because a learner keeps the name of a leader that was lost long ago. */
   readonly isLeaderSilent?: boolean
   readonly isLeader: boolean
   readonly isLearner: boolean

@@ -119,7 +119,7 @@ export function readBackups(to: Register, backups: { readonly ageSeconds: number
   })
 }
 
-/** Only the member that sends has them. */
+/** Registers the archive metrics, which only the uploading member reports. */
 export function readArchive(to: Register, status: () => ArchiveStatus | undefined): void {
   const gauge = (name: string, help: string, read: (one: ArchiveStatus) => number) =>
     to.gauges(name, help, [], () => {

@@ -121,8 +121,8 @@ export class Times {
   }
 
   /**
-   * Heartbeats are sent at ticks, so a late tick (ms) of a leader delays one. Returns the time since
-   * the tick before in that case, otherwise null.
+   * Detects late heartbeats, which a leader sends at ticks. Returns the time since the previous
+   * tick if this one is late on a leader, otherwise null.
    */
   ticked(nowMs: number, lateMs: number, leads: () => boolean): number | null {
     const sinceMs = nowMs - (this.#tickedAt ?? nowMs)
