@@ -1,6 +1,6 @@
 /**
- * Executes each administrative change at most once (consensus/admin-change.ts). Only such a change
- * advances their counter. The auth revision would not do, since a stolen root key could keep raising it.
+ * Executes each administrative change at most once (consensus/admin-change.ts). The changes have
+ * their own counter, since a stolen root key could keep raising the auth revision.
  */
 import { equalBytes } from '../base/bytes.js'
 import { Sha256 } from '../base/sha256.js'
@@ -12,18 +12,18 @@ import { type AdminChange, adminChangeBytes } from '../consensus/admin-change.js
 export interface LastAdminChange {
   readonly number: number
   readonly digest: Uint8Array
-  /** The `seq` of its request. That has no session, and may be ordered again when it is retried. */
+  /** The `seq` of its request, which has no session and so may be ordered again on a retry. */
   readonly nonce: number
   /** Why it had no effect. Empty if it was applied. */
   readonly failure: string
 }
 
-/** Results contain the positions. */
+/** Results encode a verdict by its index, so the order must not change. */
 const VERDICTS = ['executed', 'replayed', 'wrong-number', 'wrong-epoch', 'not-enabled'] as const
 
 export interface AdminResult {
   readonly verdict: (typeof VERDICTS)[number]
-  /** In place of a wrong number or epoch. */
+  /** The expected number or epoch, if the change had a wrong one. */
   readonly expected?: number
   /** Why an executed or replayed change had no effect. */
   readonly failure?: string

@@ -1,4 +1,4 @@
-/** Encodes the answers to ordered requests: one tag byte, then the body. */
+/** Encodes the responses to ordered requests (`Answer`): one tag byte, then the body. */
 import { restOf, setBytes } from '../base/bytes.js'
 import { replaceHead } from '../base/margins.js'
 import { SMALL_RESPONSE_BYTES_MAX } from '../base/response-size.js'
@@ -10,22 +10,22 @@ export type Answer =
   | { readonly type: 'Ok'; readonly result: Uint8Array }
   | { readonly type: 'SessionOpened'; readonly session: number }
   /**
-   * Not executed now: the session is unknown, or the client has acknowledged this answer. Whether
+   * Not executed now: the session is unknown, or the client has acknowledged this response. Whether
    * an earlier attempt was executed is not known any more.
    */
   | { readonly type: 'SessionExpired' }
   /**
-   * Not executed: the session has the maximum number of unacknowledged answers. Acknowledge some,
+   * Not executed: the session has the maximum number of unacknowledged responses. Acknowledge some,
    * then retry.
    */
   | { readonly type: 'Overloaded' }
 
-/** Begins the reason for a command that `check` has refused. Unlike other reasons, it may not hold on all members. */
+/** The prefix of a rejection by `check`. Unlike other rejections, members may disagree on it. */
 export const REFUSED_BY_CHECK = 'the state machine refuses the command'
 
 export const ANSWER_TAG = { Ok: 1, SessionOpened: 2, SessionExpired: 3, Overloaded: 4 } as const
 
-/** Takes the place of the answer to a read that was skipped, or finishes later. It is compared by identity. */
+/** A sentinel, compared by identity, for a read that was skipped or finishes later. */
 export const NO_ANSWER: Uint8Array = new Uint8Array(0)
 
 const OK_TAG = Uint8Array.of(ANSWER_TAG.Ok)
@@ -74,7 +74,7 @@ export function encodeAnswer(answer: Answer): Uint8Array {
   }
 }
 
-/** Returns null if the bytes are no answer. The result may be a view. */
+/** Returns null if the bytes are malformed. The result may be a view. */
 export function decodeAnswer(bytes: Uint8Array): Answer | null {
   if (bytes[0] === ANSWER_TAG.Ok) return { type: 'Ok', result: restOf(bytes, 1) }
   const reader = new Reader(bytes)

@@ -18,15 +18,15 @@ const FRAME_BYTES_MAX = 2 ** 40
 export const END_FRAME = 0
 
 /**
- * Writes frames. Each piece is valid until the next one is pulled, as all of them use the same
- * memory.
+ * Writes frames in chunks. Each chunk is valid only until the next one is pulled, because they
+ * share one buffer.
  */
 export class FrameWriter {
   readonly #out = new Writer(FRAME_BYTES)
   readonly #pieceBytesMax: number
   #crc = 0
 
-  /** Maximum size of a piece. */
+  /** `pieceBytesMax`: the maximum size of a chunk. */
   constructor(pieceBytesMax: number) {
     this.#pieceBytesMax = pieceBytesMax
   }
@@ -35,7 +35,7 @@ export class FrameWriter {
     return this.#out.restart().byte(END_FRAME).varint(this.#crc).finish()
   }
 
-  /** Yields the frame in pieces. */
+  /** Yields the frame in chunks. */
   *frame(kind: number, payload: Uint8Array): Iterable<Uint8Array> {
     const pieceBytesMax = this.#pieceBytesMax
     const out = this.#out.restart().byte(kind).varint(payload.length)
@@ -58,7 +58,7 @@ export class FrameWriter {
 
 export interface Frame {
   readonly kind: number
-  /** A view. */
+  /** May be a view of the input. */
   readonly payload: Uint8Array
 }
 

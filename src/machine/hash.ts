@@ -1,7 +1,7 @@
 /**
- * The sums of states that differ by accident are equal with probability 2^-64. The hash is not
- * cryptographic: somebody who chooses the data can construct two states with equal sums. Where
- * nodes may be faulty, a cryptographic digest is needed as well.
+ * A fast 64-bit hash in two 32-bit lanes, which are summed to hash a state. States that differ by
+ * accident collide with probability 2^-64. It is not cryptographic: whoever chooses the data can
+ * construct a collision. Where nodes may be faulty, a cryptographic digest is needed too.
  */
 
 const C1 = 0x239b961b

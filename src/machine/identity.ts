@@ -8,13 +8,13 @@ export const UNNAMED: MachineIdentity = { name: '(unnamed)', version: FIRST_VERS
 
 const NAME = /^[\w@./-]{1,64}$/
 
-/** A machine for an earlier release may use the field for something else. */
+/** Returns the identity. A machine for an earlier release may use that field otherwise. */
 export function identityOf({ identity }: StateMachine): MachineIdentity {
   if (identity?.name === undefined && identity?.version === undefined) return UNNAMED
   return identity
 }
 
-/** Returns what is wrong with the identity that a program has given, or null. */
+/** Returns what is wrong with the identity that an application has given, or null. */
 export function identityProblem(identity: MachineIdentity): string | null {
   if (identity === UNNAMED || identity === STORE) return null
   const { name, version } = identity
@@ -25,12 +25,12 @@ export function identityProblem(identity: MachineIdentity): string | null {
   return null
 }
 
-/** An unnamed machine passes for any but the store, so that a rolling deploy can add a name or be undone. */
+/** An unnamed machine matches any but the store, so a rolling deploy can add or drop a name. */
 export function maySharePast(a: string, b: string): boolean {
   return a === b || ([a, b].includes(UNNAMED.name) && ![a, b].includes(STORE.name))
 }
 
-/** For messages. The name may come from a peer. */
+/** Returns a display name for messages. The name may come from a peer, so it is quoted. */
 export function machineCalled(name: string): string {
   if (name === STORE.name) return 'the key-value store'
   if (name === UNNAMED.name) return "a program's state machine"

@@ -1,6 +1,6 @@
 /**
- * Keeps a program's state machine from sharing memory with its node. The machine gets copies of one
- * class, so it cannot tell the network from the log, and cannot change an entry.
+ * Keeps a custom state machine from sharing memory with its node. It gets copies, all of one class,
+ * so it cannot tell whether bytes came from the network or the log, and cannot change an entry.
  */
 import type { CopyBytes } from '../base/program-bytes.js'
 import { identityOf } from './identity.js'

@@ -1,39 +1,36 @@
 /**
- * Limits of the replicated machine. They affect what is executed and answered, so all nodes of a
- * cluster must have the same.
+ * Limits of the replicated machine. They affect execution and results, so they must be the same on
+ * all nodes of a cluster.
  */
 
 export interface MachineLimits {
-  /** A session expires after so much agreed time without requests (ms). */
+  /** A session expires after this much agreed time without requests (ms). */
   readonly sessionIdleMsMax: number
-  /** Maximum number of sessions. With one more, an idle one of the user with the most expires. */
+  /** The maximum number of sessions. Beyond it, the user with the most loses its idlest one. */
   readonly sessionsMax: number
   /**
    * Maximum number of sessions of one client's key. With one more, an idle one of the same client
    * expires.
    */
   readonly ownerSessionsMax: number
-  /**
-   * Maximum number of unacknowledged answers in a session. More requests are answered with
-   * Overloaded.
-   */
+  /** The maximum unacknowledged responses in a session. Further requests get Overloaded. */
   readonly sessionAnswersMax: number
-  /** The same in bytes. The request that exceeds it is still executed. */
+  /** The same limit in bytes. The request that exceeds it is still executed. */
   readonly sessionAnswerBytesMax: number
   /**
-   * Maximum bytes of answers in all sessions. Beyond it idle sessions expire, first those of the
+   * Maximum bytes of responses in all sessions. Beyond it idle sessions expire, first those of the
    * client that holds the most.
    */
   readonly allAnswerBytesMax: number
   /**
-   * Maximum bytes of the answers to one entry. The request that exceeds it is still served. All
-   * answers are in memory at once, on every node and at each start. Reads and commands are counted
+   * The maximum bytes of the responses to one entry, which are all in memory at once, on every node
+   * and at each replay. The request that exceeds it is still served. Reads and commands are counted
    * separately, since reads must not affect what is executed.
    */
   readonly entryAnswerBytesMax: number
   /**
-   * Frames of sessions in a snapshot end after so many bytes, and longer frames are written in
-   * pieces of this size.
+   * The target size of a snapshot's session frames, and the chunk size in which longer frames are
+   * written.
    */
   readonly snapshotBatchBytes: number
   readonly snapshotPieceBytes: number

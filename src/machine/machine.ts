@@ -53,10 +53,10 @@ import {
 } from './state-machine.js'
 import { agreed, counted, disarmed, encodeTally, NO_VOTES, type Tally } from './tally.js'
 
-/** Answers without a body, encoded once. Never modified. */
+/** Responses without a body, encoded once. Never modified. */
 const EXPIRED = encodeAnswer({ type: 'SessionExpired' })
 const OVERLOADED = encodeAnswer({ type: 'Overloaded' })
-/** The answer to a read for which the state machine threw. It is invalid on purpose. */
+/** The response to a read for which the state machine threw. It is invalid on purpose. */
 const UNANSWERED = Uint8Array.of(0)
 const VOTED = encodeOk(EMPTY)
 const DENIED = encodeOk(EMPTY)
@@ -65,7 +65,7 @@ const UNGUARDED_FEATURES = featuresUpTo('0.6.0')
 const FULL_SEED = 0x71
 
 export class SessionMachine {
-  /** Of the state machine's code. */
+  /** The name and version of the state machine's code. */
   readonly identity: MachineIdentity
   /** Whether an application wrote the state machine. */
   readonly isCustom: boolean
@@ -75,8 +75,8 @@ export class SessionMachine {
    */
   hashForSnapshot = (): string | null => this.hash()
   /**
-   * Lets the host execute ordered reads, and finish them beside later entries. It returns the answer or
-   * NO_ANSWER. Null: they run to their end inside their entry.
+   * Lets the host execute ordered reads, and finish them beside later entries. It returns the
+   * response or NO_ANSWER. Null: they run to their end inside their entry.
    */
   executeRead: ((request: Request) => Uint8Array) | null = null
   readonly #inner: StateMachine
@@ -91,13 +91,13 @@ export class SessionMachine {
   #tally: Tally = NO_VOTES
   #lastChange: LastAdminChange | null = null
   #ordinal = 0
-  /** Bytes of the answers to reads in the current entry. */
+  /** Bytes of the responses to reads in the current entry. */
   #readBytes = 0
   #commandBytes = 0
   #isBetweenEntries = true
   #mismatchedSnapshot: Index | null = null
 
-  /** `features`: those that hold from the first entry. */
+  /** `features`: those that are enabled from the first entry. */
   constructor(
     inner: StateMachine,
     limits: MachineLimits = MACHINE_LIMITS,
@@ -150,7 +150,7 @@ export class SessionMachine {
     return this.#version
   }
 
-  /** What PBFT's replicas have asked for. */
+  /** The maintenance votes of PBFT's replicas. */
   get tally(): Tally {
     const isDisarmed = this.#tally.isFull && this.#steps.hasVotedAlarm === false
     return isDisarmed ? disarmed(this.#tally) : this.#tally
@@ -170,17 +170,15 @@ export class SessionMachine {
   }
 
   /**
-   * Applies the next entry and returns one encoded answer for each request. An entry that was
-   * applied before is not applied again: the result has the stored answers, and empty bytes where
-   * none is stored.
+   * Applies the next entry and returns one encoded response per request. An entry that was applied
+   * before is not applied again: it returns the stored responses, or empty bytes where none is
+   * stored.
    */
   applyEntry(entry: Entry): Uint8Array[] {
     return finish(this.applyInSteps(entry))
   }
 
-  /**
-   * The same in steps. Between two of them the state is in the middle of the entry (`isBetweenEntries`).
-   */
+  /** Like `applyEntry`, in steps. Between steps the state is mid-entry (`isBetweenEntries`). */
   *applyInSteps(entry: Entry): Steps<Uint8Array[]> {
     if (entry.index <= this.#appliedIndex)
       return entry.requests.map((request) => this.storedAnswer(request) ?? EMPTY)
@@ -220,13 +218,13 @@ export class SessionMachine {
     if (typeof this.#inner.check === 'function') this.#inner.check(command, { version })
   }
 
-  /** `signer`: the key whose rights the query has, if clients sign. */
+  /** `signer`: the key whose permissions the query has, if clients sign. */
   query(query: Uint8Array, signer: Pick<ApplyContext, 'principal'> = {}): Uint8Array {
     const result = this.queryInSteps(query, signer)
     return ArrayBuffer.isView(result) ? result : finish(result)
   }
 
-  /** The same in steps, if it takes long. Entries may be applied between them. */
+  /** Like `query`, but returns steps if it takes long. Entries may be applied between them. */
   queryInSteps(
     query: Uint8Array,
     signer: Pick<ApplyContext, 'principal'> = {},
@@ -236,8 +234,8 @@ export class SessionMachine {
   }
 
   /**
-   * Returns the encoded answer of an executed request that is not acknowledged, or null. Nobody
-   * gets that of another client.
+   * Returns the stored response to an executed, unacknowledged request, or null. It never returns
+   * another client's response.
    */
   storedAnswer(request: RequestIdentity): Uint8Array | null {
     if (!this.mayUse(request)) return null
@@ -266,7 +264,7 @@ export class SessionMachine {
   }
 
   /**
-   * Hash of everything that affects later results: data, sessions with their answers, time and
+   * Hash of everything that affects later results: data, sessions with their responses, time and
    * ordinal.
    */
   fullHash(): string {
@@ -282,16 +280,16 @@ export class SessionMachine {
   }
 
   /**
-   * Returns the state as of this call in pieces of at most 256 KiB. Iterate to the end or call
-   * `return`. Each piece is valid until the next one is pulled.
+   * Returns the state as of this call in chunks of at most 256 KiB. Iterate to the end or call
+   * `return`. Each chunk is valid until the next one is pulled.
    */
   snapshot(): IterableIterator<Uint8Array> {
     return this.#around(pagesOf(this.#inner)?.snapshot(this.#features) ?? this.#inner.snapshot())
   }
 
   /**
-   * The same with the state machine's pages apart. Returns null if it has none, or some member
-   * could not read them. `unreadable`: as for `PagedMachine`.
+   * Like `snapshot`, with the state machine's pages stored separately. Returns null if it has none,
+   * or if some member could not read them. `unreadable`: as for `PagedMachine`.
    */
   checkpoint(unreadable: ReadonlySet<string>): Checkpoint<IterableIterator<Uint8Array>> | null {
     const paged = pagesOf(this.#inner)
@@ -326,7 +324,7 @@ export class SessionMachine {
     finish(this.restoreInSteps(chunks))
   }
 
-  /** The same in steps, between which nothing may be applied. `stored`: the pages of a checkpoint. */
+  /** Like `restore`, in steps; apply nothing in between. `stored`: a checkpoint's pages. */
   *restoreInSteps(chunks: Iterable<Uint8Array>, stored?: StoredPages): Steps<void> {
     const restore = (inner: Iterable<Uint8Array>): Steps<void> => {
       if (stored === undefined) return this.#steps.restoreInSteps(inner)
@@ -369,7 +367,7 @@ export class SessionMachine {
     context: { index: Index; time: number },
     voters: Voters | undefined,
   ): Uint8Array | Steps<Uint8Array> {
-    // Reads are executed in order and leave no trace in the state. A repeated one is answered
+    // Reads are executed in order and leave no trace in the state. A retried read is executed
     // again.
     if (request.readOnly === true) {
       const isEntryFull = this.#readBytes >= this.#limits.entryAnswerBytesMax
@@ -386,7 +384,7 @@ export class SessionMachine {
     if (request.enables === true)
       return this.#mayEnable(request) ? this.#enable(request.command) : DENIED
     if (request.session === 0) return this.#openSession(request, ordinal)
-    // Otherwise anybody could guess a session's number, use its seqs, and receive its answers.
+    // Otherwise anybody could guess a session's number, use its seqs, and receive its responses.
     if (!this.mayUse(request)) return EXPIRED
     const user = this.#senderOf(request)
     const session = this.#sessions.touch(request.session, { time, ordinal, ackedThrough, user })
@@ -406,7 +404,7 @@ export class SessionMachine {
 
   *#keepLater(session: number, seq: number, steps: Steps<Uint8Array>): Steps<Uint8Array> {
     const answer = this.#keep(session, seq, yield* encodeOkInSteps(yield* steps))
-    // Also for a new user: a request of the former one may have been ordered after its deletion.
+    // Also when a user is added: a deleted namesake's request may have been ordered late.
     const user = this.#steps.takeChangedUser?.() ?? null
     if (user !== null && this.#sessions.isFair) this.#sessions.endAllOf(user)
     return answer
@@ -459,7 +457,7 @@ export class SessionMachine {
    * The answer lists all enabled features.
    */
   #enable(command: Uint8Array): Uint8Array {
-    // An earlier release cannot read a log with another key of a replica.
+    // A key change also enables features, as an earlier release cannot read the log after it.
     const change = decodeKeyChange(command)
     const features =
       change === null ? (decodeFeatures(command) ?? this.#raise(command)) : featuresOf(change)
@@ -507,7 +505,7 @@ export class SessionMachine {
       snapshotAfter: snapshot > agreed(before, 'snapshot', voters) ? snapshot : 0,
     }
     this.#steps.maintain?.(decision, context)
-    // Older votes may be for a deploy that was undone. Q replicas have the version of this one.
+    // Cap at this vote's version, which Q replicas run. Older votes may be for an undone deploy.
     const asked = vote.subject === 'version' ? vote.value : FIRST_VERSION
     const version = Math.min(asked, agreed(tally, 'version', voters))
     if (version > this.#version) this.#enable(encodeVersion(version))
@@ -518,7 +516,7 @@ export class SessionMachine {
   #raise(command: Uint8Array): Features | null {
     const version = decodeVersion(command)
     if (version === null) return null
-    // This node went back to older code while the entry was under way.
+    // This node was downgraded while the entry was in flight.
     if (version > this.identity.version)
       throw new Error(needsVersion(version, this.identity.version))
     this.#version = Math.max(this.#version, version)
@@ -542,7 +540,7 @@ export class SessionMachine {
     return encodeAnswer({ type: 'SessionOpened', session: known?.id ?? ordinal })
   }
 
-  /** Returns what the session keeps of the sender: null while members of 0.2.0 may take part. */
+  /** Returns the sender to record in the session: null while 0.2.0 members may take part. */
   #senderOf({ auth, user }: Request): Sender {
     return auth === undefined && this.#features.has('senders') ? user : null
   }
@@ -555,11 +553,11 @@ function shortHash(hash: string): string {
 }
 
 /**
- * Whether a session changes hands. Clients keep theirs when the cluster begins to know senders, and
- * when users are turned on: then the first user takes it.
+ * Whether a session may pass to another sender. Clients keep their sessions when the feature
+ * `senders` is enabled, and when authentication is: the first user then takes the session over.
  */
 function mayTakeOver(from: Sender, to: string | undefined): boolean {
-  // It may be a member's own, with answers that not every user may read.
+  // A session without a sender may be a member's own, with responses that a user may not read.
   if (from === null) return to === undefined || to === ''
   return from === '' && to !== undefined
 }

@@ -1,6 +1,6 @@
 /**
- * Encodes sessions in a snapshot: each session is followed by its answers, and several are combined
- * into a frame.
+ * Encodes sessions in a snapshot: each session is followed by its stored responses, and several are
+ * combined into a frame.
  */
 import { PassingMap } from '../base/passing-map.js'
 import { utf8Decode } from '../base/utf8.js'
@@ -17,7 +17,7 @@ const MEMBER = 5
 
 /**
  * Writes the sessions of a view, longest idle first. A frame ends once it has `batchBytes`; its
- * last answer may exceed them.
+ * last response may exceed that size.
  */
 export function* writeSessions(view: SessionsView, batchBytes: number): Iterable<Uint8Array> {
   let out = new Writer()

@@ -1,8 +1,8 @@
 /**
- * Client sessions with the answers that are not acknowledged yet, so that a retry is answered
- * instead of executed again. All of them are kept, since retries and new requests arrive in any
- * order. With only the last answer, requests 1..5 could be lost with a leader, 6..10 be executed,
- * and the retries of 1..5 look like duplicates.
+ * Client sessions with their unacknowledged responses, so that a retry gets the stored response
+ * instead of being executed again. All are kept, since retries and new requests arrive in any
+ * order. With only the last one, requests 1..5 could be lost with a leader, 6..10 be executed, and
+ * the retries of 1..5 look like duplicates.
  *
  * Deterministic: sessions are opened and expire only when entries are applied, by agreed time and
  * order.
@@ -90,7 +90,7 @@ export class SessionsView {
 }
 
 export class Sessions {
-  /** Whether the client that holds the most loses a session at a limit (feature `userSessions`). */
+  /** Whether, at a limit, the client that holds the most loses a session (`userSessions`). */
   isFair = false
   readonly #usages = new Map<Sender, Usage>()
   readonly #byId = new Map<number, Linked>()
@@ -142,7 +142,7 @@ export class Sessions {
       ...(owner === undefined ? {} : { owner }),
     })
     if (this.#byId.size <= this.#limits.sessionsMax) return
-    // Keys have a limit each. Anonymous clients can make any number of them, with one session each.
+    // Keys are limited individually, and anonymous clients can create any number: evict the oldest.
     if (this.isFair && owner === undefined) this.#expireOfLargest(({ sessions }) => sessions, 0)
     else this.#expireOldest()
   }
@@ -172,8 +172,8 @@ export class Sessions {
   }
 
   /**
-   * Handles the arrival of a request: the session is active, and acknowledged answers are dropped.
-   * Returns null if the session is unknown.
+   * Handles the arrival of a request: the session is active, and acknowledged responses are
+   * dropped. Returns null if the session is unknown.
    */
   touch(id: number, now: Activity): Session | null {
     const session = this.#byId.get(id)
@@ -191,7 +191,7 @@ export class Sessions {
     return session
   }
 
-  /** Stores an answer. The session must have been touched for this request. */
+  /** Stores a response. The session must have been touched for this request. */
   store(id: number, seq: number, answer: Uint8Array): void {
     const session = this.#byId.get(id)
     assert(session !== undefined && session === this.#newest, 'stores for a session not touched')
@@ -204,13 +204,13 @@ export class Sessions {
     else this.#freeOfOldest(session)
   }
 
-  /** Ends all sessions of a user. Those of a key stay, since nobody else can get its name. */
+  /** Ends all of a user's sessions. A key's sessions stay, as nobody else can take its name. */
   endAllOf(user: string): void {
     if (!this.#usages.has(user)) return
     for (const session of this.#byId.values()) if (session.user === user) this.#remove(session)
   }
 
-  /** Expires other sessions until the answers fit, or only this one has any. */
+  /** Expires other sessions until the responses fit, or only this one has any. */
   #freeOfLargest({ usage, answerBytes }: Linked): void {
     const ofOthers = (one: Usage) => one.answerBytes - (one === usage ? answerBytes : 0)
     while (this.#answerBytes > Math.max(this.#limits.allAnswerBytesMax, answerBytes))
@@ -294,9 +294,9 @@ export class Sessions {
   }
 
   /**
-   * Returns sessions without requests, if they are most or all. An old request to open a session
-   * can be repeated after that session has expired. The sessions opened so displace each other
-   * instead of the client's own. A few are kept, as the client may be about to use them.
+   * Returns the never-used sessions if they are over a quarter of `ids`, otherwise all. Replayed
+   * open requests then evict each other's sessions instead of the client's real ones. A few unused
+   * ones are tolerated, as the client may be about to use them.
    */
   #unusedOf(ids: readonly number[]): readonly number[] {
     const unused = ids.filter((id) => this.#byId.get(id)?.lastOrdinal === id)
@@ -304,8 +304,8 @@ export class Sessions {
   }
 
   /**
-   * Returns other sessions of the same client with answers, so that a client makes space for itself
-   * first.
+   * Returns other sessions of the same client with stored responses, so that a client makes space
+   * for itself first.
    */
   #othersOf({ id, owner }: Linked): number[] {
     if (owner === undefined) return []
@@ -315,8 +315,8 @@ export class Sessions {
 
   #acknowledge(session: Linked, through: number): void {
     const answers = session.answers
-    // A client may acknowledge far ahead. Then going through the answers is shorter than through
-    // the numbers.
+    // A client may acknowledge far ahead, so iterate over the smaller of the seq range and the
+    // stored responses.
     if (through - session.ackedThrough <= answers.size) {
       for (let seq = session.ackedThrough + 1; seq <= through; seq++) this.#forget(session, seq)
     } else {
@@ -409,7 +409,7 @@ const OWNED_SEED = 0x63
 const USER_SEED = 0x64
 const MEMBER_SEED = 0x65
 
-/** Hashes a session. Its answers are added as a sum, as their order does not matter. */
+/** Hashes a session. Its responses are added as a sum, as their order does not matter. */
 function hashSession(hasher: Hasher, session: Session): Hasher {
   let a = 0
   let b = 0

@@ -38,7 +38,7 @@ const CHUNK = 3
  * snapshot.
  */
 const FEATURES = 4
-/** Follows them once the state machine's version has risen. */
+/** Follows FEATURES once the state machine's version has been raised. */
 const VERSION = 5
 /** Follows once a replica of PBFT has voted for maintenance. */
 const TALLY = 6
@@ -53,7 +53,7 @@ export interface SnapshotPosition {
   readonly time: number
   readonly ordinal: number
   readonly features: Features
-  /** Of the state machine. Default: the first. */
+  /** The state machine's version. Default: the first. */
   readonly version?: number
   readonly tally?: Tally
   readonly lastChange?: LastAdminChange | null
@@ -61,7 +61,7 @@ export interface SnapshotPosition {
   readonly stateHash?: string | null
 }
 
-/** What is written: captured before, and released with `onClose`. */
+/** The captured state to write, which `onClose` releases. */
 export interface Captured {
   readonly view: SessionsView
   readonly inner: Iterable<Uint8Array>

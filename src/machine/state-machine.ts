@@ -17,8 +17,8 @@ export interface ApplyContext {
   /** Position in the replicated log. */
   readonly index: number
   /**
-   * Agreed time in ms, the only clock. It never goes back. Over Raft it is no date: it starts near 0
-   * and stands still without a leader. Put a date into the command if you need one.
+   * Agreed time in ms, the machine's only clock. It never decreases. Over Raft it is not a date: it
+   * starts near 0 and stops without a leader. Put a date into the command if you need one.
    */
   readonly time: number
   /**
@@ -37,9 +37,9 @@ export interface ApplyContext {
   readonly principal?: Uint8Array
 }
 
-/** Tells a state machine from others, and from its own earlier versions. */
+/** Distinguishes a state machine from others, and from its own earlier versions. */
 export interface MachineIdentity {
-  /** Up to 64 letters, digits and characters of `_@./-`. Directories and peers refuse another name. */
+  /** Up to 64 letters, digits and `_@./-`. Data directories and peers reject a different name. */
   readonly name: string
   /** A whole number from 1. Raise it with each change of what a command does or returns. */
   readonly version: number
@@ -52,8 +52,8 @@ export interface MachineIdentity {
  */
 export interface StateMachine {
   /**
-   * Once all members have a higher version, `context.version` rises at one index, and older code is
-   * refused from then on.
+   * The machine's name and version. Once all members run a higher version, `context.version` rises
+   * at one log index, and older code is rejected from then on.
    *
    *     const identity: StateMachine['identity'] = { name: 'seats', version: 2 }
    *     // In `apply`: a seat that was sold at 10 stays sold at 10 when the log is replayed.
@@ -139,14 +139,14 @@ export interface MachineSteps {
 export interface Decision {
   readonly isFull: boolean
   readonly compactRevision: number
-  /** The compact revision after which they want a snapshot, or 0 if that is no news. */
+  /** The compact revision after which they want a snapshot, or 0 if it has not changed. */
   readonly snapshotAfter: number
 }
 
 /** The state as of one moment: the pages that have changed, and a snapshot that refers to pages. */
 export interface Checkpoint<Chunks = Iterable<Uint8Array>> {
   readonly pages: PageWrite
-  /** Except for the first, they are pulled after the content of the pages. */
+  /** All chunks but the first are pulled after the content of the pages. */
   readonly chunks: Chunks
 }
 
@@ -185,7 +185,7 @@ export function stepsOf(machine: StateMachine | (StateMachine & MachineSteps)): 
   }
 }
 
-/** Thrown if bytes are no complete snapshot of this machine. The message says what is wrong. */
+/** Thrown if bytes are not a complete snapshot of this machine. The message says what is wrong. */
 export class SnapshotError extends Error {
   override readonly name = 'SnapshotError'
 }

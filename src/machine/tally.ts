@@ -1,6 +1,6 @@
 /**
- * Counts the votes of PBFT's replicas for maintenance (consensus/maintenance-vote.ts). Of any f+1
- * replicas one is correct, and f+1 correct ones are left whatever the others do.
+ * Counts the votes of PBFT's replicas for maintenance (consensus/maintenance-vote.ts). A decision
+ * needs f+1 votes: at least one is correct, and the correct replicas alone suffice.
  */
 import { toHex } from '../base/bytes.js'
 import { utf8Decode } from '../base/utf8.js'
@@ -14,7 +14,7 @@ export type Ballot = Readonly<Record<Subject, number>>
 export interface Tally {
   /** The epoch of the last count. */
   readonly epoch: number
-  /** Whether f+1 lacked space then. */
+  /** Whether f+1 replicas lacked space at that count. */
   readonly isFull: boolean
   /** The highest values of each replica of that epoch, by its key in hex. */
   readonly ballots: ReadonlyMap<string, Ballot>
@@ -31,7 +31,7 @@ export function lacksSpace({ space }: Ballot): boolean {
   return space % 2 === 1
 }
 
-/** Returns the tally with this vote, and without the ballots of keys that are no replica's any more. */
+/** Returns the tally with this vote added, and without the ballots of former replica keys. */
 export function counted(tally: Tally, key: Uint8Array, vote: Vote, voters: Voters): Tally {
   const ballots = new Map(tally.ballots)
   const before = ballotOf(tally, key)

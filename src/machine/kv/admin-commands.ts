@@ -1,4 +1,4 @@
-/** Executes the commands of a change that Q replicas have signed: all of them, or none. */
+/** Atomically executes the commands of an administrative change that Q replicas have signed. */
 import type { UnsignedAdminChange } from '../../consensus/admin-change.js'
 import { changeAsQuorum } from '../auth/auth-commands.js'
 import { AuthStore } from '../auth/auth-store.js'

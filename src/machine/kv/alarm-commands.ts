@@ -13,12 +13,12 @@ const DEACTIVATE = 2
 const ACTION_FIELD = 0x08
 
 /**
- * Raises an alarm of no type, which changes nothing in any release and needs root's rights. The
- * hosts take it as a request for a snapshot.
+ * Activates the alarm type NONE, which changes nothing in any release and requires root. Nodes
+ * interpret it as a request for a snapshot.
  */
 export const ASK_FOR_SNAPSHOT: Uint8Array = Uint8Array.of(CommandTag.ALARM, ACTION_FIELD, ACTIVATE)
 
-/** Deactivates the alarm of no type. In a signed change, that stands for all alarms. */
+/** Deactivates the alarm type NONE. In a signed change, this clears all alarms. */
 export const DISARM_ALL: Uint8Array = Uint8Array.of(CommandTag.ALARM, ACTION_FIELD, DEACTIVATE)
 
 export function isDisarmAll(command: Uint8Array): boolean {
@@ -32,7 +32,7 @@ export function runAlarm(store: Store, request: AlarmRequest, index: number): Ui
   const action: number = request.action
   switch (action) {
     case ACTIVATE:
-      // Type 0 lists all alarms, but raises none.
+      // Activating type NONE raises no alarm. It only requests a snapshot.
       if (one.alarm === AlarmType.NONE) {
         store.space.snapshotAsked = { index, compactRevision: store.compactRevision }
         return reply(store, [])

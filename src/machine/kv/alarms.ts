@@ -1,6 +1,6 @@
 /**
- * Alarms: a resource that some member has run out of, so that all members reject what would make it
- * worse. Replicated like everything else.
+ * The replicated set of alarms. An alarm reports that a member is out of space or corrupt, so that
+ * all members reject commands that would make this worse.
  */
 import type { Features } from '../../consensus/features.js'
 import { AlarmType, type TxnRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
@@ -16,12 +16,12 @@ const { NONE, NOSPACE, CORRUPT } = AlarmType
 const ALARM_SEED = 0x54
 
 export interface Alarm {
-  /** In decimal. */
+  /** The member's id, in decimal. */
   readonly memberID: string
   readonly alarm: AlarmType
 }
 
-/** The alarm of f+1 replicas together. In place of a member's id it has the letters "pbft". */
+/** The alarm that f+1 replicas raise by vote. Its member id is the ASCII text "pbft". */
 export const VOTED_ALARM: Alarm = { memberID: String(0x7062_6674), alarm: NOSPACE }
 
 /** Returns null for an unknown type. Enums of proto3 are open, so any number may arrive. */
@@ -35,7 +35,7 @@ export function alarmName(type: AlarmType): string {
 }
 
 export class Alarms {
-  /** By type, then by member. */
+  /** Sorted by type, then by member. */
   #active: Alarm[] = []
   readonly #hasher = new Hasher()
   #sumA = 0
@@ -113,7 +113,7 @@ function changes(command: Command): boolean {
   }
 }
 
-/** The decoder has limited the nesting. */
+/** The recursion is safe, because the decoder has limited the nesting. */
 function hasPut(txn: TxnRequest): boolean {
   return [...txn.success, ...txn.failure].some(
     ({ request }) =>

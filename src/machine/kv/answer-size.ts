@@ -1,11 +1,11 @@
 /**
- * Limits the size of answers. A few kilobytes of request can ask for the whole store hundreds of
- * times, and every node builds the answer when it applies the command:
+ * Limits the size of responses. A few kilobytes of request can ask for the whole store hundreds of
+ * times, and every node builds the response when it applies the command:
  * 1. A transaction puts a key, and reads 100 MB in each of 120 operations.
- * 2. No array can hold the answer, so the node that applies it stops.
- * 3. The command is in the log, so all nodes stop, and again at each start. A write is therefore
- *    rejected before it changes anything, by the state before it and its own puts. A read is
- *    rejected by what it has found.
+ * 2. No array can hold the response, so the node that applies it stops.
+ * 3. The command is in the log, so all nodes stop, and again at each restart.
+ * So a write is rejected before it changes anything, based on the prior state and its own puts. A
+ * read is rejected based on what it has found.
  */
 
 import type { Steps } from '../../base/steps.js'
@@ -20,9 +20,9 @@ import { ANSWER_BYTES_MAX, prevsSize } from './replies.js'
 import type { Store } from './store.js'
 import { walk } from './walk.js'
 
-/** Upper bound of the numbers, tags and lengths around a key and its value, and around a reply. */
+/** An upper bound on the encoding overhead of one key-value pair, or of one reply. */
 const AROUND_BYTES = 80
-/** A key and its value came in one command. */
+/** A key and its value arrived in one command, which bounds their size. */
 const KV_BYTES_MAX = COMMAND_BYTES_MAX + AROUND_BYTES
 
 const NO_BOUND = Number.POSITIVE_INFINITY
@@ -34,9 +34,9 @@ export type Step =
   | { readonly type: 'Txn'; readonly steps: readonly Step[] }
 
 /**
- * Returns whether the answer of a reader at `revision` fits. All nodes decide alike although their
- * garbage differs: it only increases the first, rough bound, and whatever is within that is also
- * within the exact one.
+ * Returns whether the response at `revision` fits. All nodes agree even though their uncollected
+ * garbage differs: garbage only raises the first, rough bound, and whatever fits that bound also
+ * fits the exact one.
  */
 export function* answerFits(
   store: Store,

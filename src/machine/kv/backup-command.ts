@@ -1,6 +1,6 @@
 /**
- * The command that fixes the state of a confirmed backup. It changes nothing: its position in the order
- * tells all replicas which state is meant.
+ * The command that selects the state for a confirmed backup. It changes nothing: its position in
+ * the log tells all replicas which state to back up.
  */
 import { CommandTag } from '../../gen/quorate/kv/v1/kv.js'
 import type { Call } from '../auth/caller.js'
@@ -14,10 +14,10 @@ import type { Store } from './store.js'
 export const BACKUP_ID_BYTES = 16
 
 export interface BackupOrder {
-  /** Random bytes of the client, so that nothing said about an earlier backup holds for this one. */
+  /** Chosen at random by the client, so that signatures for an earlier backup cannot be reused. */
   readonly id: Uint8Array
   readonly index: number
-  /** The key that has ordered it, and alone may read it. */
+  /** The client key that ordered the backup. Only that key may read it. */
   readonly principal: Uint8Array
 }
 
@@ -31,7 +31,7 @@ export function runBackup(
   { index, principal, features }: ApplyContext,
   ordered: ((order: BackupOrder) => void) | null,
 ): Uint8Array {
-  // A replica of 0.5.0 gives this result, and its session keeps it.
+  // A 0.5.0 replica returns this error, and sessions store results, so all must agree on it.
   if (principal === undefined || features?.has('confirmedBackups') !== true)
     return encodeError(KV_ERRORS.unknownCommand)
   const isPermitted = caller?.type === 'User' && auth.actsAs(caller.name, BACKUP_ROLE)

@@ -1,7 +1,7 @@
 /**
- * The versions with their keys and values, in the order of their changes. A write only appends to
- * this tree, so a checkpoint writes each value once. Key and value are divided into parts of a
- * quarter page, and a large value so fills pages of its own. The first part counts.
+ * A B-tree of all versions, with their keys and values, in revision order. Writes only append to
+ * it, so a checkpoint writes each value once. Key and value are split into parts of a quarter page,
+ * so a large value fills pages of its own. Ranks count only the first part of a version.
  */
 import { assert } from '../../base/assert.js'
 import type { Span } from '../../base/bytes.js'
@@ -15,18 +15,18 @@ import type { Generation, Position } from './version.js'
 const SUMS_BYTES = 12
 const PARTS_MAX = 0xffff
 
-/** Sums of hashes over all changes so far. With them no hash of a state needs to visit versions. */
+/** Prefix sums of hashes over all changes so far, so that hashing a state visits no versions. */
 export interface Sums {
-  /** The first lane of all versions before this one. */
+  /** Hash lane A, summed over all versions before this one. */
   readonly addedA: number
-  /** Everything that a compaction right after this change makes garbage. */
+  /** Both lanes, summed over what a compaction right after this change would make garbage. */
   readonly garbageA: number
   readonly garbageB: number
 }
 
 export interface Change extends Position, Generation {
   readonly key: string
-  /** Of the value. */
+  /** The length of the value. */
   readonly length: number
 }
 

@@ -1,6 +1,6 @@
 /**
- * The history of changes as a query, for clients that trust no single node. At the same position in
- * the order all nodes return the same bytes, whatever garbage they have collected.
+ * The change history as a query, for clients that trust no single node. At the same log position
+ * all nodes return the same bytes, whatever garbage they have collected.
  */
 import { EMPTY } from '../../base/bytes.js'
 import { latin1Encode } from '../../base/latin1.js'
@@ -12,7 +12,7 @@ import { encodeMessage } from './replies.js'
 import type { Store } from './store.js'
 import { GONE, SUB_MAX, type Version, versionOf } from './version.js'
 
-/** Maximum size of one answer, unless a single change is larger. */
+/** Maximum size of one response, unless a single change is larger. */
 export const CHANGES_BYTES_MAX = 1024 * 1024
 
 interface ChangePosition {
@@ -21,8 +21,8 @@ interface ChangePosition {
 }
 
 /**
- * Answers the encoded query of a user that may not read all keys. Returns null if it may read none,
- * or has not asked for a part.
+ * Runs the encoded query for a user that may not read all keys. Returns null if the user may read
+ * none, or did not set `readableOnly`.
  */
 export function readableChanges(
   store: Store,
@@ -66,7 +66,7 @@ export function runChanges(
   })
 }
 
-/** Watches advance by events, so each revision keeps one. No watch has the empty key. */
+/** Filters changes. A hidden revision keeps one event with an empty key, so watches advance. */
 function within(changes: readonly Version[], readable: readonly Interval[]): Version[] {
   const shown: Version[] = []
   for (const [at, version] of changes.entries()) {
@@ -96,7 +96,7 @@ function changesFrom(
   return { changes, next: { revision: Math.max(from.revision, visibleRevision + 1), place: 0 } }
 }
 
-/** Ends the answer before `next`. */
+/** Ends the response before `next`. */
 function cut(changes: Version[], next: Version): { changes: Version[]; next: ChangePosition } {
   const isPart = changes[0]?.mod === next.mod
   if (isPart) return { changes, next: { revision: next.mod, place: next.sub } }

@@ -1,6 +1,6 @@
 /**
- * A member decodes and checks a command before it proposes it, and again when it applies it. The result
- * depends only on the bytes, so that of the last Txn is kept. A lone write is then decoded once.
+ * Caches the last decoded Txn. A member decodes and checks a command before proposing it, and again
+ * when applying it. The result depends only on the bytes, so a lone write is decoded once.
  */
 import { equalBytes } from '../../base/bytes.js'
 import { type Command, CommandTag, decodeCommand } from './commands.js'

@@ -9,7 +9,7 @@ import { Writer } from '../../base/varint.js'
 import { Hasher } from '../hash.js'
 import { NO_CHUNK } from '../state-machine.js'
 
-/** The minimum size of a keyed chunk, and the mean distance from there to its end, as shares of the limit. */
+/** A keyed chunk's minimum size, and its mean size beyond that, as fractions of the limit. */
 const MIN_SHARE = 1 / 16
 const MEAN_SHARE = 1 / 8
 const SEED = 0x6b66
@@ -61,8 +61,8 @@ export class ChunkWriter {
   }
 
   /**
-   * Yields so that other work can run. That must not end a keyed chunk: a scan also visits garbage and
-   * keys that are newer than the snapshot, so replicas pause at different keys.
+   * Yields so that other work can run. A pause must not end a keyed chunk: a scan also visits
+   * garbage and keys that are newer than the snapshot, so replicas pause at different keys.
    */
   *pause(): Generator<Uint8Array, void> {
     if (this.#isKeyed && !this.isComplete) yield NO_CHUNK

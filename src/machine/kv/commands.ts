@@ -43,8 +43,8 @@ export type Command =
   | { readonly type: 'Refused'; readonly error: KvError }
 
 /**
- * Byte fields of the message are views of the command. One with a caller is unknown here: that is
- * removed before (auth/caller.ts).
+ * Decodes a command. The message's byte fields are views of `bytes`. A caller prefix must be
+ * removed first (auth/caller.ts), or the command is rejected as unknown.
  */
 export function decodeCommand(bytes: Uint8Array): Command {
   if (bytes.length > COMMAND_BYTES_MAX) return refused(KV_ERRORS.requestTooLarge)

@@ -1,6 +1,6 @@
 /**
- * Counters of this node's store since the start of the process, for metrics only. They are in no
- * hash, answer or snapshot.
+ * This node's store counters since startup, for metrics only. They are not part of any hash, result
+ * or snapshot.
  */
 export class Counts {
   puts = 0

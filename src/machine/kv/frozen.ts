@@ -10,9 +10,9 @@ import type { Store } from './store.js'
 import type { Position, Version } from './version.js'
 
 export interface FrozenLease {
-  /** The 64 bits without a sign, which is the order of the id's bytes. */
+  /** The id as an unsigned number, so that it sorts like the id's bytes. */
   readonly id: bigint
-  /** The granted time (s). */
+  /** The granted TTL (s). */
   readonly ttl: number
 }
 
@@ -38,8 +38,8 @@ export class FrozenStore {
   }
 
   /**
-   * Prepares another part. Returns whether there is more. To be completed before `versions` and
-   * `leases`.
+   * Does one step of preparation, and returns whether there is more. Call it until it returns false
+   * before using `versions` and `leases`.
    */
   gather(): boolean {
     const store = this.#store
@@ -66,7 +66,7 @@ export class FrozenStore {
       )
       const last = some.at(-1)
       if (last === undefined) return
-      // Chosen at once, since garbage may be collected while the caller is busy.
+      // Filter the whole block now, since garbage may be collected while the caller is busy.
       yield* some.filter((version) => !this.#isGarbage(version))
       from = { mod: last.mod, sub: last.sub + 1 }
     }

@@ -1,6 +1,6 @@
 /**
- * The versions in the order of their keys, and for each key oldest first: a tree with a cell for
- * each version, without its value. The newest version of an existing key counts.
+ * A B-tree of all versions, sorted by key and then oldest first. Each version is one cell, without
+ * its value. Ranks count only the newest version of each existing key.
  */
 import type { Span } from '../../base/bytes.js'
 import { latin1Decode } from '../../base/latin1.js'
@@ -16,10 +16,10 @@ const HASH_AT = 1
 const NUMBERS_AT = 9
 
 const LAST = Number.POSITIVE_INFINITY
-/** So many older versions of a key are passed one by one. Seeking is faster for more. */
+/** The maximum older versions of a key to step over. Beyond that, seeking is faster. */
 const PASSED_MAX = 8
 
-/** A version that is no deletion. */
+/** A version that is not a deletion. */
 export interface Entry extends Position, Generation {
   readonly length: number
   readonly hashA: number
@@ -50,7 +50,7 @@ export class KeyIndex {
     return (high === null ? this.tree.weight : before(high)) - before(low)
   }
 
-  /** Returns the existing key with so many others before it. */
+  /** Returns the existing key at this zero-based rank. */
   keyAt(rank: number): string {
     const { leaf, slot } = this.#cursor.seekRank(rank)
     return leaf.keyOf(slot)
@@ -61,7 +61,7 @@ export class KeyIndex {
     this.#cursor.reset()
   }
 
-  /** To be called at each of many deletions in the order of their keys, with the cursor at it. */
+  /** Packs the pages behind the cursor. Call it at each step of a bulk deletion in key order. */
   pack(): void {
     const { id } = this.#cursor.leaf
     if (id !== this.#packedAt) this.#cursor.packBehind()
@@ -147,7 +147,7 @@ export class KeyIndex {
     return older
   }
 
-  /** Goes to the cell before, and returns whether it has the probe's key. */
+  /** Moves to the previous cell, and returns whether it has the probe's key. */
   #toOlder(cursor: Cursor): boolean {
     return cursor.previous() && cursor.leaf.hasKey(cursor.slot, this.#probe)
   }
@@ -159,7 +159,7 @@ export class KeyIndex {
     return cursor.leaf.modOf(cursor.slot)
   }
 
-  /** Goes on to the next cell that is the newest of its key. Returns false if there is none. */
+  /** Advances to the next cell that is the newest of its key. Returns false if there is none. */
   #toNewest(cursor: Cursor, isBackwards: boolean): boolean {
     for (let passed = 0; !isNewest(cursor.leaf, cursor.slot); passed++) {
       if (passed === PASSED_MAX) {

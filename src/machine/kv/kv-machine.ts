@@ -50,9 +50,9 @@ import { checkCommand } from './validate.js'
 import type { Bounds, Version, Versions } from './version.js'
 
 export interface StoreListener {
-  /** There are new revisions. `keys`: all that they change, if those are known. Valid during the call. */
+  /** Called after new revisions. `keys`: the changed keys, if known; valid only during the call. */
   changed(keys?: ChangedKeys | null): void
-  /** Everything below this revision can be read for the last time. */
+  /** Called before a compaction: the last chance to read below this revision. */
   compacting?(revision: number): void
   /** There is garbage to collect. */
   compacted?(): void
@@ -60,7 +60,7 @@ export interface StoreListener {
   restored(): void
 }
 
-/** Sees what the history of the keys does not show. It must not change the state. */
+/** Observes state that the key history does not show. It must not change the state. */
 export interface StoreFollower {
   /** Called at first, and whenever a snapshot replaces the store. */
   begins(store: Store): void
@@ -68,7 +68,7 @@ export interface StoreFollower {
   commanded(): void
 }
 
-/** What is read of the users and roles outside of the machine. */
+/** The read-only view of users and roles that code outside the machine gets. */
 type AuthView = Pick<
   AuthStore,
   'enabled' | 'revision' | 'untouched' | 'user' | 'actsAs' | 'capture'
@@ -90,13 +90,13 @@ function viewOf(current: () => AuthStore): AuthView {
     capture: () => current().capture(),
   }
 }
-/** The hash of the state is kept after every so many entries. */
+/** The state's hash is recorded at this interval of entries. */
 const HASH_ENTRIES = 1_024
 const HASHES_MAX = 8
 
 export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
   readonly identity: MachineIdentity = STORE
-  /** No part of the state. */
+  /** A cache, not part of the replicated state. */
   readonly checked: CheckedCommands = new CheckedCommands()
   #store: Store
   #restores = 0
@@ -116,7 +116,7 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
   /** Users and roles. This object stays the same when a snapshot is restored. */
   readonly auth: AuthView
 
-  /** `newVersions`: another implementation than pages, to compare them with. */
+  /** `newVersions` replaces the paged implementation, so that tests can compare the two. */
   constructor(limits: KvLimits = KV_LIMITS, newVersions?: () => Versions) {
     this.#newVersions = newVersions
     this.#store = new Store(new Counts(), limits, newVersions?.())
@@ -148,7 +148,7 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
     return this.#store.versions.bytesHeld
   }
 
-  /** The same without the deletions that only a watch from the compact revision can see. */
+  /** `bytesHeld` without the deletions that only a watch from the compact revision can see. */
   get bytesInUse(): number {
     return Math.max(0, this.bytesHeld - this.#store.space.keptDeletionBytes)
   }
@@ -183,12 +183,12 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
     return this.#store.alarms.list()
   }
 
-  /** To be read only. */
+  /** A read-only view of the leases. */
   get leases(): Pick<Leases, 'size' | 'all'> {
     return this.#store.leases
   }
 
-  /** Turns users on, with this key in hex as `root`. Only before the first entry. */
+  /** Enables authentication with this hex key as `root`. Only before the first entry. */
   installRoot(name: string): void {
     this.#store.auth.installRoot(name)
   }
@@ -236,7 +236,7 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
     follower.begins(this.#store)
   }
 
-  /** Sets the one listener for logins, which are no part of the state. */
+  /** Sets the one listener for logins, which are not part of the state. */
   listenTokens(listener: TokenListener): void {
     this.#tokens = listener
   }
@@ -301,7 +301,7 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
     const compact = { type: 'Compact', request } as const
     if (compactRevision > 0 && store.alarms.refusal(compact) === null)
       finish(runCommand(store, compact, this.#runContext(null, context, null)))
-    // A faulty replica could approach the vote of a correct one in many steps.
+    // Only once per compaction, as a faulty replica could raise the agreed value in many steps.
     if (snapshotAfter > Math.max(0, store.space.snapshotAsked?.compactRevision ?? 0))
       store.space.snapshotAsked = { index: context.index, compactRevision: store.compactRevision }
   }
@@ -433,7 +433,7 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
     this.#recentHashes = [...this.#recentHashes.slice(1 - HASHES_MAX), { index, hash: this.hash() }]
   }
 
-  /** Hashes of the state after some of the last entries, the same ones on every member. */
+  /** The state's hashes at recent indexes. Every member uses the same indexes. */
   get recentHashes(): readonly { readonly index: number; readonly hash: string }[] {
     return this.#recentHashes
   }
@@ -452,8 +452,8 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
   }
 
   /**
-   * Frees the garbage of up to `eventsMax` events. Returns whether there is more. For a host that
-   * is idle.
+   * Frees the garbage of up to `eventsMax` events. Returns whether there is more. The host calls
+   * this while it is idle.
    */
   collect(eventsMax: number): boolean {
     return this.#store.collect(eventsMax)
@@ -472,7 +472,7 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
     const { versions, compactRevision, revision: newest } = this.#store
     if (revision < compactRevision) return null
     const events: Version[] = []
-    // Later ones are of a command that is still being executed.
+    // Later events belong to a command that is still being executed.
     const take = (event: Version): boolean => event.mod <= newest && events.push(event) < eventsMax
     if (revision <= newest) versions.changes({ mod: revision, sub: 0 }, take)
     return events
@@ -513,12 +513,12 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
     return versions.keyAt?.(versions.count({ low: '', high: bounds.low }))
   }
 
-  /** Returns the first keys of a range. It checks no rights. */
+  /** Returns the first keys of a range. It checks no permissions. */
   readPart(request: PartRequest): RangePart | KvError {
     return readPart(this.#store, request)
   }
 
-  /** Returns a reader of the current revision. It checks no rights. */
+  /** Returns a reader of the current revision. It checks no permissions. */
   reader(): RevisionReader {
     const restores = this.#restores
     return new RevisionReader(() => (restores === this.#restores ? this.#store : null))
@@ -536,7 +536,7 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
     return { caller: enabled ? callerOfKey(principal, revision) : null, command: bytes }
   }
 
-  /** A faster way for a plain Put. Returns null for any other command. */
+  /** The fast path for a plain Put. Returns null for any other command. */
   #applyPlainPut({ caller, command }: Call): Uint8Array | null {
     const put = this.#put
     const store = this.#store
@@ -594,7 +594,7 @@ function isReadable(bytes: Uint8Array, features: Features | undefined): boolean 
   return (bytes[0] ?? 0) <= CommandTag.CHANGES || features?.has('users') === true
 }
 
-/** Returns the error of 0.1.0, as long as some member may still run it. */
+/** Returns the error that 0.1.0 gives for an unknown command, since a member may still run it. */
 function unknownTo(bytes: Uint8Array): KvError {
   return bytes.length > COMMAND_BYTES_MAX ? KV_ERRORS.requestTooLarge : KV_ERRORS.unknownCommand
 }

@@ -1,4 +1,4 @@
-/** Operations on leases, by commands and by time, within a change that the caller commits. */
+/** Lease commands and lease expiry. They run within a change that the caller commits. */
 import type { Steps } from '../../base/steps.js'
 import { LEASE_GRACE_MS } from '../../consensus/time-bounds.js'
 import {
@@ -28,16 +28,16 @@ const ID_TAG = 0x08
 type LeaseContext = Pick<ApplyContext, 'time' | 'features' | 'principal'>
 
 /**
- * Returns the agreed time from which a TTL counts. Over PBFT, where all commands are signed, true time
- * may be later than that of the entry.
+ * Returns the agreed time from which a TTL counts. PBFT, where all commands are signed, adds a
+ * grace period, because the real time may be later than the entry's.
  */
 function startOf({ time, features, principal }: LeaseContext): number {
   return principal !== undefined && features?.has('leaseGrace') ? time + LEASE_GRACE_MS : time
 }
 
 /**
- * Ends the leases that are due, by deadline and then by id. Each one with keys has a revision of
- * its own.
+ * Expires the leases that are due, by deadline and then by id. Each lease with keys gets its own
+ * revision.
  */
 export function* expireLeases(store: Store, { time, features }: LeaseContext): Steps<void> {
   const { leases } = store
@@ -145,7 +145,7 @@ export function checkGrant({ ID, TTL }: LeaseGrantRequest): KvError | null {
   return BigInt(TTL) > BigInt(LEASE_TTL_S_MAX) ? KV_ERRORS.leaseTtlTooLarge : null
 }
 
-/** Deletes the keys in order, so that the deletions have the same numbers on every node. */
+/** Deletes a lease and its keys. Key order gives the deletions the same `sub` on every node. */
 function* end(store: Store, lease: Lease): Steps<void> {
   let deleted = 0
   for (const key of lease.keys) {
@@ -155,7 +155,7 @@ function* end(store: Store, lease: Lease): Steps<void> {
   store.leases.remove(lease.id)
 }
 
-/** Returns null if they do not fit into an answer. */
+/** Returns the lease's keys, or null if they do not fit into a response. */
 function* keysOf({ limits }: Store, lease: Lease): Steps<string[] | null> {
   const keys: string[] = []
   let bytes = 0

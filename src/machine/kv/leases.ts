@@ -11,18 +11,18 @@ import { Hasher } from '../hash.js'
 import { Deadlines, type Expiring } from './deadlines.js'
 import type { Versions } from './version.js'
 
-/** Limits of the granted time (s). Less is raised, more is rejected. */
+/** Limits of the TTL (s). A shorter one is raised to the minimum; a longer one is rejected. */
 export const LEASE_TTL_S_MIN = 2
 export const LEASE_TTL_S_MAX = 9_000_000_000
 
 /**
- * Deadline of a lease whose time begins with the next entry. A restored PBFT cluster has such
- * leases: all replicas begin with the same state, and none knows what time it will be then.
+ * The deadline of a lease whose TTL starts at the next entry. A restored PBFT cluster has such
+ * leases, because all replicas must start from the same state, before any time is agreed.
  */
 export const AT_REST = 0
 
 const LEASE_SEED = 0x53
-/** Attached keys that are fetched together. */
+/** The number of attached keys that are fetched at a time. */
 const KEYS_AT_ONCE = 64
 
 type Attachments = () => Pick<Versions, 'attached' | 'attachedCount'>
@@ -30,11 +30,11 @@ type Attachments = () => Pick<Versions, 'attached' | 'attachedCount'>
 export interface Lease {
   /** In decimal. */
   readonly id: string
-  /** The granted time (s). */
+  /** The granted TTL (s). */
   readonly ttl: number
   /** Agreed time (ms). The lease expires at the first entry with this time or a later one. */
   readonly deadline: number
-  /** Latin1, in order. */
+  /** The attached keys, in latin1 and in order. */
   readonly keys: Iterable<string> & { readonly size: number }
 }
 
@@ -135,7 +135,7 @@ export class Leases {
     return lease
   }
 
-  /** Renews a lease for its whole time from `time` on. */
+  /** Renews a lease for its full TTL, counted from `time`. */
   renew(id: string, time: number): void {
     const lease = this.#byId.get(id)
     assert(lease !== undefined, 'renews a lease that is not there')
@@ -145,7 +145,7 @@ export class Leases {
     this.#count(lease)
   }
 
-  /** Removes a lease. Its keys must be deleted before. */
+  /** Removes a lease. Its keys must be deleted first. */
   remove(id: string): void {
     const lease = this.#byId.get(id)
     assert(lease !== undefined, 'removes a lease that is not there')
@@ -156,7 +156,7 @@ export class Leases {
     this.onChange?.(id, null)
   }
 
-  /** Removes all, for a restore. It has to add those that have keys again. */
+  /** Removes all leases for a restore, which must add those with keys again. */
   clear(): void {
     for (const lease of this.#byId.values()) {
       this.#discount(lease)

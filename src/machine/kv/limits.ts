@@ -1,6 +1,6 @@
 /**
- * Limits of the store's work and memory. The first two affect what is executed and answered, so all
- * nodes of a cluster must have the same.
+ * Limits of the store's work and memory. The first two affect execution and results, so they must
+ * be the same on all nodes of a cluster.
  */
 
 export interface KvLimits {
@@ -23,7 +23,7 @@ export interface KvLimits {
   readonly sharedValueBytesMax: number
   /** Size of a page, from 256 bytes to 128 KiB. Optional like `stepKeys`. */
   readonly pageBytes?: number
-  /** Smaller files of pages are joined by checkpoints. Optional like `stepKeys`. */
+  /** Checkpoints merge page files below this size. Optional like `stepKeys`. */
   readonly pageFileBytes?: number
   /**
    * Maximum number of keys that are checked to find the next change in a range. More would take
@@ -32,12 +32,12 @@ export interface KvLimits {
   readonly quietKeysMax: number
   /**
    * Number of keys that a read visits, or a command deletes, before other work gets its turn.
-   * Optional, as programs of 0.2.0 have limits without it.
+   * Optional, because applications written for 0.2.0 pass limits without it.
    */
   readonly stepKeys?: number
   /** Maximum size of the keys that a query collects before it has a reservation. Optional like `stepKeys`. */
   readonly collectedBytesMax?: number
-  /** One step of a snapshot ends after at most so many bytes or keys (chunk-writer.ts). */
+  /** The maximum bytes and keys per step of a snapshot (chunk-writer.ts). */
   readonly snapshotChunkBytes: number
   readonly snapshotChunkKeys: number
   /** Maximum number of open snapshots, as each keeps garbage. One more closes the oldest. */
@@ -53,7 +53,7 @@ export const KV_LIMITS: Required<KvLimits> = {
   trimmedAtOnceMax: 256,
   blockEvents: 256,
   slabBytes: 32 * KIB,
-  // 32 MiB, from which glibc always maps a block by itself.
+  // 32 MiB, the size from which glibc always gives a block its own mapping.
   slabValuesMax: 4_096,
   sharedValueBytesMax: 4 * KIB,
   pageBytes: 8 * KIB,

@@ -1,6 +1,6 @@
 /**
- * The versions in pages outside the JavaScript heap, in three trees: by key, by change, and the keys
- * of each lease.
+ * Stores the versions in pages outside the JavaScript heap, in three B-trees: by key, by revision,
+ * and by lease.
  */
 import { assert } from '../../base/assert.js'
 import { EMPTY, type Span, spanOf } from '../../base/bytes.js'
@@ -26,9 +26,9 @@ import {
 
 const ITEM_SEED = 0x51
 const NO_VALUE = spanOf(EMPTY)
-/** Keys that arrive in order, as from a snapshot, leave space for later versions. */
+/** Fill factors. Keys that arrive in order, as from a snapshot, leave space for later versions. */
 const FILLS = { keys: 0.85, changes: 1, leases: 1 }
-/** From this change of a revision on, deletions are those of a range or a lease. */
+/** From this `sub` on, deletions come from a range or a lease, so their pages are packed. */
 const PACKED_FROM = 128
 
 /** What a checkpoint keeps besides the pages. */
@@ -38,7 +38,7 @@ interface Head {
   addedB: number
   garbageA: number
   garbageB: number
-  /** The latter as of the compact revision. */
+  /** The garbage sums as of the compact revision. */
   givenUpA: number
   givenUpB: number
   compactRevision: number
@@ -65,13 +65,13 @@ export class PagedVersions implements Versions {
   readonly #leases: Tree
   readonly #probe = new Probe()
   readonly #hasher = new Hasher()
-  /** Memory for copies of small values, as a buffer for each takes three times as long. */
+  /** A slab for copies of small values, since a separate buffer takes three times as long. */
   #slab = EMPTY
   #slabAt = 0
   /** How often the pages had shrunk when the cursors were last reset. */
   #shrinks = 0
 
-  /** With `from`, it is the one whose head the reader has. Its table has to be read next. */
+  /** With `from`, restores a checkpoint from its head. Its page table must be read next. */
   constructor(limits: Required<KvLimits>, from?: { head: Reader; stored: StoredPages }) {
     this.#limits = limits
     const pageBytes = from?.head.varint() ?? limits.pageBytes
@@ -97,7 +97,7 @@ export class PagedVersions implements Versions {
 
   /** Writes what the constructor reads, for a checkpoint that begins next. */
   writeHead(out: Writer): Writer {
-    // So that no checkpoint has an empty file.
+    // Dirty one page, so that no checkpoint has an empty file.
     this.pages.change(this.pages.get(this.#leases.root))
     out.varint(this.pages.limits.pageBytes)
     for (const { root, weight, bytes } of [this.#keys.tree, this.#changes.tree, this.#leases])
@@ -209,7 +209,7 @@ export class PagedVersions implements Versions {
 
   compact(revision: number): void {
     const head = this.#head
-    // An earlier version that has survived has sums from before the last compaction.
+    // Search from the last compaction only: older surviving versions have outdated sums.
     const sums = this.#changes.lastSums(head.compactRevision, revision)
     head.compactRevision = revision
     if (sums === null) return
@@ -265,12 +265,12 @@ export class PagedVersions implements Versions {
     this.compact(compactRevision)
   }
 
-  /** For a version of this store. */
+  /** Copies the value of one of this store's versions into `out`. */
   copyValue(version: Change, out: Uint8Array, at: number): void {
     this.#changes.copyValue(version, out, at)
   }
 
-  /** The same into new memory. */
+  /** Returns a copy of the version's value. */
   fetchValue(version: Change): Uint8Array {
     const { length } = version
     let out: Uint8Array

@@ -1,6 +1,6 @@
 /**
- * A faster way for a transaction of nothing but plain Puts, with which programs load their data.
- * Scanning, decoding and checking it would cost a third as much as storing it. A test compares the two.
+ * The fast path for a transaction of only plain Puts, as used for bulk loads. The general path's
+ * scan, decode and check cost a third as much as storing it. A test compares the two paths.
  */
 import type { Span } from '../../base/bytes.js'
 import type { Steps } from '../../base/steps.js'
@@ -40,7 +40,7 @@ export function plainPutsOf(bytes: Uint8Array): PlainPut[] | null {
     puts.push({ key, value: { bytes, from: put.valueFrom, to: put.valueTo } })
     hashes.add(hasher.begin(0).bytes(bytes, key.from, key.to).finish().a)
   }
-  // Otherwise a key is probably put twice.
+  // Equal hashes probably mean a duplicate key, which the general path must check.
   return hashes.size === puts.length ? puts : null
 }
 

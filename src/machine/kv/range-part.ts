@@ -1,18 +1,18 @@
-/** Reads a range in small parts. Nothing is held in between, so a compaction can end the reading. */
+/** Reads a range in small parts. Nothing is pinned in between, so a compaction can fail it. */
 import type { KvError } from './errors.js'
 import { checkReadRevision } from './range.js'
 import { KvList } from './replies.js'
 import type { Store } from './store.js'
 import type { Bounds } from './version.js'
 
-/** Keys that one part visits, deleted ones too. After a start, each may have to read its page. */
+/** The keys visited per part, deleted ones included. After startup, each may need a disk read. */
 const VISITS_MAX = 40
 
 export interface PartRequest extends Bounds {
   readonly revision: number
   readonly keysOnly: boolean
   readonly keysMax: number
-  /** The key that exceeds it is the last one. */
+  /** The part ends with the key that reaches this size. */
   readonly bytesMax: number
 }
 
@@ -20,7 +20,7 @@ export interface RangePart {
   /** An encoded RangeResponse with nothing but keys. */
   readonly kvs: Uint8Array
   readonly count: number
-  /** The key to go on from, or null at the end of the range. */
+  /** The key to continue from, or null at the end of the range. */
   readonly next: string | null
 }
 

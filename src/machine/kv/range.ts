@@ -27,10 +27,9 @@ export function checkReadRevision(store: Store, revision: number): KvError | nul
 }
 
 /**
- * The request must have passed `checkReadRevision`. `visible`: the revision that the reader sees,
- * which is older than the store's if that has changed since the first step. Beyond
- * `collectedBytesMax`, keys in their natural order are only measured, and read again when the reply is
- * encoded. That needs a revision that no longer changes.
+ * Reads a range that has passed `checkReadRevision`. `visible` is the reader's revision, which the
+ * store may since have passed. Beyond `collectedBytesMax`, keys in key order are only measured, and
+ * are read again when the reply is encoded. That requires a revision that no longer changes.
  */
 export function* readRange(
   store: Store,
@@ -114,7 +113,7 @@ function* readKvs(
   yield* walk(store, range, revision, (version) => {
     if (!passes(request, version)) return true
     foremost.add(version)
-    // Without a limit all of them are in the answer, which is rejected if it is too large.
+    // Without a limit, all are in the response, which is rejected if it is too large.
     if (request.limit <= 0) bytes += kvSize(version, request.keysOnly)
     return ++fetched < fetchMax && bytes <= ANSWER_BYTES_MAX
   })

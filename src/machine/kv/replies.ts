@@ -14,10 +14,10 @@ import type { KvError } from './errors.js'
 import { leaseLength, writeLease } from './lease-id.js'
 import type { Version } from './version.js'
 
-/** Maximum size of one answer. */
+/** Maximum size of one response. */
 export const ANSWER_BYTES_MAX: number = 256 * 1024 * 1024
 
-/** Versions, or several of them that are encoded with their fields already. */
+/** Each item is a version, or several versions that are already encoded as fields. */
 type Kvs = readonly (Version | Uint8Array)[]
 
 /** Encodes keys that were only measured, and returns the offset after them. */
@@ -61,9 +61,8 @@ export type Reply =
 type Unsized<T> = T extends { size: number } ? Omit<T, 'size'> : never
 
 /**
- * Adds the encoded length to a reply. The frequent ones are not spread, which takes a microsecond.
- * `kvsBytes`: that of its keys and values, if it is known
- * already.
+ * Adds the encoded length to a reply. Frequent replies avoid object spread, which takes a
+ * microsecond. `kvsBytes`: the encoded size of the keys and values, if already known.
  */
 export function sized(reply: Unsized<Reply>, kvsBytes?: number): Reply {
   const header = reply.revision === null ? 2 : headerSize(reply.revision)
@@ -104,7 +103,7 @@ export function* encodeReply(reply: Reply): Steps<Uint8Array> {
   return out
 }
 
-/** Encodes the answer to most Puts. */
+/** Encodes the result of a plain Put. */
 export function encodePutReply(revision: number): Uint8Array {
   const out = new Uint8Array(1 + headerSize(revision))
   writeHeader(out, 1, revision)
@@ -162,7 +161,7 @@ export type Result =
   | { readonly ok: true; readonly message: Uint8Array }
   | { readonly ok: false; readonly error: KvError }
 
-/** Returns null if the bytes are no result. */
+/** Returns null if the bytes are not a result. */
 export function decodeResult(bytes: Uint8Array): Result | null {
   const code = bytes[0]
   if (code === undefined || code > 16) return null
@@ -171,10 +170,10 @@ export function decodeResult(bytes: Uint8Array): Result | null {
   return { ok: false, error: { code, message: utf8Decode(body) } }
 }
 
-/** Encoded before other work gets its turn. After a start, each may have to read its page. */
+/** The keys encoded per step. After startup, each may need a disk read. */
 const STEP_KVS = 20
 const STEP_BYTES = 1024 * 1024
-/** From this size on, the versions of one step take less memory as they are than encoded. */
+/** Above this size, a step's versions take less memory as objects than encoded. */
 const PACKED_BYTES_MAX = STEP_KVS * 512
 
 /** Tags of the lists of keys in a RangeResponse and in a DeleteRangeResponse. */
@@ -188,7 +187,7 @@ export const PREVS_TAG = 0x1a
 export class KvList {
   readonly items: (Version | Uint8Array)[] = []
   count = 0
-  /** Of the encoded fields. */
+  /** The encoded size of the keys. */
   bytes = 0
   readonly #keysOnly: boolean
   readonly #tag: number
@@ -199,7 +198,7 @@ export class KvList {
     this.#tag = tag
   }
 
-  /** Returns false once no answer can have them all. */
+  /** Adds a key. Returns false once the list exceeds the maximum response size. */
   add(version: Version): boolean {
     this.items.push(version)
     this.bytes += fieldSize(kvSize(version, this.#keysOnly))
@@ -207,7 +206,7 @@ export class KvList {
     return this.bytes <= ANSWER_BYTES_MAX
   }
 
-  /** The same without keeping the version. No `add` may follow. */
+  /** Like `add`, but only counts the version. No `add` may follow. */
   measure(version: Version): boolean {
     this.count++
     this.bytes += fieldSize(kvSize(version, this.#keysOnly))

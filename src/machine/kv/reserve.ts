@@ -1,20 +1,20 @@
 /**
- * Tables have to write in order to free space: a deletion puts a receipt, and a job is claimed before
- * it ends. Such commands carry a mark, with which they pass the alarm NOSPACE (the feature `reserve`).
- * A mark means nothing to etcd or to an earlier release. The member that accepts a marked command
- * bounds the space that it may take (server/etcd/space-reserve.ts).
+ * Marks commands that may bypass the NOSPACE alarm (the feature `reserve`). Tables must write in
+ * order to free space: a deletion puts a receipt, and a job is claimed before it completes. etcd
+ * and earlier releases ignore the mark. The member that accepts a marked command bounds the space
+ * that it may take (server/etcd/space-reserve.ts).
  */
 import type { Compare, TxnRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import type { Command } from './commands.js'
 
-/** No key gets so many versions, so a comparison for fewer always holds. */
+/** No key ever reaches this version, so the comparison "version < MARK_VERSION" always holds. */
 const MARK_VERSION = 0x1f_7ab1_e5f0_0d00
 /** The upper bits of a marked lease's id. The others are random. */
 const MARK_LEASE = 0x7a_b1e5n
 const RANDOM_BITS = 40n
 const LEASE_SECONDS_MAX = 600
 
-/** Returns the comparison that marks a Txn. The sender must have the right to read the key. */
+/** Returns the comparison that marks a Txn. The sender needs permission to read the key. */
 export function reserveMark(key: Uint8Array): Compare {
   const targetUnion = { $case: 'version', value: MARK_VERSION } as const
   return { key, rangeEnd: new Uint8Array(), target: 0, result: 2, targetUnion }
@@ -38,7 +38,7 @@ function isMark({ target, result, targetUnion }: Compare): boolean {
   return target === 0 && result === 2 && targetUnion?.value === MARK_VERSION
 }
 
-/** Whether the Txn stores a value that does not end with a lease. A deletion of tables stores none. */
+/** Whether the Txn stores a value without a lease. A deletion by tables never does. */
 export function storesValues({ success, failure }: TxnRequest): boolean {
   return [...success, ...failure].some(({ request }) => {
     if (request?.$case === 'requestTxn') return storesValues(request.value)

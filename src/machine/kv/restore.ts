@@ -103,7 +103,7 @@ function readHeader(reader: Reader, store: Store): string {
   return hash
 }
 
-/** The value is a view. */
+/** Decodes a version. Its value is a view of the chunk. */
 function readVersion(reader: Reader): Version {
   const flags = reader.byte()
   const key = latin1Decode(reader.chunk())

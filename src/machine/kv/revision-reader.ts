@@ -1,6 +1,6 @@
 /**
- * Reads one revision of a store without a command, for the process that has it. It checks no rights
- * and pins nothing, so its caller asks `isReadable` before each read and each step.
+ * Reads one revision of the local store directly, without a command. It checks no permissions and
+ * pins nothing, so the caller must check `isReadable` before each read and each step.
  */
 import { assert } from '../../base/assert.js'
 import type { Steps } from '../../base/steps.js'
@@ -13,8 +13,8 @@ export class RevisionReader {
   readonly #find: () => Store | null
 
   /**
-   * Takes the last whole revision, also while a command writes the next. `find` returns null once a
-   * snapshot has replaced the store, whose memory an idle reader must not keep.
+   * Defaults to the last committed revision, even while a command writes the next. `find` returns
+   * null once a snapshot has replaced the store, so that an idle reader does not retain it.
    */
   constructor(find: () => Store | null, revision?: number) {
     this.#find = find

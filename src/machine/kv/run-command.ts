@@ -71,7 +71,7 @@ export function* runCommand(
     default: {
       const reply = yield* runOnKeys(store, command, run)
       if ('code' in reply) return encodeError(reply)
-      // Only for reads. The size of a write's answer was checked before.
+      // Only reads can fail here. The size of a write's response was checked before it ran.
       if (reply.size > ANSWER_BYTES_MAX) return encodeError(KV_ERRORS.answerTooLarge)
       if (meter !== undefined && reply.size > SMALL_RESPONSE_BYTES_MAX) {
         meter.responseBytes = reply.size

@@ -1,4 +1,4 @@
-/** Sorts millions of items in steps: short runs first, which are merged then. */
+/** A merge sort that runs in steps, for millions of items. */
 import { present } from '../../base/assert.js'
 import type { Steps } from '../../base/steps.js'
 
@@ -8,15 +8,15 @@ export type Order<T> = (a: T, b: T) => number
 const RUN_ITEMS = 1_024
 
 /**
- * Returns the first items of an order. Equal ones stay in the order in which they were added. Items
- * that cannot be among the first are not kept.
+ * A stable top-k sort: returns the first `max` items of an order. Items that cannot be among them
+ * are not kept.
  */
 export class Foremost<T> {
   readonly #order: Order<T>
   readonly #max: number
   readonly #runs: T[][] = []
   #run: T[] = []
-  /** An item with `#max` others before it or equal to it. */
+  /** The cutoff: at least `#max` items sort before this one or equal to it. */
   #last: T | null = null
 
   constructor(order: Order<T>, max: number = Number.POSITIVE_INFINITY) {

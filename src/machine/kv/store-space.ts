@@ -18,18 +18,18 @@ import { isReadOnly } from './txn.js'
 import type { Bounds, Version } from './version.js'
 
 const SAMPLES = 128
-/** Steps of this share spread a sample evenly, whatever pattern the keys repeat. */
+/** The golden ratio spreads samples evenly, whatever pattern the keys repeat. */
 const GOLDEN_SHARE = (Math.sqrt(5) - 1) / 2
-/** The cells of a deletion besides the key: among the keys, and among the changes. */
+/** The overhead of a deletion besides its key: in the key index, and in the change log. */
 const KEY_CELL_BYTES = 25
 const CHANGE_CELL_BYTES = 41
-/** Fewer bytes of deletions are no obstacle. */
+/** Kept deletions below this size are ignored. */
 const DELETIONS_BYTES_MIN = 64 * 1024
 const GRACE = { revisions: 10_000, bytes: 1024 * 1024 }
 const ALL_KEYS: Bounds = { low: '', high: null }
 
 export class StoreSpace {
-  /** When a member has last asked all for a snapshot. This is no part of the state. */
+  /** The last cluster-wide request for a snapshot. It is not part of the replicated state. */
   snapshotAsked: { readonly index: number; readonly compactRevision: number } | null = null
   readonly #store: Store
   #kept = { revision: -1, bytes: 0, putBytes: 0 }
@@ -40,7 +40,7 @@ export class StoreSpace {
     this.#store = store
   }
 
-  /** Null for the reference of the simulator. */
+  /** Null for the simulator's reference implementation, which has no pages. */
   get pages(): Pages | null {
     const { versions } = this.#store
     return versions instanceof PagedVersions ? versions.pages : null

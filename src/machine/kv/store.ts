@@ -95,12 +95,12 @@ export class Store {
     this.versions.delete(key, { mod: this.revision + 1, sub: this.#changes++ })
   }
 
-  /** Notes the keys that change from now on, until `takeKeys`. */
+  /** Starts recording the keys that change, until `takeKeys`. */
   noteKeys(): void {
     this.#noted = []
   }
 
-  /** Returns null if none were noted, or if they were too many. */
+  /** Returns the recorded keys, or null if recording was off or there were too many. */
   takeKeys(): ChangedKeys | null {
     const keys = this.#noted
     this.#noted = null
@@ -145,7 +145,7 @@ export class Store {
     return this.#pins.length
   }
 
-  /** The changes from this revision on are all there, even if some are compacted. */
+  /** The oldest revision whose changes are all retained, even if it is compacted. */
   get oldestKept(): number {
     return Math.min(this.compactRevision, ...this.#pins)
   }
@@ -164,7 +164,7 @@ export class Store {
     this.release()
   }
 
-  /** Allows to collect the garbage that nobody reads. */
+  /** Lets the collector free the garbage that no reader has pinned. */
   release(): void {
     this.versions.release(this.oldestKept)
   }

@@ -24,7 +24,7 @@ import type { Version } from './version.js'
 import { hasNewer, walk } from './walk.js'
 import { checkTxnPutState, runDeleteRange, runPut } from './writes.js'
 
-/** Operations of one step. Each Put may have to read or copy a page of both trees. */
+/** The operations per step. Each Put may have to read or copy a page of both trees. */
 export const STEP_OPERATIONS = 8
 
 /** A transaction with its chosen branches. */
@@ -115,8 +115,8 @@ function checkPuts(store: Store, plan: Plan, gone: { from: string | null }): KvE
 }
 
 /**
- * Checks a put. One that keeps the value of a key deleted just before is rejected: etcd accepts it
- * and then stops.
+ * Checks a put. It is rejected if it keeps the value of a key that this transaction has deleted.
+ * etcd accepts such a put and then crashes.
  */
 function checkPut(store: Store, put: PutRequest, gone: { from: string | null }): KvError | null {
   const keeps = put.ignoreValue || put.ignoreLease
@@ -142,17 +142,17 @@ function checkRanges(store: Readable, plan: Plan): KvError | null {
   return null
 }
 
-/** As in etcd, a range with a negative revision is rejected in a transaction, but not by itself. */
+/** As in etcd, a negative revision is rejected in a transaction, but not in a plain Range. */
 function checkRangeRevision(store: Readable, revision: number): KvError | null {
   if (revision === 0) return null
   if (revision > store.revision) return KV_ERRORS.futureRevision
   return revision < store.compactRevision ? KV_ERRORS.compacted : null
 }
 
-/** Counts across nested transactions. */
+/** Shared by a transaction and its nested transactions. */
 interface Progress {
   operations: number
-  /** For each range. */
+  /** The limit for each range. */
   readonly collectedBytesMax: number
 }
 
@@ -196,7 +196,7 @@ function* holds(store: Store, compare: Compare, revision: number): Steps<boolean
   let all = true
   const range = keyRange(compare.key, compare.rangeEnd)
   const { target, result, targetUnion: wanted } = compare
-  // "Nothing here has changed since I read it" may span millions of keys, of which few are new.
+  // Fast path for "nothing in this range has changed": search the few changes, not all keys.
   if (target === 2 && result === 2 && wanted?.$case === 'modRevision' && range.end !== '') {
     const isChanged = yield* hasNewer(store, range, wanted.value, revision)
     if (isChanged !== null) return !isChanged
@@ -229,7 +229,7 @@ function satisfies(compare: Compare, version: Version | null): boolean {
   }
 }
 
-/** Returns the expected number if it belongs to the comparison's target, otherwise zero. */
+/** Compares the key's field with the operand. An operand of the wrong kind counts as zero. */
 function compareTarget(compare: Compare, version: Version | null): number {
   const wanted = compare.targetUnion
   switch (compare.target) {

@@ -17,8 +17,8 @@ import { checkGrant } from './lease-commands.js'
 import { checkOverlaps } from './overlaps.js'
 
 /**
- * Maximum number of operations in a list of a transaction. Those of a list reduce the maximum for
- * its nested lists.
+ * The maximum operations in one list of a transaction. A nested transaction gets what its parent's
+ * longest list leaves.
  */
 export const TXN_OPS_MAX = 128
 /**
@@ -90,7 +90,7 @@ function checkRange(range: RangeRequest): KvError | null {
   return null
 }
 
-/** The decoder has limited the nesting. */
+/** The recursion is safe, because the decoder has limited the nesting. */
 function checkTxn(txn: TxnRequest, opsMax: number): KvError | null {
   const ops = Math.max(txn.compare.length, txn.success.length, txn.failure.length)
   if (ops > opsMax) return KV_ERRORS.tooManyOps
@@ -136,7 +136,7 @@ function checkOp(op: RequestOp, opsMax: number): KvError | null {
     case 'requestTxn':
       return checkTxn(op.request.value, opsMax)
     default:
-      // An unknown operation gets etcd's answer.
+      // An unknown operation gets etcd's error.
       return KV_ERRORS.keyNotFound
   }
 }

@@ -1,4 +1,4 @@
-/** The interface between the key-value machine and what holds the versions of its keys. */
+/** The interface between the key-value machine and its multi-version storage. */
 import { EMPTY, type Span } from '../../base/bytes.js'
 
 /** The revision of a change, and its place within the revision. */
@@ -23,16 +23,16 @@ export interface Generation {
 export const GONE: Generation = { create: 0, version: 0, lease: '0' }
 
 /**
- * A key as one change has left it. The value may be fetched when it is first used, which has to
- * happen before the version is collected as garbage.
+ * A key's state after one change. The value may be fetched lazily, which must happen before the
+ * version is garbage collected.
  */
 export interface Version extends Position, Generation {
   /** Latin1: one code unit per byte. */
   readonly key: string
   readonly deleted: boolean
-  /** Of the value. */
+  /** The length of the value. */
   readonly length: number
-  /** Empty for a deletion. It must not be modified, and is kept from now on. */
+  /** Empty for a deletion. It must not be modified. Once fetched, it survives a compaction. */
   readonly value: Uint8Array
   /** The key as a reader at the previous revision saw it, which must not be compacted. */
   readonly before: Version | null
@@ -66,8 +66,8 @@ export interface Bounds {
 }
 
 /**
- * `version`: what the reader sees, or null. `changedAt`: the revision of the key's next change, or
- * infinity. It must not change the versions, and returns false to end the scan.
+ * Returns false to end the scan, and must not change the versions. `version`: what the reader sees,
+ * or null. `changedAt`: the revision of the key's next change, or infinity.
  */
 export type KeyVisitor = (key: string, version: Version | null, changedAt: number) => boolean
 
@@ -86,7 +86,7 @@ export interface Versions {
   readonly bytesHeld: number
   /** Number of changes that are not compacted, or not collected yet. */
   readonly eventsHeld: number
-  /** Sum of the hashes of the versions that are no garbage, in two lanes. */
+  /** Sum of the hashes of the versions that are not garbage, in two lanes. */
   readonly sum: { readonly a: number; readonly b: number }
   /** Whether `collect` has work. */
   readonly collectable: boolean
@@ -97,22 +97,22 @@ export interface Versions {
   scan(bounds: Bounds, revision: number, visit: KeyVisitor, isBackwards?: boolean): void
   /** Returns how many keys exist now. */
   count(bounds: Bounds): number
-  /** Returns the existing key with so many others before it. Absent if that takes long. */
+  /** Returns the existing key at this zero-based rank. Absent if that would be slow. */
   keyAt?(rank: number): string
   /** Visits the versions from a position on, oldest first, without the first `skipped` ones. */
   changes(from: Position, visit: (version: Version) => boolean, skipped?: number): void
   /** Returns how many changes there are from a revision on, which must not be compacted. */
   changesFrom(revision: number): number
-  /** Returns the first lane of the sum of their hashes. */
+  /** Returns hash lane A, summed over the changes from this revision on. */
   sumFrom(revision: number): number
   /**
-   * Returns that lane for the versions that a reader at this revision sees, whatever was compacted. Its
-   * changes must not be collected yet.
+   * Returns hash lane A, summed over the versions that a reader at this revision sees, regardless
+   * of compactions. The revision's changes must not have been collected yet.
    */
   liveSumAt?(revision: number): number
   /** Returns up to `keysMax` keys whose newest version has this lease, in order, from a key on. */
   attached(lease: string, from: string, keysMax: number): string[]
-  /** Returns how many there are. Null: of all leases. */
+  /** Returns the number of keys attached to the lease, or to any lease if it is null. */
   attachedCount(lease: string | null): number
 
   /** Copies key and value. The position is after all others. */
@@ -121,7 +121,7 @@ export interface Versions {
   delete(key: string, at: Position): void
   /** Takes what is garbage at this revision out of the sum. */
   compact(revision: number): void
-  /** Allows to collect what is garbage at this revision. It never goes back. */
+  /** Lets `collect` free what is garbage at this revision. The revision never decreases. */
   release(revision: number): void
   /** Frees the garbage of up to `eventsMax` changes, and returns how many it has passed. */
   collect(eventsMax: number): number

@@ -6,7 +6,7 @@ import type { Steps } from '../../base/steps.js'
 import type { KeyRange, Store } from './store.js'
 import type { Bounds, Position, Version, Versions } from './version.js'
 
-/** So many changes after a reader's revision are searched for keys that it still sees. */
+/** The maximum newer changes to search for deleted keys that the reader still sees. */
 const NEWER_MAX = 256
 
 /**
@@ -39,7 +39,7 @@ export function* walk(
     store.versions.scan({ low, high }, revision, ask, isBackwards)
     if (next === null) return
     yield
-    // Backwards the next key is the last one of the rest, whose end is the first key after it.
+    // Backwards, `next` is the last remaining key, and the exclusive end comes just after it.
     if (isBackwards) high = `${next}\0`
     else low = next
     if (hasFound) continue
@@ -68,7 +68,7 @@ function withoutDeleted(versions: Versions, bounds: Bounds, revision: number): B
   return lowest === undefined ? null : { low: lowest, high: `${keys.at(-1)}\0` }
 }
 
-/** Returns how many keys of the range a reader at `revision` sees. The range is no single key. */
+/** Counts the keys that a reader at `revision` sees. The range must not be a single key. */
 export function* countAt(store: Store, range: KeyRange, revision: number): Steps<number> {
   const { key: low, end: high } = range
   const { versions, limits, visibleRevision } = store
@@ -79,7 +79,7 @@ export function* countAt(store: Store, range: KeyRange, revision: number): Steps
     yield* walk(store, range, revision, () => ++count > 0)
     return count
   }
-  // The keys that exist now, without what has changed since.
+  // Start from the current count, and undo the changes since the revision.
   let from: Position = { mod: revision + 1, sub: 0 }
   while (left > 0) {
     const end = Math.max(0, left - limits.stepKeys)
@@ -94,8 +94,9 @@ export function* countAt(store: Store, range: KeyRange, revision: number): Steps
 }
 
 /**
- * Returns whether a reader at `revision` sees a key of the range that was changed at `since` or later. It
- * searches the changes, and returns null if those are compacted, or more than the keys. The range is no single key.
+ * Returns whether a reader at `revision` sees a key of the range that was changed at `since` or
+ * later. It searches the changes, and returns null if those are compacted, or outnumber the keys.
+ * The range is not a single key.
  */
 export function* hasNewer(
   store: Store,

@@ -1,9 +1,9 @@
 /**
  * Checks a message's fields before the generated decoder reads them, without recursion. All nodes
  * must reject the same commands, but a decoder that runs out of stack on deep nesting does so at
- * different depths. Rejected are protobuf groups, which no message here has, lengths beyond the
- * message, and transactions with too many levels or parts. 1.5 MiB have space for 750,000 empty
- * ones, which take seconds to decode.
+ * different depths. It rejects protobuf groups, which no message here has, lengths beyond the
+ * message, and transactions with too many levels or parts. 1.5 MiB can hold 750,000 empty parts,
+ * which take seconds to decode.
  */
 import { Reader } from '../../base/varint.js'
 
@@ -29,7 +29,7 @@ export type ScanResult = 'ok' | 'malformed' | 'too-many'
 export function scanMessage(bytes: Uint8Array, from: number, shape: Shape): ScanResult {
   const work = [{ from, to: bytes.length, shape, depth: 1 }]
   let parts = 0
-  /** By field number. */
+  /** The length of each list of the current transaction, by field number. */
   const lists = [0, 0, 0, 0]
   for (let next = work.pop(); next !== undefined; next = work.pop()) {
     if (next.shape === 'txn') {

@@ -10,12 +10,12 @@ import type { Store } from './store.js'
 import type { Version } from './version.js'
 import { walk } from './walk.js'
 
-/** Returns why the state does not allow a put by itself, or null. */
+/** Returns why the state does not allow a standalone Put, or null. */
 export function checkPutState(store: Store, request: PutRequest): KvError | null {
   return checkLease(store, request) ?? checkIgnore(store, request)
 }
 
-/** The same within a transaction, where etcd checks in the reverse order. */
+/** Like `checkPutState`, within a transaction, where etcd checks in the reverse order. */
 export function checkTxnPutState(store: Store, request: PutRequest): KvError | null {
   return checkIgnore(store, request) ?? checkLease(store, request)
 }
