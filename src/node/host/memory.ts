@@ -65,7 +65,7 @@ const QUOTA_BYTES_MAX = 2048 * MIB
 const QUOTA_BYTES_MIN = 8 * MIB
 const MEMORY_SHARE = 0.5
 
-/** Returns the size of one share of the log. */
+/** Returns the size of one share of the log in memory. See LOG_SHARES. */
 export function logShare(memoryBytes: number, heapBytes = heapMax()): number {
   const share = Math.floor(Math.min(memoryBytes, heapBytes) / 16)
   return Math.max(LOG_BYTES_MIN, Math.min(LOG_BYTES_MAX, share))
@@ -119,7 +119,7 @@ export class MemoryWatch {
   readonly maxBytes: number
   /** True if usage at the last check was so high that nothing should be kept in reserve. */
   isTight = false
-  /** Whether so much was used at the last look that large responses should be held back. */
+  /** True if usage at the last check was so high that large responses should be held back. */
   isShort = false
   readonly #collect: () => void
   readonly #usedShare: (heapBytesMax?: number) => number
@@ -139,7 +139,7 @@ export class MemoryWatch {
 
   /**
    * Whether there is too little memory. `bytes`: the size of the next write. The memory use is
-   * measured again once enough has been written to change the answer.
+   * measured again once enough has been written to change the result.
    */
   isLow(bytes: number): boolean {
     this.#written += bytes
@@ -200,7 +200,7 @@ export class MemoryWatch {
       used = this.#usedShare()
       this.#collectAt = Math.max(COLLECTED_AT, used + STEP)
     }
-    // Responses are not stored data, so they are no reason to refuse writes.
+    // Responses are not stored data, so they are no reason to reject writes.
     const lowAt = (this.#isLow ? ENOUGH_AT : LOW_AT) + this.#reserved / this.maxBytes
     if (used > lowAt && used - this.#released / this.maxBytes <= lowAt) {
       this.#collectBuffers()

@@ -11,7 +11,7 @@ export function entriesBehind({ driver, machine }: Running): number {
   return Math.max(0, leaderCommit - machine.appliedIndex)
 }
 
-/** Returns null if the member has caught up since its start, and has not fallen far behind again. */
+/** Returns why the member is behind, or null if it has caught up and not fallen far behind. */
 export function whyBehind(running: Running, behindMax: number): string | null {
   const isFar = entriesBehind(running) > behindMax
   return isFar ? lagOf(running) : running.driver.whyNotServing('current')
@@ -23,8 +23,8 @@ function lagOf(running: Running): string {
 }
 
 /**
- * Resolves with null once a quorum has been heard after this call, and what it had committed is
- * applied. Otherwise with the reason. `now`: the driver's clock. `totalMs`: all that the caller has waited then.
+ * Resolves with null once a quorum has responded after this call and its commits are applied, or
+ * else with the reason. `now`: the driver's clock. `totalMs`: the total wait, for the message.
  */
 export function askQuorum(
   running: Running,
@@ -64,7 +64,7 @@ export async function untilCurrent(
   }
 }
 
-/** PBFT has no such read, and a request would let anybody write to all logs. */
+/** PBFT has no ReadIndex, so wait for peers' reports. A request would let anybody write the log. */
 async function awaitReports(
   { driver, machine }: Running,
   expired: () => string | null,

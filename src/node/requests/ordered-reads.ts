@@ -41,7 +41,7 @@ interface Submitter {
 
 export class OrderedReads {
   readonly #parts: Parts
-  /** Both by the request's digest. */
+  /** Both maps are keyed by the request's digest. */
   readonly #submitters = new Map<string, Set<Submitter>>()
   readonly #unfinished = new Map<string, { orderedAt: number }>()
 
@@ -49,7 +49,7 @@ export class OrderedReads {
     this.#parts = parts
   }
 
-  /** Registers a caller. Returns the callback for the driver, whose part ends when the read is ordered. */
+  /** Registers a caller. Returns the callback for the driver to call once the read is ordered. */
   submitted(request: Request, submitter: Submitter): SubmitDone {
     const { replies, clock } = this.#parts
     const key = replies.keyOf(request)
@@ -62,7 +62,7 @@ export class OrderedReads {
     }
   }
 
-  /** Called by the machine at the read's position. Returns the answer, or NO_ANSWER. */
+  /** Called by the machine at the read's position. Returns the response, or NO_ANSWER. */
   readonly execute = (request: Request): Uint8Array => {
     const { machine, replies, reads, queue, clock } = this.#parts
     const hasListener = replies.hasListener(request)
@@ -97,7 +97,7 @@ export class OrderedReads {
     return NO_ANSWER
   }
 
-  /** Stands for everybody who waits for the read. The queue polls it, so it reports no cancellation. */
+  /** A Requester for all who wait for the read. It has no cancel event, as the queue polls it. */
   #requesterOf(request: Request, key: string, isRunning: () => boolean): Requester {
     const { replies, clock, listenerTimeoutMs } = this.#parts
     const [first] = this.#submitters.get(key) ?? []
@@ -112,7 +112,7 @@ export class OrderedReads {
       return Math.max(0, deadline - clock.now())
     }
     const { peer, path } = first?.requester ?? { peer: 'a client of another replica' }
-    // By then the reply is signed and counted by its stream, or its handler has asked for memory.
+    // Release soon: by then the signed reply is charged to its stream or its handler.
     const holdUntilSent = ({ release }: Reservation): void => clock.soon(release)
     return { ...THIS_NODE, peer, path, remainingMs, holdUntilSent }
   }

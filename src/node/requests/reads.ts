@@ -41,15 +41,15 @@ export class Reads {
   }
 
   /**
-   * Queries the state as of now or later. A query that has to wait is dropped, so that it holds no
-   * memory and no revision, and restarts as a whole. That is still within its call, and so linearizable.
+   * Queries the current or a later state. A query that must wait is dropped, so that it pins no
+   * memory or revision, and restarts later. It stays linearizable, as that is within the call.
    */
   query(query: Uint8Array, signer: Signer, requester: Requester): Uint8Array | Promise<Uint8Array> {
     const meter = { responseBytes: 0 }
     const begun = this.#begin(query, signer, meter)
     if (ArrayBuffer.isView(begun)) return begun
     const read = { job: this.#queue.open(requester), meter, restart: { query, signer } }
-    // Only this first slice is paced by the caller's turn. Others would run back to back.
+    // Only this first slice may run immediately, as the caller's turn paces it. Others must queue.
     if (!(begun instanceof Promise)) return this.#finish(begun, read, true)
     return begun.then((late) => (ArrayBuffer.isView(late) ? late : this.#finish(late, read, false)))
   }

@@ -1,4 +1,4 @@
-/** Takes commands, reads and queries to the replica, whichever way they have come into the node. */
+/** Passes commands, reads and queries from all of the node's APIs to the replica. */
 
 import { messageOf } from '../../base/error-code.js'
 import type { Request } from '../../consensus/contract.js'
@@ -32,9 +32,9 @@ import { isUrgentCommand } from './urgent.js'
 import { usersOf } from './users.js'
 import { Voter } from './voter.js'
 
-/** Number of sessions that share the commands, as each keeps a limited number of answers. */
+/** Number of sessions that share the commands, as each keeps a limited number of responses. */
 const SESSIONS = 4
-/** Of a machine's reason for a refusal, which may quote the command and has to fit into a header. */
+/** Truncates a machine's rejection text, which may quote the command and must fit in a header. */
 const REASON_CHARS_MAX = 500
 const HELD_MS = 200
 
@@ -43,13 +43,13 @@ export class Requests implements ServedRequests {
   readonly commandBytesMax: number
   /** Null unless clients sign their requests. */
   readonly signed: SignedReplies | null
-  /** Submits commands for those who trust this node, through the leader. */
+  /** Submits commands through the leader, on behalf of callers that trust this node. */
   readonly client: SessionClient
   /** Null if the machine has no users, or the node cannot submit. */
   readonly users: UsersParts | null
   readonly audit: AuditTrail
   readonly votes: Voter
-  /** Where costly work waits, by the label of its metrics. */
+  /** The queues of costly work, by their metrics label. */
   readonly queues: {
     readonly reads: WorkQueue
     readonly json: WorkQueue
@@ -112,7 +112,7 @@ export class Requests implements ServedRequests {
     return this.#node.protocol.submitting.refusal === undefined || this.votes.areEnabled
   }
 
-  /** Submits the commands of the node's own duties, which need no user. */
+  /** Submits the node's own maintenance commands, which need no user. */
   get ownClient(): EtcdBackend {
     return this.users?.ownBackend ?? this.client
   }
@@ -178,7 +178,7 @@ export class Requests implements ServedRequests {
     const isOfClient = way === undefined || request.user !== undefined
     if (isOfClient && way !== undefined && !this.#forwardsForClients()) way = undefined
     const opensSession = request.session === 0 && request.enables !== true
-    // No command gets past this without a session. The answer is late, as callers try again at once.
+    // Every command needs a session. Delay the rejection, because callers retry immediately.
     const reason = opensSession ? members.tooFewVoters() : null
     if (reason !== null)
       return void setTimeout(done, Math.min(timeoutMs, HELD_MS), {
@@ -202,7 +202,7 @@ export class Requests implements ServedRequests {
       .catch(life.fail)
   }
 
-  /** Otherwise the command is handled as a plain one, and after a rejection its client tries another member. */
+  /** Whether to forward a client's command. If not, it is rejected, and the client fails over. */
   #forwardsForClients(): boolean {
     const { replica, status, dataDir } = this.#node
     if (replica.leader === null || replica.leads) return false
@@ -212,8 +212,8 @@ export class Requests implements ServedRequests {
   }
 
   /**
-   * A command in a client's own session cannot be refused here, as it may repeat one that was executed.
-   * So above the quota it waits for the compaction or the alarm, and the store then decides.
+   * A command in a client's own session cannot be rejected here, as it may be a retry of one that
+   * was executed. Above the quota it waits for the compaction or the alarm, and the store decides.
    */
   #spaceDecided({ session }: Request, way: Way | undefined): Promise<void> | null {
     const { data, replica } = this.#node
@@ -234,7 +234,7 @@ export class Requests implements ServedRequests {
       way,
       replica.kv !== null && isUrgentCommand(request.command),
     )
-    // A member's own commands are most of all, and need nothing more than their session.
+    // Fast path: most commands are a member's own, which need nothing beyond their session.
     const isFirst = request.session === 0 || request.user !== undefined
     if (!isFirst || this.signed !== null || machine.features.has('senders'))
       driver.submit(request, options, status.recent.timed(done))
@@ -242,7 +242,7 @@ export class Requests implements ServedRequests {
       this.#senders.submit(
         request,
         (one, answered) => {
-          // A follower rejects both at once.
+          // Trace the wait for the enabling request, unless a follower rejects both at once.
           if (one.seq !== request.seq && (replica.leads || options.forward))
             status.traces.recorder?.waits(request, one.seq)
           driver.submit(one, options, answered)

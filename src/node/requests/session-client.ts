@@ -21,7 +21,7 @@ import type { RequestSigner } from '../protocols/request-signer.js'
 import { UPGRADE_DENIED } from './upgrade-admission.js'
 
 /**
- * Maximum number of commands in progress per lane. A session keeps 1,024 answers that are not
+ * Maximum number of commands in progress per lane. A session keeps 1,024 responses that are not
  * acknowledged.
  */
 export const INFLIGHT_MAX = 512
@@ -51,7 +51,7 @@ interface Submission {
 
 export interface SessionClientOptions {
   /**
-   * Whether to forward to the leader what this node cannot order itself. By default it is refused.
+   * Whether to forward to the leader what this node cannot order itself. By default it is rejected.
    */
   readonly forward?: boolean
   /** Signs the requests, for protocols that need signatures. */
@@ -62,7 +62,7 @@ export interface SessionClientOptions {
    * Number of sessions that share the commands, each with a limited number in progress. Default 1.
    */
   readonly sessions?: number
-  /** Whether a result says that the machine could take no such command. It counts as failed. */
+  /** Whether a result is a rejection that metrics count as a failed proposal. */
   readonly isRefusal?: (result: Uint8Array) => boolean
 }
 
@@ -187,7 +187,7 @@ export class SessionClient implements EtcdBackend {
       : { session: id, seq, ackedThrough, command }
     if (this.watchers.size > 0) for (const watch of this.watchers) watch(command, request)
     const ended = (outcome: SubmitOutcome): void => {
-      // The session keeps no answer to a query, and a query does not keep it alive.
+      // The session keeps no response to a query, and a query does not keep it alive.
       const isKept = outcome.type === 'Answer' && !readOnly
       seqEnded(session, seq, isKept ? outcome.bytes.length : 0)
       if (isKept) session.sessionAliveAt = Math.max(session.sessionAliveAt, now)
@@ -202,9 +202,9 @@ export class SessionClient implements EtcdBackend {
   }
 
   /**
-   * Sends a request again after this node has caught up by a snapshot, which is no reason to fail
-   * it. A refusal proves nothing now, and neither does an expired session: the first copy may have
-   * been executed before.
+   * Resends a request after this node has caught up from a snapshot, which is no reason to fail it.
+   * A rejection or an expired session now proves nothing, because the first copy may have been
+   * executed.
    */
   #repeat(request: Request, deadline: number, unknown: SubmitOutcome, done: SubmitDone): void {
     this.#ask(request, msLeft(deadline), (outcome) => {
@@ -220,8 +220,8 @@ export class SessionClient implements EtcdBackend {
       case 'Ok':
         return this.#end(submission, { type: 'Result', result: answer.result })
       case 'Overloaded': {
-        // Not executed. But a copy of a forwarded command may still arrive, and by then there
-        // may be space for its answer.
+        // Not executed. But a copy of a forwarded command may still arrive, and by then there may
+        // be space for its response.
         const mayFollow = this.#way.forward && !submission.readOnly
         const type = mayFollow ? 'Indeterminate' : 'Overloaded'
         return this.#end(submission, {
@@ -230,7 +230,7 @@ export class SessionClient implements EtcdBackend {
         })
       }
       case 'SessionExpired':
-        // Never executed, because this was the only attempt. It is repeated in a new session.
+        // Never executed, because this was the only attempt. It is retried in a new session.
         if (submission.lane.session === session) submission.lane.session = null
         return this.#start(submission)
       default:
@@ -246,8 +246,8 @@ export class SessionClient implements EtcdBackend {
   }
 
   /**
-   * Returns the session, or why the command cannot get one. An attempt that was not answered in time
-   * is followed by another for as long as a command waits.
+   * Returns the session, or why the command cannot get one. An attempt that times out is retried
+   * for as long as a command waits.
    */
   async #opened({ lane, command, deadline }: Submission): Promise<SessionState | Refusal> {
     const late = new AbortController()

@@ -37,7 +37,7 @@ export function admitsForwarded(node: Node, request: Request): boolean {
   const { replica, members } = node
   const features = decodeFeatures(request.command)
   if (features === null) return !raisesAbove(members.machines.supportedVersion, [request])
-  // A repetition changes nothing, and a correct peer may be waiting for it.
+  // A duplicate changes nothing, and a correct peer may be waiting for it.
   if (unreadable(features, replica.features).size === 0) return true
   return !isUnauthorizedUpgrade(node, request) && members.cannotEnable(features) === null
 }

@@ -1,8 +1,8 @@
-/** The commands of the store that pass a backlog of writes. Leases would expire behind one. */
+/** Selects the commands that may overtake a backlog of writes, behind which leases would expire. */
 import { decodeCall } from '../../machine/auth/caller.js'
 import { CommandTag } from '../../machine/kv/commands.js'
 
-/** More than a batch of keep-alives. A client could pad one to pass the backlog with any load. */
+/** Fits a batch of keep-alives, but stops a client from padding one to jump the queue with load. */
 const URGENT_BYTES_MAX = 48 * 1024
 
 export function isUrgentCommand(command: Uint8Array): boolean {

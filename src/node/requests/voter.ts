@@ -1,4 +1,4 @@
-/** Asks for maintenance with a PBFT replica's own key (consensus/maintenance-vote.ts). */
+/** Casts maintenance votes, signed with a PBFT replica's key (consensus/maintenance-vote.ts). */
 import { randomInt } from 'node:crypto'
 import { present } from '../../base/assert.js'
 import { type Subject, signVote } from '../../consensus/maintenance-vote.js'
@@ -11,7 +11,7 @@ const NONCE_MAX = 2 ** 47
 
 export class Voter implements Votes {
   readonly #node: Node
-  /** A vote that has timed out still waits in the core. With its number, a retry adds nothing there. */
+  /** A timed-out vote still waits in the core. A retry reuses its seq, so it adds no duplicate. */
   readonly #last = new Map<Subject, { readonly value: number; readonly seq: number }>()
   #isRecounting = false
 
@@ -45,7 +45,7 @@ export class Voter implements Votes {
     return this.#submit('space', 0, randomInt(1, NONCE_MAX), timeoutMs)
   }
 
-  /** Has the votes counted again after a change of the replicas, as an alarm may rest on a former one. */
+  /** Triggers a recount after a membership change, as an alarm may rest on a former replica. */
   recount(): void {
     const { replica, requests } = this.#node
     const { ballots, epoch } = replica.machine.tally
