@@ -110,7 +110,7 @@ export interface ReadOptions extends CallTimeout {
 export class Client {
   readonly #settings: Settings
   readonly #channels: Channels
-  /** For calls to one node. */
+  /** Sends the calls that address one node, and signs them over PBFT. */
   readonly #caller: Caller
   readonly #attempts: Attempts
   readonly #engine: Engine | LazyPbftEngine

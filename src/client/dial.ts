@@ -1,4 +1,4 @@
-/** The default way to connect. */
+/** Opens channels with the clients' default limits. */
 import { ANSWER_BYTES_MAX } from '../machine/kv/replies.js'
 import { type ConnectOptions, connect } from '../rpc/channel.js'
 import type { ClientTls } from '../rpc/tls/dial.js'

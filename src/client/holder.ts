@@ -54,7 +54,7 @@ export interface Socket {
 /** Identifies one acquisition of the directory's lock (node/directory/holder-file.ts). */
 export interface Claim {
   readonly token: string
-  /** As in an Offer. */
+  /** The directory's device and inode, as in an Offer. */
   readonly directory: string
   /** Linux's boot id, which all containers of a machine share. Empty on other systems. */
   readonly bootId: string

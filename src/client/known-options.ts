@@ -67,7 +67,7 @@ const check = unknownOptions(
 
 function isExempt(name: string, options: object): boolean {
   if (Reflect.get(options, name) === undefined || Object.hasOwn(OWN, name)) return true
-  // One object may configure both clients.
+  // Accept both timeouts together, because one options object may configure both clients.
   const timeouts = ['commandTimeoutMs', 'requestTimeoutMs']
   return timeouts.includes(name) && timeouts.every((one) => one in options)
 }

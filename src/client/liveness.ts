@@ -54,7 +54,7 @@ export interface Waiter {
 /** The calls, or the streams, of one channel. */
 class Waiting {
   readonly waiters = new PassingMap<Waiter>()
-  /** Since when a byte is expected. */
+  /** When the wait for the next byte began. */
   since = NEVER
   isObserved = false
 }

@@ -55,7 +55,7 @@ export interface ClientOptions {
   readonly primaryMs?: number
   /** Connections shared with other clients. Default: separate ones. */
   readonly connections?: Connections
-  /** For tests: replaces the way to connect. */
+  /** For tests: replaces the function that opens connections. */
   readonly dial?: Dial
 }
 

@@ -35,16 +35,16 @@ export type Failure = Pick<RpcError, 'code' | 'message' | 'trailers' | 'undelive
 type Meaning = 'NotLeader' | 'NotServing' | 'Overloaded' | 'Rejected'
 
 /**
- * Errors that servers without the trailer NOT_EXECUTED (etcd 3.4 to 3.6, Quorate 0.1.0) return only
- * before they execute a request, and two about sizes. etcd's `database space exceeded` is not among
- * them: etcd also returns it for writes that were executed while the quota was reached.
+ * Errors that prove that a request was not executed, for servers without the NOT_EXECUTED trailer
+ * (etcd 3.4 to 3.6, Quorate 0.1.0). etcd's `database space exceeded` is not among them, because
+ * etcd also returns it for writes that were executed while the quota was reached.
  */
 const NOT_TAKEN_UP: readonly (readonly [Meaning, RegExp])[] = [
   ['NotLeader', /^FAILED_PRECONDITION: (etcdserver: )?not leader$/],
   ['NotLeader', /^UNAVAILABLE: etcdserver: (no leader|not capable|server is likely overloaded)$/],
   ['NotLeader', /^(UNAVAILABLE|FAILED_PRECONDITION): etcdserver: rpc not supported for learner$/],
   ['NotServing', /^UNAVAILABLE: the (node is (starting|stopping)|cluster has not formed yet)/],
-  // From a leader that transfers its leadership.
+  // Sent by a leader that is transferring its leadership.
   ['NotLeader', /^UNKNOWN: raft proposal dropped$/],
   // etcd sends it with the code UNKNOWN.
   ['Overloaded', /^(RESOURCE_EXHAUSTED|UNKNOWN): etcdserver: too many requests$/],

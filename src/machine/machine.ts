@@ -318,7 +318,7 @@ export class SessionMachine {
 
   /**
    * Replaces the state by a snapshot, whose bytes may come in chunks of any size. Throws
-   * SnapshotError and changes nothing if they are no complete snapshot.
+   * SnapshotError and changes nothing if they are not a complete snapshot.
    */
   restore(chunks: Iterable<Uint8Array>): void {
     finish(this.restoreInSteps(chunks))
@@ -417,8 +417,8 @@ export class SessionMachine {
   }
 
   /**
-   * Executes a read. If it threw, a single query in the log could stop every replica, and again at
-   * each start.
+   * Executes a read and catches its exceptions. Otherwise a single query in the log could stop
+   * every replica, and again at each restart.
    */
   *#read({ command, auth }: Request): Steps<Uint8Array> {
     let answer: Uint8Array = UNANSWERED
@@ -454,7 +454,7 @@ export class SessionMachine {
 
   /**
    * Enables features from the next entry on, since the requests of this entry were proposed before.
-   * The answer lists all enabled features.
+   * The result lists all enabled features.
    */
   #enable(command: Uint8Array): Uint8Array {
     // A key change also enables features, as an earlier release cannot read the log after it.

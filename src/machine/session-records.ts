@@ -10,7 +10,7 @@ import { demand } from './state-machine.js'
 
 const SESSION = 1
 const ANSWER = 2
-/** One of these may come before the session that it belongs to. */
+/** At most one of these records precedes a session, and identifies its sender. */
 const OWNER = 3
 const USER = 4
 const MEMBER = 5

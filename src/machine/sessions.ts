@@ -55,7 +55,7 @@ interface Linked extends Session {
   usage: Usage
   /** Number of the last capture for which it was considered. */
   keptAt: number
-  /** Its part of the sum of hashes, while `hashed`. */
+  /** The session's contribution to the sum of hashes. Valid while `hashed` is true. */
   hashA: number
   hashB: number
   hashed: boolean

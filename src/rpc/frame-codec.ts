@@ -100,7 +100,7 @@ function decodeFrame(bytes: Uint8Array): PeerFrame {
   return { configurationEpoch, groupId, messages, crc32c }
 }
 
-/** Returns what has arrived of the first message of an incomplete frame. Null if that is no frame. */
+/** Returns the received part of a partial frame's first message, or null if it is not a frame. */
 export function firstMessageOf(partial: Uint8Array): Uint8Array | null {
   if (partial[0] !== FRAME) return null
   const r = new Reader(partial, 1)

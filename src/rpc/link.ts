@@ -23,7 +23,7 @@ const SECURE = 'https://'
 const SOCKET = /^unix(s?):\/\/(.+)$/
 /** Maximum size of the headers of responses. */
 const HEADER_BYTES_MAX = 64 * 1024
-/** From the start of the connection until HTTP/2 is ready. */
+/** The timeout from dialling until HTTP/2 is ready. */
 const DIAL_MS_MAX = 20_000
 /** The first handshake timeout if the host has another address to try. It doubles per attempt. */
 const HANDSHAKE_MS_MIN = 2_000
@@ -33,7 +33,7 @@ const PING_BYTES = 8
 /** Limits the interval of pings, which doubles whenever a server reports too many of them. */
 const KEEPALIVE_MS_MAX = 2 * 60 * 60 * 1_000
 
-/** Why there is no connection. */
+/** Error texts for a failed connection attempt. */
 export const REFUSED = 'connection refused'
 export const NO_CONNECTION = 'no connection in time'
 export const NO_SUCH_HOST = 'no such host'
@@ -121,8 +121,7 @@ export class Link {
       onLink(this.#session)
       this.#missedPing?.()
     } else if (this.state === 'connecting') this.#waiting.add(onLink)
-    // In a later turn: a caller that retries at once would otherwise prevent the next attempt to
-    // connect.
+    // Fail in a later turn, or a caller that retries at once would starve the reconnect timer.
     else setImmediate(onLink, this.#error ?? closedError())
     return () => this.#waiting.delete(onLink)
   }
@@ -243,7 +242,7 @@ export class Link {
     let unanswered: NodeJS.Timeout | null = null
     this.#missedPing = null
     const ping = (): void => {
-      // Only while there are calls: etcd treats other pings as an attack and closes the connection.
+      // Ping only while there are calls: etcd treats other pings as abuse and disconnects.
       const isIdle = session.connection.streams.size === 0
       if (this.#session === session) this.#missedPing = isIdle ? ping : null
       if (isIdle || unanswered !== null) return

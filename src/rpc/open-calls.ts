@@ -58,7 +58,7 @@ export class OpenCalls {
   #lastCall = 0
   readonly connections: Set<MayStall> = new Set()
   readonly #timer: NodeJS.Timeout
-  /** A coarse clock that is cheap to read: ticks since the start. */
+  /** A coarse clock that is cheap to read: ticks since startup. */
   tick = 0
 
   constructor(bounds: CallBounds) {

@@ -36,7 +36,7 @@ interface Name {
   hungAt: number | null
 }
 
-/** Its promises resolve with null if the name was found, and otherwise with the error. */
+/** A lookup in flight. Its promises resolve with null on success, otherwise with the error. */
 interface Lookup {
   /** True if this lookup is late, or the previous one hung. */
   mayHang: boolean

@@ -83,7 +83,7 @@ export class WorkQueue {
   #chargedBytes = 0
   #heldBytes = 0
   #waitersForBytes = 0
-  /** Since when some job has been waiting (monotonic ms). */
+  /** When the queue last became non-empty (monotonic ms). */
   #busySince = 0
   /** An estimate of how long a job holds its slot, from recent jobs. */
   #runMs = 0

@@ -49,7 +49,7 @@ interface Held extends BackupOrder {
 
 export class ConfirmedBackups {
   readonly #setup: Setup
-  /** By id in hex, oldest first. */
+  /** The frozen stores by backup id in hex, oldest first. */
   readonly #held = new Map<string, Held>()
   /** Calls whose backup command this replica has not applied yet. The port limits their number. */
   readonly #waiting = new Set<() => void>()

@@ -96,7 +96,7 @@ export type TransferRefusal =
 
 /** What the fault-injection service needs. Absent unless it is enabled. */
 export interface FaultSwitch {
-  /** Returns the names that are no members of the cluster. */
+  /** Returns the names that are not members of the cluster. */
   unknownNodes(ids: readonly NodeId[]): NodeId[]
   setPartition(blocked: readonly NodeId[], ttlMs: number): void
   setFaults(targets: readonly TargetFaults[], ttlMs: number): void

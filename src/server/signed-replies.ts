@@ -83,11 +83,11 @@ interface Listener {
 /** The replies for one listener under one seal. */
 interface ReplyBatch {
   readonly hear: Hear
-  /** In the order of the answers. */
+  /** The replies, in the same order as `answers`. */
   readonly replies: PendingReply[]
   readonly answers: Answered[]
   bytes: number
-  /** Number of answers, including those left out as duplicates. */
+  /** The number of replies, including those left out as duplicates. */
   asked: number
 }
 
@@ -96,10 +96,10 @@ const NOT_SIGNED =
 
 export class SignedReplies implements SignedSubmissions {
   readonly #setup: SignedRepliesSetup
-  /** By the client's key. */
+  /** The listeners by client key. */
   readonly #listeners = new Map<string, Set<Listener>>()
   #listenerCount = 0
-  /** By the request's digest. The driver limits the number of waiting requests. */
+  /** The waiters by request digest. The driver limits the number of waiting requests. */
   readonly #expected = new Map<string, Set<ReplyWaiter>>()
   #due: PendingReply[] = []
   #readBytes = 0
@@ -259,7 +259,7 @@ export class SignedReplies implements SignedSubmissions {
   }
 
   /**
-   * Returns a MAC for clients that accept one and get few answers, and one common signature for the
+   * Returns a MAC for clients that accept one and get few replies, and one common signature for the
    * others.
    */
   #seals(told: readonly ReplyBatch[], view: number): Uint8Array[] {
@@ -297,7 +297,7 @@ export class SignedReplies implements SignedSubmissions {
   }
 }
 
-/** Groups the replies by listener, in the order of the answers. */
+/** Groups the replies by listener, preserving their order. */
 function toldOf(due: readonly PendingReply[]): readonly ReplyBatch[] {
   const all: ReplyBatch[] = []
   const newest = new Map<Hear, ReplyBatch>()

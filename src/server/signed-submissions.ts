@@ -18,7 +18,7 @@ export interface Vouched {
 }
 
 /**
- * Receives all replies of a turn together. `asked` is the number of requests, since large answers
+ * Receives all replies of a turn together. `asked` is the number of requests, since large replies
  * are sent once.
  */
 export type Hear = (vouched: Vouched, asked: number) => void

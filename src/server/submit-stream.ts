@@ -84,7 +84,7 @@ class SubmitStream {
   #inflight = 0
   #results: Result[] = []
   #vouched: Vouched[] = []
-  /** Number of queued answers, and their bytes. */
+  /** Number of queued replies, and their bytes. */
   #vouchedAnswers = 0
   #vouchedBytes = 0
   #refused: Uint8Array[] = []

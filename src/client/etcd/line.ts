@@ -186,7 +186,7 @@ export async function lossOf(
   for (let seenAt = revision; ; ) {
     if (await deletionOf(calls, key, { ...scope, startRevision: seenAt + 1 })) break
     const exists = txn(calls, signal).if(compare.createRevision(key, '=', revision))
-    // After a failure the watch reports the same compaction, once a member responds.
+    // If this read fails, pause and watch again. The watch reports the same compaction.
     const response = await exists.commit().catch(() => sleep(RECHECK_MS, null, { ref: false }))
     if (response?.succeeded === false) break
     seenAt = response?.header?.revision ?? seenAt

@@ -34,7 +34,7 @@ export interface EtcdClientOptions {
   readonly inflightMax?: number
   /** Credentials for automatic login. Ignored while authentication is disabled. */
   readonly user?: User
-  /** For tests: replaces the way to connect. */
+  /** For tests: replaces the function that opens connections. */
   readonly dial?: Dial
 }
 

@@ -52,7 +52,7 @@ const IDENTIFY: WatchCreateRequest = {
 
 /** A watch, as its stream and the pool see it. */
 export interface Subscription {
-  /** It does not keep the process alive. */
+  /** If true, the watch does not keep the process alive. */
   readonly isBackground: boolean
   /** Cancelled at the server because its consumer is behind. It still belongs to a stream. */
   isPaused: boolean
@@ -62,7 +62,7 @@ export interface Subscription {
   /** Returns the request that continues from its position. */
   request(): WatchCreateRequest
   onResponse(response: WatchResponse): void
-  /** It has received all of its events up to this revision. */
+  /** Called when the watch has received all of its events up to this revision. */
   onProgress(revision: number): void
   onDisconnect(error: ClientError): void
   onRejected(error: ClientError): void
@@ -103,7 +103,7 @@ export class WatchStream {
   /** The entry is null while the watch is paused or unsent. */
   readonly #watches = new Map<Subscription, Entry | null>()
   readonly #unsent = new Set<Subscription>()
-  /** In the order of their requests, since a rejection does not name its watch. */
+  /** Pending create requests, in order, since a rejection does not name its watch. */
   readonly #unconfirmed: Entry[] = []
   readonly #byId = new Map<number, Entry>()
   readonly #heartbeat: NodeJS.Timeout | undefined

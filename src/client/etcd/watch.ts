@@ -51,7 +51,7 @@ export interface WatchOptions {
   readonly onDisconnect?: (error: ClientError) => void
 }
 
-/** For the client's own watches. */
+/** Internal options, for the watches that the client itself creates. */
 export interface OwnWatchOptions extends WatchOptions {
   /** The watch does not keep the process alive. */
   readonly isBackground?: boolean

@@ -54,7 +54,7 @@ export interface PbftSetup extends PbftTrust {
 /** What the clients of a process share in addition to their connections. */
 export interface Shared {
   signing: Signing | null
-  /** By trusted cluster. What one client has verified, the others need not verify again. */
+  /** One keyring per trusted cluster, so that a signature is verified once for all clients. */
   readonly keyrings: Map<string, Keyring>
 }
 

@@ -206,7 +206,7 @@ export class ReplicaLink {
   #onReport(report: ReplicaReport): void {
     if (this.#closed) return
     this.#events.learn(report)
-    // It may have reported its own removal.
+    // The replica may have reported its own removal, which closes this link.
     if (this.#closed) return
     const { name } = report
     const { expected } = this.#events

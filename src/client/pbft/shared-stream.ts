@@ -42,7 +42,7 @@ export class SharedStream {
   readonly #events: SharedStreamEvents
   readonly #shares = new Set<Share>()
   readonly #bySession = new Map<number, Share>()
-  /** By subscribed key (latin1), which several clients may share. */
+  /** The clients by subscribed key (latin1). Several clients may use one key. */
   readonly #byKey = new Map<string, Set<Share>>()
   #stream: RawCommandStream | null = null
   #commands: Command[] = []

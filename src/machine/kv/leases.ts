@@ -28,7 +28,7 @@ const KEYS_AT_ONCE = 64
 type Attachments = () => Pick<Versions, 'attached' | 'attachedCount'>
 
 export interface Lease {
-  /** In decimal. */
+  /** The lease id, in decimal. */
   readonly id: string
   /** The granted TTL (s). */
   readonly ttl: number

@@ -46,7 +46,7 @@ export class Communicator implements CommunicatorPort {
   readonly #receiver: SnapshotReceiver
   readonly #asker: StateAsker
   readonly #stateServer: StateServer
-  /** One per peer, including one that is paused because the peer is blocked. */
+  /** At most one transfer per peer, including one that ended while the peer is blocked. */
   readonly #senders = new Map<NodeId, SnapshotSender>()
   readonly #opening = new Set<NodeId>()
   /** Defers failing a second send until the first ends, or a leader would retry per heartbeat. */
@@ -104,7 +104,7 @@ export class Communicator implements CommunicatorPort {
     this.#stateServer = new StateServer(this.#host)
   }
 
-  /** For the server on the peer port. */
+  /** Returns the routes to serve on the peer port. */
   routes(): Route[] {
     return [this.#incoming.route(), this.#receiver.route(), this.#stateServer.route()]
   }

@@ -38,12 +38,12 @@ export interface Members {
   uidOf(id: NodeId): string | undefined
   /** Whether this member was permanently removed from the cluster. */
   wasRemoved(id: NodeId): boolean
-  /** The features that the cluster has enabled. A member that cannot read them is refused. */
+  /** The features that the cluster has enabled. A member that cannot read them is rejected. */
   features(): Features
   readonly machines?: MachineHandshake | undefined
 }
 
-/** `proves`: this node can answer a challenge. */
+/** Builds a Hello. `proves`: this node can respond to a challenge. */
 export function makeHello(
   self: Identity,
   target: NodeId,

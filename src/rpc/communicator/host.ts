@@ -46,7 +46,7 @@ export interface Host {
   readonly residentFor: (caller: Hello) => Resident
   /** The features that each peer reported last. */
   readonly readable: Map<NodeId, Features>
-  /** Both can change while the communicator runs. */
+  /** `bootstrap` and `formed` can change while the communicator runs. */
   bootstrap: BootstrapFor
   formed: boolean
   /** Present while this node offers to lead. */

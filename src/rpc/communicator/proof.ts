@@ -161,7 +161,7 @@ export class ListenerProof {
       seal(this.#stream, new PeerSession(options.proof.hashing, secret, ends, 'dialler'))
       return { type: 'challenged' }
     }
-    // A refusal about data directories can stop this node permanently, so it needs proof. Others
+    // A rejection about data directories can stop this node permanently, so it needs proof. Others
     // are only logged.
     const isHarmless = reply.refusal !== undefined && !concernsDirectory(reply.refusal)
     if (!this.isEnough && !isHarmless) return { type: 'refused', refusal: refuse(missing(id)) }

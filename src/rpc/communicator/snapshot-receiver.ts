@@ -28,7 +28,7 @@ const REPORTS_PER_STALL = 4
 
 export class SnapshotReceiver {
   readonly #host: Host
-  /** One per peer: a new one ends the previous one. */
+  /** One transfer per peer: a new one aborts the previous one. */
   readonly #current = new Map<NodeId, Transfer>()
 
   constructor(host: Host) {

@@ -26,7 +26,7 @@ const HASH_BYTES = 32
 export class StateServer {
   readonly #host: Host
   readonly #pace: Pace
-  /** One per peer: a new one ends the previous one. */
+  /** One stream per peer: a new one ends the previous one. */
   readonly #current = new Map<NodeId, Serving>()
 
   constructor(host: Host) {

@@ -93,7 +93,7 @@ export interface MemberProof {
   readonly hashing: SealHashing
   /** Returns a secret that only this member and this node know, or null if there is none. */
   secretWith(id: NodeId): Uint8Array | null
-  /** Whether members without proof are refused once the cluster has enabled these features. */
+  /** Whether unauthenticated members are rejected once the cluster has enabled these features. */
   isRequired(features: Features): boolean
   /** Absent with Raft. */
   readonly epochs?: HandshakeEpochs
@@ -215,7 +215,7 @@ export interface PeerMet extends HelloHeard {
 export type CommunicatorEvent =
   | { readonly type: 'peer-connected'; readonly peer: NodeId; readonly endpoint: string }
   | { readonly type: 'peer-unreachable'; readonly peer: NodeId; readonly reason: string }
-  /** The peer refuses us, or is not the member that we called. */
+  /** The peer rejects us, or is not the member that we called. */
   | {
       readonly type: 'refused-by-peer'
       readonly peer: NodeId
@@ -237,7 +237,7 @@ export interface LinkFailure {
   readonly since: number
   /** Why it failed last. */
   readonly reason: string
-  /** Whether the peer has refused the handshake. */
+  /** Whether the peer has rejected the handshake. */
   readonly isRefused: boolean
   /** Whether the failure began with a graceful shutdown of the peer. */
   readonly isAnnounced: boolean

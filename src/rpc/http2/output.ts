@@ -104,7 +104,7 @@ export class Output {
     }
     if (stream.data !== null) {
       const next = this.#writeData(stream, stream.data, out, at)
-      // It continues in a later turn, waits for a window, or was closed.
+      // Stop if the stream has more data to send later, is done, or was closed.
       if (stream.data !== null || stream.isClosed || stream.isLocalDone) return next
       at = next
     }

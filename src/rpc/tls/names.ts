@@ -6,7 +6,7 @@ import { SYSTEM_RESOLVER } from '../resolver.js'
 
 /** Returns the common name, or an empty string. */
 export function commonNameOf(certificate: X509Certificate): string {
-  // One line for each part; the last one counts, as in Go.
+  // The subject has one line per attribute. The last CN counts, as in Go.
   const lines = (certificate.subject ?? '').split('\n').filter((line) => line.startsWith('CN='))
   return lines.at(-1)?.slice('CN='.length) ?? ''
 }

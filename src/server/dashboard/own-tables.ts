@@ -10,7 +10,7 @@ import { Inspector } from '../../tables/tools/inspector.js'
 import { answerTables, asRpcError, textOf } from './table-answers.js'
 import type { TablePath } from './table-requests.js'
 
-/** Delays closing the client, since a write releases its turn only after its response. */
+/** Delays closing the client, since a write that took a turn releases it after responding. */
 const LINGER_MS = 1_000
 
 interface Served {

@@ -39,7 +39,7 @@ type Page = (response: ServerResponse, asked: URLSearchParams) => void | Promise
 /** Pages authenticate no caller, so each path must be marked OPEN in HTTP_RULES. */
 type PagePath = OpenPath | `/${ProbeType}/${string}`
 
-/** Returns null for a path that is no page. */
+/** Returns null for a path that is not a page. */
 export type Pages = (path: string) => RequestListener | null
 
 export function createPages(parts: PageParts): Pages {

@@ -90,7 +90,7 @@ export function digestOf(secret: string): string {
   return createHash('sha256').update(secret).digest('hex')
 }
 
-/** Returns the index of the entry that made the token, or null if it is no simple token. */
+/** Returns the index of the token's login entry, or null if it is not a simple token. */
 export function indexOf(token: string): number | null {
   const index = TOKEN.exec(token)?.[2]
   return index === undefined ? null : Number(index)
