@@ -53,7 +53,7 @@ export class Channels {
     return this.to(endpoint)
   }
 
-  /** Called when a request has had no response in time. Returns whether the endpoint is redialled. */
+  /** Handles a request timeout. Returns whether the endpoint is redialled. */
   timedOut(endpoint: string): boolean {
     const channel = this.#channels.get(endpoint)
     // While another endpoint responds, a silent one is avoided and keeps its connection.

@@ -260,8 +260,8 @@ export class Client {
   }
 
   /**
-   * PBFT: orders a change that Q replicas have signed (`quorate member sign`): a replica is added or
-   * removed, or gets another key.
+   * PBFT: orders a change that Q replicas have signed (`quorate member sign`): a replica is added
+   * or removed, or gets another key.
    */
   async changeKey(change: KeyChange, options: CallTimeout = {}): Promise<void> {
     checkOptions('changeKey', options)

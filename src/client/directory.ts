@@ -31,8 +31,8 @@ export interface DirectoryConnection {
 }
 
 /**
- * Resolves with null if no process serves the directory now, or the signal is aborted. It waits as long
- * as the holder is frozen. Throws the system's error if this user may not read the directory.
+ * Connects to the directory's node. Null if no process serves it, or the signal is aborted. It
+ * waits while the holder is frozen. Throws an fs error if this user may not read the directory.
  */
 export async function connectToDirectory(
   dataDir: string,

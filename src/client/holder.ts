@@ -2,8 +2,8 @@
  * The `lock` file of a data directory, which only the directory's owner can read. It names the
  * process that holds the directory, and tells other local processes how to reach its node.
  *
- * Its lines are the process id, the host, an Offer as JSON or nothing, and a Claim as JSON. Releases up
- * to 0.4.0 have the first two, and those up to 0.6.0 the first three.
+ * Its lines are the process id, the host, an Offer as JSON or nothing, and a Claim as JSON.
+ * Releases up to 0.4.0 have the first two, and those up to 0.6.0 the first three.
  */
 import { readFileSync, statSync } from 'node:fs'
 import { hostname } from 'node:os'

@@ -225,8 +225,8 @@ function decode<T>(result: Uint8Array, type: { decode(bytes: Uint8Array): T }): 
 }
 
 /**
- * Encodes a Put with only a key and a value; returns null for any other. It takes a tenth of the time
- * of the generated encoder, with the same result.
+ * Encodes a Put with only a key and a value; returns null for any other. It takes a tenth of the
+ * time of the generated encoder, with the same result.
  */
 export function encodePlainPut(request: PutRequest): Uint8Array | null {
   const { key, value, lease, prevKv, ignoreValue, ignoreLease } = request

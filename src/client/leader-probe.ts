@@ -53,7 +53,7 @@ export class LeaderProbe {
 
   #namesOther({ role, leader, leaderEndpoint }: Report): boolean {
     if (role === 'leader') return true
-    // If only followers respond, the leader is at this endpoint unless the client lacks some members.
+    // If only followers respond, the leader is at this endpoint, unless some members are unknown.
     return (
       leader !== '' &&
       this.#reports.size + 1 < this.#voters &&

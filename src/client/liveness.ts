@@ -183,8 +183,8 @@ export class Liveness {
       backlogBytes += waiter.requestBytes ?? 0
       lossCheck ??= waiter.lossCheck
     }
-    // The probe may wait behind all open requests. Time for that must not delay a failover, so it is
-    // granted only while the other members do not confirm the loss.
+    // The probe may wait behind all open requests. Time for that must not delay a failover, so it
+    // is granted only while the other members do not confirm the loss.
     let backlogMs = Math.min(backlogBytes / BACKLOG_BYTES_PER_MS, PROBE_TIMEOUT_MS)
     const isLost = backlogMs > LOSS_CHECK_MS && isOpen() ? lossCheck?.() : undefined
     // This endpoint may be much further away than the one that has responded.

@@ -32,7 +32,7 @@ export class OpenAttempt implements CallObserver, Waiter {
     this.endpoint = endpoint
   }
 
-  /** False while it waits for a connection or a login. If it is cancelled then, it is never sent. */
+  /** False while waiting for a connection or login. If cancelled then, it is never sent. */
   get hasBegun(): boolean {
     return this.#cancel !== null
   }

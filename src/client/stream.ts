@@ -93,7 +93,7 @@ export class CommandStream {
       this.#stream ??= this.#open()
       const commands = takeMessage(this.#outgoing)
       const sentAt = now()
-      // With the full timeout, an overloaded node would commit commands that the caller has given up.
+      // Deduct the queueing time, or an overloaded node would commit abandoned commands.
       for (const one of commands)
         one.timeoutMs = Math.max(1, one.timeoutMs - (sentAt - one.queuedAt))
       if (!this.#stream.write({ commands, listen: [] })) this.#held = true

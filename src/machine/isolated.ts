@@ -11,7 +11,7 @@ export function isCustom(machine: StateMachine): boolean {
   return 'isIsolated' in machine
 }
 
-/** Returns the machine for a node to call. The key-value store gets views, and copies what it keeps. */
+/** Wraps a custom machine. The key-value store is not wrapped: it copies what it keeps. */
 export function isolated(machine: StateMachine, copy: CopyBytes): StateMachine {
   if (pagesOf(machine) !== null) return machine
   const signed = <T extends Pick<ApplyContext, 'principal'>>(context: T): T =>

@@ -441,8 +441,8 @@ export class SessionMachine {
   }
 
   /**
-   * Authorizes a signed request, since a faulty primary can order it without any check. This includes
-   * features that only a later release knows, so both releases deny the same requests.
+   * Authorizes a signed request, since a faulty primary can order it without any check. This
+   * includes features that only a later release knows, so both releases deny the same requests.
    */
   #mayEnable({ auth, command }: Request): boolean {
     if (auth === undefined || this.#steps.mayUpgrade?.(principalOf(auth)) !== false) return true
@@ -468,7 +468,7 @@ export class SessionMachine {
     return encodeOk(encodeFeatures(this.#features))
   }
 
-  /** A change that fails still uses up its number, so that it cannot take effect in a later state. */
+  /** A failed change still uses up its number, so it cannot take effect in a later state. */
   #administer(change: AdminChange, nonce: number, voters: Voters | undefined): AdminResult {
     // Raft has no voters, and verifies no signatures.
     if (voters === undefined || !this.#features.has('governance')) return { verdict: 'not-enabled' }

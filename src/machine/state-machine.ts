@@ -61,8 +61,8 @@ export interface StateMachine {
    */
   readonly identity?: MachineIdentity
   /**
-   * Throws to keep a command out of the log. It runs on the node that receives the command, and must
-   * neither read nor change the state. The command is applied with `context.version` or a later one.
+   * Throw to keep a command out of the log. It runs on the node that receives the command, and must
+   * not read or change the state. The command is applied with `context.version` or later.
    */
   check?(command: Uint8Array, context: { readonly version: number }): void
   /**
@@ -110,9 +110,9 @@ export interface QueryMeter {
 }
 
 /**
- * The work of a state machine in steps. The host finishes a command before it asks for anything that
- * depends on the state. A query sees the state of its first step, whatever is applied before its
- * last.
+ * The work of a state machine in steps. The host finishes a command before it asks for anything
+ * that depends on the state. A query sees the state of its first step, whatever is applied before
+ * its last.
  */
 export interface MachineSteps {
   /** Returns null if there is nothing left to do. */
@@ -150,7 +150,7 @@ export interface Checkpoint<Chunks = Iterable<Uint8Array>> {
   readonly chunks: Chunks
 }
 
-/** Ends a step of a snapshot without adding a frame. It is compared by identity, as chunks may be empty. */
+/** Ends a snapshot step without adding a frame. Compared by identity, as chunks may be empty. */
 export const NO_CHUNK: Uint8Array = new Uint8Array(0)
 
 /** A state machine that can write what has changed instead of its whole state. */
@@ -196,8 +196,8 @@ export function demand(condition: boolean, problem: string): asserts condition {
 }
 
 /**
- * Returns the value, and throws unless it is a Uint8Array. Text would silently become zeros, and larger numbers
- * would lose all but one byte.
+ * Returns the value, and throws unless it is a Uint8Array. Text would silently become zeros, and
+ * larger numbers would lose all but one byte.
  */
 export function demandBytes(given: Uint8Array, by: string): Uint8Array {
   if (!ArrayBuffer.isView(given) || given.BYTES_PER_ELEMENT !== 1)

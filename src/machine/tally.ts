@@ -48,7 +48,7 @@ export function agreed({ ballots }: Tally, subject: Subject, { needed }: Voters)
   return values.sort((a, b) => b - a)[needed - 1] ?? 0
 }
 
-/** An operator who clears the alarm withdraws the votes for it. Replicas without space vote again. */
+/** Withdraws the votes when an operator clears the alarm. Replicas without space vote again. */
 export function disarmed(tally: Tally): Tally {
   const ballots = new Map(tally.ballots)
   for (const [key, ballot] of ballots) {

@@ -41,7 +41,7 @@ export class ByteBudget {
     return this.reserve(bytes, isSmall ? SMALL_RESPONSES_SHARE * this.#bytesMax : 0)
   }
 
-  /** Returns false, and reserves nothing, if that would exceed the budget by more than `extraBytes`. */
+  /** Reserves the bytes, or returns false if that exceeds the budget by over `extraBytes`. */
   reserve(bytes: number, extraBytes = 0): boolean {
     if (bytes > this.#left) {
       this.#wasExceeded = true

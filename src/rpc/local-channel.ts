@@ -1,6 +1,6 @@
 /**
- * A channel to routes of this process, without a socket. Messages are still encoded, so that neither
- * side sees what the other changes later.
+ * A channel to routes of this process, without a socket. Messages are still encoded, so that
+ * neither side sees what the other changes later.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { PassingMap } from '../base/passing-map.js'

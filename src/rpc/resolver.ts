@@ -4,7 +4,7 @@
  *
  * 1. A host is lost, and each lookup of its name takes 10 s to fail.
  * 2. Its peers dial it every few seconds, and each attempt adds a lookup to the queue.
- * 3. The lookup of a healthy peer, or one of the embedding program, waits behind all of those.
+ * 3. The lookup of a healthy peer, or one by the embedding application, waits behind them all.
  */
 import dns from 'node:dns'
 import { isIP } from 'node:net'

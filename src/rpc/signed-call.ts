@@ -1,4 +1,4 @@
-/** The format of a call that a client signs for one PBFT replica (docs/reference/grpc.md#signed-calls). */
+/** The format of a call signed for one PBFT replica (docs/reference/grpc.md#signed-calls). */
 import { concat } from '../base/bytes.js'
 import { utf8Encode } from '../base/utf8.js'
 

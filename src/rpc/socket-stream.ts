@@ -72,7 +72,7 @@ export function dialSocket(target: Target, onOpen: () => void): ByteStream {
   return stream
 }
 
-/** Node throws for some invalid addresses. Callers expect every failure as the close of the stream. */
+/** Node throws for some invalid addresses, but callers expect failures as a `close` event. */
 function socketOrFailure(open: () => Socket): Socket {
   try {
     return open()

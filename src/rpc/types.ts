@@ -70,7 +70,7 @@ export interface CallContext {
   readonly connectionBytes?: number
   /** What has arrived of an incomplete message. Neither its checksum nor its seal is verified. */
   readonly partialMessage?: Uint8Array | undefined
-  /** Lifts a stream's `firstBytesMax`. Call it while handling the message that authenticates the caller. */
+  /** Lifts `firstBytesMax`. Call it while handling the message that authenticates the caller. */
   admit?(): void
   /** Time until the client's deadline, or Infinity. The server ends the call automatically then. */
   remainingMs(): number
@@ -87,8 +87,8 @@ export interface CallContext {
   yieldTurn(): Promise<void>
   /**
    * Takes over the reservation for the response, which then needs no other budget, and releases it
-   * when the call ends. It replaces an earlier one. Absent: the response is not buffered, or is part
-   * of a stream.
+   * when the call ends. It replaces an earlier one. Absent: the response is not buffered, or is
+   * part of a stream.
    */
   readonly holdUntilSent?: ((reservation: Reservation) => void) | undefined
   /** Sent with the status. Trailers of an RpcError take precedence. */
@@ -221,7 +221,7 @@ export interface Channel {
   readonly state: ChannelState
   /** Calls in progress. */
   readonly calls: number
-  /** When its connection last received a byte, as `performance.now()`. Absent: it has no network. */
+  /** When it last received a byte, as `performance.now()`. Absent: it has no network. */
   readonly heardAt?: number | undefined
   /** The server's verified certificate; null over plaintext or without a connection. */
   readonly certificate?: X509Certificate | null

@@ -228,8 +228,8 @@ export class WorkQueue {
   }
 
   /**
-   * Returns the oldest waiter that has enough time left, or else the newest. In strict order of
-   * arrival, an overload would give each job its turn just before its deadline, and none would succeed.
+   * Returns the oldest waiter that has enough time left, or else the newest. With strict FIFO, an
+   * overload would start each job just before its deadline, and none would succeed.
    */
   #next(): Waiter | null {
     if (this.#running >= this.#limits.width && this.#waitersForBytes === 0) return null

@@ -1,6 +1,6 @@
 /**
- * A replica's part in a confirmed backup (docs/internals/pbft-security.md). It keeps the store as of the
- * ordered command, signs the digest of its file, and sends that file if the client asks for it.
+ * A replica's side of a confirmed backup (docs/internals/pbft-security.md). It freezes the store at
+ * the ordered command, signs the digest of its file, and sends the file on request.
  */
 import { createHash } from 'node:crypto'
 import { setImmediate as nextLoop } from 'node:timers/promises'

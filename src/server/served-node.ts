@@ -22,7 +22,7 @@ export interface ServedNode {
   readonly requests: ServedRequests
   readonly members: ServedMembers
   readonly status: {
-    /** Returns why the node does not serve stale reads and watches from its own state yet, or null. */
+    /** Returns why the node cannot yet serve stale reads and watches locally, or null. */
     catchingUp(): string | null
     report(): StatusResponse
     diagnose(): DiagnoseResponse
@@ -77,7 +77,7 @@ export interface ServedMembers {
     request: { readonly peerUrl: string; readonly tokenHash: Uint8Array },
     timeoutMs: number,
   ): Promise<ChangeOutcome>
-  /** The SHA-256 of the certificate of the authority that signs the members' certificates, if any. */
+  /** The SHA-256 of the CA certificate that signs the members' certificates, if any. */
   memberAuthority?(): Uint8Array | null
 }
 

@@ -1,6 +1,6 @@
 /**
- * Verifies only a few messages of PBFT's clients in each turn of the event loop, so that the replica
- * completes the requests that it has before it takes more. Otherwise, on a saturated CPU:
+ * Verifies only a few messages from PBFT clients per event loop turn, so that the replica completes
+ * its pending requests before it takes more. Otherwise, on a saturated CPU:
  * 1. Votes wait behind the verification of new requests.
  * 2. The clients time out and broadcast, so every replica verifies each request.
  * 3. The primary is replaced again and again, and nothing is executed.

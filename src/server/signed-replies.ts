@@ -248,7 +248,7 @@ export class SignedReplies implements SignedSubmissions {
     const told = toldOf(due)
     const view = this.#setup.view()
     const seals = this.#seals(told, view)
-    // Replies are queued before the driver records the execution, so a trace must not record them earlier.
+    // Trace replies only now, as they are queued before the driver records the execution.
     for (const { request, hear } of due) if (hear.length > 0) this.#setup.onReply?.(request)
     told.forEach(({ hear, answers, asked }, i) => {
       const voucher = { replica: this.#setup.replica, view, seal: seals[i] ?? EMPTY }

@@ -176,7 +176,7 @@ export async function predecessor(
   return { key: before.key, seenAt: ahead.header?.revision ?? 0 }
 }
 
-/** Resolves with `LeaseLost` when the position's key is deleted. Throws like a watch or the signal. */
+/** Resolves with `LeaseLost` when the key is deleted. Throws watch errors and abort reasons. */
 export async function lossOf(
   calls: Calls,
   { key, revision }: LinePosition,

@@ -175,7 +175,7 @@ export class Lock {
     return this.#held.place.key
   }
 
-  /** Aborted when the lock is or may be lost, also by a deletion of its key. Stop all work at once. */
+  /** Aborted when the lock is or may be lost, e.g. its key is deleted. Stop all work at once. */
   get lost(): AbortSignal {
     return this.#held.lost ?? this.#held.lease.lost
   }

@@ -1,6 +1,6 @@
 /**
- * Assigns a client's watches to streams, and moves them when a stream is lost. Normally they all share
- * one, because a proxy limits the streams of a connection.
+ * Assigns a client's watches to streams, and moves them when a stream is lost. Normally they all
+ * share one, because a proxy limits the streams of a connection.
  */
 import { backoffMs } from '../../consensus/client/retry.js'
 import { Code, RpcError } from '../../rpc/status.js'
@@ -13,8 +13,8 @@ import { isOfLearner } from './refusals.js'
 import { type Subscription, WatchStream, type WatchStreamEvents } from './watch-stream.js'
 
 /**
- * A new token needs a further stream, since moving open watches would check their permissions again.
- * Beyond this number, the watches of the smallest stream are moved nevertheless.
+ * A new token needs a further stream, since moving open watches would check their permissions
+ * again. Beyond this number, the watches of the smallest stream are moved nevertheless.
  */
 const STREAMS_MAX = 32
 /** The pause before watches are created again. It grows with each failure. */
@@ -113,8 +113,8 @@ export class WatchPool {
       for (const watch of watches) watch.onRejected(error)
       return
     }
-    // One watch may end every stream that carries it, with a request or a revision that is too large.
-    // Halving the stream isolates that watch, and also gets many watches below a proxy's body limit.
+    // An oversized request or revision of one watch can fail every stream that carries it.
+    // Splitting the stream isolates that watch, and also gets below a proxy's body limit.
     const isLarge = stream.requestBytes > LARGE_BODY_BYTES && stream.hasUnconfirmed
     const splits = isLarge || type === 'Refused' || cause.code === Code.RESOURCE_EXHAUSTED
     if (splits) this.#lastGroup += 2

@@ -70,7 +70,7 @@ export interface Subscription {
 
 export interface WatchStreamEvents {
   onCreated(): void
-  /** The server has rejected or ended one watch, which has left the stream. `reason` may be empty. */
+  /** The server rejected or ended a watch, which has left the stream. `reason` may be empty. */
   onCancelled(stream: WatchStream, watch: Subscription, reason: string): void
   /** All of these watches have left the stream. There are none if it was closed as unused. */
   onClosed(stream: WatchStream, watches: Subscription[], error: RpcError): void
@@ -114,8 +114,8 @@ export class WatchStream {
   #firstResponse: NodeJS.Timeout | null
   #nextId = FIRST_ID
   /**
-   * etcd's gRPC proxy ignores the client's ids, and confirms concurrent requests in any order. Such a
-   * server gets one at a time. Null until the first watch is created.
+   * etcd's gRPC proxy ignores the client's ids, and confirms concurrent requests in any order. Such
+   * a server gets one at a time. Null until the first watch is created.
    */
   #confirmsInOrder: boolean | null = null
   /** Whether the server sends progress after all earlier events (not etcd 3.4). Null: unknown. */

@@ -198,7 +198,7 @@ export class PbftEngine {
     return this.#cluster?.core.faultyMax ?? 0
   }
 
-  /** Returns the read latency of the Q-th fastest replica, so that f slow ones do not raise it, or 0. */
+  /** The Q-th fastest replica's read latency, which f slow ones cannot raise, or 0. */
   #quorumLatencyMs(): number {
     if (this.#cluster === null) return 0
     const { links, core } = this.#cluster
@@ -214,7 +214,7 @@ export class PbftEngine {
   #perform(effect: PbftClientEffect): void {
     switch (effect.type) {
       case 'Send':
-        // Except to open a session, a request goes to all replicas only if f+1 did not reply in time.
+        // Except to open a session, a request is broadcast only if f+1 did not reply in time.
         if (effect.to === null && effect.request.session !== 0 && effect.unordered !== true)
           this.#cluster?.subscriptions.subscribeAll()
         this.#inFlight?.send(effect)
@@ -277,7 +277,7 @@ export class PbftEngine {
   /**
    * A denial counts only until the next stream opens. Otherwise:
    * 1. All replicas deny a key. Then three of four add it.
-   * 2. The fourth denies each request before the others can reply, and their old denials confirm it.
+   * 2. The fourth denies each request before the others reply, and their old denials confirm it.
    */
   #onUp({ endpoint }: ReplicaLink): void {
     this.#unreachable.delete(endpoint)
@@ -338,7 +338,7 @@ export class PbftEngine {
    * 2. Two backups have not applied it, and reject the command.
    * 3. The command is executed, although its caller was told that it failed.
    *
-   * Whether an upgrade is accepted also depends on what each replica knows. A denial waits for every copy
+   * Accepting an upgrade also depends on what each replica knows, so a denial waits for every copy
    * too. Other rejections do not, since their cause is often a replica that does not respond.
    */
   #refuseIfInvalid({ signed, invalid, copies }: InFlightRequest): void {
@@ -367,7 +367,7 @@ export class PbftEngine {
     this.#runner.feed({ type: 'Abort', id: operation.id })
   }
 
-  /** Rejects all calls: with this error if they were certainly not executed, otherwise as indeterminate. */
+  /** Rejects all calls with this error, or as Indeterminate if they may have been executed. */
   #rejectAll(error: ClientError): void {
     const calls = [...this.#calls]
     this.#calls.clear()

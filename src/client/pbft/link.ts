@@ -68,7 +68,7 @@ export interface Loss {
 
 export class ReplicaLink {
   readonly endpoint: string
-  /** The name that the replica reports. Not verified, so it only decides where requests are sent. */
+  /** The name that the replica reports. It is unverified, so it is used only for routing. */
   name: NodeId | null = null
   /** The recent latency of queries that are not ordered. Null: unknown. */
   readLatencyMs: number | null = null

@@ -2,8 +2,8 @@
  * Decides which replicas send replies to a client. A result counts once f+1 replicas have sent it,
  * so the replies of the others are wasted work. After a number of successful operations only f+1
  * remain subscribed: the primary, and those that agreed first. At the first missing reply all
- * replicas are subscribed again, and the next reduction takes twice as many operations. So a replica
- * gains little by behaving well until it is one of the f+1.
+ * replicas are subscribed again, and the next reduction takes twice as many operations. So a
+ * replica gains little by behaving well until it is one of the f+1.
  */
 export interface ReplySource {
   /** Starts or stops replies from this replica. */

@@ -1,7 +1,7 @@
 /**
- * Groups the records of a snapshot into chunks. Each chunk becomes a frame, whose header is a part of the
- * file. If chunks end by size alone, one new key moves all later headers, and a PBFT replica can reuse
- * almost nothing of its previous snapshot. With the feature `keyedFrames`, a hash of the key ends them.
+ * Groups a snapshot's records into chunks, each of which becomes a frame with a header. If chunks
+ * end by size alone, one new key moves all later headers, and a PBFT replica can reuse almost
+ * nothing of its previous snapshot. With the feature `keyedFrames`, a hash of the key ends them.
  *
  * The constants and the hash determine a snapshot's digest. A change needs another feature.
  */
@@ -42,7 +42,7 @@ export class ChunkWriter {
     this.isComplete = false
   }
 
-  /** Ends the record that was written to `out`. `revision` distinguishes records of the same key. */
+  /** Ends the record written to `out`. `revision` distinguishes records of the same key. */
   endRecord(key: string, revision = 0): void {
     const { length } = this.out
     const recordBytes = length - this.#recordAt

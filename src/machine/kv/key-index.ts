@@ -9,7 +9,7 @@ import { type Page, Probe } from '../pages/page.js'
 import { Cursor, type Tree } from '../pages/tree.js'
 import type { Bounds, Generation, Position } from './version.js'
 
-/** A cell's value: flags and, unless it is a deletion, hash, creation, version, length and lease. */
+/** A cell's value: flags and, except for a deletion, hash, creation, version, length, lease. */
 const NEWEST = 1
 const DELETED = 2
 const HASH_AT = 1

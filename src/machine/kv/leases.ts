@@ -1,6 +1,6 @@
 /**
- * Leases with their deadlines. Their keys are kept with the versions. Time is the log's agreed time, so all nodes have
- * the same leases and expire them at the same entry.
+ * Leases with their deadlines. Their keys are kept with the versions. Time is the log's agreed
+ * time, so all nodes have the same leases and expire them at the same entry.
  *
  * Invariants:
  * 1. A key is attached to exactly the lease that its live version names, and that lease exists.

@@ -35,7 +35,7 @@ export interface KvLimits {
    * Optional, because applications written for 0.2.0 pass limits without it.
    */
   readonly stepKeys?: number
-  /** Maximum size of the keys that a query collects before it has a reservation. Optional like `stepKeys`. */
+  /** The maximum bytes that a query collects without a reservation. Optional like `stepKeys`. */
   readonly collectedBytesMax?: number
   /** The maximum bytes and keys per step of a snapshot (chunk-writer.ts). */
   readonly snapshotChunkBytes: number

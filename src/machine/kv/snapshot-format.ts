@@ -13,7 +13,7 @@ export const CHUNK = {
   END: 6,
   /** Only if there ever were users or roles. 0.1.0 does not know it and rejects the snapshot. */
   USERS: 7,
-  /** A checkpoint has these instead of BASE and EVENTS: the roots of the trees, and where each page is. */
+  /** In a checkpoint, the tree roots and the page table replace BASE and EVENTS. */
   TREES: 8,
   PAGES: 9,
 } as const

@@ -3,9 +3,9 @@
  * granted; the alarms; users and roles; an end with counts. The header has the state's hash, which
  * is computed again when the snapshot is restored.
  *
- * A whole snapshot has the readable versions from below the compact revision, by key, and the events
- * from there on. Versions never change, so nothing is copied when it is taken: it stops garbage
- * collection until it is closed. A checkpoint has the table of its pages instead.
+ * A whole snapshot has the readable versions from below the compact revision, by key, and the
+ * events from there on. Versions never change, so nothing is copied when it is taken: it stops
+ * garbage collection until it is closed. A checkpoint has the table of its pages instead.
  */
 import { assert } from '../../base/assert.js'
 import { latin1Decode, latin1Encode } from '../../base/latin1.js'

@@ -99,7 +99,7 @@ export class StoreSpace {
     )
   }
 
-  /** Returns the size of the key ranges in the response to a write. Apply rejects one above the maximum. */
+  /** Estimates the range bytes in a write's response, up to the maximum that apply permits. */
   responseBytes(command: Command): number {
     let bytes = 0
     if (command.type === 'DeleteRange') bytes = this.#ofPrevious(command.request)

@@ -126,7 +126,7 @@ export interface Versions {
   /** Frees the garbage of up to `eventsMax` changes, and returns how many it has passed. */
   collect(eventsMax: number): number
 
-  /** Adds a version of a snapshot, after the earlier ones of its key. False if its position is taken. */
+  /** Adds a snapshot's version after its key's earlier ones. False if its position is taken. */
   restore(version: Version): boolean
   /** All versions of a snapshot with this compact revision were added. */
   restored(compactRevision: number): void

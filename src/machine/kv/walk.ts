@@ -51,7 +51,7 @@ export function* walk(
 }
 
 /**
- * Leaves out the deleted keys at both ends, of which there may be millions until a compaction. Returns
+ * Trims the deleted keys at both ends, of which there may be millions until a compaction. Returns
  * null if the reader sees no key. A reader that is far behind has to pass them one by one.
  */
 function withoutDeleted(versions: Versions, bounds: Bounds, revision: number): Bounds | null {

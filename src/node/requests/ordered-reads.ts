@@ -1,8 +1,8 @@
 /**
- * Executes the store's reads that PBFT has ordered. The first step of a read runs at its position in
- * the log, which fixes its revision and permissions. The rest runs beside apply. So every correct
- * replica sends the same reply, or none if nobody waits for it or its queue is full. A read changes
- * no state, and its client retries.
+ * Executes the store's reads that PBFT has ordered. The first step of a read runs at its position
+ * in the log, which fixes its revision and permissions. The rest runs beside apply. So every
+ * correct replica sends the same reply, or none if nobody waits for it or its queue is full. A read
+ * changes no state, and its client retries.
  */
 import { principalOf } from '../../consensus/auth.js'
 import type { Request } from '../../consensus/contract.js'

@@ -1,7 +1,7 @@
 /**
  * Runs queries so that cheap ones never wait for costly ones (docs/internals/overload.md). Every
- * query starts at once. It needs a slot of the queue once it turns out to be long, and a reservation
- * before it allocates a large response. If it gets neither, it waits.
+ * query starts at once. It needs a slot of the queue once it turns out to be long, and a
+ * reservation before it allocates a large response. If it gets neither, it waits.
  */
 import { EMPTY } from '../../base/bytes.js'
 import { withKind } from '../../base/error-kind.js'

@@ -170,9 +170,9 @@ export class ListenerProof {
 }
 
 /**
- * Returns why a peer with this certificate is not the member, or null if it may be. A certificate of
- * `quorate pki` names one member. With any other, the authority only confirms that its holder is a
- * member, not which one.
+ * Returns why a peer with this certificate is not the member, or null if it may be. A certificate
+ * of `quorate pki` names one member. With any other, the authority only confirms that its holder is
+ * a member, not which one.
  */
 export function certificateProblem(
   { clusterToken = '', labelOf }: Pick<CommunicatorOptions, 'clusterToken' | 'labelOf'>,

@@ -1,7 +1,7 @@
 /**
  * Sends one snapshot to one peer, on a separate connection so that it delays no message: Hello,
- * header, chunks within a window and a rate, finish. The peer reports how much it has accepted,
- * and which files it has already. If the peer becomes blocked, the transfer ends without notice, and
+ * header, chunks within a window and a rate, finish. The peer reports how much it has accepted, and
+ * which files it has already. If the peer becomes blocked, the transfer ends without notice, and
  * its stream stays open until the block is lifted.
  */
 import { crc32c } from '../../base/crc32c.js'

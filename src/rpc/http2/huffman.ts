@@ -1,6 +1,6 @@
 /**
- * The Huffman code of HPACK (RFC 7541, 5.2 and appendix B). It is canonical: codes of one length follow each other in
- * the order of their symbols, so the lengths alone define it.
+ * The Huffman code of HPACK (RFC 7541, 5.2 and appendix B). It is canonical: codes of one length
+ * follow each other in the order of their symbols, so the lengths alone define it.
  */
 
 /**

@@ -57,7 +57,7 @@ export class Output {
     this.#last = stream
   }
 
-  /** Raises the connection's window. Returns whether a stream has waited for it. Throws Http2Error. */
+  /** Raises the connection's window. Returns whether a stream was waiting. Throws Http2Error. */
   widen(increment: number): boolean {
     this.#sendable = widen(this.#sendable, increment)
     if (this.#starved.size === 0) return false

@@ -30,7 +30,7 @@ export function defaultSettings(): Settings {
   }
 }
 
-/** Applies a payload to `settings`. Unknown ones are ignored. Throws Http2Error for values that RFC 9113 forbids. */
+/** Applies a payload, ignoring unknown settings. Throws Http2Error for forbidden values. */
 export function readSettings(payload: Buffer, settings: Settings): void {
   for (let at = 0; at < payload.length; at += 6) {
     const value = payload.readUInt32BE(at + 2)

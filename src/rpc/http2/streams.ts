@@ -41,8 +41,8 @@ export class Streams {
   }
 
   /**
-   * Client: opens a stream unless the server has `streamsMax` already. Its send window is that of the
-   * newest SETTINGS, which may have changed while it waited (RFC 9113, 6.9.2).
+   * Client: opens a stream unless the server has `streamsMax` already. Its send window is that of
+   * the newest SETTINGS, which may have changed while it waited (RFC 9113, 6.9.2).
    */
   openNext(stream: Stream, { streamsMax, windowBytes }: Readonly<Settings>): boolean {
     if (this.open.size >= streamsMax) return false

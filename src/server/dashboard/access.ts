@@ -27,7 +27,7 @@ export interface AccessRules {
   hasUsers(): boolean
 }
 
-/** Returns why the request is rejected, or null. `isData`: it asks for more than the page itself. */
+/** Returns why the request is rejected, or null. `isData`: it asks for data, not a file. */
 export function rejection(
   request: DashboardRequest,
   rules: AccessRules,

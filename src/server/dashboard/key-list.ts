@@ -7,7 +7,7 @@ import type { KeyEntry, KeysAnswer } from '../../replica/dashboard-answers.js'
 
 export interface Keys {
   readonly revision: number
-  /** Visits every key from this one on, in order, until `visit` returns false. A deleted key has no version. */
+  /** Visits keys in order until `visit` returns false. A deleted key has no version. */
   browse(from: string, visit: (key: string, version: Version | null) => boolean): void
 }
 

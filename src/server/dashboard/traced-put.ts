@@ -17,7 +17,7 @@ interface TracedPutParts {
   put(request: Uint8Array): Promise<unknown>
 }
 
-/** Rejects with RpcError only if the caller may not trace. The error of the write is in its trace. */
+/** Rejects with RpcError only if the caller may not trace. A write error is in the trace. */
 export async function tracedPut(
   parts: TracedPutParts,
   key: string,

@@ -52,10 +52,7 @@ export class Backups {
     this.#source = source
   }
 
-  /**
-   * Seconds since a backup was saved from this member, or null if there was none since the start of the
-   * process.
-   */
+  /** Seconds since a backup was saved from this member; null if none was since startup. */
   get ageSeconds(): number | null {
     return this.#savedAt === null ? null : (performance.now() - this.#savedAt) / 1_000
   }

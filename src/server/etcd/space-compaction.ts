@@ -56,8 +56,8 @@ export class SpaceCompaction {
   }
 
   /**
-   * Resolves with true once `isShort` returns false or the history up to now is freed, and with false
-   * if that takes too long.
+   * Resolves with true once `isShort` returns false or the history up to now is freed, and with
+   * false if that takes too long.
    */
   async makeSpace(isShort: () => boolean): Promise<boolean> {
     const { store } = this.#parts

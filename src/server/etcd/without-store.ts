@@ -1,5 +1,5 @@
 /**
- * etcd's API of a member that runs an embedder's state machine. It has the calls of operators, which
+ * etcd's API of a member that runs a custom state machine. It has the calls of operators, which
  * need no keys: members, status, health and backups.
  */
 import { latin1Decode } from '../../base/latin1.js'

@@ -20,8 +20,8 @@ import { Code } from '../../rpc/status.js'
 type Answer = ServerReflectionResponse['messageResponse']
 
 /**
- * Lists only the services of one port, but describes all. A tool can then call a method that the port
- * rejects, and shows the reason.
+ * Lists only the services of one port, but describes all. A tool can then call a method that the
+ * port rejects, and shows the reason.
  */
 export class Schema {
   readonly #services: readonly string[]

@@ -1,6 +1,6 @@
 /**
- * gRPC's server reflection, from which tools such as grpcurl learn the API. It needs no login, as it
- * shows only the public protos.
+ * gRPC's server reflection, from which tools such as grpcurl learn the API. It needs no login, as
+ * it shows only the public protos.
  */
 import { asEncoded } from '../../rpc/etcd-services.js'
 import { Code, RpcError } from '../../rpc/status.js'
