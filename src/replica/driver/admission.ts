@@ -1,7 +1,7 @@
 /**
- * Sheds load at the door (docs/internals/overload.md). A node lets about one second of its clients'
- * requests into the protocol, and keeps the rest in a backlog. No copy of those has left the node, so
- * it can still reject the ones that would miss their deadlines.
+ * Admission control (docs/internals/overload.md). A node lets about one second's worth of client
+ * requests into the protocol, and keeps the rest in a backlog. Backlogged requests have not left
+ * the node, so it can still safely reject those that would miss their deadlines.
  */
 import {
   addUsage,
@@ -21,17 +21,20 @@ import {
   WINDOW_BYTES_MIN,
 } from '../../consensus/send-window.js'
 
-/** From these shares of the target delay on, a round trip is slow. Short timeouts allow no long queue. */
+/**
+ * Fraction of the target delay at which a round trip counts as slow. It is lower after a missed
+ * deadline, because short timeouts cannot tolerate a long queue.
+ */
 const QUEUED_MIN = { waiting: 1 / 2, missed: 1 / 8 }
 /** One slow round trip may be a stall or an election, which says nothing about the capacity. */
 const SLOW_ROUNDS_MIN = 2
-/** Under a backlog, a window is proposed in so many batches. */
+/** While there is a backlog, each window of requests is split into this many batches. */
 const BATCHES = 3
-/** After so long without a request, the last rate says nothing about the next burst. */
+/** After this much idle time, the measured rate no longer predicts the next burst. */
 const IDLE_MS = 2_000
 /**
- * Once the load has proved too high, a request has to fit into this share of its timeout. Otherwise
- * each one would finish at its deadline, and half of them just after it.
+ * While shedding load, a request must be expected to finish within this fraction of its timeout.
+ * Otherwise all requests would finish around their deadlines, and half of them too late.
  */
 const TIMEOUT_SHARE = 0.8
 
@@ -40,14 +43,17 @@ export interface Applicant {
   /** When it was submitted, and when its last caller gives up (ms). */
   readonly since: number
   readonly deadline: number
-  /** The primary may have had it long before, so a quick response does not show a fast link. */
+  /**
+   * A backup's copy of a PBFT broadcast. The primary may have received the request much earlier, so
+   * a quick response does not indicate a fast link.
+   */
   readonly isCopy: boolean
-  /** Its place in the backlog, or its mark while it is in flight. Only `Admission` sets it. */
+  /** Its rank in the backlog, or its send mark while in flight. Only `Admission` sets this. */
   admission: { readonly client: string; readonly rank: number } | SendMark | null
 }
 
 interface AdmissionSetup<A> {
-  /** The queueing delay that the window aims at. */
+  /** The target queueing delay, from which the window is sized. */
   readonly queueMs: number
   readonly backlogMax: Usage
   readonly leads: () => boolean
@@ -59,16 +65,16 @@ export class Admission<A extends Applicant> {
   readonly #setup: AdmissionSetup<A>
   readonly #window = newSendWindow()
   #inFlightBytes = 0
-  /** In the order of admission. Applicants that have ended stay in it until the next tick. */
+  /** In admission order. Finished requests are removed at the next tick. */
   #backlog: A[] = []
   readonly #usage: Usage = { pieces: 0, bytes: 0 }
   readonly #usageOf = new Map<string, Usage>()
   /** A round trip ends with the first response to a request that was admitted during it. */
   #roundFromBytes = 0
-  /** The longest queueing delay in it, as a share of the target. */
+  /** The longest queueing delay in this round trip, as a fraction of the target delay. */
   #queued = 0
   #slowRounds = 0
-  /** In bytes per ms: the average of the last two round trips, and the mark that began the last one. */
+  /** Throughput in bytes/ms, averaged over the last two round trips. */
   #rate = 0
   #roundBefore: SendMark | null = null
   #isShedding = false
@@ -111,7 +117,7 @@ export class Admission<A extends Applicant> {
       own: () => (client === '' ? null : own),
     }
     if (!fitsFairQuota(bytes, quota)) return this.#setup.reject(applicant, 'too many requests wait')
-    // Fair queueing among the clients that sign their requests: one with many delays only itself.
+    // Fair queueing among clients that sign their requests: a busy client delays only itself.
     const rank = this.#window.acknowledgedBytes + this.#inFlightBytes + own.bytes
     const after = this.#backlog.findLastIndex(
       ({ admission: one }) =>
@@ -124,7 +130,7 @@ export class Admission<A extends Applicant> {
     this.#usage.bytes += bytes
   }
 
-  /** Admits from the backlog what the window allows. */
+  /** Admits backlogged requests until the window is full. */
   advance(): void {
     while (this.#backlog.length > 0 && this.#inFlightBytes < this.#window.bytes) {
       const next = this.#backlog.shift()
@@ -136,12 +142,12 @@ export class Admission<A extends Applicant> {
     }
   }
 
-  /** Rejects the requests of the backlog that would miss their deadlines. */
+  /** Rejects the backlogged requests that would miss their deadlines. */
   tick(now: number): void {
     this.#now = now
     if (this.#backlog.length === 0) return
     let aheadBytes = this.#inFlightBytes
-    // A copy, since a rejected caller may submit again.
+    // Iterate over a copy, because a rejected caller may resubmit from its callback.
     for (const applicant of [...this.#backlog]) {
       if (!isInBacklog(applicant)) continue
       if (this.#isLate(applicant, aheadBytes)) this.#shed(applicant)
@@ -150,7 +156,7 @@ export class Admission<A extends Applicant> {
     this.#backlog = this.#backlog.filter(isInBacklog)
   }
 
-  /** The request has an outcome. `isExecuted`: that is its result. */
+  /** Called when a request finishes. `isExecuted` is true if it has a result from the machine. */
   ended(applicant: A, isExecuted: boolean): void {
     const { admission } = applicant
     if (admission === null) return
@@ -204,14 +210,14 @@ export class Admission<A extends Applicant> {
   }
 
   #isSlow(queued: number): boolean {
-    // Without a backlog or a miss the rate is that of the clients, and the capacity may be far higher.
+    // Without a backlog or a missed deadline, the clients limit the rate, not the cluster.
     return this.#hasMissed
       ? queued >= QUEUED_MIN.missed
       : queued >= QUEUED_MIN.waiting && (this.waiting > 0 || this.#isShedding)
   }
 
   #endRound(sent: SendMark, queued: number): void {
-    // If only earlier requests were slow it counts half, since one stall delays those of two round trips.
+    // Count half if only earlier requests were slow, because one stall spans two round trips.
     if (this.#isSlow(this.#queued)) this.#slowRounds += this.#isSlow(queued) ? 1 : 1 / 2
     else this.#endSaturation()
     this.#roundFromBytes = this.#window.acknowledgedBytes
@@ -228,12 +234,12 @@ export class Admission<A extends Applicant> {
     this.#isShedding = false
   }
 
-  /** Whether the request would miss its deadline behind so many bytes. In doubt it would not. */
+  /** True if the request would miss its deadline behind `aheadBytes`. False when in doubt. */
   #isLate({ request, since, deadline }: A, aheadBytes: number): boolean {
     if (!this.#isSaturated) return false
-    // The cluster may be slow for a moment only. So the rate counts once a request has run out of time.
+    // The slowdown may be brief, so ignore the rate until some request is close to its deadline.
     const usualMs = (this.#window.baseMs ?? 0) + this.#setup.queueMs
-    // On a slow link, even the smallest window takes longer than that.
+    // On a slow link, even the smallest window takes longer than the usual round trip.
     const neededMs = Math.max(usualMs / TIMEOUT_SHARE, WINDOW_BYTES_MIN / this.#rate)
     if (!this.#isShedding && deadline - this.#now > neededMs) return false
     // Its response may come together with those of a whole window, which includes later requests.

@@ -1,8 +1,8 @@
 /**
- * Decides for both protocols whether a message is still in flight (docs/internals/overload.md).
- * Neither an open connection nor an empty queue proves a delivery, so the peer is asked. A probe
- * follows the message on the same ordered stream. The peer returns it as a receipt, with the number of
- * messages that it has received. If that lags further behind than before, something was lost.
+ * Detects whether a message is still in flight, for both protocols (docs/internals/overload.md).
+ * Neither an open connection nor an empty queue proves delivery, so the sender asks the peer. A
+ * probe follows the message on the same ordered stream. The peer echoes it as a receipt, with its
+ * count of received messages. If the gap between sent and received has changed, a message was lost.
  *
  * The cores see neither probes nor receipts, and safety depends on nothing in this file.
  */
@@ -10,30 +10,32 @@ import { Reader, Writer } from '../../base/varint.js'
 import type { NodeId } from '../../consensus/ids.js'
 import type { CommunicatorPort } from './ports.js'
 
-/** First bytes that no message of either protocol has. */
+/** Type tags (first byte) that neither protocol uses for its messages. */
 const PROBE = 253
 const RECEIPT = 254
-/** Limits the probes to one peer, in each election timeout. */
+/** The maximum number of probes to one peer per election timeout. */
 const PROBES_PER_TIMEOUT = 10
 
 /**
- * `lost`: this message or another one before the same probe. `unknown`: the peer is not connected, or
- * runs a release up to 0.6.0.
+ * `lost`: this message, or another that the same probe covers, was lost. `unknown`: the peer is not
+ * connected, or runs release 0.6.0 or earlier.
  */
 export type Delivery = 'in-flight' | 'delivered' | 'lost' | 'unknown'
 
 interface Link {
-  /** Messages of the protocol since this node's start. */
+  /** Protocol messages sent to and received from the peer since this node started. */
   sent: number
   received: number
   /** The position of the last tracked message. */
   position: number
-  /** The positions that the last receipt has covered, and the last one that showed a loss. */
+  /**
+   * The last position that a receipt covered, and the last position for which one showed a loss.
+   */
   confirmed: number
   lost: number
-  /** Messages sent less those received, by the last receipt. */
+  /** Messages sent minus messages received, according to the last receipt. */
   deficit: number
-  /** The number of the last probe, and of the last one that was returned. */
+  /** The sequence numbers of the last probe sent and of the last probe echoed. */
   probes: number
   receipts: number
   probedAt: number
@@ -44,7 +46,7 @@ interface DeliveriesSetup {
   readonly electionTimeoutMs: number
   readonly communicator: CommunicatorPort
   readonly now: () => number
-  /** Sends behind the messages that wait for the disk, and encodes only then. */
+  /** Queues a message behind those that wait for the disk, and encodes it when it is sent. */
   readonly sendInOrder: (to: NodeId, encode: () => Uint8Array) => void
   readonly onReceipt: (from: NodeId) => void
 }
@@ -57,13 +59,15 @@ export class Deliveries {
     this.#setup = setup
   }
 
-  /** Every message leaves through here. */
+  /** Sends and counts a message. All outgoing messages must pass through this method. */
   send(to: NodeId, bytes: Uint8Array): void {
     if (!isControl(bytes)) this.#linkTo(to).sent++
     this.#setup.communicator.send(to, bytes)
   }
 
-  /** Every message arrives through here. Returns false if it is not for the core. */
+  /**
+   * Counts an incoming message. Returns false for a probe or receipt, which the core never sees.
+   */
   receive(from: NodeId, bytes: Uint8Array): boolean {
     const link = this.#linkTo(from)
     if (!isControl(bytes)) link.received++
@@ -72,7 +76,7 @@ export class Deliveries {
     return !isControl(bytes)
   }
 
-  /** A message of this node or of the peer was dropped here. The next receipt reports a loss. */
+  /** Records that this node dropped a message, so that the next receipt reports a loss. */
   dropped(peer: NodeId, direction: 'outgoing' | 'incoming'): void {
     const link = this.#linkTo(peer)
     if (direction === 'outgoing') link.sent++
@@ -81,7 +85,7 @@ export class Deliveries {
 
   /** Returns the position of the messages that are about to be sent. */
   track(to: NodeId): number {
-    // Otherwise they would be blamed for any loss since the last probe, however long ago.
+    // Probe first, or these messages would be blamed for any loss since the last probe.
     this.#probe(to, this.#setup.electionTimeoutMs)
     return ++this.#linkTo(to).position
   }
@@ -142,7 +146,7 @@ export class Deliveries {
   }
 }
 
-/** A receipt repeats its probe, and fills in the last field. So the prober keeps no list. */
+/** A receipt echoes its probe and fills in `received`, so the sender keeps no state per probe. */
 type Fields = [
   incarnation: number,
   number: number,

@@ -1,6 +1,6 @@
 /**
- * Carries out the core's effects in the order of their emission. Each goes to its port, completions
- * come back as inputs, and answers go to the waiting callers.
+ * Executes the core's effects in the order emitted. Each effect goes to its port, completions come
+ * back as inputs, and responses go to the waiting callers.
  */
 
 import { assert, unreachable } from '../../base/assert.js'
@@ -66,7 +66,7 @@ export class Effects<M extends { readonly type: string }, R> {
     }
   }
 
-  /** Carries out no further effects and ignores completions. */
+  /** Stops executing effects, and ignores later completions. */
   stop(): void {
     this.#stopped = true
     this.#throttle.stop()
@@ -89,7 +89,7 @@ export class Effects<M extends { readonly type: string }, R> {
         return
       }
       case 'Apply': {
-        // One by one, so that the answers to one entry are sent before the next is applied.
+        // Apply entries one by one, so that each entry's responses are sent before the next runs.
         for (const entry of effect.entries) {
           this.#pending.committed(entry)
           machine.apply([entry], ([answers]) => this.#applied(entry, answers ?? []))
@@ -206,7 +206,7 @@ export class Effects<M extends { readonly type: string }, R> {
     }
     assert(id.incarnation === this.#setup.incarnation, 'the core answers reads of its own start')
     if (outcome.type !== 'ReadReady') return this.#reads.end(id.number, outcome)
-    // After every Apply emitted before, when the machine has the state that the read must see.
+    // Queue behind all earlier Apply effects, so that the read sees their writes.
     this.#ports.machine.inOrder(() => {
       if (!this.#stopped) this.#reads.end(id.number, { type: 'Ready' })
     })

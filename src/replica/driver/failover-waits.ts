@@ -1,7 +1,7 @@
 /**
- * Requests and reads that would be rejected for want of a leader, during a failover. They wait for
- * its end, so that their clients need not guess when to try again. Each waits for half its time at
- * most: its client has to get the rejection, or it cannot know that nothing was executed.
+ * Holds requests and reads during a failover, instead of rejecting them for lack of a leader, so
+ * that clients need not guess when to retry. Each waits for at most half of its remaining time: the
+ * client must receive the rejection, or it cannot know that nothing was executed.
  */
 import type { Limits } from './limits.js'
 
@@ -34,7 +34,7 @@ export class FailoverWaits {
     this.#waits.push({ until: (now + deadline) / 2, bytes, resume })
   }
 
-  /** Resumes those whose time is over at `now`, or all. */
+  /** Resumes the waits that have expired at `now`, or all of them if `now` is omitted. */
   release(now: number = Number.POSITIVE_INFINITY): void {
     const due = this.#waits.filter(({ until }) => until <= now)
     this.#waits = this.#waits.filter(({ until }) => until > now)

@@ -1,13 +1,13 @@
 /**
- * PBFT's reads without ordering. Each waits until the machine has applied what the core had
- * prepared when it came (consensus/pbft/reads.ts).
+ * PBFT's read-only requests, which skip ordering. Each read waits for its fence: the state machine
+ * must apply all that the core had prepared when the read arrived (consensus/pbft/reads.ts).
  */
 import type { Core, ReadFence } from '../../consensus/contract.js'
 import type { MachinePort } from './ports.js'
 
 /**
- * With an epoch the caller may query the machine synchronously. Null: this node does not answer the
- * read, and the client has to order it.
+ * If `epoch` is set, the caller may query the state machine synchronously. If it is null, this node
+ * declines the read, and the client must submit it as an ordered request.
  */
 export type FencedReadDone = (epoch: number | null) => void
 
@@ -22,7 +22,7 @@ export class FencedReads {
   readonly #machine: Pick<MachinePort, 'inOrder'>
   readonly #max: number
   #waiting: FencedRead[] = []
-  /** Those that wait here or for the machine. */
+  /** Number of reads that wait for their fence or for the state machine. */
   #size = 0
 
   constructor(
@@ -49,7 +49,7 @@ export class FencedReads {
     else this.#waiting.push(read)
   }
 
-  /** A prepared index may never be committed, so reads also end at their deadline. */
+  /** Runs the reads whose fence is executed. The rest time out, as a fence may never commit. */
   release(executed: number, now: number): void {
     const waiting = this.#waiting
     this.#waiting = []
@@ -66,7 +66,7 @@ export class FencedReads {
 
   #pass(read: FencedRead): void {
     const { epoch } = read.fence
-    // The index of the fence may have ended the epoch.
+    // The entry at the fence may have ended the epoch.
     if (this.#core.readFence?.()?.epoch !== epoch) this.#end(read, null)
     else this.#machine.inOrder(() => this.#end(read, epoch))
   }

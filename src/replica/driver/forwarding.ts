@@ -3,7 +3,7 @@ import type { CoreStatus, Request } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
 import type { Delivery } from './deliveries.js'
 
-/** Most election timeouts between two attempts to forward a request. */
+/** The maximum backoff between two attempts to forward a request, in election timeouts. */
 const TIMEOUTS_MAX = 8
 const NO_TERM = -1
 
@@ -11,17 +11,17 @@ export interface Moment {
   /** The current term or view, whoever leads. */
   readonly term: number
   readonly ms: number
-  /** Of the messages that now leave for the leader (deliveries.ts). */
+  /** The delivery position of the messages now being sent to the leader (deliveries.ts). */
   readonly position?: number
 }
 
 /** The attempts to forward one request. */
 export class Forwarding {
-  /** Of the last copy. */
+  /** The term, time and delivery position of the last forwarded copy. */
   #term = NO_TERM
   #ms = 0
   #position = 0
-  /** Copies in that term. */
+  /** Number of copies forwarded in `#term`. */
   #copies = 0
   #isRefused = false
 
@@ -44,7 +44,7 @@ export class Forwarding {
     return true
   }
 
-  /** Whether the last copy was sent in another term, or was lost. `probe` asks the leader. */
+  /** True if the last copy was sent in another term or seems lost. `probe` queries the leader. */
   isDue(now: Moment, timeoutMs: number, probe: (position: number) => Delivery): boolean {
     if (this.#term !== now.term) return true
     const timeouts = (now.ms - this.#ms) / timeoutMs
@@ -56,7 +56,10 @@ export class Forwarding {
   }
 }
 
-/** PBFT's backups take turns in forwarding a broadcast at once. The others wait for its proposal. */
+/**
+ * Returns the PBFT backup that forwards a client's broadcast immediately. The role rotates with the
+ * sequence number, and the other backups wait for the primary's proposal.
+ */
 export function forwarderOf(
   { seq }: Request,
   { leader, configuration }: CoreStatus,

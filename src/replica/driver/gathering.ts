@@ -1,18 +1,18 @@
 /**
- * Lets a busy node gather requests before it proposes them. Each proposal costs every node a
- * message, a sync and a reply, whatever its size. Callers that were answered together tend to come
- * back together, so the first of them wait a moment for the others.
+ * Delays proposals briefly on a busy node, to form larger batches. Each proposal costs every node a
+ * message, a sync and a reply, whatever its size. Callers that receive their responses together
+ * tend to send their next requests together, so the first requests wait for the others.
  */
 import type { Limits } from './limits.js'
 import type { Pending } from './pending.js'
 import type { SchedulerPort } from './ports.js'
 
-/** The share of the recent callers that is waited for. */
+/** Batch until this fraction of the recent peak of pending requests is queued. */
 const AWAITED_SHARE = 0.8
-/** Larger proposals save little more. */
+/** A batch of this size is proposed immediately, because a larger one saves little more. */
 const ENOUGH_REQUESTS = 128
 const ENOUGH_BYTES = 64 * 1024
-/** The longest wait grows with the number of callers, as their latency does anyway. */
+/** The maximum delay grows with the number of callers, as their latency does anyway. */
 const CALLERS_PER_MS = 8
 const WAIT_MS_MAX = 4
 
@@ -20,7 +20,7 @@ export class Gathering {
   readonly #limits: Limits
   readonly #scheduler: SchedulerPort
   readonly #ended: () => void
-  /** The most requests that were pending at once: since the last tick, and in the tick before. */
+  /** The peak number of pending requests in the current tick, and in the previous one. */
   #peak = 0
   #peakBefore = 0
   #wait: { isOver: boolean } | null = null
@@ -37,7 +37,7 @@ export class Gathering {
     this.#peak = 0
   }
 
-  /** Whether the queued requests wait for more. */
+  /** True if the queued requests should wait for a larger batch. Starts the timer if needed. */
   holds({ size, queued, queuedBytes }: Pending): boolean {
     const { busyRequests, turnProposalsMax, turnBytesMax } = this.#limits
     this.#peak = Math.max(this.#peak, size)

@@ -1,7 +1,7 @@
 /**
- * Writes the core's records to the log. Batches are appended at once. One sync runs at a time and
- * covers everything appended before it began. Messages held by the gate leave as soon as their
- * batch is on disk. Batches have the core's numbers.
+ * Group commit: writes the core's records to the WAL. Batches are appended immediately. One sync
+ * runs at a time, and covers everything appended before it began. `Gate` holds each durable message
+ * until the earlier batches are on disk. Batch numbers here are the core's, not the WAL's.
  */
 
 import { assert } from '../../base/assert.js'
@@ -66,7 +66,7 @@ export class GroupCommit<M extends { readonly type: string }, R> {
     if (deferSync !== true) this.#urgentBatch = batch
     this.gate.emitted(batch)
     const bytes = protocol.encodeRecords(records, this.#batch.restart())
-    // The log copies it.
+    // The WAL copies the bytes, so the buffer can be reused.
     ports.wal.append(lastBatch + batch, bytes, {
       lastIndex: protocol.lastIndexOf(records),
       shape: core.shape(),
@@ -77,8 +77,8 @@ export class GroupCommit<M extends { readonly type: string }, R> {
   }
 
   /**
-   * Sends a message once everything before it is on disk. Returns false if too much waits for this
-   * peer. The message is then dropped, as it could be on the network:
+   * Sends a message once everything before it is on disk. If too much is held for this peer, drops
+   * the message, as the network could, and returns false. Without that limit:
    * 1. A sync hangs for seconds.
    * 2. A faulty replica keeps requesting batches that it claims to lack.
    * 3. Each answer would wait here, with a megabyte of batches.
@@ -94,7 +94,7 @@ export class GroupCommit<M extends { readonly type: string }, R> {
     return true
   }
 
-  /** The same for a probe or a receipt, which is encoded when it leaves. */
+  /** Like `sendDurable`, for a probe or a receipt, which is encoded only when it is sent. */
   sendControl(to: NodeId, encode: () => Uint8Array): void {
     if ((this.#held.get(to) ?? NO_USAGE).pieces >= this.#limits.heldMessagesMax) return
     addUsage(this.#held, to, 0)
@@ -108,9 +108,9 @@ export class GroupCommit<M extends { readonly type: string }, R> {
   }
 
   /**
-   * Starts a sync unless one is running or nothing waits for it. Batches with `deferSync` wait for
-   * a message, another batch, or a whole tick without a sync, since their sync could delay one that
-   * a client waits for.
+   * Starts a sync if one is needed and none is running. A batch with `deferSync` needs one only
+   * once a message or an urgent batch follows it, or a whole tick passes without a sync. Syncing it
+   * earlier could delay a sync that a client is waiting for.
    */
   startSync(ticked: boolean): void {
     const { emittedBatch, durableBatch, held } = this.gate
@@ -166,7 +166,7 @@ export class Gate<T> {
   emittedBatch = 0
   durableBatch = 0
   #held: { readonly batch: number; readonly item: T }[] = []
-  /** Items before this position have left. */
+  /** Index of the first item in `#held` that has not been released. */
   #head = 0
 
   constructor(leave: (item: T) => void) {
@@ -182,7 +182,7 @@ export class Gate<T> {
     this.emittedBatch = batch
   }
 
-  /** Lets the item leave once all batches emitted so far are on disk: immediately if they are. */
+  /** Releases the item once all batches emitted so far are on disk, immediately if they are. */
   pass(item: T): void {
     if (this.emittedBatch <= this.durableBatch) this.#leave(item)
     else this.#held.push({ batch: this.emittedBatch, item })

@@ -1,7 +1,7 @@
 /**
- * Messages of peers that wait for a turn, limited in number and bytes, with a fair quota for each
- * peer (base/fair-quota.ts). They are read in order. When many wait, the peer that was read least
- * comes next, so that a flooding peer delays itself.
+ * The queue of peer messages for the driver, bounded in count and bytes, with a fair quota for each
+ * peer (base/fair-quota.ts). Messages are read in arrival order. When the queue is long, the least
+ * served peer goes next, so that a flooding peer delays only itself.
  */
 import { fitsFairQuota, type Usage } from '../../base/fair-quota.js'
 import type { NodeId } from '../../consensus/ids.js'
@@ -19,7 +19,7 @@ const MESSAGE_COST_BYTES = 512
 interface Line extends Usage {
   messages: (PeerMessage & { readonly order: number })[]
   head: number
-  /** How much of it was read. A peer gains no credit while it is silent. */
+  /** Total cost of the messages read from this peer. An idle peer accumulates no credit. */
   read: number
 }
 
@@ -84,7 +84,7 @@ export class Inbox {
   }
 
   #next(): Line | undefined {
-    // A short queue is read in the order of arrival. Votes then come after what they vote for, and
+    // Read a short queue in arrival order. Votes then follow the proposal that they vote for, and
     // not all of them need to be verified.
     const isCrowded =
       this.#all.pieces > this.#crowded.pieces || this.#all.bytes > this.#crowded.bytes
@@ -125,7 +125,7 @@ export class InvalidMessageLimiter {
   readonly #max: number
   readonly #counts = new Map<NodeId, number>()
 
-  /** `max`: invalid messages until a peer is ignored. */
+  /** `max`: the number of invalid messages at which a peer is ignored. */
   constructor(max: number) {
     this.#max = max
   }

@@ -1,8 +1,8 @@
 import type { CoreStatus } from '../../consensus/contract.js'
 
 /**
- * Whether this node leads, and the leaderships that it lost. Requests appended in one end an
- * election timeout later (PROTOCOL 2), since the next leader may commit them until then.
+ * Tracks whether this node leads, and the terms in which it recently led. Requests appended in such
+ * a term fail only an election timeout later (PROTOCOL 2), as the next leader may commit them.
  */
 export class Leadership {
   readonly #timeoutMs: number

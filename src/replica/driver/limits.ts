@@ -2,38 +2,29 @@
 export interface Limits {
   /** One unit of the core's logical time. */
   readonly tickMs: number
-  /**
-   * Maximum number of ticks that one late call makes up for. After a longer pause the rest is
-   * dropped.
-   */
+  /** Maximum number of ticks that one late call catches up. Further missed ticks are dropped. */
   readonly catchUpTicksMax: number
-  /** Ticks that may be combined while nothing waits for one, as each wakes an idle process. */
+  /** Number of ticks that an idle node combines into one timer, to wake the process less often. */
   readonly quietTicks: number
-  /**
-   * Time after which a request that was appended here ends as Indeterminate, once this node has
-   * ceased to lead.
-   */
+  /** Time after losing leadership at which requests appended here fail as Indeterminate. */
   readonly electionTimeoutMs: number
   /** Maximum number of peer messages in one turn, and of their bytes. */
   readonly turnMessagesMax: number
   readonly turnBytesMax: number
   /**
-   * Maximum number of requests in one turn, which become one record of the log. The rest waits, so
-   * that the peers work on these meanwhile.
+   * Maximum number of requests in one turn, which become one log record. The rest wait for the next
+   * turn, so that the peers can start on the first ones.
    */
   readonly turnProposalsMax: number
-  /** From so many pending requests on, the next ones are gathered (gathering.ts). */
+  /** Number of pending requests at which the node delays proposals to batch them (gathering.ts). */
   readonly busyRequests: number
   /** Peer messages that wait for a turn. Further ones are dropped. */
   readonly inboxMessagesMax: number
   readonly inboxBytesMax: number
-  /**
-   * From this number of waiting messages on, or this number of bytes, peers are served in turn
-   * (inbox.ts).
-   */
+  /** Above this many queued messages or bytes, the inbox switches to fair queueing (inbox.ts). */
   readonly crowdedMessages: number
   readonly crowdedBytes: number
-  /** Invalid messages until a peer is ignored. The count decays by one per tick. */
+  /** Number of invalid messages at which a peer is ignored. The count decays by one per tick. */
   readonly junkMessagesMax: number
   /**
    * Messages to one peer that wait for the disk. Further ones are dropped, as by a full send queue.
@@ -45,11 +36,9 @@ export interface Limits {
   readonly queuedBytesMax: number
   /** Requests without an outcome, queued or appended. Further ones get Overloaded. */
   readonly pendingRequestsMax: number
-  /**
-   * Callers that wait for the same request. With one more, the oldest of them gets Indeterminate.
-   */
+  /** Callers that wait for the same request. Beyond this, the oldest retry gets Indeterminate. */
   readonly waitersMax: number
-  /** Reads that wait for their round. Further ones get Overloaded. */
+  /** Pending linearizable reads. Further ones get Overloaded. */
   readonly readsMax: number
 }
 

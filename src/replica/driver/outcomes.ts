@@ -2,14 +2,14 @@
 import type { NodeId } from '../../consensus/ids.js'
 
 export type SubmitOutcome =
-  /** Executed once. `bytes` is the state machine's answer. */
+  /** Executed once. `bytes` is the state machine's response. */
   | { readonly type: 'Answer'; readonly bytes: Uint8Array }
   /** Never appended on this node. Send it to `leader`, if known. */
   | { readonly type: 'NotLeader'; readonly leader: NodeId | null }
   /**
    * Never appended on this node. Retry later. `noSpace`: the disk is full, and retries fail until
-   * space is freed. `timedOut`: it has waited in vain, probably for a leader. `outOfService`: the
-   * reason is no load, and lasts until an operator acts.
+   * space is freed. `timedOut`: the deadline passed, probably for lack of a leader. `outOfService`:
+   * the cause is not load, and lasts until an operator acts.
    */
   | {
       readonly type: 'Overloaded'
@@ -20,7 +20,7 @@ export type SubmitOutcome =
     }
   /**
    * It may have been executed, or may be later. Retry only with the same session and seq.
-   * `restored`: a snapshot without its answer has replaced the state.
+   * `restored`: a snapshot that lacks its response has replaced the state.
    */
   | { readonly type: 'Indeterminate'; readonly reason: string; readonly restored?: true }
 

@@ -1,15 +1,18 @@
 /**
- * The requests whose callers wait on this node, by client, session and seq.
+ * The client requests that are pending on this node, indexed by client, session and seq.
  *
- * What an outcome means (PROTOCOL 2):
- * 1. NotLeader and Overloaded: never appended here. A request that was appended once does not end
- *    so, even if a later proposal of it is rejected.
- * 2. An appended request ends with its Apply, with a Restore, at its deadline, or one election
- *    timeout after this node ceased to lead. A truncation does not end it, as other nodes may still
- *    have the entry and commit it.
- * 3. All callers of one request get the same outcome. The first payload that is executed counts.
- * 4. A request that may be forwarded waits while there is no leader. It is forwarded again to a new
- *    leader, or if it was lost. Only its answer, a Restore or its deadline ends it.
+ * The rules for outcomes (PROTOCOL 2):
+ * 1. NotLeader and Overloaded mean that the request was never appended here. Once appended, it
+ * never
+ *    gets either outcome, even if a later proposal of it is rejected.
+ * 2. An appended request finishes when it is applied, at a Restore, at its deadline, or one
+ * election
+ *    timeout after this node lost leadership. Log truncation does not finish it, as other nodes may
+ *    still have the entry and commit it.
+ * 3. All callers of one request get the same outcome, that of the first payload executed.
+ * 4. A forwardable request waits while there is no leader. It is forwarded again to a new leader,
+ * or
+ *    if it was lost. It finishes only with its response, a Restore or its deadline.
  */
 
 import { PassingMap } from '../../base/passing-map.js'
@@ -33,11 +36,11 @@ interface PendingRequest extends Applicant {
   deadline: number
   /** The time of the last tick before it was submitted (ms). */
   readonly since: number
-  /** Stored without an array, as most requests have one caller only. */
+  /** The first caller is stored outside the array, because most requests have only one. */
   first: Waiter
   more: Waiter[] | null
   queued: boolean
-  /** The last term or view in which it was appended here. ELSEWHERE: another node may have appended it. */
+  /** The last term or view in which it was appended here. ELSEWHERE if another node may have it. */
   appendedTerm: number
   ended: boolean
   /** Other replicas have it too, so the core need not forward it at once. */
@@ -53,9 +56,9 @@ type PendingLimits = Pick<
 
 const NEVER = -1
 const ELSEWHERE = Number.MAX_SAFE_INTEGER
-/** Time that admitted requests may wait for a busy link or disk, unless the election timeout is shorter. */
+/** The target queueing delay of admitted requests, unless the election timeout is shorter. */
 const QUEUE_MS_MAX = 1_000
-/** For how long a request without callers counts as load, if more than so many bytes are in flight. */
+/** How long an abandoned request still counts as load, if over LINGER_BYTES_MIN are in flight. */
 const LINGER_MS = 5_000
 const LINGER_BYTES_MIN = 4 * 1024
 const UNPROPOSED = 'the deadline passed before it was proposed'
@@ -83,13 +86,13 @@ export class Pending {
   readonly #unapplied = new PassingMap<Entry>()
   /** No deadline is earlier than this one. */
   #earliest = Number.POSITIVE_INFINITY
-  /** The time of the last tick (ms). Before the first, no request has an age. */
+  /** The time of the last tick (ms). Infinite before the first tick, so that no age is reported. */
   #now = Number.POSITIVE_INFINITY
   readonly #waited: (ms: number) => void
 
   /**
-   * `leads` returns whether this node leads, as last observed. `waited` gets the age of each request
-   * that ends after a tick.
+   * `leads` returns whether this node leads, as last observed. `waited` receives the age of each
+   * finished request that was pending for at least one tick.
    */
   constructor(
     limits: PendingLimits,
@@ -101,7 +104,7 @@ export class Pending {
     this.#leads = leads
     this.#admission = new Admission({
       queueMs: Math.min(QUEUE_MS_MAX, limits.electionTimeoutMs),
-      // It also holds what would otherwise wait in the core, which has limits like the queue's.
+      // Twice the queue's limits, because the backlog also replaces the core's own queue.
       backlogMax: { pieces: 2 * limits.queuedRequestsMax, bytes: 2 * limits.queuedBytesMax },
       leads,
       admit: (pending) => this.#enqueue(pending),
@@ -114,7 +117,7 @@ export class Pending {
     return this.#admission.waiting
   }
 
-  /** Moves requests from the backlog to the queue, as far as responses have made room. */
+  /** Moves requests from the backlog to the queue, as far as the admission window allows. */
   admit(): void {
     this.#admission.advance()
   }
@@ -135,7 +138,7 @@ export class Pending {
     return parked
   }
 
-  /** `term`: in which this node leads, or null. Calls `waiter.done` immediately if a limit is reached. */
+  /** `term` is null unless this node leads. Calls `waiter.done` immediately at a limit. */
   submit(
     request: Request,
     term: number | null,
@@ -188,16 +191,14 @@ export class Pending {
     }
     session.set(request.seq, pending)
     this.size++
-    // A follower rejects it without any work. Commands without a session are few, and others wait for them.
+    // Skip admission if a follower will just reject the request, or if it has no session: such
+    // commands are few, and other requests wait for them.
     const isExempt = (term === null && !mayForward) || request.session === 0
     if (isExempt || isUrgent) this.#enqueue(pending)
     else this.#admission.offer(pending)
   }
 
-  /**
-   * Takes the oldest queued requests, up to both limits. `proposed` is to be called after the core
-   * has handled them.
-   */
+  /** Dequeues the oldest requests, up to both limits. Call `proposed` once the core has them. */
   take(max: number, bytesMax: number): { readonly own: Request[]; readonly toForward: Request[] } {
     const batchBytesMax = Math.min(bytesMax, this.#admission.batchBytesMax)
     let count = 0
@@ -211,7 +212,7 @@ export class Pending {
       this.#queuedBytes -= pending.request.command.length
       pending.queued = false
       if (pending.ended) continue
-      // The core would take it for a new request, and have it ordered a second time.
+      // The core would treat the copy as a new request, and order it a second time.
       if (this.#isCommittedCopy(pending)) {
         this.#forwarded.delete(pending.number)
         pending.appendedTerm = ELSEWHERE
@@ -226,8 +227,8 @@ export class Pending {
   }
 
   /**
-   * The core has handled the proposal. Requests that it did not reject are appended here if
-   * `leading` is a term, otherwise forwarded.
+   * Called after the core has handled the proposal. Requests that it did not reject were appended
+   * here if `leading` is a term, and forwarded otherwise.
    */
   proposed(leading: number | null, now: Moment): void {
     for (const pending of this.#proposed) {
@@ -239,7 +240,7 @@ export class Pending {
     this.#proposed = []
   }
 
-  /** Queues requests again that were forwarded in another term, or were lost. `probe` asks the leader. */
+  /** Requeues requests that were forwarded in another term or lost. `probe` queries the leader. */
   forwardAgain(
     now: Moment,
     timeoutMs: number,
@@ -258,8 +259,8 @@ export class Pending {
     const pending = this.#sessions.get(keyOf(id))?.get(id.seq)
     if (pending === undefined) return
     const isNamed = outcome.type === 'NotLeader' && outcome.leader !== null
-    // During a transfer the leader names its successor, which cannot take requests yet and would
-    // send the client back.
+    // During a leadership transfer, forward instead of redirecting. The successor cannot accept
+    // requests yet, and would redirect the client back.
     if (pending.forwarding === null && isNamed && this.#leads()) {
       pending.forwarding = new Forwarding()
       this.#forwarded.set(pending.number, pending)
@@ -273,7 +274,7 @@ export class Pending {
     else this.#end(pending, indeterminate('appended here earlier, and rejected now'))
   }
 
-  /** The machine will answer the requests of this entry. */
+  /** Records a committed entry until the state machine has applied it. */
   committed(entry: Entry): void {
     this.#unapplied.set(entry.index, entry)
   }
@@ -288,8 +289,8 @@ export class Pending {
   }
 
   /**
-   * A snapshot replaced the state. Requests that it includes have their answers there; the outcome
-   * of others is unknown.
+   * Called after a snapshot has replaced the state. Appended requests get their responses from the
+   * snapshot if it has them. Otherwise their outcome is unknown.
    */
   restored(storedAnswer: (request: Request) => Uint8Array | null): void {
     for (const pending of this.#all()) {
@@ -336,8 +337,8 @@ export class Pending {
   }
 
   /**
-   * A request keeps its place in the window for a while after its callers have given up. It still
-   * occupies the links, and clients with short timeouts could otherwise fill them without limit.
+   * Returns a dummy waiter that keeps an abandoned request in the admission window for a while. The
+   * request still occupies the links, which clients with short timeouts could otherwise flood.
    */
   #lingering(pending: PendingRequest): Waiter | undefined {
     const deadline = pending.deadline + LINGER_MS
@@ -348,7 +349,7 @@ export class Pending {
     return { deadline, done: () => {} }
   }
 
-  /** The node stops. Other nodes may still execute what was appended. */
+  /** Fails all requests at shutdown. Other nodes may still execute those that were appended. */
   endAll(): void {
     for (const pending of this.#all()) {
       if (pending.ended) continue
@@ -361,7 +362,7 @@ export class Pending {
     }
   }
 
-  /** Ordering a small request twice costs less than this search. */
+  /** True if a copy is committed but not yet applied. Small requests are cheaper to order twice. */
   #isCommittedCopy({ isCopy, request }: PendingRequest): boolean {
     if (!isCopy || request.command.length <= PROBE_BYTES_MAX) return false
     const isSame = (one: Request): boolean =>
@@ -409,9 +410,8 @@ export class Pending {
 }
 
 /**
- * Whoever names a session that belongs to somebody else must not get the answers to requests in it.
- * A member's own requests, and those of clients without users, are found by a number, which is
- * faster.
+ * The key includes the caller's identity, so that a caller that names another's session does not
+ * get its responses. A member's own requests, and those without a user, have faster numeric keys.
  */
 function keyOf(id: RequestIdentity): number | string {
   if (id.auth !== undefined) return sessionKey(id)

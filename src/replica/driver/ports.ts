@@ -9,10 +9,7 @@ import type { Features } from '../../consensus/features.js'
 import type { Index, NodeId } from '../../consensus/ids.js'
 import type { BatchInfo } from '../../wal/wal.js'
 
-/**
- * The write-ahead log. After an error nothing completes any more; the implementation reports it to
- * its owner.
- */
+/** The write-ahead log. After an error no callback runs, and the WAL reports to its owner. */
 export interface WalPort {
   /** Copies a batch and queues it. Batch numbers only grow. */
   append(batch: number, payload: Uint8Array, about: BatchInfo): void
@@ -31,9 +28,9 @@ export interface WalPort {
 /** Sends messages to peers. They may be lost, duplicated, or reordered by a reconnection. */
 export interface CommunicatorPort {
   send(to: NodeId, message: Uint8Array): void
-  /** Whether the peer is connected, and understands probes (deliveries.ts). Absent: none does. */
+  /** True if the peer is connected and supports probes (deliveries.ts). If absent, no peer does. */
   returnsProbes?(to: NodeId): boolean
-  /** Returns the first bytes of the incomplete messages that have grown since they were last returned. */
+  /** Returns the first bytes of each partly received message that has grown since the last call. */
   arriving?(): readonly { readonly from: NodeId; readonly head: Uint8Array }[]
   /** Streams a snapshot that is on disk. */
   sendSnapshot(to: NodeId, snapshot: SnapshotMeta, done: (end: SnapshotDelivery) => void): void
@@ -46,7 +43,7 @@ export interface CommunicatorPort {
 
 /** The state machine and its snapshots on disk. All work is done strictly in the order of the calls. */
 export interface MachinePort {
-  /** `results[i][j]` is the answer to request j of entry i. */
+  /** `results[i][j]` is the response to request j of entry i. */
   apply(
     entries: readonly Entry[],
     done: (results: readonly (readonly Uint8Array[])[]) => void,
@@ -56,14 +53,14 @@ export interface MachinePort {
    * if it failed.
    */
   takeSnapshot(snapshot: SnapshotMeta, done: (written: SnapshotMeta | null) => void): void
-  /** Returns how much of the snapshot that is being written is complete, in bytes. */
+  /** Returns the number of bytes written so far of the snapshot in progress. */
   snapshotBytes?(): number
   restore(snapshot: SnapshotMeta, done: () => void): void
   /** Computes the digest of the state at this point, including sessions, time and configuration. */
   takeCheckpoint(done: (digest: string) => void): void
   /** Runs `task` after all earlier work. */
   inOrder(task: () => void): void
-  /** Returns the stored answer to a request, or null. Nobody gets that of another client. */
+  /** Returns the stored response to a request, or null. Never returns another client's response. */
   storedAnswer(request: RequestIdentity): Uint8Array | null
   /** Returns the agreed time (ms) at which something expires next, or null. */
   nextDeadline(): number | null
@@ -73,8 +70,8 @@ export interface MachinePort {
 
 export interface CommitMarkPort {
   /**
-   * Writes the mark to the system's cache before it returns, so that it survives the process. It is
-   * synced later.
+   * Writes the commit mark to the OS page cache before returning, so that it survives a process
+   * crash. It is synced later.
    */
   write(mark: CommitMark): void
 }

@@ -1,6 +1,6 @@
 /**
- * Waiting linearizable reads. All reads of one turn become one Read of the core. They can share a
- * round of heartbeats because they arrived before it was sent; later ones cannot join it.
+ * Pending linearizable reads. All reads of one turn become one Read input for the core. They can
+ * share a round of heartbeats because they arrived before it was sent; later reads cannot join it.
  */
 import { PassingMap } from '../../base/passing-map.js'
 import type { ReadDone, ReadOutcome } from './outcomes.js'
@@ -64,7 +64,7 @@ export class Reads {
     }
   }
 
-  /** There is a leader now. Queues the reads that waited for one. */
+  /** Requeues the reads that were waiting for a leader. */
   askAgain(): void {
     if (this.#parked.length === 0) return
     this.#queued.push(...this.#parked)

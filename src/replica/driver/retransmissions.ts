@@ -1,29 +1,31 @@
 /**
- * Keeps a second copy of a payload off a link that is only slow. A core sends a payload whenever a
- * peer seems to lack it, and cannot know that it is in flight. Such a copy waits here for a receipt,
- * and leaves only if that shows a loss. To the core this is a network that drops or delays a message.
+ * Suppresses retransmissions on a link that is slow but not lossy. A core resends a payload
+ * whenever a peer seems to lack it, and cannot know that it is in flight. The copy waits here for a
+ * receipt, and is sent only if that shows a loss. The core just sees a dropped or delayed message.
  */
 import { keepNewest } from '../../base/oldest.js'
 import type { NodeId } from '../../consensus/ids.js'
 import type { Deliveries } from './deliveries.js'
 
-/** A smaller message costs little more than a probe and its receipt. */
+/** Smaller messages are not tracked: resending one costs little more than a probe and a receipt. */
 export const TRACKED_BYTES_MIN = 1024
-/** For each peer. An older payload is forgotten, and may be sent again at once. */
+/**
+ * Payloads tracked per peer. Beyond this the oldest is forgotten, and may be resent immediately.
+ */
 const PAYLOADS_MAX = 512
-/** For each peer. An older copy is dropped, and the core sends it again. */
+/** Copies withheld per peer. Beyond this the oldest is dropped, and the core resends it. */
 const WITHHELD_MAX = 32
-/** A peer may need a delivered payload again. The wait doubles between these election timeouts. */
+/** Bounds of the exponential backoff for resending a delivered payload, in election timeouts. */
 const BACKOFF_MIN = 1 / 8
 const BACKOFF_MAX = 8
-/** Without receipts, a payload counts as in flight for as long as it takes at this rate. */
+/** Without receipts, a payload counts as in flight for its transfer time at this rate. */
 const ASSUMED_BYTES_PER_MS = 1_600
 
 interface Sent {
   readonly position: number
   readonly at: number
   readonly bytes: number
-  /** Copies that followed a delivered one. */
+  /** How many times the payload was resent after it had been delivered. */
   readonly repeats: number
 }
 
@@ -45,7 +47,7 @@ export class Retransmissions {
     this.#now = now
   }
 
-  /** Calls `send` at once, after a receipt, or never. */
+  /** Calls `send` now, or when a receipt shows that the previous copy was lost, or never. */
   offer(to: NodeId, payload: string, send: () => void): void {
     const { sent, withheld } = this.#peerOf(to)
     const last = sent.get(payload)
@@ -76,7 +78,7 @@ export class Retransmissions {
     }
   }
 
-  /** The peer may have restarted, or left the cluster. */
+  /** Forgets what was sent to a peer, which may have restarted or left the cluster. */
   forget(peer: NodeId): void {
     this.#peers.delete(peer)
   }

@@ -1,4 +1,7 @@
-/** Supplies the inputs of the gate in serving.ts, and records in the commit mark what clients may have seen. */
+/**
+ * Feeds the state machine in serving.ts, which decides when stale reads and watches may start. Also
+ * records in the commit mark how much of the log clients may have seen.
+ */
 import type { CommitMark } from '../../consensus/commit-mark.js'
 import type { CoreStatus } from '../../consensus/contract.js'
 import type { Index } from '../../consensus/ids.js'
@@ -17,11 +20,11 @@ interface ServedStateSetup {
 export class ServedState {
   readonly #serving: Serving
   readonly #setup: ServedStateSetup
-  /** Whether a leader was asked for the commit index, to open the gate of this node's state. */
+  /** True while the read from `#askCommitted` is in flight. */
   #asksCommitted = false
   /** The last mark that was written. */
   #commitMark: CommitMark
-  /** Whether a mark was written since the start. */
+  /** True once a commit mark has been written since startup. */
   #hasMark = false
 
   constructor(serving: Serving, setup: ServedStateSetup) {
@@ -39,7 +42,7 @@ export class ServedState {
     const { leader, reported } = this.#setup.status()
     const { provesItself } = this.#serving
     if (reported !== undefined) this.#serve({ type: 'Reported', index: reported.executed })
-    // A PBFT replica knows the primary of its view even if it is alone.
+    // A PBFT replica knows its view's primary even when isolated, so use the peers' reports.
     const isLed = provesItself ? reported !== undefined : leader !== null
     this.#serve({ type: 'Tick', now, isLed })
     if (!provesItself && !this.#asksCommitted) this.#askCommitted()
@@ -67,12 +70,12 @@ export class ServedState {
   }
 
   /**
-   * Writes the commit mark before the machine applies the entries of this turn, and so before a
-   * client can see them. A node without a mark of its last start writes none until its gate is
-   * open:
+   * Writes the commit mark before the state machine applies this turn's entries, and thus before a
+   * client can see them. A node that has no mark from its previous run writes none until it starts
+   * serving. Otherwise:
    * 1. It starts without a mark, finds no leader, and marks its snapshot's index.
-   * 2. It starts again, still alone.
-   * 3. The mark counts, and the node serves a state older than what it has served before.
+   * 2. It restarts, still isolated.
+   * 3. It trusts the mark, and serves a state older than one that it has served before.
    */
   markCommitted(): void {
     if (!this.#serving.isOpen && !this.#serving.isMarked) return

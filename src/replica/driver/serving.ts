@@ -1,17 +1,17 @@
 /**
- * Decides when a node serves clients from its own state: stale reads and watches. After
- * a start it may know of fewer commits than it has served before:
+ * The gate that decides when a node may serve stale reads and watches from its local state. After a
+ * restart, the node may know of fewer commits than it has already served:
  * 1. A follower serves x=2 and restarts.
  * 2. Its log has the entry, but no proof that it is committed.
  * 3. A client reads that there is no x, and repeats the write.
  *
- * So the gate opens when a leader has confirmed the commit index and this node has applied it. If
- * no leader is found for an election timeout, the commit mark of the last start suffices, once
- * everything up to it is applied. Without a mark the node waits for a leader. The gate never closes
- * again: a node that loses its leader later continues with its state.
+ * So the gate opens when a leader has confirmed the commit index and this node has applied it.
+ * After an election timeout without a leader, it suffices to have applied everything up to the
+ * previous run's commit mark. Without a mark, the node waits for a leader. The gate never closes
+ * again: a node that later loses its leader continues to serve.
  *
- * Over PBFT the reports of the other replicas take the place of the leader (pbft/reports.ts). With
- * either protocol, a node whose gate has opened without them serves stale reads but is not ready.
+ * In PBFT, reports from other replicas replace the leader's confirmation (pbft/reports.ts). In both
+ * protocols, a node whose gate opened without confirmation serves stale reads but is not ready.
  */
 import type { FoundMark } from '../../consensus/commit-mark.js'
 import type { EntryId } from '../../consensus/contract.js'
@@ -19,18 +19,18 @@ import type { Index } from '../../consensus/ids.js'
 
 export interface Serving {
   isOpen: boolean
-  /** What must be applied: recovery found it committed, or it was served before this start. */
+  /** The index to apply first: the highest that recovery found committed or that was served. */
   readonly target: Index
   applied: Index
-  /** Whether the log has everything that the last start knew to be committed. */
+  /** True if the previous run left a commit mark, and the log has every entry up to it. */
   readonly isMarked: boolean
-  /** The entry in the mark that this start found. A later mark names no earlier one. */
+  /** The entry in the commit mark found at startup. Later marks never go below it. */
   readonly marked: EntryId
   /** PBFT: the log itself proves what is committed, so it needs no mark. */
   provesItself: boolean
-  /** PBFT: the lowest index that the others have reported. A busy cluster would outrun the last. */
+  /** PBFT: the lowest executed index reported. On a busy cluster the latest is a moving target. */
   reported?: Index
-  /** Whether the gate has opened without the cluster, which may have committed more. */
+  /** True if the gate opened without confirmation, so the cluster may have committed more. */
   mayBeStale?: boolean
   /** Time at which a leader was last known, or of the first tick (ms). Null before that. */
   ledAt: number | null
@@ -40,24 +40,24 @@ const NO_MARK: FoundMark = { index: 0, term: 0, shown: 0, isOfLastStart: false }
 
 export type ServingInput =
   | { readonly type: 'Applied'; readonly index: Index }
-  /** A leader has reported its commit index since this start, and it is applied. */
+  /** A leader has reported its commit index since startup, and this node has applied it. */
   | { readonly type: 'Confirmed' }
   | { readonly type: 'ProvesItself' }
   | { readonly type: 'Reported'; readonly index: Index }
   | { readonly type: 'Tick'; readonly now: number; readonly isLed: boolean }
 
 /**
- * `recovered`: the last index that recovery found committed. `mark`: the commit mark that this start
- * found, if any.
+ * Returns the initial state. `recovered` is the last index that recovery found committed, and
+ * `mark` the commit mark found at startup, if any.
  */
 export function closedGate(recovered: Index, mark: FoundMark | null): Serving {
   const { index, term, shown, isOfLastStart } = mark ?? NO_MARK
   return {
     isOpen: false,
-    // The mark of an earlier start counts here, too:
+    // Use `shown` even if the mark is older than the previous run:
     // 1. A PBFT replica serves entry 28, which is not on its disk yet, and is killed.
-    // 2. Its next start fails before it has written a mark.
-    // 3. At the start after that its log proves 27, and it must not serve that.
+    // 2. Its next run fails before it has written a mark.
+    // 3. In the run after that, its log proves only entry 27, and it must not serve that state.
     target: Math.max(recovered, shown),
     applied: 0,
     isMarked: isOfLastStart && index <= recovered,
@@ -98,20 +98,17 @@ function confirm(s: Serving): void {
   s.mayBeStale = false
 }
 
-/** Whether the node has applied what the cluster had committed at some time since this start. */
+/** True if the node has applied all that the cluster had committed at some time since startup. */
 export function isConfirmed(s: Serving): boolean {
   return s.isOpen && s.mayBeStale !== true
 }
 
-/**
- * Returns why the gate is closed, as a text for people, or null. `committed`: the commit index as
- * far as known.
- */
+/** Returns why the gate is closed, or null if it is open. `committed` is the known commit index. */
 export function whyClosed(s: Serving, committed: Index): string | null {
   return s.isOpen ? null : whyUnconfirmed(s, committed)
 }
 
-/** The same for a node that has to be up to date. */
+/** Like `whyClosed`, but also returns a reason if the gate opened without confirmation. */
 export function whyUnconfirmed(s: Serving, committed: Index): string | null {
   if (isConfirmed(s)) return null
   const needed = Math.max(s.target, s.reported ?? 0, committed)

@@ -1,7 +1,7 @@
 /**
- * Delays messages that may wait, while they follow each other closely. A client that writes in a
- * loop causes a commit notice for each follower after each write, and its next write would carry the
- * same news. The first message to a peer leaves at once.
+ * Coalesces low-priority messages (`mayWait`) that follow each other closely. A client that writes
+ * in a loop causes a commit notification to each follower after each write, although its next write
+ * would carry the same commit index. The first message to a peer is sent immediately.
  */
 import type { NodeId } from '../../consensus/ids.js'
 import type { Ports } from './setup.js'
@@ -12,7 +12,7 @@ const PERIOD_MS = 4
 export class Throttle<M extends { readonly type: string }> {
   readonly #scheduler: Ports['scheduler']
   readonly #send: (to: NodeId, message: M) => void
-  /** The peers that had such a message lately. */
+  /** The peers that were recently sent a low-priority message. */
   readonly #peers = new Map<NodeId, { waiting: M | null; isActive: boolean }>()
 
   constructor(scheduler: Ports['scheduler'], send: (to: NodeId, message: M) => void) {
@@ -20,7 +20,7 @@ export class Throttle<M extends { readonly type: string }> {
     this.#send = send
   }
 
-  /** Takes a message that may wait. */
+  /** Sends or delays a low-priority message. */
   offer(to: NodeId, message: M): void {
     this.makeWay(to, message)
     const peer = this.#peers.get(to)
@@ -34,7 +34,9 @@ export class Throttle<M extends { readonly type: string }> {
     this.#send(to, message)
   }
 
-  /** To be called before any other message. It replaces one of its type, and follows any other. */
+  /**
+   * Call before sending `next`. Sends the delayed message first, or drops it if of the same type.
+   */
   makeWay(to: NodeId, next: M | null): void {
     const peer = this.#peers.get(to)
     if (peer === undefined || peer.waiting === null) return
@@ -43,7 +45,7 @@ export class Throttle<M extends { readonly type: string }> {
     if (waiting.type !== next?.type) this.#send(to, waiting)
   }
 
-  /** Drops what waits. */
+  /** Drops all delayed messages. */
   stop(): void {
     this.#peers.clear()
   }

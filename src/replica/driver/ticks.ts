@@ -12,7 +12,7 @@ export class Ticks {
   time = 0
   #nextAt: number | null = null
   #due = 0
-  /** `time` at the last tick that was taken. */
+  /** The value of `time` when `take` last returned a tick. */
   #takenTime = 0
 
   constructor({ tickMs, catchUpTicksMax }: Pick<Limits, 'tickMs' | 'catchUpTicksMax'>) {
@@ -33,8 +33,8 @@ export class Ticks {
     const due = Math.floor((now - this.#nextAt) / this.#tickMs) + 1
     if (due <= 0) return false
     this.#due = Math.min(this.#due + due, this.#catchUpMax)
-    // The rest of a long pause is dropped. A node that was suspended must listen before it
-    // campaigns.
+    // Drop the remaining ticks of a long pause. A node that was suspended must listen for a leader
+    // before it campaigns.
     this.#nextAt = due > this.#catchUpMax ? now + this.#tickMs : this.#nextAt + due * this.#tickMs
     return true
   }
@@ -48,8 +48,8 @@ export class Ticks {
   }
 
   /**
-   * Makes the next tick due now, unless one is due or the last one was early and its time has not
-   * come. So a peer that closes connections cannot make logical time run faster.
+   * Makes the next tick due now, unless one is already due or logical time is already a tick ahead.
+   * That limit keeps a peer from speeding up logical time by closing connections.
    */
   bringForward(): void {
     if (this.#due > 0 || this.#nextAt === null || this.#nextAt > this.now + this.#tickMs) return
@@ -58,9 +58,10 @@ export class Ticks {
   }
 
   /**
-   * Makes a tick due if the last one is old by the wall clock, even if the monotonic one stood still:
+   * Makes a tick due if the last one is old by the wall clock, even if the monotonic one stood
+   * still:
    * 1. A backup's machine is suspended for a minute.
-   * 2. It continues with a proposal, before its timer fires.
+   * 2. It resumes and handles a proposal before its timer fires.
    * 3. It would accept a time of a minute ago for a lease that was asked for just now.
    */
   refresh(now: number, time: number): void {

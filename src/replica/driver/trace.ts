@@ -5,7 +5,7 @@ import type { Effect, Input } from '../../consensus/contract.js'
 export interface Trace<M, R> {
   input(input: Input<M>): void
   effect(effect: Effect<M, R>): void
-  /** A request has ended that was submitted so long ago, by the clock of the ticks. */
+  /** Reports how long a finished request was pending, measured by the tick clock. */
   waited?(ms: number): void
 }
 
