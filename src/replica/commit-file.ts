@@ -1,7 +1,7 @@
 /**
- * Stores the commit mark (consensus/commit-mark.ts), which is read at the start and overwritten at
- * each commit. No request waits for it to be synced: a killed process leaves the last mark, a power
- * loss possibly one that is a second old.
+ * Stores the commit mark (consensus/commit-mark.ts), which is read at startup and overwritten at
+ * each commit. No request waits for its sync. After a process crash the file has the latest mark;
+ * after a power loss the mark may be a second old.
  */
 import {
   COMMIT_MARK_BYTES,
@@ -21,13 +21,13 @@ type Events = Pick<ReplicaEvents, 'failed'>
 
 interface Place {
   readonly path: string
-  /** The number of the current start, and of the one before. */
+  /** The sequence numbers of the current run of the node, and of the previous run. */
   readonly start: number
   readonly lastStart?: number
 }
 
 export class CommitFile implements CommitMarkPort {
-  /** The mark in the file at the start, or null if there is none. */
+  /** The mark that the file held at startup, or null if there was none. */
   readonly found: FoundMark | null
   readonly #disk: FileSystem
   #file: File
@@ -76,7 +76,7 @@ export class CommitFile implements CommitMarkPort {
   }
 
   /**
-   * Writes the mark of the last start under the number of this one, so that the next start finds it
+   * Rewrites the previous run's mark with the current run's number, so that the next run finds it
    * even if nothing is committed in between.
    */
   begin(): void {
@@ -107,7 +107,7 @@ export class CommitFile implements CommitMarkPort {
     this.#disk.open(old.path, 'create', (unopened, file) => {
       if (file === null) return end(unopened, null)
       const error = file.writeNow(0, this.#bytes)
-      // An empty file would pass for the repaired one.
+      // Remove the empty file, which would be mistaken for a repaired one.
       if (error !== null)
         return file.close(() => this.#disk.unlink(old.path, () => end(error, null)))
       this.#file = file

@@ -1,6 +1,4 @@
-/**
- * The answers of a node to the dashboard's page. Types only, as the page is compiled against them.
- */
+/** The node's responses to the dashboard. Types only, because the web page imports this file. */
 import type { StatusResponse } from '../gen/quorate/v1/quorate.js'
 import type { TablesNotice } from './dashboard-tables.js'
 
@@ -32,7 +30,7 @@ export interface NodeReport {
 }
 
 export interface ClusterAnswer {
-  /** The node that answers. */
+  /** The node that sent this response. */
   readonly self: string
   readonly mayWrite: boolean
   /** False for an embedder's state machine, which has no keys. */
@@ -40,9 +38,9 @@ export interface ClusterAnswer {
   readonly nodes: readonly NodeReport[]
   /** The samples that are newer than the request's `since`. */
   readonly samples: readonly Sample[]
-  /** The prefixes with tables that the node knows, and the caller may read. */
+  /** The key prefixes with tables that the node knows of and the caller may read. */
   readonly tables: readonly TablesNotice[]
-  /** Only from `quorate tables dashboard`, which shows no nodes: its directory or endpoints. */
+  /** Set only by `quorate tables dashboard`, which shows no nodes: its directory or endpoints. */
   readonly place?: string
 }
 

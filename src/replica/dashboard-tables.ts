@@ -1,11 +1,11 @@
 /**
- * The answers to the dashboard's tab "Tables". Types only, as the page is compiled against them. A key
- * is the text that people type for it, and a time is in ms since 1970.
+ * Responses for the dashboard's "Tables" tab. Types only, because the web page imports this file.
+ * Keys are in the text form that users type, and times are in ms since 1970.
  */
 
 export type JobState = 'waiting' | 'delayed' | 'running' | 'dead'
 
-/** What the first line of the page needs to know of one prefix. */
+/** A summary of one key prefix, for the status line at the top of the page. */
 export interface TablesNotice {
   readonly prefix: string
   /** Only those with dead or waiting jobs. */
@@ -20,7 +20,7 @@ export interface TablesAnswer {
   readonly now: number
   readonly tables: readonly TableEntry[]
   readonly queues: readonly QueueEntry[]
-  /** The store does not say whether these are tables or queues. */
+  /** Names without data, for which the store does not record whether they are tables or queues. */
   readonly empty: readonly string[]
   readonly crons: readonly CronEntry[]
 }
@@ -37,7 +37,7 @@ export interface TableEntry {
 
 export interface QueueEntry extends Readonly<Record<JobState, number>> {
   readonly name: string
-  /** Since when the first waiting job is due. */
+  /** When the oldest waiting job became due. */
   readonly oldestDueAt: number | null
 }
 
@@ -58,7 +58,7 @@ export interface Failure {
 }
 
 export interface RowsAnswer {
-  /** The first fields of these rows. Null stands for a whole row that is no object. */
+  /** The first field names of these rows. Null is the column for rows that are not objects. */
   readonly columns: readonly (string | null)[]
   readonly hasMoreColumns: boolean
   readonly rows: readonly {
@@ -67,19 +67,19 @@ export interface RowsAnswer {
     readonly cells: readonly (Cell | null)[]
     readonly expiresAt: number | null
   }[]
-  /** Of the whole search. */
+  /** The number of rows that match the search, on all pages. */
   readonly count: number
   readonly next: string | null
 }
 
 export interface Cell {
-  /** `foreign`: another tool has stored it in the place of a row. */
+  /** `foreign`: the key holds a value that another tool wrote, not a row. */
   readonly type: 'text' | 'number' | 'date' | 'boolean' | 'json' | 'foreign'
-  /** Only its beginning, if it is long. */
+  /** Truncated if long. */
   readonly text: string
 }
 
-/** The steps that lead to a value in a row. */
+/** The path to a value inside a row: field names and array indexes. */
 export type Steps = readonly (string | number)[]
 
 export interface RowAnswer {
@@ -104,10 +104,10 @@ export interface JobsAnswer {
 
 export interface JobEntry {
   readonly id: string
-  /** JSON. Only its beginning, if it is long. */
+  /** JSON, truncated if long. */
   readonly data: string
   readonly attempts: number
-  /** When it is due, when its claim ends, or when it has failed for good. */
+  /** When the job is due, when its claim expires, or when it failed permanently. */
   readonly at: number | null
   readonly failure: Failure | null
 }

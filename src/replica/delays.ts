@@ -1,8 +1,7 @@
 /**
- * Measures the delay of the event loop and that of the disk, apart from each other. The event loop
- * is delayed for as long as the timer of the next tick is overdue: the process computes, gets no
- * CPU, or is suspended. It cannot see the end of a sync then, so that time does not count for the
- * disk. All times are ms on the monotonic clock.
+ * Measures event loop delay and disk delay separately. The event loop is delayed while the tick
+ * timer is overdue: the process is computing, starved of CPU, or suspended. It cannot observe the
+ * end of a sync then, so that time does not count as disk delay. All times are monotonic ms.
  */
 
 export interface Delay {
@@ -20,7 +19,7 @@ export class Delays {
   #loopMsMax = 0
   #diskMsMax = 0
 
-  /** The timer has fired or is replaced. The next one should fire at `dueAt`. */
+  /** Called when the timer has fired or is replaced. The next one should fire at `dueAt`. */
   timerSet(now: number, dueAt: number): void {
     const lateMs = Math.max(0, now - this.dueAt)
     this.#loopMsTotal += lateMs
@@ -29,9 +28,9 @@ export class Delays {
   }
 
   /**
-   * Returns the sum of the event loop's delays since the start, including one that has not ended.
-   * The difference of two results is the delay between them. Of each delay it misses the part
-   * before the timer was due: up to a tick, or five in an idle node.
+   * Returns the total event loop delay since startup, including a delay in progress. Subtract two
+   * results to get the delay in an interval. The part of each delay before the timer was due is not
+   * counted: up to one tick, or five on an idle node.
    */
   loopMsTotal(now: number): number {
     return this.#loopMsTotal + Math.max(0, now - this.dueAt)

@@ -20,7 +20,7 @@ export class EndingDisk implements FileSystem {
     this.#clock = clock
   }
 
-  /** Makes all further operations fail. Calls back, perhaps at once, when those in progress have ended. */
+  /** Makes all further operations fail. Calls back, perhaps synchronously, once none is running. */
   end(done: () => void): void {
     this.#ended = true
     if (this.#underWay === 0) done()
@@ -74,7 +74,7 @@ export class EndingDisk implements FileSystem {
       writeNow: (at, bytes) => (this.#ended ? ended('write', path) : file.writeNow(at, bytes)),
       datasync: (done) => this.#run('sync', path, done, (over) => file.datasync(over)),
       size: (done) => this.#run('size', path, done, (over) => file.size(over)),
-      // Works even after the end, so that open files are closed.
+      // Closing still works after shutdown, so that open files do not leak.
       close: (done) => this.#count(done, (over) => file.close(over)),
     }
   }

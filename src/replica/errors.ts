@@ -6,21 +6,23 @@ import type { ErrorKind, QuorateError } from '../base/error-kind.js'
 import type { FileError } from '../wal/file-system.js'
 import { endLostBefore, GO_ON_WITHOUT, REPLACE_MEMBER } from '../wal/refusal.js'
 
-/** Why a node cannot start or has to stop, with the exit code that `quorate serve` has then. */
+/**
+ * An error that prevents a node from starting or stops it, with the exit code of `quorate serve`.
+ */
 export class NodeError extends Error implements QuorateError {
   /** The name of the class, as a stack trace shows it. */
   override readonly name = 'NodeError'
-  /** What has gone wrong, such as `Invalid`, `DataRefused` or `DiskFailed` (docs/reference/errors.md). */
+  /** The category, such as `Invalid`, `DataRefused` or `DiskFailed` (docs/reference/errors.md). */
   readonly kind: ErrorKind
-  /** Always false: a call that was under way when the node failed gets another error. */
+  /** Always false: a call that was in flight when the node failed gets a different error. */
   readonly mayHaveEffect: boolean = false
   /**
-   * 2 for a wrong option, 7 for a refused data directory, 8 for a failed disk, and 1 for an
+   * 2 for an invalid option, 7 for an unusable data directory, 8 for a disk failure, and 1 for an
    * internal error.
    */
   readonly exitCode: number
 
-  /** Creates one, for instance for a fake in a test. By default `kind` follows from `exitCode`. */
+  /** Creates the error, for example in a test double. `kind` defaults to that of `exitCode`. */
   constructor(exitCode: number, message: string, kind: ErrorKind = kindOf(exitCode)) {
     super(message)
     this.kind = kind
@@ -29,7 +31,7 @@ export class NodeError extends Error implements QuorateError {
 }
 
 /**
- * The data cannot be used: it is damaged, locked, belongs to another node, was wiped or needs a
+ * Exit code for unusable data: it is corrupted, locked, wiped, belongs to another node, or needs a
  * later version.
  */
 export const DATA_REFUSED = 7
@@ -57,7 +59,7 @@ export function diskFailed(message: string): NodeError {
   return new NodeError(DISK_FAILED, message)
 }
 
-/** The error for a call of the disk that has failed. */
+/** The error for a failed file operation. */
 export function fileFailed(error: FileError | null): NodeError {
   return diskFailed(`${error?.path}: ${error?.message}`)
 }
@@ -66,14 +68,14 @@ const RESTORE_BACKUP = 'No other member has a copy: restore a backup (docs/backu
 const SALVAGE =
   '`quorate snapshot salvage DATA_DIR FILE` makes one of the keys that can still be read'
 
-/** The error for damage that cannot be repaired. `isAlone`: there is no other member. */
+/** The error for corruption that cannot be repaired. `isAlone`: there is no other member. */
 export function damaged(problem: string, isAlone: boolean): NodeError {
   return dataRefused(`${problem}. ${isAlone ? `${RESTORE_BACKUP}. ${SALVAGE}` : REPLACE_MEMBER}`)
 }
 
 /**
- * The error for a log without an entry that was committed and on this disk. Votes and
- * acknowledgements may be lost as well, so a member of a larger cluster must not go on.
+ * The error for a log that has lost a committed entry that was on this disk. Votes and
+ * acknowledgements may be lost as well, so a member of a larger cluster must not continue.
  */
 export function endLost(index: number, isAlone: boolean): NodeError {
   const advice = isAlone
@@ -82,7 +84,7 @@ export function endLost(index: number, isAlone: boolean): NodeError {
   return dataRefused(`${endLostBefore(index)}. ${advice}`)
 }
 
-/** The error for a directory with which the cluster formed but whose log is missing. */
+/** The error for a member's data directory whose log is missing. */
 export function wiped(path: string, isAlone = false): NodeError {
   if (isAlone)
     return damaged(`${path} was wiped: its log is missing. Put it back if it was only moved`, true)
@@ -92,7 +94,7 @@ export function wiped(path: string, isAlone = false): NodeError {
   )
 }
 
-/** The error for a state machine that threw or returned an invalid answer. `index`: of the entry that it was applying. */
+/** The error for a state machine that threw or gave an invalid response at entry `index`. */
 export function machineFailed(cause: unknown, index: number | null): NodeError {
   const why = cause instanceof Error ? (cause.stack ?? cause.message) : String(cause)
   const where = index === null ? '' : ` at index ${index}`

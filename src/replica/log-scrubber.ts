@@ -1,7 +1,7 @@
 /**
- * Verifies the segments of a replica's log again and again, as scrubber.ts does for its snapshot. A
- * small store has no other copy on disk for months. For a damaged segment it has the core write the
- * log again from memory, and the old segments are deleted.
+ * Periodically verifies a replica's log segments, as scrubber.ts does for its snapshot. For a small
+ * store the log may be the only copy on disk for months. If a segment is corrupted, the core
+ * rewrites the log from memory, and the old segments are deleted.
  */
 import type { FileError, FileSystem } from '../wal/file-system.js'
 import { segmentName } from '../wal/segments.js'
@@ -13,27 +13,27 @@ interface LogScrubberSetup extends Surroundings {
   readonly disk: FileSystem
   readonly limits?: ScrubLimits | undefined
   segments(): readonly WrittenSegment[]
-  /** Requests a new log. It is repeated until there is one. */
+  /** Asks the core to rewrite the log. Called repeatedly until it has done so. */
   replace(): void
 }
 
-/** A segment in a pass, which ends with what it had when the pass began. */
+/** A segment to verify in this pass, up to the length that it had when the pass began. */
 interface Queued {
   readonly segment: WrittenSegment
   readonly end: number
   /** Offset of its next part. */
   at: number
-  /** A second failure in a row counts as damage. */
+  /** True if the last read failed. A second consecutive failure counts as corruption. */
   hasFailed: boolean
 }
 
 export class LogScrubber {
-  /** Bytes verified, and segments that were found damaged and were deleted. */
+  /** Bytes verified, corrupted segments found, and corrupted segments replaced. */
   readonly counts = { bytes: 0, damaged: 0, repaired: 0 }
   readonly #setup: LogScrubberSetup
   readonly #limits: ScrubLimits
   readonly #damaged = new Set<WrittenSegment>()
-  /** What is left of this pass. */
+  /** The segments still to verify in this pass. */
   #queue: Queued[] = []
   /** When the next part, pass and request to the core are due. */
   readonly #dueAt = { part: 0, pass: 0, request: 0 }
@@ -44,11 +44,11 @@ export class LogScrubber {
   constructor(setup: LogScrubberSetup) {
     this.#setup = setup
     this.#limits = setup.limits ?? SCRUB_LIMITS
-    // The start has just read the log.
+    // Startup has just read the whole log, so the first pass can wait.
     this.#dueAt.pass = setup.clock.now() + this.#limits.passMs
   }
 
-  /** Number of damaged segments that a start would read now. */
+  /** Number of corrupted segments that a restart would read. */
   get damagedFiles(): number {
     return this.#damaged.size
   }
@@ -57,13 +57,13 @@ export class LogScrubber {
     return this.#queue.length > 0
   }
 
-  /** Begins a pass without pauses. */
+  /** Starts a pass at full speed, without rate limiting. */
   hurry(): void {
     this.#hurries = true
     this.#beginPass(this.#setup.clock.now())
   }
 
-  /** Has the segments read next that are not among these names of the folder. */
+  /** Given the directory's listing, moves any missing segments to the front of the queue. */
   compareWith(names: readonly string[]): void {
     for (const segment of this.#setup.segments()) {
       if (names.includes(segmentName(segment.number)) || this.#damaged.has(segment)) continue
@@ -72,7 +72,7 @@ export class LogScrubber {
     }
   }
 
-  /** Does what is due. To be called at each tick. */
+  /** Runs the work that is due. Call it at each tick. */
   advance(): void {
     if (this.#stopped) return
     const now = this.#setup.clock.now()
@@ -141,7 +141,7 @@ export class LogScrubber {
       return
     this.#dueAt.request = now + this.#limits.partMs
     const [{ path } = { path: '' }] = this.#damaged
-    // In a lost directory the write would fail, and stop the node before anybody has saved a backup.
+    // If the directory is gone, a rewrite would fail and stop the node before a backup is saved.
     this.#setup.disk.list(path.slice(0, path.lastIndexOf('/')), (error) => {
       if (error === null && !this.#stopped) this.#setup.replace()
     })

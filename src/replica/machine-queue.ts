@@ -1,6 +1,6 @@
 /**
- * Runs the work of a state machine strictly in the order in which it was requested, in slices of
- * time. Only the writing of a snapshot and long queries continue beside it.
+ * Runs the state machine's work strictly in request order, in time slices. Only snapshot writes and
+ * long queries run concurrently with it.
  */
 
 import type { Log } from '../base/log.js'
@@ -22,34 +22,35 @@ interface MachineSnapshots {
 }
 type Signer = Pick<ApplyContext, 'principal'>
 
-/** A query that runs beside apply. One of its callbacks is called once, perhaps at once. */
+/** A query that is interleaved with applying entries. Exactly one of its callbacks is called. */
 export interface LongQuery {
   readonly steps: Steps<Uint8Array>
-  /** Asked before each step. */
+  /** Checked before each step. */
   mayContinue(): boolean
-  /** Null: `mayContinue` has stopped it. The owner then resumes the steps, or calls their `return`. */
+  /** Null if `mayContinue` stopped the query. The owner must then resume or `return` the steps. */
   ended(result: Uint8Array | null): void
   failed(error: unknown): void
 }
 
-/** Steps may take many slices, and delay the following tasks until they have ended. */
+/** A `Steps` task may span many time slices, and blocks later tasks until it finishes. */
 type Task = (() => void) | Steps<void>
 
 /**
- * How long (ms) the machine may block the event loop. A start applies tens of thousands of entries
- * in a row, a single entry may delete a million keys, and health checks must be answered in between.
+ * How long (ms) the state machine may block the event loop. Startup applies tens of thousands of
+ * entries in a row, and one entry may delete a million keys, but health checks must still be
+ * served.
  */
 const SLICE_MS = 2
-/** The same for all long queries together. */
+/** The time slice (ms) that all long queries share. */
 const QUERIES_SLICE_MS = 3
-/** The same for a query that is answered at once or not at all. */
+/** The time limit (ms) of `queryBriefly`, which returns its result synchronously or gives up. */
 const BRIEF_QUERY_MS = 5
 /**
- * After such a query has failed, others get only their first step for this long. They run in the order
- * of apply, so a client with thousands of long ones would otherwise delay all writes.
+ * After `queryBriefly` has exceeded a limit, it runs only single-step queries for this long. Brief
+ * queries block applying, so a client with thousands of long ones would otherwise delay all writes.
  */
 const BRIEF_PAUSE_MS = 100
-/** Maximum number of queries that take turns. With more, none would finish before the others. */
+/** Maximum number of long queries run round-robin. With more, all of them would finish late. */
 const QUERIES_MAX = 16
 
 export class MachineQueue implements MachinePort {
@@ -61,9 +62,9 @@ export class MachineQueue implements MachinePort {
   #tasks: Task[] = []
   /** Position of the next task. */
   #next = 0
-  /** Whether the tasks are being worked off, or will be without a further call. */
+  /** True while the tasks are running or scheduled to run. */
   #isBusy = false
-  /** Whether the tasks wait for a snapshot's file. */
+  /** True while the queue is paused to read a snapshot file. */
   #isReading = false
   #stopped = false
   #hasFailed = false
@@ -92,7 +93,7 @@ export class MachineQueue implements MachinePort {
   *#apply(entries: readonly Entry[], done: (results: Uint8Array[][]) => void): Steps<void> {
     const results: Uint8Array[][] = []
     for (const entry of entries) {
-      // A custom machine has no steps of its own, so a slice must be able to end here.
+      // A custom state machine never yields, so let the time slice end between entries.
       if (this.#machine.isCustom && results.length > 0) yield
       const began = this.#clock.now()
       const answers = yield* this.#machine.applyInSteps(entry)
@@ -102,7 +103,7 @@ export class MachineQueue implements MachinePort {
     done(results)
   }
 
-  /** Works off a query while later entries are applied. `isImmediate`: its first slice runs at once. */
+  /** Runs a query while later entries are applied. `isImmediate` runs its first slice now. */
   runQuery(query: LongQuery, isImmediate: boolean): void {
     if (isImmediate && advanceQuery(query, this.#clock.slice(QUERIES_SLICE_MS))) return
     if (this.#queries.push(query) === 1) this.#clock.soon(this.#workOnQueries)
@@ -235,24 +236,24 @@ export class MachineQueue implements MachinePort {
     }
   }
 
-  /** Goes on to the next task. Those before it are removed together, once they are half of all. */
+  /** Advances to the next task. Finished tasks are removed in bulk once they are half the array. */
   #pass(): void {
     if (2 * ++this.#next < this.#tasks.length) return
     this.#tasks = this.#tasks.slice(this.#next)
     this.#next = 0
   }
 
-  /** An error of the machine would otherwise end the process and everything else that runs in it. */
+  /** Stops only this node. An uncaught error would kill the process and all else that it runs. */
   #fail(error: unknown, index: number | null = null): void {
     this.#hasFailed = true
     this.stop()
-    // The reader of the pages reports why.
+    // stored-pages.ts reports a PageError itself, with its cause.
     if (!(error instanceof PageError)) this.#events.failed(machineFailed(error, index))
   }
 
   /**
-   * Passes the chunks on. If the machine throws, the snapshot ends early, and no record may refer to
-   * its file.
+   * Wraps a snapshot's chunks to catch errors of the state machine. After an error the snapshot is
+   * truncated, and no log record may refer to its file.
    */
   #pulled(chunks: Iterator<Uint8Array>): Iterator<Uint8Array> {
     const over = { done: true, value: undefined } as const
@@ -270,7 +271,7 @@ export class MachineQueue implements MachinePort {
     }
   }
 
-  /** The first queries take turns, and share one slice. */
+  /** Runs the first QUERIES_MAX queries round-robin, within one time slice. */
   readonly #workOnQueries = (): void => {
     const isOver = this.#clock.slice(QUERIES_SLICE_MS)
     for (let query = this.#queries.shift(); query !== undefined; query = this.#queries.shift()) {
@@ -283,7 +284,7 @@ export class MachineQueue implements MachinePort {
   }
 }
 
-/** Continues a query until the slice is over. Returns whether it has ended. */
+/** Runs a query until the time slice is over. Returns true if the query has finished. */
 function advanceQuery(query: LongQuery, isOver: () => boolean): boolean {
   try {
     while (query.mayContinue()) {
@@ -301,7 +302,7 @@ function advanceQuery(query: LongQuery, isOver: () => boolean): boolean {
   return true
 }
 
-/** Continues until the slice is over, at least one step. Returns the result once there is one. */
+/** Runs at least one step, until the time slice is over. Returns null if steps remain. */
 function advance<T>(steps: Steps<T>, isOver: () => boolean): { readonly value: T } | null {
   do {
     const step = steps.next()

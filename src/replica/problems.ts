@@ -1,14 +1,15 @@
 /**
- * What can be wrong with a cluster. Each node finds its own problems (node/status/problems.ts). Its
- * log, its metrics, `status` and the dashboard all show these, and add no judgement of their own.
+ * The kinds of problem that a cluster can have. Each node detects its own
+ * (node/status/problems.ts). The log, the metrics, `status` and the dashboard only display them,
+ * and diagnose nothing more.
  */
 import type { Problem, StatusResponse } from '../gen/quorate/v1/quorate.js'
 
 export type Severity = 'critical' | 'warning'
 
 /**
- * Each kind with its severity, and the words with which the dashboard sums it up. A kind is also a
- * label of `quorate_problem`, and a section of docs/something-is-wrong.md.
+ * Each kind with its severity and its title in the dashboard. A kind is also a label of
+ * `quorate_problem`, and a section of docs/something-is-wrong.md.
  */
 export const PROBLEM_KINDS = {
   corrupt: { severity: 'critical', title: 'Corrupt' },
@@ -48,7 +49,7 @@ export type ProblemKind = keyof typeof PROBLEM_KINDS
 
 export const UNKNOWN = 'unknown'
 
-/** The texts begin in lower case, and have no full stop. `what` has no figure that changes. */
+/** Texts start in lower case and have no full stop. `what` must contain no changing numbers. */
 export interface Finding {
   readonly what: string
   /** Absent: it is not known. */
@@ -67,14 +68,15 @@ export function isProblemKind(kind: string): kind is ProblemKind {
 }
 
 /**
- * A sound PBFT cluster of 0.5.0 has these from its first upgraded replica on, so they fail no check.
- * A status lists them apart, because `status --check` of 0.5.0 fails for all that is in `diagnosis`.
+ * True for problems that fail no check, because a healthy 0.5.0 PBFT cluster has them as soon as
+ * one replica is upgraded. The status lists them separately, because 0.5.0's `status --check` fails
+ * on anything in `diagnosis`.
  */
 export function isAdvisory({ kind }: Problem): boolean {
   return kind === 'upgrade-unfinished' || kind === 'open-to-reads'
 }
 
-/** Returns it as one line, for `warnings` and the log. */
+/** Formats a problem as one line, for `warnings` and the log. */
 export function warningOf({ what, cause, next }: Problem): string {
   return `${what}. Cause: ${cause}. Next: ${next}`
 }
@@ -102,7 +104,7 @@ export interface SharedProblem extends Problem {
   readonly seenBy: readonly string[]
 }
 
-/** Lists once what several nodes report, with the cause from the first one that knows it. */
+/** Merges duplicate problems from several nodes, keeping the first known cause. */
 export function mergeProblems(
   reports: readonly { readonly name: string; readonly problems: readonly Problem[] }[],
 ): SharedProblem[] {
@@ -117,7 +119,7 @@ export function mergeProblems(
   return [...merged.values()].sort(bySeverity)
 }
 
-/** The same for as long as a problem lasts, and on every node. */
+/** Identifies a problem. The key is the same on every node for as long as the problem lasts. */
 export function keyOf({ kind, what }: Problem): string {
   return `${kind} ${what}`
 }

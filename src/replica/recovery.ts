@@ -1,8 +1,8 @@
 /**
- * Restores a core from the disk: replays the log's records, then reads and verifies the snapshot
- * that they refer to. If it is damaged, an older one serves with the log after it. What is missing is
- * requested from the other members (docs/internals/decisions/0004). The node refuses to start if that is
- * impossible: it has no other members, or the log does not tell what is missing.
+ * Recovers a core from disk: replays the log, then reads and verifies the snapshot that it refers
+ * to. If that is corrupted, recovery falls back to an older snapshot and the log after it. Missing
+ * data is fetched from other members (docs/internals/decisions/0004). The node refuses to start if
+ * it has no other members, or the log does not show what is missing.
  */
 import { AssertionError } from '../base/assert.js'
 import type { Log } from '../base/log.js'
@@ -14,15 +14,12 @@ import { damaged, diskFailed, endLost } from './errors.js'
 import type { Storage } from './storage.js'
 import type { Consensus, ReplicaEvents } from './surroundings.js'
 
-/**
- * A snapshot up to here may be the state with which a restored cluster began. No log leads to that
- * state.
- */
+/** A snapshot up to this index may be a restored cluster's initial state, which no log rebuilds. */
 const INITIAL_INDEX = 1
 
-/** The remaining segments are intact then, so only the protocol can tell. */
+/** The remaining segments are intact in this case, so only the protocol can detect it. */
 const BEGINNING_LOST = 'the log has lost its oldest segments'
-/** How Raft reports that. */
+/** The start of the assertion message with which Raft reports lost oldest segments. */
 const GAP_AFTER_SNAPSHOT = 'the log is missing entries'
 
 /** A verified snapshot and its content. */
@@ -41,7 +38,7 @@ export interface Recovered<M extends { readonly type: string }, R, C = Core<M, R
   readonly self: Self
   /** The snapshot that the first Restore refers to. */
   readonly loaded: Loaded | null
-  /** What is damaged, for the case that no other member has what is missing. */
+  /** Describes the corruption, for the error in case no other member has the missing data. */
   readonly damage: string | null
 }
 
@@ -86,7 +83,7 @@ export function recover<M extends { readonly type: string }, R, C extends Core<M
   goOn([])
 }
 
-/** Yields each snapshot that it needs, and is continued with its content, or with what is wrong with it. */
+/** Yields each snapshot that it needs, and is resumed with its content or an error message. */
 type Reading<T> = Generator<SnapshotMeta, T, Uint8Array[] | string>
 
 function* recovery<M extends { readonly type: string }, R, C extends Core<M, R>>(
@@ -107,7 +104,7 @@ function* recovery<M extends { readonly type: string }, R, C extends Core<M, R>>
   // Index 0 is the initial state of a restored PBFT cluster. Without it this node would start with
   // an empty state.
   if (newest.index === 0) throw damaged(read, storage.isAlone)
-  // New segments name no snapshot now, so only the old ones tell what is missing.
+  // Keep the old segments: new ones name no snapshot, so they do not show what is missing.
   storage.wal.keepAll()
   const without = replay(
     setup,
@@ -117,7 +114,7 @@ function* recovery<M extends { readonly type: string }, R, C extends Core<M, R>>
   return judged(setup, { ...without, self, loaded: null, damage: damage ?? read })
 }
 
-/** If an intact log cannot be replayed, that is a bug; a damaged log has lost too much. */
+/** Replays the records. A failure is a bug if the log is intact, and data loss if it is not. */
 function replay<M extends { readonly type: string }, R, C extends Core<M, R>>(
   { self, consensus, storage }: RecoverySetup<M, R, C>,
   records: readonly R[],
@@ -141,8 +138,8 @@ function replay<M extends { readonly type: string }, R, C extends Core<M, R>>(
 }
 
 /**
- * Recovers from an older snapshot, or from the beginning, with the log after it. Nothing is lost
- * then, so no other member is needed. Returns null if no older snapshot is whole, or that log is not.
+ * Recovers from an older snapshot, or from an empty state, plus the log after it. This loses
+ * nothing, so it needs no other member. Returns null if no intact snapshot has a complete log.
  */
 function* recoverOlder<M extends { readonly type: string }, R, C extends Core<M, R>>(
   setup: RecoverySetup<M, R, C>,
@@ -167,8 +164,8 @@ function* recoverOlder<M extends { readonly type: string }, R, C extends Core<M,
 }
 
 /**
- * Replays the log from the newest snapshot before `index`. Returns null if that does not lead to
- * exactly the state of the lost one.
+ * Replays the log from the newest snapshot before `index`. Returns null if that does not rebuild
+ * the state of the `lost` snapshot.
  */
 function replayBefore<M extends { readonly type: string }, R, C extends Core<M, R>>(
   { consensus, storage, self }: RecoverySetup<M, R, C>,
@@ -214,7 +211,7 @@ function judged<M extends { readonly type: string }, R, C extends Core<M, R>>(
       `the log is damaged: ${file} at byte ${offset}: ${error.refusal.problem}`,
     )
   const { core, self, damage } = recovered
-  // A mute replica does not count what it misses, and it reports elsewhere that it is mute.
+  // A mute replica (see `isMute`) does not count missing entries, and is reported elsewhere.
   if (damage === null || consensus.isMute?.() === true) return recovered
   const { missing, configuration } = core.status()
   const { voters, votersOutgoing } = configuration

@@ -1,7 +1,7 @@
 /**
- * A running replica: a recovered core and its driver, connected with the log, the machine, the
- * snapshots and the peers. A process and the simulator start it in the same way: `openStorage`,
- * `formLog` for a new cluster, `recover`, then this class. `stop` and `closeStorage` end it.
+ * A running replica: wires a recovered core and its driver to the log, the state machine, the
+ * snapshots and the peers. A real node and the simulator start it the same way: `openStorage`,
+ * `formLog` for a new cluster, `recover`, then this class. `stop` and `closeStorage` shut it down.
  */
 import { principalOf } from '../consensus/auth.js'
 import type { DiskNeeds, HandOverReason, Note, Request } from '../consensus/contract.js'
@@ -32,10 +32,10 @@ import type { Consensus, Peers, Surroundings } from './surroundings.js'
 
 /** After this time without a write, the log gets a record that marks its end. */
 const QUIET_MS = 200
-/** How often a node that shuts down checks whether another node leads, or its files are verified. */
+/** Poll interval during shutdown, while waiting for a new leader or for file verification. */
 const LOOK_MS = 5
 
-/** Those that differ from their defaults. */
+/** Overrides of the default limits. */
 export interface ReplicaLimits {
   readonly driver?: Partial<Limits>
   readonly snapshots?: SnapshotLimits
@@ -43,7 +43,7 @@ export interface ReplicaLimits {
   readonly fetcher?: FetcherLimits
 }
 
-/** What a PBFT replica answers to a read that is not ordered. */
+/** A PBFT replica's response to a read-only request that skipped ordering. */
 export interface UnorderedAnswer {
   readonly epoch: number
   /** The same bytes as if the read were ordered. */
@@ -64,13 +64,13 @@ export interface ReplicaSetup<M extends { readonly type: string }, R> extends Su
   readonly limits: ReplicaLimits
   /** Whether the process is close to its memory limit. Absent: never. */
   readonly isMemoryLow?: () => boolean
-  /** Raft: a leader hands over to a voter with a higher one. Default 0. */
+  /** Raft: a leader transfers leadership to a voter with a higher priority. Default 0. */
   readonly leaderPriority?: number | undefined
-  /** Whether the host knows no reason against leading, such as a full disk. Absent: it never does. */
+  /** False if the host should not lead, for example because its disk is full. Default: true. */
   readonly mayLead?: () => boolean
-  /** Whether the disk has space to write the log again. Absent: it has. */
+  /** Whether the disk has space to rewrite the log. Default: true. */
   readonly mayRewriteLog?: () => boolean
-  /** Whether the directory is still there for a snapshot that replaces a damaged one. Absent: it is. */
+  /** Whether the directory still exists, so a corrupted snapshot can be replaced. Default: true. */
   readonly mayRewriteSnapshot?: () => boolean
   readonly diskNeeds?: (snapshotIndex: Index) => DiskNeeds | undefined
   readonly trace?: Trace<M, R>
@@ -95,20 +95,20 @@ export class Replica<M extends { readonly type: string }, R> {
   /** The core's snapshot at the last release of the log. */
   #previousSnapshot: Index
   #appendedAt = 0
-  /** The number of the timer for the next tick. Earlier timers do nothing. */
+  /** The generation of the current tick timer. Timers of earlier generations do nothing. */
   #timer = 0
   readonly #succession: Succession
-  /** When the period of `#succession` ends, and what was committed when it began. */
+  /** When the current period of `#succession` ends, and the commit index at its start. */
   #period = { endsAt: 0, commitIndex: 0 }
   #isLeaving = false
   #stopped = false
 
-  /** Nothing happens before the call has returned. */
+  /** The replica does no work until the constructor has returned. */
   constructor(setup: ReplicaSetup<M, R>) {
     const { consensus, storage, recovered, timing, limits, clock, recording } = setup
     const { core, effects, self, loaded } = recovered
     const { snapshotIndex, appliedIndex } = core.status()
-    // Frees the memory: the core has what it needs of them.
+    // Free the replayed records. The core has kept what it needs.
     storage.records.length = 0
     this.#setup = setup
     // The log refers to this snapshot, and was synced when it was opened.
@@ -122,7 +122,7 @@ export class Replica<M extends { readonly type: string }, R> {
     const { snapshots: store, trees } = storage
     const { parts } = consensus
     this.neededSnapshot = parts === undefined ? snapshotIndex : 0
-    // PBFT's replicas certify the digest of a snapshot, and their pages differ.
+    // Not with PBFT: replicas certify a snapshot's digest, but their page layouts differ.
     const mayHavePages = parts === undefined && this.machine.hasPages
     const files = { store, owner, loaded, mayHavePages, limits: limits.snapshots }
     this.snapshots = new Snapshots({ ...setup, ...files })
@@ -138,7 +138,7 @@ export class Replica<M extends { readonly type: string }, R> {
       ...{ clock, log: setup.log, events: setup.events, limits: limits.scrub },
       disk: storage.snapshotDisk,
       segments: () => storage.wal.written(),
-      // A write that fails would stop the node, and with it the copy in memory.
+      // A failed write would stop the node, and lose the only good copy, which is in memory.
       replace: () => setup.mayRewriteLog?.() === false || this.driver.logDamaged(),
     })
     const fetcher = stretched(limits.fetcher ?? FETCHER_LIMITS, timing.electionTimeoutMs)
@@ -189,16 +189,16 @@ export class Replica<M extends { readonly type: string }, R> {
     this.#tickLater()
   }
 
-  /** The connection on which this peer sends has closed. */
+  /** Reports that the peer's inbound connection has closed. */
   disconnected(peer: NodeId): void {
     const { clock, timing } = this.#setup
     this.driver.disconnected(peer)
-    // An idle node has put its next ticks off, and an election counts single ones.
+    // An idle node has deferred its next ticks, but an election needs each tick on time.
     if (this.delays.dueAt > Math.max(this.driver.nextTickAt, clock.now()) + timing.tickMs)
       this.#tickLater()
   }
 
-  /** PBFT: answers a read from this replica's state. Null: it has to be ordered. */
+  /** PBFT: serves a read from local state. Calls back with null if the read must be ordered. */
   readUnordered({ command, auth }: Request, done: (read: UnorderedAnswer | null) => void): void {
     if (command.length > UNORDERED_QUERY_BYTES_MAX) return done(null)
     this.driver.readFenced((epoch) => {
@@ -229,8 +229,8 @@ export class Replica<M extends { readonly type: string }, R> {
   }
 
   /**
-   * Hands leadership over. Calls back, perhaps at once, when another node leads, no candidate is
-   * left, or `msMax` have passed.
+   * Transfers leadership before shutdown. Calls back, perhaps synchronously, when another node
+   * leads, no candidate is left, or `msMax` has passed.
    */
   leave(msMax: number, done: () => void): void {
     const { clock, peers, recovered } = this.#setup
@@ -246,8 +246,9 @@ export class Replica<M extends { readonly type: string }, R> {
   }
 
   /**
-   * Verifies the log and the snapshot before a stop, while memory still has what they contain. Calls back
-   * when they are sound, or after `msMax`. Once it has found damage, it may take `repairMsMax` longer.
+   * Verifies the log and the snapshot before shutdown, while they can still be repaired from
+   * memory. Calls back when they are intact, or after `msMax`. A repair may take `repairMsMax`
+   * more.
    */
   scrub(msMax: number, done: (isDamaged: boolean) => void, repairMsMax = 0): void {
     const { clock, log } = this.#setup
@@ -278,13 +279,13 @@ export class Replica<M extends { readonly type: string }, R> {
     return this.#setup.storage.wal.isRemoving
   }
 
-  /** Deletes the snapshot that is kept in case the last one is damaged. */
+  /** Deletes the older snapshot that is kept in case the newest one is corrupted. */
   removeOlderSnapshots(done: () => void): void {
     const { neededSnapshot } = this
     this.queue.inOrder(() => this.snapshots.files.removeBelow(neededSnapshot, done))
   }
 
-  /** After this, nothing is sent any more. */
+  /** Stops the replica. It sends nothing afterwards. */
   stop(): void {
     this.#stopped = true
     this.driver.stop()
@@ -314,7 +315,7 @@ export class Replica<M extends { readonly type: string }, R> {
     this.#period = { endsAt: now + timing.electionTimeoutMs, commitIndex }
     const delay = this.delays.takeLongest(now)
     const successors = recovered.core.successors?.()
-    // The delays of a start say nothing about the node's health.
+    // Delays during startup say nothing about the node's health.
     if (successors === undefined || this.driver.whyNotServing() !== null) return
     const offers = new Map<NodeId, number>()
     for (const id of successors) {
@@ -336,8 +337,8 @@ export class Replica<M extends { readonly type: string }, R> {
   }
 
   /**
-   * A lost machine closes no connection. Its silence alone may be a pause of the process, so the
-   * machine itself is asked (PROTOCOL 14).
+   * Probes a silent leader's machine (PROTOCOL 14). A dead machine does not close its connections,
+   * and silence alone may only mean that the process is paused.
    */
   #probe(leader: NodeId, silentMs: number): void {
     const { peers, timing, log } = this.#setup
@@ -393,8 +394,8 @@ export class Replica<M extends { readonly type: string }, R> {
   }
 
   /**
-   * The rule for deleting snapshots: one stays besides the one that the log on disk names. With PBFT
-   * those from the stable checkpoint on stay too. The log that is kept for peers holds no snapshot.
+   * Deletes old snapshots, keeping the one that the log on disk refers to and the one before it.
+   * PBFT also keeps those from the stable checkpoint on. Log retained for peers pins no snapshot.
    */
   #removeSnapshots(named: Index): void {
     const isRaft = this.transfer === null
@@ -404,7 +405,7 @@ export class Replica<M extends { readonly type: string }, R> {
     this.neededSnapshot = needed
     const keepFrom = Math.min(this.#previousSnapshot, needed)
     this.#previousSnapshot = named
-    // In the machine's order, because a Restore that is still waiting there needs its file.
+    // Queue behind the state machine's work, because a pending Restore still needs its file.
     this.queue.inOrder(() => this.snapshots.files.removeBelow(keepFrom))
   }
 
@@ -444,7 +445,7 @@ export class Replica<M extends { readonly type: string }, R> {
   }
 }
 
-/** The times are for the default election timeout. On links that need a longer one, no source could meet them. */
+/** Scales the fetcher's timeouts with the election timeout, or no slow link could meet them. */
 function stretched(limits: FetcherLimits, electionTimeoutMs: number): FetcherLimits {
   const factor = Math.max(1, electionTimeoutMs / DEFAULT_LIMITS.electionTimeoutMs)
   const { againMs, sourceTimeoutMs, turnMs, keepMs } = limits

@@ -1,7 +1,7 @@
 /**
- * Verifies the files of a replica's newest snapshot again and again. Otherwise only a start would
- * read them, when the copy in memory is lost. For a damaged file it has the core take another
- * snapshot, which does not need that file.
+ * Periodically verifies the files of a replica's newest snapshot. Otherwise only a restart would
+ * read them, when the copy in memory is already lost. If a file is corrupted, the core takes a new
+ * snapshot that does not need it.
  */
 import type { SnapshotMeta } from '../consensus/contract.js'
 import type { FileError } from '../wal/file-system.js'
@@ -21,13 +21,13 @@ export interface ScrubLimits {
 
 export const SCRUB_LIMITS: ScrubLimits = { partMs: 500, passMs: 30_000 }
 
-/** So much of the files that a checkpoint has kept is verified after it, without pauses. */
+/** After a checkpoint, this many bytes of the files that it reuses are verified at full speed. */
 const CHECKPOINT_BYTES = 16 * 1024 * 1024
-/** The budget for that, however many checkpoints there are: its growth, and its maximum. */
+/** A token bucket that limits those reads when checkpoints are frequent: its rate and capacity. */
 const BUDGET_BYTES_PER_MS = (4 * 1024 * 1024) / 1_000
 const BUDGET_BYTES_MAX = 16 * CHECKPOINT_BYTES
 
-/** So much of the snapshot's files is verified before a node stops. */
+/** This many bytes of the snapshot's files are verified at shutdown. */
 const LAST_BYTES = 64 * 1024 * 1024
 
 interface ScrubberSetup extends Surroundings {
@@ -36,7 +36,7 @@ interface ScrubberSetup extends Surroundings {
   readonly limits?: ScrubLimits | undefined
   /** The core's snapshot: the same object until it has another one. */
   newest(): SnapshotMeta | undefined
-  /** Requests a snapshot instead of this one. It is repeated until there is one. */
+  /** Asks the core to replace this snapshot. Called repeatedly until it has done so. */
   replace(damaged: SnapshotMeta): void
 }
 
@@ -45,27 +45,27 @@ interface Queued {
   readonly file: NamedFile
   /** Offset of its next part. */
   readonly at: number
-  /** A second failure in a row counts as damage. */
+  /** Set if the last read failed. A second consecutive failure counts as corruption. */
   hasFailed?: true
 }
 
 export class Scrubber {
-  /** Bytes verified, complete passes, and files that were found damaged and were replaced. */
+  /** Bytes verified, complete passes, corrupted files found, and corrupted files replaced. */
   readonly counts = { bytes: 0, passes: 0, damaged: 0, repaired: 0 }
   readonly #setup: ScrubberSetup
   readonly #limits: ScrubLimits
   /** The snapshot that `#files` belong to. */
   #snapshot: SnapshotMeta | undefined
   #files: readonly NamedFile[] = []
-  /** What is left of this pass. */
+  /** The files still to verify in this pass. */
   #queue: Queued[] = []
   #damaged: NamedFile[] = []
-  /** When the next part, pass, look at the folder and request to the core are due. */
+  /** When the next part, pass, directory listing and request to the core are due. */
   readonly #dueAt = { part: 0, pass: 0, list: 0, request: 0 }
-  /** Bytes to verify without pauses. */
+  /** Bytes still to verify at full speed, without rate limiting. */
   #owedBytes = 0
   readonly #budget = { bytes: BUDGET_BYTES_MAX, at: 0 }
-  /** Whether LAST_BYTES are owed, once the files are known. */
+  /** True if `hurry` was called. Sets `#owedBytes` once the snapshot's files are listed. */
   #hurries = false
   #isBusy = false
   #stopped = false
@@ -75,32 +75,32 @@ export class Scrubber {
     this.#limits = setup.limits ?? SCRUB_LIMITS
   }
 
-  /** Number of damaged files that a start would need now. */
+  /** Number of corrupted files that a restart would need. */
   get damagedFiles(): number {
     return this.#damaged.length
   }
 
-  /** Whether it reads without pauses. */
+  /** True while verifying at full speed. */
   get isHurrying(): boolean {
     return this.#hurries || this.#owedBytes > 0 || this.#queue[0]?.hasFailed === true
   }
 
-  /** Verifies the next LAST_BYTES without pauses. */
+  /** Verifies the next LAST_BYTES at full speed. */
   hurry(): void {
     this.#hurries = this.#setup.newest() !== undefined
   }
 
-  /** Looks at the folder now if a file is not among these names of it. */
+  /** Given the directory's listing, rechecks the files immediately if one is missing. */
   compareWith(names: readonly string[]): void {
     if (this.#files.some(({ name }) => !names.includes(name))) this.#dueAt.list = 0
   }
 
-  /** Does what is due. To be called at each tick, and when a snapshot is on disk. */
+  /** Runs the work that is due. Call it at each tick, and when a new snapshot is on disk. */
   advance(): void {
     if (this.#isBusy || this.#stopped) return
     const snapshot = this.#setup.newest()
     if (snapshot === undefined) return
-    // The file is about to be another one than the core knows.
+    // The file is being replaced, and would no longer match the core's metadata.
     if (this.#setup.snapshots.isBeingWritten(snapshot.index)) return
     const now = this.#setup.clock.now()
     const dueAt = this.#dueAt
@@ -128,7 +128,7 @@ export class Scrubber {
     this.#stopped = true
   }
 
-  /** Finds out which files the snapshot needs, and whether they are there. */
+  /** Lists the files that the snapshot needs, and checks that they exist. */
   #list(snapshot: SnapshotMeta, now: number): void {
     const { store, snapshots } = this.#setup
     const own = ownFileOf(snapshot)
@@ -146,10 +146,10 @@ export class Scrubber {
     else listed(null, [])
   }
 
-  /** Goes over to a new snapshot, which may still need files of the last one. */
+  /** Switches to a new snapshot, which may reuse files of the previous one. */
   #follow(snapshot: SnapshotMeta, pages: readonly NamedFile[]): void {
     const isListed = (file: NamedFile): boolean => pages.some(({ name }) => name === file.name)
-    // A repair adds no reads, or a disk that damages every file would be kept busy without a pause.
+    // No extra reads after a repair, or a disk that corrupts every file would never be idle.
     if (this.#damaged.length === 0) this.#owe(this.#files.filter(isListed))
     this.#snapshot = snapshot
     this.#files = [...pages, ownFileOf(snapshot)]
@@ -162,7 +162,7 @@ export class Scrubber {
       this.#setup.events.note({ rule: 'recovery', event: 'file-repaired' })
       this.#setup.log.warn({ file: name }, 'a new snapshot has replaced the damaged file')
     }
-    // At an unchanged index nothing else deletes the files that it has replaced.
+    // If the snapshot's index is unchanged, nothing else deletes the replaced files.
     if (this.#damaged.length > 0 && pages.length > 0) this.#setup.store.pages.sweep(() => {})
     this.#damaged = this.#damaged.filter(remains)
   }
@@ -179,7 +179,7 @@ export class Scrubber {
     budget.at = now
   }
 
-  /** Has a file read next. */
+  /** Moves a file to the front of the queue, as if its first read had failed. */
   #suspect(file: NamedFile): void {
     const others = this.#queue.filter((one) => one.file.name !== file.name)
     this.#queue = [{ file, at: 0, hasFailed: true }, ...others]
@@ -202,7 +202,7 @@ export class Scrubber {
         this.#failed(file, error)
         this.#leave(rest)
       }
-      // A new snapshot may have deleted the file meanwhile. Then it is not read again.
+      // Retry, unless a new snapshot has deleted the file meanwhile.
       else next.hasFailed = true
       this.#goOn()
     })

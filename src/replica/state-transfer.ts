@@ -52,7 +52,7 @@ export class StateTransfer {
     )
   }
 
-  /** Parts that came from peers, that came from this node's own snapshot, and that were wrong. */
+  /** Counts of parts fetched from peers, reused from the local snapshot, and found invalid. */
   get counts(): Readonly<Record<'fetched' | 'ours' | 'wrong', number>> {
     return this.#fetcher.counts
   }
@@ -71,7 +71,7 @@ export class StateTransfer {
     this.#partServer.partOf(toHex(snapshot), toHex(part), done)
   }
 
-  /** A peer's answer, not verified yet. */
+  /** Handles a peer's response, which has not been verified yet. */
   answered(from: NodeId, part: Uint8Array, data: Uint8Array | null): void {
     this.#fetcher.answered(from, toHex(part), data)
   }

@@ -25,17 +25,17 @@ export const COMMIT_FILE = 'committed'
 
 export interface StorageSetup extends Pick<SnapshotStoreOptions, 'mayTake' | 'verifiedBytesMax'> {
   readonly disk: FileSystem
-  /** The same disk, if the log has a faster way to it. */
+  /** A faster interface to the same disk, for the log. Default: `disk`. */
   readonly logDisk?: FileSystem
   readonly directory: string
   readonly identity: Identity
-  /** The number of this start. */
+  /** The sequence number of this run of the node. */
   readonly start: number
-  /** The number of the start before. Default: one less. */
+  /** The sequence number of the previous run. Default: `start - 1`. */
   readonly lastStart?: number
   readonly segmentBytes: number
   readonly newHasher: () => Hasher
-  /** Whether no other member may have a copy of the data. It decides on the advice in errors. */
+  /** True if no other member can have a copy of the data. It selects the advice in errors. */
   readonly isAlone: boolean
 }
 
@@ -67,7 +67,7 @@ export interface Storage<R> {
   readonly isAlone: boolean
 }
 
-/** With parts, a snapshot's digest is the root of a hash tree, so that each can be verified on its own. */
+/** With `parts`, the digest is the root of a hash tree, so that each part can be verified alone. */
 export function snapshotHasher(newHasher: () => Hasher, parts: Hashing | undefined): () => Hasher {
   return parts === undefined ? newHasher : () => new TreeHasher(parts)
 }
@@ -118,7 +118,7 @@ export function openStorage<M extends { readonly type: string }, R>(
   })
 }
 
-/** Made apart from `openStorage`: the log keeps it, and with that scope it would keep all records too. */
+/** Separate from `openStorage`, because a closure there would keep all records in memory. */
 function walFailure({ events }: Surroundings): (error: WalError) => void {
   return (error) => events.failed(walError(error, false))
 }
@@ -179,7 +179,7 @@ function openSnapshots(
   })
 }
 
-/** Appends the first record, which is the same for all members, and calls back once it is on disk. */
+/** Bootstraps the log with the record that all members share, and calls back once it is synced. */
 export function formLog<M extends { readonly type: string }, R>(
   { wal, records }: Storage<R>,
   { protocol, recover }: Consensus<M, R>,
@@ -199,7 +199,7 @@ export function formLog<M extends { readonly type: string }, R>(
 }
 
 interface Grace {
-  /** With 0 the log is left as it is. */
+  /** How long to wait for the final sync and end marker. With 0 the log is closed without them. */
   readonly graceMs: number
   readonly clock: Pick<Clock, 'after'>
 }

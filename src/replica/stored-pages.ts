@@ -10,7 +10,7 @@ import type { ReplicaEvents } from './surroundings.js'
 
 type Events = Pick<ReplicaEvents, 'failed' | 'note'>
 
-/** Runs a task after the work that the machine has now. */
+/** Queues a task behind the state machine's current work. */
 export type InOrder = (task: () => void) => void
 
 interface Around {
@@ -45,7 +45,7 @@ class OpenPages implements StoredPages {
   readonly #events: Events
   readonly #inOrder: InOrder
   #isDamaged = false
-  /** Memory for `readNow` and for `read`. New memory for each would cost more than the read. */
+  /** Reusable buffers for `readNow` and `read`. Allocating one would cost more than the read. */
   #forNow: Uint8Array = EMPTY
   #forAhead: Uint8Array = EMPTY
 
@@ -65,7 +65,7 @@ class OpenPages implements StoredPages {
     return null
   }
 
-  /** Waits for the machine, since reading ahead would slow down the log that a start applies. */
+  /** Reads ahead only after the state machine's queued work, so as not to slow down log replay. */
   read(file: PageFile, at: number, length: number, done: (bytes: Uint8Array) => void): void {
     this.#forAhead = atLeast(this.#forAhead, length)
     const read: Done<Uint8Array> = (error, bytes) =>
@@ -79,7 +79,9 @@ class OpenPages implements StoredPages {
     this.#setAside(file, 'damaged', error)
   }
 
-  /** A restart helps, as recovery then treats the checkpoint like any snapshot that is lost. */
+  /**
+   * Quarantines the file and stops the node. A restart treats the checkpoint as a lost snapshot.
+   */
   #setAside(file: PageFile, why: SetAside, { message }: FileError): void {
     if (this.#isDamaged) return
     this.#isDamaged = true

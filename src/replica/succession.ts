@@ -1,32 +1,35 @@
 /**
- * Decides when a leader that could go on hands over: to a voter of higher priority, or because it
- * is slow (PROTOCOL 15). Each healthy member offers to lead, with its own priority. Elections know
- * nothing of this. Time is counted in periods of one election timeout.
+ * Decides when a working leader transfers leadership voluntarily: to a voter of higher priority, or
+ * because it is slow (PROTOCOL 15). Each healthy member advertises an offer to lead, with its
+ * priority. Elections ignore offers. Time is counted in periods of one election timeout.
  */
 import type { HandOverReason } from '../consensus/contract.js'
 import type { NodeId } from '../consensus/ids.js'
 import type { Delay } from './delays.js'
 
-/** Delays are remembered for so many periods. */
+/** The number of recent periods whose delays are kept. */
 const WINDOW_PERIODS = 30
-/** A leader is slow if so many of them had a delay of this share of a period. */
+/** A leader is slow if `periods` recent periods had a delay of at least `share` of a period. */
 const SLOW = { periods: 5, share: 1 / 4 }
-/** Far less ends an offer. If all become slow together, no offer is left when the leader looks for one. */
+/**
+ * A member withdraws its offer at this much lower threshold. So if all members slow down together,
+ * no offer is left by the time the leader counts as slow.
+ */
 const UNHEALTHY = { periods: 2, share: 1 / 8 }
-/** A successor has offered and kept up for so long. Each attempt doubles it, as it may have failed. */
+/** A successor must have offered and kept up for `periods`. Each transfer attempt doubles that. */
 const STEADY = { periods: 5, doublingsMax: 6 }
 /**
- * A leader that was slow makes no offer for so long, and twice as long each further time:
+ * After stepping down as slow, a node makes no offer for `periods`, doubled each time. Otherwise:
  * 1. A is preferred, and slow only under a leader's load.
  * 2. It hands over to B, and recovers at once.
  * 3. B would hand back, and so on without end.
  */
 const REST = { periods: 300, doublingsMax: 4 }
-/** After so many periods without an attempt or a rest, both times are the shortest again. */
+/** Both backoffs reset after this many periods without a transfer attempt or a REST. */
 const CALM_PERIODS = 1_000
 
 export interface Period {
-  /** The longest delays in it. */
+  /** The longest event loop and disk delays in the period. */
   readonly delay: Delay
   /** Whether nothing else keeps this node from leading. */
   readonly isFit: boolean
@@ -51,7 +54,7 @@ export class Succession {
   #term = 0
   #attempts = 0
   #rests = 0
-  /** Periods since the last attempt or rest. Negative during a rest. */
+  /** Periods since the last transfer attempt or REST. Negative during a REST. */
   #calm = 0
 
   constructor(priority: number, periodMs: number) {

@@ -1,6 +1,7 @@
 /**
- * What a replica is given besides its disk: time, peers, and a listener. A process passes timers and
- * sockets, the simulator its own clock and network. No callback runs inside the call that registered it.
+ * The replica's environment besides its disk: clock, peers and event listener. A real node passes
+ * timers and sockets, the simulator its own clock and network. No callback runs inside the call
+ * that registered it.
  */
 
 import type { Log } from '../base/log.js'
@@ -32,16 +33,16 @@ export interface Clock {
   /** In ms since 1970. It may be set forward and back. */
   wall(): number
   after(ms: number, task: () => void): void
-  /** Runs the task after the input and output that are waiting. */
+  /** Runs the task after pending I/O. */
   soon(task: () => void): void
-  /** Runs work of the state machine, before further input and output if possible. */
+  /** Runs state machine work, before further I/O if possible. */
   work(task: () => void): void
-  /** Begins a slice of long work. The result tells whether `ms` are used up. */
+  /** Starts a time slice of long work. The returned function is true once `ms` are used up. */
   slice(ms: number): () => boolean
 }
 
 export interface ReplicaEvents {
-  /** The node must stop. It may be called again until it has. */
+  /** The node must stop. This may be called several times before it has stopped. */
   failed(error: NodeError): void
   note(note: Note): void
   ticked?(now: number): void
@@ -59,26 +60,26 @@ export interface Peers extends Pick<CommunicatorPort, 'returnsProbes' | 'arrivin
   send(to: NodeId, message: Uint8Array): void
   /** Streams what `OutgoingSnapshots` reads to the peer's `IncomingSnapshots`. */
   sendSnapshot(to: NodeId, snapshot: SnapshotMeta, done: (end: SnapshotDelivery) => void): void
-  /** Calls the peer's `StateTransfer.asked`, and passes its answer to `answered` here. */
+  /** Calls the peer's `StateTransfer.asked`, and passes its response to the local `answered`. */
   askPart(from: NodeId, snapshot: Uint8Array, part: Uint8Array): void
   /** No more parts are requested from this peer for now. */
   leaveParts(from: NodeId): void
-  /** Reports to all peers that this node offers to lead with this priority or, with null, does not. */
+  /** Advertises to all peers an offer to lead with this priority. Null withdraws the offer. */
   offerToLead?(priority: number | null): void
-  /** Returns what a connected peer has reported last, or null. */
+  /** Returns the priority in a connected peer's current offer to lead, or null. */
   offerOf?(id: NodeId): number | null
-  /** Calls back if the machine of this silent peer does not answer. It may be called at each tick. */
+  /** Probes a silent peer's machine, and calls `onLost` if it fails. Safe to call at each tick. */
   probe?(id: NodeId, times: ProbeTimes, onLost: () => void): void
 }
 
 export interface ProbeTimes {
-  /** The time that the machine has for an answer, unless its round trips ask for more. */
+  /** The probe's timeout, unless the measured round-trip time requires a longer one. */
   readonly waitMsMin: number
-  /** From the result of one probe to the next probe. */
+  /** The interval between the result of one probe and the next probe. */
   readonly pauseMs: number
 }
 
-/** Absent in protocols that were written for an earlier release. */
+/** Optional methods, which protocols written for an earlier release lack. */
 type OfLostData = 'hasLostEnd' | 'hasLostBeginning' | 'withoutSnapshots'
 
 /** A protocol with its options. */

@@ -28,9 +28,7 @@ interface Link {
   received: number
   /** The position of the last tracked message. */
   position: number
-  /**
-   * The last position that a receipt covered, and the last position for which one showed a loss.
-   */
+  /** The last position that a receipt covered, and the last one at which a loss was detected. */
   confirmed: number
   lost: number
   /** Messages sent minus messages received, according to the last receipt. */
@@ -65,9 +63,7 @@ export class Deliveries {
     this.#setup.communicator.send(to, bytes)
   }
 
-  /**
-   * Counts an incoming message. Returns false for a probe or receipt, which the core never sees.
-   */
+  /** Counts an incoming message. Returns false for a probe or receipt, which skips the core. */
   receive(from: NodeId, bytes: Uint8Array): boolean {
     const link = this.#linkTo(from)
     if (!isControl(bytes)) link.received++

@@ -81,7 +81,7 @@ export class GroupCommit<M extends { readonly type: string }, R> {
    * the message, as the network could, and returns false. Without that limit:
    * 1. A sync hangs for seconds.
    * 2. A faulty replica keeps requesting batches that it claims to lack.
-   * 3. Each answer would wait here, with a megabyte of batches.
+   * 3. Each response would wait here, with a megabyte of batches.
    */
   sendDurable(to: NodeId, bytes: Uint8Array): boolean {
     const held = this.#held.get(to) ?? NO_USAGE

@@ -9,9 +9,7 @@ import type { Deliveries } from './deliveries.js'
 
 /** Smaller messages are not tracked: resending one costs little more than a probe and a receipt. */
 export const TRACKED_BYTES_MIN = 1024
-/**
- * Payloads tracked per peer. Beyond this the oldest is forgotten, and may be resent immediately.
- */
+/** Payloads tracked per peer. Beyond this the oldest is forgotten, and may be resent at once. */
 const PAYLOADS_MAX = 512
 /** Copies withheld per peer. Beyond this the oldest is dropped, and the core resends it. */
 const WITHHELD_MAX = 32

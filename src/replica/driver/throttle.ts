@@ -34,9 +34,7 @@ export class Throttle<M extends { readonly type: string }> {
     this.#send(to, message)
   }
 
-  /**
-   * Call before sending `next`. Sends the delayed message first, or drops it if of the same type.
-   */
+  /** Call before sending `next`. Flushes the delayed message, or drops it if of the same type. */
   makeWay(to: NodeId, next: M | null): void {
     const peer = this.#peers.get(to)
     if (peer === undefined || peer.waiting === null) return

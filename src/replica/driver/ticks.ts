@@ -62,7 +62,7 @@ export class Ticks {
    * still:
    * 1. A backup's machine is suspended for a minute.
    * 2. It resumes and handles a proposal before its timer fires.
-   * 3. It would accept a time of a minute ago for a lease that was asked for just now.
+   * 3. It would accept a minute-old timestamp for a lease that was just requested.
    */
   refresh(now: number, time: number): void {
     if (time - this.#takenTime <= Math.max(TICK_AGE_MS_MAX, this.#tickMs)) return

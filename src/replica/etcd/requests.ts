@@ -13,8 +13,8 @@ export interface MemberView {
   /** False while it is starting, forming or stopping. */
   serving(): boolean
   /**
-   * False until it has caught up after its start. Its state may be older than what it has served
-   * before.
+   * False until the member has caught up after startup. Until then, its state may be older than
+   * what it has served before.
    */
   caughtUp(): boolean
   /** Null if the member has no store of its own that can be trusted. */

@@ -16,10 +16,10 @@ export class Fragments {
   readonly #source: WatchSource
   readonly #changes: readonly Version[]
   #checked = 0
-  /** Held back until it is known whether it is the last one. */
+  /** The previous fragment, held back until it is known whether it is the last one. */
   #held: Uint8Array[] = []
 
-  /** `changes`: all those of the watcher, which are needed if the source has no `partOf`. */
+  /** `changes`: all the watcher's changes in the revision. Unused if the source has `partOf`. */
   constructor(
     source: WatchSource,
     watcher: Watcher,
@@ -32,7 +32,10 @@ export class Fragments {
     this.#changes = source.partOf === undefined ? changes : []
   }
 
-  /** Returns the fields of the next response, or null if it needs another step. The source must have the revision. */
+  /**
+   * Returns the next response's fields, or null if it needs another call. The source must still
+   * have the revision.
+   */
   next(): { readonly encodedEvents: Uint8Array[]; readonly fragment: boolean } | null {
     const [from, encodedEvents] = [this.#checked, this.#held]
     const changes =
@@ -47,7 +50,7 @@ export class Fragments {
 
   #take(changes: readonly Version[]): Event[] {
     const { compactRevision } = this.#source
-    // For the hub, the watcher has received this revision already.
+    // Rewind a copy of the watcher, because the hub has already advanced it past this revision.
     const watcher = { ...this.watcher, next: this.revision }
     const events: Event[] = []
     let bytes = 0

@@ -7,7 +7,7 @@ import { Writer } from '../../base/varint.js'
 import { type ResponseHeader, WatchResponse } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import type { Event } from '../../gen/etcd/api/mvccpb/kv.js'
 
-/** A response some of whose events are encoded already, as there are very many. */
+/** A response with so many events that some of them were encoded in advance. */
 export interface LargeWatchResponse extends WatchResponse {
   readonly encodedEvents?: readonly Uint8Array[]
 }
@@ -32,7 +32,7 @@ export function responseWith(
 }
 
 const WATCH_ID_TAG = 0x10
-/** For that tag and its number. */
+/** Space for the watch id's tag and varint. */
 const WATCH_ID_BYTES_MAX = 16
 
 const ENCODED = new WeakMap<readonly Event[], Uint8Array>()

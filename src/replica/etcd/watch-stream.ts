@@ -1,6 +1,6 @@
 /**
- * A stream of watches: its client's requests and the responses. The server provides timers and the
- * connection.
+ * One stream of etcd's Watch RPC: handles the client's requests and produces the responses. The
+ * server provides the timers and the connection.
  */
 import type {
   ResponseHeader,
@@ -41,7 +41,7 @@ export interface WatchQuota {
 const WATCHES_MAX = 100_000
 /** Maximum number of responses that wait behind fragments. With more, the stream ends. */
 const BACKLOG_MAX = 10_000
-/** Maximum size of complete revisions. Larger ones could not be queued by any stream. */
+/** Maximum size of a revision that is sent in one go. No stream could queue a larger one. */
 const RESPONSE_BYTES_MAX = 48 * 1024 * 1024
 /** The id for no watch, or for all of them. */
 const NO_WATCH = -1
@@ -57,16 +57,18 @@ export class WatchStream implements WatchSink {
   readonly #watchers = new Map<number, Watcher>()
   /** First revisions of watches that begin in the future. */
   readonly #future = new Map<Watcher, number>()
-  /** Watches with progress reports that received something since the last one. */
+  /**
+   * Watches with `progressNotify` that have received events since the last progress notification.
+   */
   readonly #notified = new Set<Watcher>()
-  /** Encoded events of a large revision, which waits for its last ones. */
+  /** The events encoded so far of a large revision that arrives in several parts. */
   #large: { readonly watcher: Watcher; readonly parts: Uint8Array[]; bytes: number } | null = null
   /**
-   * Fragments that are sent as the client reads, and what waits behind them. etcd's Go client loses
-   * events if another response comes between two fragments.
+   * Fragments that are sent at the client's pace, and the responses queued behind them. etcd's Go
+   * client loses events if another response comes between two fragments.
    */
   #backlog: (Fragments | LargeWatchResponse)[] = []
-  /** Ends the steps that send the backlog. */
+  /** Unsubscribes the hub callback that sends the backlog. */
   #pacing: (() => void) | null = null
   #nextId = 0
   #writable = true
@@ -75,7 +77,7 @@ export class WatchStream implements WatchSink {
    * a watch starts. Some of etcd's clients resume at that revision.
    */
   #isOwnClient = false
-  /** Ends the wait for a requested progress report. */
+  /** Set while a progress request is pending. Unsubscribes its hub callback. */
   #awaited: (() => void) | null = null
 
   constructor(output: WatchOutput, parts: WatchStreamParts, quota: WatchQuota) {
@@ -111,8 +113,8 @@ export class WatchStream implements WatchSink {
   }
 
   /**
-   * To be called regularly. Reports the progress to watches that requested it and have received
-   * nothing since the last call.
+   * Sends a progress notification to each watch that asked for them and has had no events since the
+   * last call. Call it periodically.
    */
   giveSignsOfLife(): void {
     const { hub } = this.#parts
@@ -136,7 +138,7 @@ export class WatchStream implements WatchSink {
   part(watcher: Watcher, events: readonly Version[], isFirst: boolean): void {
     if (isFirst) this.#large = { watcher, parts: [], bytes: 0 }
     const large = this.#large
-    // Refused at the end, or read again in fragments.
+    // Too large: `events` will reject the revision, or read it again in fragments.
     if (large === null || large.bytes > RESPONSE_BYTES_MAX) return
     const { compactRevision } = this.#parts.source
     const some = events.map((version) => eventOf(version, watcher.prevKv, compactRevision))
@@ -243,7 +245,7 @@ export class WatchStream implements WatchSink {
 
   #create(request: WatchCreateRequest): void {
     const { hub, source } = this.#parts
-    // An empty key is the first of all keys.
+    // An empty key means the smallest possible key.
     const key = request.key.length === 0 ? Uint8Array.of(0) : request.key
     const range = keyRange(key, request.rangeEnd)
     this.#isOwnClient ||= request.watchId === IDENTIFYING_ID
@@ -308,7 +310,7 @@ export class WatchStream implements WatchSink {
     if (this.#large?.watcher === watcher) this.#large = null
   }
 
-  /** Answers only when everything up to the revision was sent, and every watch has begun. */
+  /** Responds to a progress request once all events are sent and every watch has begun. */
   #answerProgress(): void {
     const { hub } = this.#parts
     if (this.#awaited === null || !hub.inStep(this)) return
@@ -322,10 +324,10 @@ export class WatchStream implements WatchSink {
   }
 
   /**
-   * Whether the watch has begun. Progress below its start would set a client back:
+   * True once the watch's start revision is reached. Earlier progress would rewind the client:
    * 1. It watches from revision 1,000, while the store is at 7.
    * 2. It gets a progress report for 7.
-   * 3. Its connection ends. It continues after 7, and receives events that it did not ask for.
+   * 3. It reconnects, resumes after 7, and receives events that it did not ask for.
    */
   #hasBegun(watcher: Watcher): boolean {
     const start = this.#future.get(watcher)
