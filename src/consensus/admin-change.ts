@@ -1,9 +1,10 @@
 /**
- * An administrative change of a PBFT cluster: commands for users and roles, or the end of an upgrade.
- * Q replicas sign it, so it needs no root user, and no root user can prevent it.
+ * An administrative change of a PBFT cluster: commands for users and roles, or finishing an
+ * upgrade. A quorum (Q) of replicas signs it, so it needs no root user, and no root user can
+ * prevent it.
  *
- * Replicas verify the signatures before they order it (ReplicaKeys.problem). The epoch and the number
- * depend on its position in the log, so the machine checks those (machine/admin-changes.ts).
+ * Replicas verify the signatures before they order it (ReplicaKeys.problem). The epoch and the
+ * number depend on its position in the log, so the machine checks those (machine/admin-changes.ts).
  */
 import { equalBytes } from '../base/bytes.js'
 import { Reader, Writer } from '../base/varint.js'
@@ -13,7 +14,7 @@ import { type KeyChangeSignature, readSignatures, writeSignatures } from './key-
 export interface AdminChange {
   /** The epoch whose replicas sign it, and in which it must be executed. */
   readonly epoch: number
-  /** Counts the cluster's administrative changes from 1. Each number is executed once. */
+  /** The sequence number of the administrative change, from 1. Each is executed at most once. */
   readonly number: number
   /** Whether it first deletes all users and roles, and enables authentication. */
   readonly replacesUsers: boolean
@@ -26,11 +27,11 @@ export interface AdminChange {
 
 export type UnsignedAdminChange = Omit<AdminChange, 'signatures'>
 
-/** Limit of a change without its signatures, enough for 400 users. A larger one is malformed. */
+/** Maximum size of a change without signatures, enough for 400 users. A larger one is malformed. */
 export const ADMIN_CHANGE_BYTES_MAX = 64 * 1024
 export const ADMIN_COMMANDS_MAX = 1_024
 
-/** No other cluster command starts like this: in a key change, the name would be too long. */
+/** A prefix unique among cluster commands. Read as a key change, it has too long a name. */
 const MARK = Uint8Array.of(0, 0, 0x7f, 1)
 
 /** Returns the bytes that are signed. */

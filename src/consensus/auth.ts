@@ -1,9 +1,9 @@
 /**
- * `Request.auth`, for clients that sign: the client's public key, then the request's position in
- * its manifest (authentication/manifest.ts). Between the two there is a warrant if another key
- * signed the manifest (consensus/authentication/warrants.ts). A MAC for each replica may follow
- * (authentication/request-macs.ts). The key identifies the client: a session belongs to the key
- * that opened it.
+ * The layout of `Request.auth` for clients that sign: the client's public key, then the request's
+ * position in its manifest (authentication/manifest.ts). If another key signed the manifest, a
+ * delegation lies between the two (authentication/warrants.ts). A MAC for each replica may follow
+ * (authentication/request-macs.ts). The key, or principal, identifies the client: a session belongs
+ * to the key that opened it.
  */
 import { EMPTY } from '../base/bytes.js'
 import { Writer } from '../base/varint.js'
@@ -31,9 +31,9 @@ export function proofOf(auth: Uint8Array): Uint8Array {
 }
 
 /**
- * Returns a key for maps from session, seq and client. The client is included because any client
- * can send another one's session and seq. Six bytes of its key suffice: finding another key with
- * the same six takes 2^48 tries.
+ * Returns a map key made of session, seq and client. The client is included because any client can
+ * send another's session and seq. Six bytes of its public key suffice: forging a match takes 2^48
+ * tries.
  */
 export function requestKey({ session, seq, auth }: RequestIdentity): string {
   // Built in one expression, as it is needed several times for each request.

@@ -1,7 +1,7 @@
 /**
- * The mark that a node writes in addition to its log, since the log does not have the commit index.
- * It is one record of 44 bytes, always written to the same place within one sector, so that a power
- * loss leaves either the old or the new one.
+ * The commit mark: the commit index, which a node stores separately because the log lacks it. It is
+ * one 44-byte record, always overwritten in place within one sector, so that a power loss leaves
+ * either the old or the new mark.
  */
 import { getNumber, setNumber } from '../base/bytes.js'
 import { crc32c } from '../base/crc32c.js'
@@ -17,11 +17,11 @@ export interface CommitMark {
   readonly shown: Index
 }
 
-/** A mark that a start found. */
+/** A commit mark as read at startup. */
 export interface FoundMark extends CommitMark {
   /**
-   * Whether the last start wrote it. If not, a release without marks may have run since, and served
-   * later states. The entry that it names stays committed all the same.
+   * True if the previous run of the node wrote it. If not, a release without commit marks may have
+   * run since, and served later states. The entry that it names is committed in either case.
    */
   readonly isOfLastStart: boolean
 }
@@ -31,7 +31,7 @@ const MAGIC = 0x4d43_5251 // "QRCM"
 const FORMAT = 1
 const SUM_AT = COMMIT_MARK_BYTES - 4
 
-/** `start`: the number of the start that writes it. */
+/** `start`: the sequence number of the current run of the node. */
 export function encodeCommitMark({ index, term, shown }: CommitMark, start: number): Uint8Array {
   const out = new Uint8Array(COMMIT_MARK_BYTES)
   const view = new DataView(out.buffer)
@@ -45,7 +45,7 @@ export function encodeCommitMark({ index, term, shown }: CommitMark, start: numb
   return out
 }
 
-/** Returns null if the bytes are no mark. `lastStart`: the number of the start before this one. */
+/** Returns null if the bytes are not a valid mark. `lastStart`: the previous run's number. */
 export function decodeCommitMark(bytes: Uint8Array, lastStart: number): FoundMark | null {
   if (bytes.length < COMMIT_MARK_BYTES) return null
   const view = new DataView(bytes.buffer, bytes.byteOffset)

@@ -11,25 +11,25 @@ import type { AnyChange, EndedChange } from './member-change.js'
 
 /** A client's command. `command` is opaque to consensus and travels as the client encoded it. */
 export interface Request extends RequestId {
-  /** The client has received all answers up to this seq. The state machine may forget them. */
+  /** The client has received all responses up to this seq. The state machine may discard them. */
   readonly ackedThrough: number
   readonly command: Uint8Array
   /** The client's key and signature, opaque to consensus. Absent with Raft. */
   readonly auth?: Uint8Array
   /**
-   * Raft: the user whose client sent the request, as identified by the member that took it. Empty
-   * while users are off. Absent if a member sends it for itself, and until the feature `senders` is
-   * enabled.
+   * Raft: the user who sent the request, as identified by the member that received it. Empty while
+   * authentication is disabled. Absent in a member's own requests, and until the feature `senders`
+   * is enabled.
    */
   readonly user?: string
   /** The signed bytes, shared by all requests that were signed together. */
   readonly manifest?: Uint8Array
-  /** A query, which changes nothing. PBFT orders those that Q replicas do not answer alike. */
+  /** A query, which changes nothing. PBFT orders it only if Q replicas' replies do not match. */
   readonly readOnly?: boolean
   /**
-   * The command concerns the cluster itself and does not reach the state machine: it enables
-   * features (features.ts), is a change that PBFT's replicas have signed (key-change.ts,
-   * admin-change.ts), or is the vote of one (maintenance-vote.ts). It has no session.
+   * Marks a cluster command, which has no session and bypasses the application's state machine. It
+   * enables features (features.ts), or is a change signed by PBFT replicas (key-change.ts,
+   * admin-change.ts), or a replica's maintenance vote (maintenance-vote.ts).
    */
   readonly enables?: true
 }
@@ -41,16 +41,16 @@ export interface Entry {
   readonly index: Index
   readonly time: number
   readonly requests: readonly Request[]
-  /** Present if one of the requests is a replica's vote for maintenance, or an administrative change. */
+  /** Present if one of the requests is a maintenance vote or an administrative change. */
   readonly voters?: Voters
 }
 
 /** PBFT's replicas at one index. */
 export interface Voters {
   readonly epoch: number
-  /** f+1. */
+  /** The number of matching votes required, f+1. */
   readonly needed: number
-  /** The keys that were replaced or removed before. */
+  /** The replica keys that were replaced or removed before this index. */
   readonly formerKeys: readonly Uint8Array[]
 }
 
@@ -62,10 +62,7 @@ export interface Member {
   readonly id: NodeId
   /** Empty until the member has joined: it was added and has not started yet. */
   readonly uid: string
-  /**
-   * Absent for all members until the first change. Until then the flags of the initial members
-   * apply.
-   */
+  /** Absent until the first membership change. Until then the initial cluster's flags apply. */
   readonly details?: MemberDetails
 }
 
@@ -77,7 +74,7 @@ export interface MemberDetails {
   readonly promotes: boolean
   /** The member that is removed when this learner becomes a voter; null if none is. */
   readonly replaces: NodeId | null
-  /** The learner has joined by itself, and is dropped if the member that it replaces comes back. */
+  /** The learner joined automatically, and is dropped if the member that it replaces returns. */
   readonly onlyIfLost?: true
   /**
    * The token that a node must present to join as this member. Absent: none is required, or the
@@ -109,7 +106,7 @@ export interface Configuration {
   readonly learners: readonly NodeId[]
   readonly learnersNext: readonly NodeId[]
   readonly autoLeave: boolean
-  /** The names of the nodes that may join by themselves. Absent: any. */
+  /** The names of the nodes that may join automatically. Absent: any node may. */
   readonly wanted?: readonly string[]
 }
 
@@ -125,7 +122,7 @@ export interface SnapshotMeta {
   readonly bytes: number
 }
 
-/** Result of sending a snapshot. `unreadable`: this node's own file is damaged. */
+/** Result of sending a snapshot. `unreadable`: this node's own file is corrupted. */
 export type SnapshotDelivery = 'delivered' | 'undelivered' | 'unreadable'
 
 /** What must be on disk before a message is sent: nothing, or everything persisted before it. */
@@ -147,19 +144,19 @@ export interface Tick {
    * none is being written, or the host does not know.
    */
   readonly snapshotBytes?: number
-  /** Given while the status has `isLogHeld`. Absent: snapshots are small, and there is memory. */
+  /** Set while the status has `isLogHeld`. If absent, snapshots are small and memory is ample. */
   readonly holding?: Holding
   /**
-   * Peers whose connection to this node has closed, and whose messages have all been received. It
-   * is a hint: the peer may be running, and a failed one may never be named. The host gives such a
-   * tick early, by one tick at most. Absent: none.
+   * Peers whose connection to this node has closed, and whose messages have all been received. This
+   * is only a hint: the peer may be running, and a failed peer may never be listed. The host
+   * delivers such a tick up to one tick early. Absent: none.
    */
   readonly disconnected?: readonly NodeId[]
-  /** Given while the status has `missing` entries, and a peer's snapshot is arriving. */
+  /** Set while the status has `missing` entries, and a peer's snapshot is arriving. */
   readonly isReceivingSnapshot?: boolean
   /** Absent: the host needs no space. */
   readonly disk?: DiskNeeds
-  /** Incomplete messages of which more has arrived since the last tick. Absent: none. */
+  /** Partly received messages that have made progress since the last tick. Absent: none. */
   readonly arriving?: readonly Arriving[]
 }
 
@@ -171,20 +168,20 @@ export interface Arriving {
 
 /** What a host needs of its core to free space on its disk. */
 export interface DiskNeeds {
-  /** Unless 0: a snapshot is due that covers this index, and no entries are kept before it. */
+  /** If nonzero, the core should snapshot at least this index, and drop earlier entries. */
   readonly snapshotWanted: Index
   /** Whether the last snapshot did not fit. The host then proposes only what needs no space. */
   readonly lacksSnapshot: boolean
 }
 
-/** What limits the entries that a leader holds for peers that catch up. */
+/** The inputs that limit how much log a leader retains for peers that are catching up. */
 export interface Holding {
-  /** The size of the last snapshot that was sent, with its files of pages. */
+  /** The size of the last snapshot that was sent, including its page files. */
   readonly snapshotBytes: number
   readonly isMemoryLow: boolean
 }
 
-/** Why a leader that could go on hands over without being asked to. */
+/** Why a working leader transfers leadership on its own initiative. */
 export type HandOverReason = 'priority' | 'slow-disk' | 'slow-event-loop' | 'full-disk'
 
 export type Input<M> =
@@ -201,10 +198,7 @@ export type Input<M> =
    * A linearizable read, answered with ReadReady. The driver combines the reads of a turn into one.
    */
   | { readonly type: 'Read'; readonly id: ReadId }
-  /**
-   * Everything up to this batch is on disk: it was written before the sync began that has just
-   * ended.
-   */
+  /** All batches up to this one are on disk: they were written before the completed sync began. */
   | { readonly type: 'Persisted'; readonly batch: number }
   /** Answers TakeCheckpoint with the digest of the machine's state after this index. */
   | { readonly type: 'CheckpointTaken'; readonly index: Index; readonly digest: string }
@@ -213,8 +207,9 @@ export type Input<M> =
   /** A snapshot from a peer is verified and synced. */
   | { readonly type: 'SnapshotReceived'; readonly from: NodeId; readonly snapshot: SnapshotMeta }
   /**
-   * Taking a snapshot failed or, with a `peer`, sending it. `unreadable`: this node's own file is
-   * damaged. Without a peer the host has found that by itself, and repeats it until there is a new one.
+   * Taking a snapshot failed or, with `peer`, sending it failed. `unreadable`: this node's own file
+   * is corrupted. If the host detects that itself, it repeats this input until the file is
+   * replaced.
    */
   | {
       readonly type: 'SnapshotFailed'
@@ -222,7 +217,7 @@ export type Input<M> =
       readonly peer?: NodeId
       readonly unreadable?: boolean
     }
-  /** The log on disk has changed. The host repeats this until a Persist replaces the log. */
+  /** The log on disk is corrupted. The host repeats this until a Persist replaces the log. */
   | { readonly type: 'LogDamaged' }
   | { readonly type: 'TransferLeadership'; readonly to: NodeId; readonly reason?: HandOverReason }
   /** Changes the members. The status reports the result in `endedChange`. */
@@ -238,9 +233,9 @@ export type Input<M> =
 export type Effect<M, R> =
   /**
    * Append to the WAL. `batch` only grows. Never cancelled. `deferSync`: nothing waits for these
-   * records, so they need no sync of their own. They are synced with the next batch, or within two
-   * ticks. `replacesLog`: with the State record they are all that a start needs, so the earlier
-   * log is deleted once they are on disk.
+   * records, so they are synced with the next batch, or within two ticks. `replacesLog`: these
+   * records and the State record are all that recovery needs, so the earlier log is deleted once
+   * they are on disk.
    */
   | {
       readonly type: 'Persist'
@@ -251,8 +246,8 @@ export type Effect<M, R> =
     }
   /**
    * A durable message is sent once every Persist emitted before it is on disk. It is never
-   * cancelled. `mayWait`, only without a gate: it may be delayed by some ms, and the next message of
-   * its type to this peer replaces it.
+   * cancelled. `mayWait` (only with gate `none`): the message may be delayed by a few ms, and the
+   * next message of its type to this peer replaces it.
    */
   | {
       readonly type: 'Send'
@@ -301,13 +296,13 @@ export interface Note {
   readonly detail?: string
 }
 
-/** A summary of the Status messages that a PBFT replica has received since its start. */
+/** A summary of the Status messages that a PBFT replica has received since startup. */
 export interface Reported {
   /** An honest replica has executed this index, unless more than f are faulty or silent. */
   readonly executed: Index
-  /** The number of the last message. */
+  /** A counter of the Status messages received: the number given to the latest one. */
   readonly last: number
-  /** Enough replicas for a quorum of voters have sent the message with this number, or a later one. */
+  /** A quorum of voting replicas has reported since the counter `last` had this value. */
   readonly quorumSince: number
 }
 
@@ -331,13 +326,13 @@ export interface CoreStatus {
    * The highest commit index that a leader has reported. Absent: the protocol does not report it.
    */
   readonly leaderCommit?: Index
-  /** PBFT: what the other replicas report. Absent until they are a quorum with this one. */
+  /** PBFT: what the other replicas report. Absent until they form a quorum with this replica. */
   readonly reported?: Reported | undefined
   /** The last index whose Apply was emitted. */
   readonly appliedIndex: Index
   /** The last committed entry that is known to be on this node's disk. Absent: none is known. */
   readonly settled?: EntryId
-  /** Number of entries that a damaged disk lost and that no peer has restored yet. */
+  /** Number of entries lost to disk corruption that no peer has restored yet. */
   readonly missing: number
   readonly snapshotIndex: Index
   /** The newest snapshot: the same object until another file is written. Absent: there is none. */
@@ -355,41 +350,40 @@ export interface CoreStatus {
   readonly endedChange?: EndedChange | null
   /** The highest index known to be on each peer's disk. Empty unless this node leads. */
   readonly matchIndex: ReadonlyMap<NodeId, Index>
-  /**
-   * Whether the log has no space for further requests until more of a snapshot is written. The host
-   * keeps them back meanwhile. Absent: there is space.
-   */
+  /** True if the log is full until more of a snapshot is written. The host holds requests back. */
   readonly isLogFull?: true | undefined
-  /** Raft: whether the log has entries that only peers which catch up still need. */
+  /** Raft: true if the log retains entries only for peers that are catching up. */
   readonly isLogHeld?: true | undefined
-  /** Raft: whether `leader` has sent nothing for an election timeout. A learner never forgets it. */
+  /** Raft: true if `leader` has been silent for an election timeout. A learner still names it. */
   readonly isLeaderSilent?: true | undefined
-  /** Raft: for how long `leader` has sent nothing. Only while this node is a voter that protects it. */
+  /**
+   * Raft: ticks since the last message from `leader`. Set only on a follower, until it times out.
+   */
   readonly silentTicks?: number | undefined
   /**
-   * Raft: whether there is no `leader` because its connection has closed, less than an election
-   * timeout ago. The next one is expected at any moment.
+   * Raft: true if there is no `leader` because its connection closed less than an election timeout
+   * ago. A new leader is expected shortly.
    */
   readonly isFailingOver?: true | undefined
-  /** What `snapshotBytes` of a Tick is compared with. Absent: no snapshot is being written. */
+  /** The expected final `Tick.snapshotBytes`. Absent unless a snapshot is being written. */
   readonly snapshotBytesExpected?: number | undefined
 }
 
-/** A read sees all that was executed anywhere before it came, if Q replicas wait for their fences. */
+/**
+ * The point that a PBFT replica must reach before it replies to an unordered read. If Q replicas
+ * wait for their fences, the read sees everything that any replica executed before it arrived.
+ */
 export interface ReadFence {
-  /** Answers of different epochs do not add up to a quorum. */
+  /** Replies from different epochs do not count towards the same quorum. */
   readonly epoch: number
-  /** To be applied before the read is answered. */
+  /** The index to apply before replying. */
   readonly index: Index
 }
 
 export interface Core<M, R> {
   step(input: Input<M>): Effect<M, R>[]
   status(): CoreStatus
-  /**
-   * PBFT: returns the fence for a read that is not ordered, or null if this node's answer must not
-   * count.
-   */
+  /** PBFT: returns the fence for an unordered read, or null if this node must not reply. */
   readFence?(): ReadFence | null
   /** Raft: returns the peers that could take over from this leader now. */
   successors?(): readonly NodeId[]
@@ -406,8 +400,8 @@ export interface Core<M, R> {
 export interface Self {
   readonly id: NodeId
   /**
-   * Seed of the core's random numbers. It differs for each node and start, so that nodes restarted
-   * together draw differently.
+   * Seed of the core's random numbers. It differs for each node and run, so that nodes restarted
+   * together get different timeouts.
    */
   readonly seed: number
   /** A new random number in [1, 2^53-1] at each start. */
@@ -431,18 +425,18 @@ export interface Protocol<M extends { readonly type: string }, R, O> {
     options: O,
   ): { core: Core<M, R>; effects: Effect<M, R>[] }
   /**
-   * Whether the log has lost its end: the entry was committed and on this disk, and is not in the
-   * records. Votes and acknowledgements may be lost with it, so the node must not take part.
+   * True if the log has lost its tail: `committed` was on this disk, but is not in the records.
+   * Votes and acknowledgements may be lost with it, so the node must not take part.
    */
   hasLostEnd(records: readonly R[], committed: EntryId): boolean
   /**
-   * Whether entries between the snapshot and that one are missing, as the oldest segments were lost.
-   * Absent: `recover` notices that by itself.
+   * True if entries between the snapshot and `committed` are missing because the oldest segments
+   * were lost. If absent, `recover` detects that itself.
    */
   hasLostBeginning?(records: readonly R[], committed: EntryId): boolean
   /** Returns the records as if no snapshot at or above `index` had been taken or installed. */
   withoutSnapshots(records: readonly R[], index: Index): R[]
-  /** Returns the record that forms a cluster. It is the same on every member (PROTOCOL 6). */
+  /** Returns the record that bootstraps a cluster. It is the same on every member (PROTOCOL 6). */
   bootstrap(members: readonly Member[]): R
   encodeMessage(message: M): Uint8Array
   /**
@@ -451,11 +445,11 @@ export interface Protocol<M extends { readonly type: string }, R, O> {
    */
   decodeMessage(bytes: Uint8Array): M | null
   /**
-   * Names the payload of a message that may be large and that the core repeats, or returns null. The
-   * host sends a peer no second message of that name while the first is in flight.
+   * Returns a key for a large payload that the core may retransmit, or null for other messages. The
+   * host does not send a peer a second message with that key while the first is in flight.
    */
   payloadOf?(message: M): string | null
-  /** Returns the term of a message with these first bytes if its transit is a sign of life, or null. */
+  /** Reads the term from a partly received message. Null if it does not count as a heartbeat. */
   termInTransit?(head: Uint8Array): number | null
   /**
    * With `into`, the result is a view of that writer's memory and valid until the writer is used
@@ -464,8 +458,8 @@ export interface Protocol<M extends { readonly type: string }, R, O> {
   encodeRecords(records: readonly R[], into?: Writer): Uint8Array
   decodeRecords(bytes: Uint8Array): R[] | null
   /**
-   * Returns the record that replaces damaged ones, given the shape that followed them. Null if the
-   * bytes are no shape.
+   * Returns the record that stands in for corrupted records, given the log shape stored after them.
+   * Null if the bytes are not a valid shape.
    */
   lost(shape: Uint8Array): R | null
   /**

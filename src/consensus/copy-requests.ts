@@ -1,21 +1,18 @@
 /**
- * Copies requests out of the message that they came in. Decoded bytes are views of the received
- * buffer, so that one request that is kept keeps all of the buffer in memory.
+ * Copies requests out of the message that carried them. Decoded fields are views of the received
+ * buffer, so retaining one request would keep the whole buffer in memory.
  */
 import { concat, copyBytes, EMPTY } from '../base/bytes.js'
 import type { Request } from './contract.js'
 import { RequestSize } from './request-size.js'
 
 /**
- * A buffer up to this size is kept as it is, unless clients sign: those may be faulty and fill it
- * with invalid requests.
+ * Buffers up to this size are not copied, unless the requests are signed: PBFT clients may be
+ * faulty, and pad the buffer with invalid requests.
  */
 const SMALL_BUFFER_BYTES = 8 * 1024
 
-/**
- * For callers that keep only some of the requests. Copies those that are less than half of their
- * buffer.
- */
+/** Copies each request that is under half of its buffer. For callers that keep only some. */
 export function copyRequests(requests: readonly Request[]): Request[] {
   let [manifest, ownManifest] = [EMPTY, EMPTY]
   return requests.map((request) => {

@@ -74,7 +74,7 @@ export function readMembers(r: Reader): Member[] {
 const AUTO_LEAVE = 1
 /** The members' details follow. Written once the members have changed, which is a feature. */
 const HAS_DETAILS = 2
-/** The wanted names come before the details (the feature `autoJoin`). */
+/** The wanted member names are present, and precede the details (the feature `autoJoin`). */
 const HAS_WANTED = 4
 
 export function writeConfiguration(w: Writer, c: Configuration): void {
@@ -179,15 +179,12 @@ export function readTexts(r: Reader): string[] {
   return texts
 }
 
-/**
- * Marks, after a list of requests, that those without a session and with a command enable features.
- */
+/** Trailing marker of a request list: requests with a command but no session have `enables`. */
 const ENABLES = 1
 
 /**
- * Ends a list of requests. 0.1.0 stops at a list that has anything after it. Without this mark it
- * would take such a request for the opening of a session, and continue without the enabled
- * features.
+ * Appends the ENABLES marker if needed. Release 0.1.0 stops on trailing bytes. Without the marker
+ * it would mistake such a request for opening a session, and continue without the features.
  */
 export function writeEnabling(w: Writer, requests: readonly Request[]): void {
   if (requests.some((request) => request.enables === true)) w.byte(ENABLES)
@@ -200,13 +197,10 @@ export function readEnabling(r: Reader, requests: Request[]): Request[] | null {
   return requests.map((one) => (impliesEnables(one) ? { ...one, enables: true } : one))
 }
 
-/** Average command length from which a copy takes more memory than it saves. */
+/** Average command length from which `keepEncoded` is worthwhile. */
 const COMMAND_BYTES_MIN = 256
 
-/**
- * Whether the commands are long enough to be kept only within their encoding, which the log keeps
- * anyway.
- */
+/** True if the commands are long enough to keep only as views of the log's encoded copy. */
 export function hasLongCommands(requests: readonly Request[], encodedBytes: number): boolean {
   return encodedBytes >= COMMAND_BYTES_MIN * requests.length && requests.length > 0
 }

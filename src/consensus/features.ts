@@ -1,15 +1,15 @@
 /**
- * Features that this release can read and an earlier one cannot: records, messages, commands and
- * parts of a snapshot. None is written or sent before the cluster has enabled it. A log entry
- * enables it, so that all members do it at the same index. The entry is proposed only when every
- * member has reported that it can read the feature.
+ * Feature flags for records, messages, commands and snapshot parts that earlier releases cannot
+ * read. None is written or sent before the cluster has enabled it. A log entry enables it, so that
+ * all members switch at the same index. The entry is proposed only when every member has reported
+ * that it supports the feature.
  *
- * Until the first feature is enabled, each member can go back to the release before. After that
- * older ones are rejected.
+ * Until the first feature is enabled, each member can be downgraded to the previous release. After
+ * that, older releases are rejected.
  *
  * A rule that changes the result of an entry is a feature, too. A new cluster enables all features
- * by itself (genesis.ts, node/requests/first-features.ts), and an upgraded one when the upgrade is
- * finished.
+ * automatically (genesis.ts, node/requests/first-features.ts), and an upgraded cluster when the
+ * upgrade is finished.
  */
 import { utf8DecodeBounded } from '../base/utf8.js'
 import { Reader, Writer } from '../base/varint.js'
@@ -24,38 +24,38 @@ export const FEATURES = {
    * other.
    */
   upgrade: '0.2.0',
-  /** Leases whose time has not started, in the first snapshot of a restored cluster. */
+  /** Leases whose TTL has not started yet, in the first snapshot of a restored cluster. */
   restingLeases: '0.2.0',
   /** Configurations other than the initial one, with names and addresses of the members. */
   memberChanges: '0.2.0',
   /** Users and roles: their commands, commands with a caller, and their part of a snapshot. */
   users: '0.2.0',
-  /** Configurations, and so shapes of the log, that are larger than 0.2.0 accepts. */
+  /** Configurations, and thus log shapes, that are larger than 0.2.0 accepts. */
   longMemberLists: '0.3.0',
   /**
-   * Who sent a request over Raft, so that a session is used by its own client only; and whether a
-   * change of users ends what proves the caller of a command.
+   * Raft requests record their sender, so that only a session's own client can use it. Commands
+   * also record whether a change of users invalidates their caller's credentials.
    */
   senders: '0.3.0',
-  /** Snapshots of the store over Raft that refer to files of pages, on disk and between members. */
+  /** Raft snapshots of the store that refer to page files, on disk and between members. */
   checkpoints: '0.3.0',
   /** Commands that add or remove a PBFT replica. */
   replicaChanges: '0.3.0',
-  /** Sessions end with their user, and at a limit the client that holds the most loses its own. */
+  /** Sessions are deleted with their user. At a limit, the client with the most loses its own. */
   userSessions: '0.4.0',
   /** The command that raises the version of an embedder's machine, and that version in a snapshot. */
   machineVersions: '0.4.0',
-  /** Configurations with the wanted members, or with a learner that has joined by itself. */
+  /** Configurations with wanted member names, or with a learner that joined automatically. */
   autoJoin: '0.4.0',
-  /** Commands with the mark of tables pass the alarm NOSPACE. */
+  /** Commands marked as coming from tables are allowed despite the NOSPACE alarm. */
   reserve: '0.5.0',
-  /** A state before the first entry that the cluster file of PBFT names (genesis.ts). */
+  /** An initial state, before the first entry, defined by PBFT's cluster file (genesis.ts). */
   genesis: '0.6.0',
-  /** Votes of PBFT's replicas for alarms, compactions and other maintenance, and their tally in a snapshot. */
+  /** PBFT replicas' votes for alarms, compactions and other maintenance, tallied in snapshots. */
   maintenanceVotes: '0.6.0',
-  /** The command that fixes the state of a backup which f+1 PBFT replicas confirm. */
+  /** The command that pins the state for a backup that f+1 PBFT replicas confirm. */
   confirmedBackups: '0.6.0',
-  /** Leases over PBFT last longer than their TTL, by what faulty replicas can take from it. */
+  /** PBFT leases get a grace period that covers the clock skew that faulty replicas can cause. */
   leaseGrace: '0.6.0',
   /** Administrative changes that Q PBFT replicas sign, their counter in a snapshot, and built-in roles. */
   governance: '0.7.0',
@@ -63,22 +63,22 @@ export const FEATURES = {
   keyedFrames: '0.7.0',
   /** The hash of a custom state machine in its snapshots, which a restore verifies. */
   snapshotHashes: '0.8.0',
-  /** The store's ordered reads over PBFT finish beside apply, and get no reply instead of Overloaded. */
+  /** Ordered PBFT reads run concurrently with applying, and get no reply instead of Overloaded. */
   concurrentReads: '0.8.0',
 } as const satisfies { readonly [name: string]: string }
 
 /** The name of a feature. */
 export type Feature = keyof typeof FEATURES
 
-/** The names in types that programs for 0.3.0 see. With a further one they would not compile. */
+/** The feature names in public types. Adding one would break programs compiled against 0.3.0. */
 export type ExportedFeature = {
   [Name in Feature]: (typeof FEATURES)[Name] extends '0.2.0' | '0.3.0' ? Name : never
 }[Feature]
 
 /**
- * The formats that a cluster has enabled. Never modified, only replaced. Programs see this type in
- * the state of a simulated core. It lists the names of 0.2.0 only, so that programs for that
- * release compile with every later one.
+ * The features that a cluster has enabled. Immutable. Applications see this type in the state of a
+ * simulated core. It lists only the names of 0.2.0, so that code written for that release compiles
+ * with every later one.
  */
 export interface Features
   extends ReadonlySet<'upgrade' | 'restingLeases' | 'memberChanges' | 'users'> {
@@ -91,10 +91,10 @@ export const READABLE: Features = featureSet(Object.keys(FEATURES).filter(isFeat
 
 export const NO_FEATURES: Features = featureSet([])
 
-/** A longer name is not decoded, which would cost much time and memory. */
+/** Longer names are rejected without decoding, which could cost much time and memory. */
 const NAME_BYTES_MAX = 64
 
-/** The last release without any of them. */
+/** The last release without feature flags. */
 const FIRST_RELEASE = '0.1.0'
 
 export function featureSet(names: Iterable<Feature>): Features {

@@ -1,24 +1,24 @@
 /**
- * The state of a PBFT cluster before its first entry, as its cluster file names it. No entry leads to
- * it, so replicas with different files would get different results from one log. The cluster's id
- * does not cover it, because clients of earlier releases compute that id too. So a data directory
- * records it, and handshakes compare it.
+ * The state of a PBFT cluster before its first entry, as defined by its cluster file. It is not in
+ * the log, so replicas with different files would get different results from the same log. The
+ * cluster id does not cover it, because clients of earlier releases compute that id too. Instead
+ * the data directory records it, and handshakes compare it.
  */
 import { type Features, featureSet, isFeature, NO_FEATURES, READABLE } from './features.js'
 
 export interface Genesis {
   /** Enabled from the first entry. A client also accepts the names of later releases. */
   readonly features: readonly string[]
-  /** The public key, in hex, of a user with the role `root`. With it users are on. */
+  /** The public key, in hex, of a user with the role `root`. Setting it enables authentication. */
   readonly root?: string | undefined
   /** Authentication is enabled without a root user. Only signed changes can then grant permissions. */
   readonly authEnabled?: true | undefined
 }
 
-/** Each list of features has these. `genesis` keeps out the releases that would ignore the list. */
+/** Always enabled in a genesis. `genesis` locks out releases that would ignore the list. */
 export const GENESIS_FEATURES = ['upgrade', 'users', 'genesis'] as const
 
-/** Returns that of a cluster file which this release makes. */
+/** Returns the genesis for a cluster file that this release creates. */
 export function newGenesis(root?: string, enablesAuth = false): Genesis {
   const features = [...READABLE]
   return enablesAuth && root === undefined ? { features, authEnabled: true } : { features, root }
@@ -32,7 +32,7 @@ export function featuresAt(genesis: Genesis | undefined): Features {
   return genesis === undefined ? NO_FEATURES : featureSet(genesis.features.filter(isFeature))
 }
 
-/** Returns a text that is equal exactly for equal states. It is empty for a file that names none. */
+/** Returns a canonical text for comparing geneses. It is empty if the file has none. */
 export function genesisText(genesis: Genesis | undefined): string {
   if (genesis === undefined) return ''
   const { features, root, authEnabled } = genesis

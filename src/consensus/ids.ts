@@ -4,8 +4,8 @@
  */
 
 /**
- * Identifies a member permanently: an initial one by its name, a later one by `addedId`. Replicas
- * are ordered by the bytes of their ids.
+ * Identifies a member permanently: an initial member by its name, a later one by an id derived from
+ * the log entry that added it. Replicas are ordered by the bytes of their ids.
  */
 export type NodeId = string
 
@@ -27,7 +27,7 @@ export interface RequestId {
   readonly seq: number
 }
 
-/** A read. The incarnation distinguishes the reads of different starts of a node (PROTOCOL 4). */
+/** Identifies a read. The incarnation distinguishes different runs of a node (PROTOCOL 4). */
 export interface ReadId {
   readonly incarnation: number
   readonly number: number
@@ -35,8 +35,8 @@ export interface ReadId {
 
 /**
  * Returns the id of the member that an entry adds. No two entries have the same index and term, so
- * the id of a removed member never returns, nor that of one whose entry was truncated. It is no
- * valid name, so it is not that of an initial member either.
+ * an id is never reused, even after a removal or a truncation. The id is not a valid name, so it
+ * cannot collide with an initial member's.
  */
 export function addedId({ index, term }: { index: Index; term: number }): NodeId {
   return [index, term].join('@')

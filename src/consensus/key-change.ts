@@ -1,7 +1,7 @@
 /**
- * The command that begins a new epoch of a PBFT cluster: a replica gets another key, its first one,
- * or loses it. Q replicas sign it with their keys of the epoch before, so neither f faulty replicas
- * nor a client can replace, add or remove a replica.
+ * The command that begins a new epoch of a PBFT cluster: it adds a replica, removes one, or
+ * replaces a replica's key. Q replicas sign it with their keys of the previous epoch, so neither f
+ * faulty replicas nor a client can change the membership.
  */
 import { EMPTY, equalBytes } from '../base/bytes.js'
 import { utf8Decode, utf8Encode } from '../base/utf8.js'
@@ -18,11 +18,11 @@ export interface KeyChange {
   readonly replica: NodeId
   /** The replica's key in the epoch before. Empty if it is added. */
   readonly formerKey: Uint8Array
-  /** Empty if it is removed. */
+  /** The replica's new key. Empty if the replica is removed. */
   readonly publicKey: Uint8Array
-  /** Present if it is added. */
+  /** Present if the replica is added. */
   readonly addresses?: ReplicaAddresses
-  /** The signatures of the replicas that have agreed. The change needs those of a quorum. */
+  /** The signatures of the replicas that have approved the change. It needs a quorum of them. */
   readonly signatures: readonly KeyChangeSignature[]
 }
 
@@ -38,7 +38,7 @@ export interface ReplicaAddresses {
 export interface KeyChangeSignature {
   /** The replica's name. */
   readonly signer: NodeId
-  /** Made with its current key. */
+  /** The signature, made with the replica's current key. */
   readonly signature: Uint8Array
 }
 
@@ -46,16 +46,16 @@ export type ChangeKind = 'replace' | 'add' | 'remove'
 
 type Unsigned = Omit<KeyChange, 'signatures'>
 
-/** Fewer tolerate no faulty replica. */
+/** A smaller cluster tolerates no faulty replica. */
 const REPLICAS_MIN = 4
 /**
- * A cluster keeps the window of its initial size. With more replicas than this, or than it began
- * with, a NEW-VIEW for that window may not fit into a message (checkpointIntervalOf).
+ * A cluster can grow to this size, or its initial size if larger. Its log window stays fixed, and
+ * with more replicas a NEW-VIEW might not fit into a message (see checkpointIntervalOf).
  */
 const GROWN_MAX = 16
 export const PEER_URLS_MAX = 4
 export const URL_BYTES_MAX = 300
-/** The endpoint of a replica without a client port. It is no address, so no client dials it. */
+/** The endpoint of a replica without a client port. It is not an address, so no client dials it. */
 export const NO_ENDPOINT = 'none'
 
 const NAME_BYTES_MAX = 64
@@ -65,7 +65,7 @@ const SIGNATURE_BYTES = 64
 const SIGNERS_MAX = 100
 /** A list of features (features.ts) begins with their number, which is never 0. */
 const MARK = 0
-/** These follow the signatures, where releases that only replace keys accept nothing. */
+/** Tags after the signatures. Releases that can only replace keys reject such trailing bytes. */
 const ADDS = 1
 const REMOVES = 2
 
@@ -111,7 +111,7 @@ export function membersBefore(members: readonly Member[], changes: readonly Unsi
   return sorted(uids)
 }
 
-/** The same for names. */
+/** Like `membersBefore`, for a list of names. */
 export function replicasBefore(names: readonly NodeId[], changes: readonly Unsigned[]): NodeId[] {
   const members = names.map((id) => ({ id, uid: '' }))
   return membersBefore(members, changes).map(({ id }) => id)

@@ -1,14 +1,14 @@
-/** The command that raises the version of an embedder's state machine. Like features, it needs no session. */
+/** Encodes the cluster command that raises the version of an application's state machine. */
 
 import { Reader, Writer } from '../base/varint.js'
 import type { Request } from './contract.js'
 import { decodeVote } from './maintenance-vote.js'
 
-/** The version of every cluster until an entry raises it, and of a machine that names none. */
+/** A cluster's version until an entry raises it, and the default for a state machine. */
 export const FIRST_VERSION = 1
 export const VERSION_MAX = 0xffff_ffff
 
-/** It begins with two zeros. No list of features is empty, and no change of keys begins epoch 0. */
+/** Two leading zeros are unique: no feature list is empty, and no key change begins epoch 0. */
 export function encodeVersion(version: number): Uint8Array {
   return new Writer(8).byte(0).byte(0).varint(version).finish()
 }

@@ -1,6 +1,6 @@
 /**
- * The only request that a PBFT replica signs with its own key: it asks for some maintenance. The
- * machine does what f+1 current replicas have asked for (machine/tally.ts).
+ * Maintenance votes, the only requests that a PBFT replica signs with its own key. The state
+ * machine acts once f+1 current replicas have voted for the same thing (machine/tally.ts).
  */
 import { Reader, Writer } from '../base/varint.js'
 import { makeAuth } from './auth.js'
@@ -8,7 +8,7 @@ import type { Signer } from './authentication/suite.js'
 import type { Request } from './contract.js'
 
 /**
- * What a vote's value means. Logs and snapshots contain the positions.
+ * What a vote's value means. Logs and snapshots store indexes into this array, so keep its order.
  * - `space`: odd while the replica lacks space. Each change adds one.
  * - `compaction`: the revision up to which the history may be removed.
  * - `snapshot`: the compact revision after which all should write a snapshot.
@@ -21,11 +21,11 @@ export interface Vote {
   readonly subject: Subject
   /** Only a replica's highest value counts, so a vote that is repeated or late changes nothing. */
   readonly value: number
-  /** An epoch in which the key is a replica's. */
+  /** An epoch in which the signing key belongs to a replica. */
   readonly epoch: number
 }
 
-/** It begins with three zeros, as no machine has version 0, and is shorter than a change of keys. */
+/** Three leading zeros are unique: no machine has version 0, and a key change is longer. */
 function encodeVote({ subject, value, epoch }: Vote): Uint8Array {
   const w = new Writer(24).byte(0).byte(0).byte(0)
   return w.byte(SUBJECTS.indexOf(subject)).varint(value).varint(epoch).finish()
@@ -49,7 +49,7 @@ export function isVote(request: Request): boolean {
 }
 
 /**
- * Returns the bytes that are signed. They differ from those of a client's request:
+ * Returns the bytes that are signed. They must differ from those of a client's request. Otherwise:
  * 1. A cluster accepts any key as a client's, and its primary is faulty.
  * 2. The primary proposes a vote without the mark `enables`.
  * 3. It would only open a session, and no backup would wait for the vote any longer.
@@ -59,7 +59,7 @@ export function voteBytes(clusterId: string, { seq, ackedThrough, command }: Req
   return w.varint(seq).varint(ackedThrough).chunk(command).finish()
 }
 
-/** `seq`: a random number that tells this request from the replica's others. */
+/** `seq`: a random number that distinguishes this request from the replica's others. */
 export function signVote(
   { clusterId, signer }: { readonly clusterId: string; readonly signer: Signer },
   vote: Vote,

@@ -50,15 +50,15 @@ export type MemberChange =
       readonly type: 'Readdress'
       readonly id: NodeId
       readonly peerUrls: readonly string[]
-      /** The member runs there, so another one that has this address has left it. */
+      /** The member has responded at this address, so any other member listed there has left it. */
       readonly hasAnswered?: true
     }
 
 /** The changes of the feature `autoJoin`. */
 export type AutoJoinChange =
-  /** Adds a learner that is bound to its directory, in place of the lost members of its name. */
+  /** Adds a learner that is bound to its directory, to replace lost members of the same name. */
   | ({ readonly type: 'Admit' } & Applicant)
-  /** Sets the wanted names, and removes the members that have none of them. */
+  /** Sets the wanted member names, and removes the members whose names are not among them. */
   | { readonly type: 'Scale'; readonly wanted: readonly string[] }
   /** Removes a member, and its name from the wanted ones. */
   | { readonly type: 'Dismiss'; readonly id: NodeId }
@@ -69,11 +69,11 @@ export function needsAutoJoin(change: AnyChange): change is AutoJoinChange {
   return change.type === 'Admit' || change.type === 'Scale' || change.type === 'Dismiss'
 }
 
-/** Why a change is rejected. Nothing has changed then. */
+/** Why a change is rejected. A rejected change has no effect. */
 export type ChangeRefusal =
   /** Not all members can read changes, or the feature is not enabled yet. */
   | 'not-enabled'
-  /** Another change, or a transfer of leadership, is under way, or this leader is new. Try again. */
+  /** Another change or a leadership transfer is in progress, or this leader is new. Retry. */
   | 'busy'
   | 'not-found'
   | 'address-taken'
@@ -84,20 +84,20 @@ export type ChangeRefusal =
   | 'token-expired'
   | 'not-a-learner'
   | 'too-many-learners'
-  /** The learner is missing entries that are not on their way to it yet. */
+  /** The learner is too far behind: it lacks entries that are not yet in flight to it. */
   | 'behind'
   /** Fewer than a majority of the new voters are connected. */
   | 'no-quorum'
-  /** The members' names and addresses together do not fit into the log's shape. */
+  /** The members' names and addresses exceed the size limit of the log's metadata (its shape). */
   | 'too-long'
 
 export type ChangeOutcome =
-  /** The change is committed, and no joint configuration is left of it. */
+  /** The change is committed, and the cluster has left the joint configuration. */
   | { readonly type: 'Changed'; readonly id: NodeId; readonly configuration: Configuration }
   | {
       readonly type: 'Refused'
       readonly refusal: ChangeRefusal
-      /** The feature that is not enabled, if it is not the one for all changes. */
+      /** The feature that is not enabled, unless it is `memberChanges`, which all changes need. */
       readonly feature?: ExportedFeature
     }
   /** Nothing was changed. `leader` is the current one, if known. */
@@ -147,7 +147,7 @@ export function changed(
     case 'Join': {
       const { uid, name } = change
       if (member.uid !== '' && member.uid !== uid) return 'joined-before'
-      // The token is for one data directory, so it is not kept.
+      // The token is single-use, so drop it.
       const { joinToken, ...details } = detailsOf(member)
       if (joinToken !== undefined && joinToken.hash !== change.tokenHash) return 'wrong-token'
       if (joinToken !== undefined && joinToken.expiresAt < context.now) return 'token-expired'
@@ -203,7 +203,7 @@ function added(
   return withMember({ ...c, learners: sorted([...c.learners, newId]) }, member)
 }
 
-/** A lost voter stays until the new member has caught up. A lost learner passes its part on at once. */
+/** A lost voter stays until its replacement has caught up. A lost learner is replaced at once. */
 function admitted(
   c: Configuration,
   applicant: Applicant,
@@ -223,7 +223,7 @@ function admitted(
   return withoutFormerMembers(withMember({ ...c, learners }, { id: newId, uid, details }))
 }
 
-/** All unwanted voters leave in one joint configuration, so the change is made wholly or not at all. */
+/** All unwanted voters leave in one joint configuration, so the change is atomic. */
 function scaled(c: Configuration, wanted: readonly string[]): Configuration | ChangeRefusal {
   const stays = (id: NodeId) =>
     c.members.some((one) => one.id === id && wanted.includes(nameOf(one)))
@@ -261,11 +261,11 @@ export function hasRemoved(
 }
 
 /**
- * Whether a member that was added to vote does not count yet. Another voter must not be taken out
- * before:
- * 1. C has lost its disk, and D has all data in its place. The voters are A, B and C, or these
- *    together with A, B and D.
- * 2. A loses its disk. B is no majority of the former voters, so D is never promoted.
+ * True if a member that was added as a voter does not count towards quorums yet. No other voter may
+ * be taken down until it does:
+ * 1. C has lost its disk, and its replacement D has caught up. The voters are A, B and C, or those
+ *    jointly with A, B and D.
+ * 2. A loses its disk. B alone is not a majority of the old voters, so D is never promoted.
  */
 export function awaitsVote(
   status: Pick<CoreStatus, 'configuration' | 'configuredAt' | 'commitIndex'>,
@@ -281,8 +281,8 @@ export function awaitsVote(
 }
 
 /**
- * Whether this node has to believe a caller that was added, or has joined, beyond the end of its
- * log. A node that hears from another leader learns of new members from the log.
+ * True if this node must accept a peer that may have been added or joined after the end of its log.
+ * A node that hears from another leader learns of new members from the log instead.
  */
 export function mayBeNew(
   { leader, isLeaderSilent }: Pick<CoreStatus, 'leader' | 'isLeaderSilent'>,

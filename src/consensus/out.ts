@@ -6,7 +6,7 @@ import { assert } from '../base/assert.js'
 import type { Effect, Entry, Gate, Note, Outcome, SnapshotMeta } from './contract.js'
 import type { Index, NodeId, ReadId, RequestId } from './ids.js'
 
-/** The limit for `replaceLog`, well below that of a batch. A longer log needs a snapshot first. */
+/** Size limit for `replaceLog`, well below a batch's. A longer log needs a snapshot first. */
 export const REWRITTEN_BYTES_MAX: number = 16 * 1024 * 1024
 
 export class Out<M extends { readonly type: string }, R, N extends Note = Note> {
@@ -28,7 +28,7 @@ export class Out<M extends { readonly type: string }, R, N extends Note = Note> 
     return this.persistDeferred(record)
   }
 
-  /** Adds a record that nothing waits for. A batch of only such records is not synced by itself. */
+  /** Adds a record that nothing waits for. A batch of only such records triggers no sync. */
   persistDeferred(record: R): number {
     if (this.#records.length === 0) this.#numbering.batch++
     this.#records.push(record)
@@ -48,12 +48,12 @@ export class Out<M extends { readonly type: string }, R, N extends Note = Note> 
     this.#effects.push({ type: 'Send', to, message, gate })
   }
 
-  /** Sends a message that vouches only for what is on disk already, whatever the gate of its type. */
+  /** Sends a message now, bypassing its gate. It must vouch only for data already on disk. */
   sendAhead(to: NodeId, message: M): void {
     this.#effects.push({ type: 'Send', to, message, gate: 'none' })
   }
 
-  /** Sends a message without a gate, which the next one of its type would make unnecessary. */
+  /** Sends an ungated message that may be delayed, and replaced by the next one of its type. */
   sendWithoutHurry(to: NodeId, message: M): void {
     assert(this.#gate[message.type] === 'none', 'a message that may wait has no gate')
     this.#effects.push({ type: 'Send', to, message, gate: 'none', mayWait: true })

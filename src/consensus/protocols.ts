@@ -1,4 +1,4 @@
-/** The one place that knows every protocol. */
+/** The registry of consensus protocols. */
 import { pbft } from './pbft/index.js'
 import { raft } from './raft/index.js'
 

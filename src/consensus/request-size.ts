@@ -2,7 +2,7 @@
 import { EMPTY } from '../base/bytes.js'
 import type { Request } from './contract.js'
 
-/** What a request counts beside its command and its `auth`. */
+/** The fixed overhead counted per request, in addition to its command and its `auth`. */
 export const REQUEST_FIELDS_BYTES = 32
 
 /** Size of one request without its manifest, which has at most 4 KB and is shared. */
@@ -31,8 +31,8 @@ export class RequestSize {
 }
 
 /**
- * Over PBFT larger queries, and those with larger answers, are ordered. Then f+1 replicas send the
- * answer instead of all, and the limits of a batch apply.
+ * PBFT orders queries that exceed these sizes, or whose responses do. Then f+1 replicas send the
+ * response instead of all, and the batch limits apply.
  */
 export const UNORDERED_QUERY_BYTES_MAX: number = 4 * 1024
 export const UNORDERED_ANSWER_BYTES_MAX: number = 256 * 1024

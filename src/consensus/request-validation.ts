@@ -11,18 +11,18 @@ import { decodeKeyChange } from './key-change.js'
 import { decodeVersion } from './machine-version.js'
 import { decodeVote } from './maintenance-vote.js'
 
-/** Room for 50 features. Decoding a list of megabytes would block a node for seconds. */
+/** Enough for 50 features. Decoding a list of megabytes would block a node for seconds. */
 const CLUSTER_COMMAND_BYTES_MAX = 1_024
 
-/** Returns why the request is malformed, or null. Any list of well-formed ones decodes to itself. */
+/** Returns why the request is malformed, or null. Well-formed requests survive encoding intact. */
 export function requestProblem(request: Request): string | null {
   const { session, seq, ackedThrough, command, enables = false } = request
   if (!isCounter(session) || !isCounter(seq) || !isCounter(ackedThrough))
     return 'a number is above 2^53-1'
-  // No signature covers `enables`, and the encoding has one flag for a whole list. If it were free:
+  // No signature covers `enables`, and the encoding has one flag per list. Without this check:
   // 1. A faulty backup forwards a command without a session and without the flag, and then a vote.
   // 2. The primary puts both into one batch, and sets the flag because of the vote.
-  // 3. The backups, and the primary after a restart, decode another batch than the primary holds.
+  // 3. The backups, and the primary after a restart, decode a different batch than it proposed.
   if (enables !== impliesEnables(request)) return 'the flag `enables` contradicts the request'
   if (session === 0) {
     const isKnown = enables ? isNewClusterCommand(command) : command.length === 0

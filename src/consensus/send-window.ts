@@ -1,10 +1,10 @@
 /**
- * Limits the bytes in flight to what the bottleneck has carried in a target time. That keeps it busy,
- * and leaves the rest of a backlog with the sender. The rate is sampled as in BBR (Cardwell et al.,
- * ACM Queue 2016): the bytes that were acknowledged while one message was in flight.
+ * A congestion window: limits the bytes in flight to what the bottleneck delivers in a target time.
+ * That keeps the link busy, and leaves any backlog with the sender. The rate is sampled as in BBR
+ * (Cardwell et al., ACM Queue 2016): the bytes acknowledged while one message was in flight.
  */
 
-/** The first and the smallest window: 0.16 s of an uplink of 10 Mbit/s to three peers. */
+/** The initial and minimum window: 0.16 s of a 10 Mbit/s uplink shared by three peers. */
 export const WINDOW_BYTES_MIN: number = 64 * 1024
 /** Added to each estimate, so that senders which share a bottleneck converge on equal windows. */
 const BYTES_ADDED = 16 * 1024
@@ -13,9 +13,9 @@ const GROWTH_MAX = 8
 
 export interface SendWindow {
   bytes: number
-  /** The shortest latency, or null until there was one with almost nothing in flight. */
+  /** The minimum latency, or null until a sample was taken with almost nothing in flight. */
   baseMs: number | null
-  /** Since the window was created. */
+  /** The total since the window was created. */
   acknowledgedBytes: number
   /** The time of the last acknowledgement, or of the first message after a pause (ms). */
   acknowledgedAt: number
@@ -23,7 +23,7 @@ export interface SendWindow {
   sentAt: number
 }
 
-/** What the window had acknowledged when a message was sent. */
+/** The window's acknowledgement state at the time a message was sent, for rate sampling. */
 export interface SendMark {
   readonly acknowledgedBytes: number
   readonly acknowledgedAt: number
@@ -66,12 +66,12 @@ export function acknowledge(
   // Acknowledgements that arrive together would overstate the rate.
   const ms = Math.max(1, now - sent.acknowledgedAt, sent.sendingMs)
   if (carried <= BYTES_ADDED) w.baseMs ??= ms
-  // The first sample may include an election, and under load there is no other with an empty queue.
+  // Keep the minimum: the first sample may include an election, and load may allow no other.
   if (w.baseMs !== null) w.baseMs = Math.min(w.baseMs, Math.max(1, now - sent.sentAt))
   const baseMs = w.baseMs ?? 0
-  // The second term decides below the target. Without it, a long and empty link would fill slowly.
+  // The second term dominates below the target delay, to fill a high-latency link quickly.
   const growth = Math.max((baseMs + queueMs) / ms, queueMs / Math.max(1, ms - baseMs))
   const estimate = Math.floor(carried * Math.min(growth, GROWTH_MAX)) + BYTES_ADDED
-  // A quick sample may only show that there was little to send, so it never shrinks the window.
+  // A fast sample may only mean that there was little to send, so it never shrinks the window.
   w.bytes = Math.max(estimate, growth >= 1 ? w.bytes : WINDOW_BYTES_MIN)
 }

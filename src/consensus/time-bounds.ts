@@ -1,6 +1,7 @@
 /**
- * The bounds of agreed time over PBFT, in ms (PROTOCOL 3). They are fixed, because a faulty primary
- * can make timeouts grow. Their sum decides when leases end, so changing it needs a feature.
+ * Bounds on the cluster's agreed time in PBFT, in ms (PROTOCOL 3). They are constants, because a
+ * faulty primary can make timeouts grow. Their sum affects lease expiry, so a change needs a
+ * feature.
  */
 
 /** The clocks of correct replicas differ by at most this. A replica with a worse one is faulty. */
@@ -12,8 +13,8 @@ export const LATE_MS_MAX = 1_900
 export const TICK_AGE_MS_MAX = 100
 
 /**
- * By so much agreed time can run faster than true time between two batches: the first one is as
- * late as the slowest correct clock allows, and the second as early as the fastest one does.
+ * The most by which agreed time can gain on real time between two batches: the first is as late as
+ * the slowest correct clock allows, and the second as early as the fastest one allows.
  */
 export const LEASE_GRACE_MS: number =
   LATE_MS_MAX + TICK_AGE_MS_MAX + CLOCKS_APART_MS_MAX + EARLY_MS_MAX

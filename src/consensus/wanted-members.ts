@@ -1,6 +1,6 @@
 /**
- * The changes of a cluster whose nodes join by themselves (the feature `autoJoin`). Such a node has
- * only its name, so the configuration lists the names that are wanted.
+ * Membership rules for clusters whose nodes join automatically (the feature `autoJoin`). Such a
+ * node is identified only by its name, so the configuration lists the names that may be members.
  */
 import type { Configuration, Member } from './contract.js'
 
@@ -8,7 +8,7 @@ import type { Configuration, Member } from './contract.js'
 export interface Applicant {
   readonly name: string
   readonly peerUrls: readonly string[]
-  /** Of its new data directory. */
+  /** The uid of its new data directory. */
   readonly uid: string
 }
 
@@ -16,7 +16,7 @@ export function nameOf({ id, details }: Member): string {
   return details?.name ?? id
 }
 
-/** Returns the members of the applicant's name, and one that an operator has added for its address. */
+/** Returns the members that the applicant would replace: by name, or reserved for its address. */
 export function predecessorsOf(c: Configuration, { name, peerUrls }: Applicant): Member[] {
   const isReserved = ({ uid, details }: Member) =>
     uid === '' &&
@@ -29,7 +29,7 @@ export function isWanted(c: Configuration, applicant: Applicant): boolean {
   return (c.wanted?.includes(applicant.name) ?? true) || predecessorsOf(c, applicant).length > 0
 }
 
-/** Returns the wanted names once this member is removed. It may leave a successor or a predecessor. */
+/** Returns the wanted names after a removal. The name stays if another member shares it. */
 export function wantedWithout(c: Configuration, removed: Member): string[] {
   const listed = (c.wanted ?? []).filter((name) => name !== nameOf(removed))
   const staying = c.members.filter(({ id }) => id !== removed.id).map(nameOf)

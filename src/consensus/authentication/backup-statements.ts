@@ -1,4 +1,4 @@
-/** The bytes that a client and a replica sign for a confirmed backup. */
+/** The byte strings that clients and replicas sign for a data backup that f+1 replicas confirm. */
 import { Writer } from '../../base/varint.js'
 import { writeText } from '../encoding.js'
 import type { NodeId } from '../ids.js'
@@ -16,15 +16,15 @@ export interface BackupSum {
   readonly digest: Uint8Array
 }
 
-/** A client asks for the copy. A faulty replica cannot use this signature at another one. */
+/** What a client signs to request a copy. A faulty replica cannot replay it to another replica. */
 export function claimBytes(copy: BackupCopy): Uint8Array {
   return begin('quorate-pbft-backup-claim-1', copy).finish()
 }
 
-/** A replica states what its copy is. */
+/** What a replica signs to confirm the size and digest of its copy. */
 export function confirmationBytes(copy: BackupCopy, { size, digest }: BackupSum): Uint8Array {
   const w = begin('quorate-pbft-backup-confirmation-1', copy)
-  // As text, since a faulty replica may send a number that is no safe integer.
+  // As text, since a faulty replica may send a number that is not a safe integer.
   writeText(w, String(size))
   return w.chunk(digest).finish()
 }

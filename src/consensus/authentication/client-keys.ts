@@ -1,7 +1,7 @@
 /**
- * Verifies that clients have signed their requests: with a permitted key, or with one that such a
- * client gave a warrant for the session (warrants.ts). A replica that orders, forwards or waits for
- * a request verifies the signature. One that gets it in a proposal may accept a MAC instead.
+ * Verifies the signatures of client requests, made with a permitted key or with a key that such a
+ * client has delegated its session to (warrants.ts). A replica that orders, forwards or waits for a
+ * request verifies the signature. A backup that receives it in a proposal may accept a MAC instead.
  */
 
 import { EMPTY, equalBytes } from '../../base/bytes.js'
@@ -20,11 +20,9 @@ import type { Signatures } from './signatures.js'
 import { KeyError, type NamedKey, type Signer, type Verifier } from './suite.js'
 import { readWarranted, type Warrant, warrantBytes } from './warrants.js'
 
-/**
- * Maximum number of unlisted keys kept for reuse, of clients and of programs that sign for them.
- */
+/** Size of each cache of verifiers: for anonymous clients, and for delegated keys. */
 const ANONYMOUS_KEYS_MAX = 4_096
-/** Maximum number of remembered warrants per client. It uses one session at a time. */
+/** Maximum number of cached warrants per client. A client uses one session at a time. */
 const WARRANTS_OF_CLIENT_MAX = 4
 
 export interface ClientKeysOptions extends Realm {
@@ -97,7 +95,7 @@ export class ClientKeys {
     if (proof === null) return false
     const before = this.#signatures.verifications
     const good = this.#isListed(client, request, proof.place)
-    // Remembered signatures do not count, since repeating one costs its sender nothing.
+    // Cache hits do not count, since replaying a signature costs the sender nothing.
     if (good && this.#signatures.verifications > before) this.#macs?.verified(client.publicKey)
     return good
   }
@@ -144,8 +142,8 @@ export class ClientKeys {
   }
 
   /**
-   * Reads a proof with MACs for all replicas of an epoch, as the client may be behind, or for none.
-   * Anything else is invalid for every replica.
+   * Parses a proof. It must have no MACs, or one per replica of some known epoch, since the client
+   * may be behind. Any other length is invalid on every replica.
    */
   #readProof(auth: Uint8Array): { readonly place: number; readonly macs: Uint8Array } | null {
     const proof = proofOf(auth)
@@ -169,14 +167,14 @@ export class ClientKeys {
    * signed a warrant.
    */
   #delegateOf(client: Verifier, session: number, warrant: Warrant): Verifier | null {
-    // Only the client itself can sign the request for a new session. The program's key opens none.
+    // Only the client's own key may open a session. A delegated key may not.
     if (session === 0) return null
     const known = this.#warrants.get(client) ?? []
     for (const one of known)
       if (one.session === session && isSame(one, warrant)) return one.verifier
     const { delegate, signature } = warrant
     const bytes = warrantBytes(this.#options, { session, delegate })
-    // Verified first. Otherwise naming a key would cost nothing, and preparing it much.
+    // Verify first, or anyone could make this replica do the costly import of an arbitrary key.
     if (!this.#signatures.verify(client, bytes, signature)) return null
     const verifier = this.#verifierIn(this.#delegates, delegate)
     if (verifier === null) return null

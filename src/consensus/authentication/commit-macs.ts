@@ -1,18 +1,19 @@
 /**
- * MACs for a COMMIT, one for each replica in the order of their names. A replica that finds its own
- * MAC valid knows the sender and can count the vote without verifying its signature. Nobody else
- * has to be convinced by votes that each replica receives itself (TOCS 2002 §3.2.3).
+ * MACs for a COMMIT, one per replica in name order. A replica whose own MAC is valid can count the
+ * vote without verifying its signature. MACs suffice because each replica receives the votes
+ * directly, and need not convince a third party (TOCS 2002 §3.2.3).
  *
- * The signature is for a replica that was left behind and gets Q COMMITs from another one. A faulty
- * replica may send valid MACs with an invalid signature. A batch committed with its help can be
- * executed but not proved to others. Therefore
- * 1. a signature is verified now and then, at random, although the MAC is valid, and
- * 2. each COMMIT is verified before it is sent as a proof. After an invalid one, only signatures
- *    count for its sender.
+ * The signature is for a lagging replica that gets Q COMMITs from a peer. A faulty replica may send
+ * valid MACs with an invalid signature. A batch committed with that vote can be executed, but not
+ * proved to others. Therefore:
+ * 1. A random sample of signatures is verified although the MAC is valid.
+ * 2. Each COMMIT is verified before it is sent as a proof. After one invalid signature, the
+ * sender's
+ *    MACs are no longer accepted.
  *
- * What it has spoilt until then is agreed on again in the next view, or covered by the next
- * checkpoint (decision 14). PREPAREs have no MACs, since each certificate of them may be needed in
- * a view change.
+ * Batches left unprovable until then are agreed on again in the next view, or covered by the next
+ * checkpoint (decision 14). PREPAREs have no MACs, since a view change may need any prepared
+ * certificate.
  */
 import { concat, EMPTY } from '../../base/bytes.js'
 import { Reader, Writer } from '../../base/varint.js'
@@ -24,7 +25,7 @@ import type { NamedKey } from './suite.js'
 const CONTEXT = 'quorate-commit-mac-1'
 /** First byte of a message with MACs. No other message begins with it. */
 const MACED = 255
-/** One signature in so many is verified although the MAC is valid. */
+/** One in this many signatures is verified although the MAC is valid. */
 export const VERIFIED_ONE_IN = 16
 
 /** A message as it was received, and the MACs before it. */
@@ -57,13 +58,13 @@ export class CommitMacs {
   readonly #replicas: readonly NamedKey[]
   /** Position of this replica's MAC in a vector. */
   readonly #place: number
-  /** Keys for messages to each other replica; null for one that allows no secret. */
+  /** Keys for messages to each other replica; null if no shared secret can be derived. */
   #keysTo: readonly (Uint8Array | null)[] | null = null
-  /** Keys for messages from them. */
+  /** Keys for messages from each other replica. */
   readonly #keysFrom = new Map<NodeId, Uint8Array | null>()
   /** Senders of invalid signatures. */
   readonly #hollow = new Set<NodeId>()
-  /** The last message, as all replicas get the same bytes. */
+  /** Caches the last message, because all replicas get the same bytes. */
   #last: { readonly bytes: Uint8Array; readonly maced: Uint8Array } | null = null
 
   /** `name`: this replica, which the signer's key belongs to. */
@@ -90,7 +91,7 @@ export class CommitMacs {
     return maced
   }
 
-  /** Whether a COMMIT counts by its MAC. If not, its signature decides. */
+  /** True if a COMMIT is accepted by its MAC. Otherwise the caller must verify its signature. */
   isVouchedFor(commit: Commit, { bytes, macs }: Maced): boolean {
     if (macs.length === 0 || this.#hollow.has(commit.sender)) return false
     const key = this.#keyFrom(commit.sender)

@@ -1,8 +1,7 @@
 /**
- * Detects replicas that contradict themselves: two signed statements of which an honest replica
- * makes only one. Statements sent to others count as well, as they arrive here in certificates. The
- * protocol does not need this. It tells an operator which replica is faulty, with a proof for
- * others.
+ * Detects equivocation: two conflicting statements signed by one replica. Statements sent to other
+ * replicas count too, because they arrive here in certificates. The protocol does not depend on
+ * this. It shows an operator which replica is faulty, with a proof that others can verify.
  */
 import { keepNewest } from '../../base/oldest.js'
 import type { NodeId } from '../ids.js'
@@ -45,8 +44,8 @@ export class Evidence {
   readonly #found = new Map<NodeId, Contradiction[]>()
 
   /**
-   * `onFound` is called once for each contradiction that is kept. `isGenuine` verifies votes that
-   * were put aside.
+   * `onFound` is called once for each contradiction that is kept. `isGenuine` verifies the
+   * signatures of votes stored by `putAside`.
    */
   constructor(
     onFound: (contradiction: Contradiction) => void,
@@ -83,9 +82,7 @@ export class Evidence {
     }
   }
 
-  /**
-   * Keeps a redundant vote without verifying it. It is verified if its sender signs another one.
-   */
+  /** Stores a vote unverified. It is verified only if its sender signs a conflicting one. */
   putAside(vote: Prepare | Commit): void {
     const { sender, digest } = vote
     const key = keyOf(vote.type, vote.view, vote)
@@ -96,7 +93,7 @@ export class Evidence {
     }
     const ofSender = mapOf(this.#aside, sender)
     if (ofSender.has(key)) return
-    // A copy, as below.
+    // Copy the signature, which is a view that would keep the whole message in memory.
     ofSender.set(key, { ...vote, signature: new Uint8Array(vote.signature) })
     keepNewest(ofSender, ASIDE_OF_REPLICA_MAX)
   }

@@ -1,8 +1,8 @@
 /**
- * Signatures of what a replica states about itself in handshakes. Anybody who reaches the peer port
- * can claim a member's name, and statements are forwarded to others. An invented start would stop a
- * member permanently (formation/member-starts.ts), and an invented list of members would form a
- * false cluster (consensus/formation/formation.ts).
+ * Signatures over what a replica claims about itself in handshakes. Anybody who reaches the peer
+ * port can claim a member's name, and claims are relayed to others. A forged restart would stop a
+ * member permanently (formation/member-starts.ts), and a forged member list would bootstrap a false
+ * cluster (consensus/formation/formation.ts).
  */
 import { EMPTY } from '../../base/bytes.js'
 import { Writer } from '../../base/varint.js'
@@ -12,10 +12,7 @@ import type { Keyring } from './keyring.js'
 import { type Realm, writeRealm } from './realm.js'
 import type { Voice } from './sealed.js'
 
-/**
- * `start`: a start of its data directory. `announcement`: everything else that it states about
- * itself.
- */
+/** `start`: a record of one startup on the data directory. `announcement`: any other claim. */
 export type HandshakePurpose = 'start' | 'announcement'
 
 export interface HandshakeSeals {

@@ -1,6 +1,6 @@
 /**
- * The keys of a cluster's replicas and clients, and what their signatures mean. What each kind of
- * statement signs is defined in its own file. Verified signatures are remembered for all of them
+ * Holds the keys of a cluster's replicas and clients, and verifies their messages. Each kind of
+ * statement defines its signed bytes in its own file. All share one cache of verified signatures
  * (signatures.ts).
  */
 
@@ -21,10 +21,7 @@ import { listenDigest, type Replies, repliesDigest } from './sealed.js'
 import { Signatures } from './signatures.js'
 import { KeyError, type NamedKey, type Signer, type Suite, type Verifier } from './suite.js'
 
-/**
- * A Forward with so many forged requests is rejected as a whole, and nothing more of it is
- * verified.
- */
+/** A Forward with this many forged requests is rejected without verifying the rest. */
 export const FORGED_OF_FORWARD_MAX = 2
 
 export { VERIFIED_MAX } from './signatures.js'
@@ -32,7 +29,7 @@ export type { NamedKey } from './suite.js'
 
 export interface KeyringOptions extends ClientKeysOptions {
   readonly clients: readonly NamedKey[]
-  /** Takes the keys of the replicas, which may change. Without it they stay the same. */
+  /** Holds the replicas' keys and follows their changes. If absent, the keys are fixed. */
   readonly replicaKeys?: ReplicaKeys
   /** Whether the cluster has enabled the replicas' votes for maintenance. Default: it has not. */
   readonly acceptsVotes?: () => boolean
@@ -73,7 +70,7 @@ export class Keyring {
     for (const one of options.clients) this.#clients.add(add(one))
   }
 
-  /** Numbers of verified signatures, of remembered ones, and of those replaced by a MAC. */
+  /** Counts of signatures verified, found in the cache, and skipped because of a valid MAC. */
   get counters(): {
     readonly verifications: number
     readonly remembered: number
@@ -88,7 +85,7 @@ export class Keyring {
     this.#clients.add(this.#realm.suite.verifier(publicKey))
   }
 
-  /** For programs: `PbftTrust` exports the keyring. */
+  /** Public API, because `PbftTrust` exposes the keyring to applications. */
   hasReplica(name: NodeId): boolean {
     return this.#replicas.has(name)
   }
@@ -98,7 +95,7 @@ export class Keyring {
     return this.#replicas
   }
 
-  /** For programs: takes over the epochs that the proofs show. Changes alone prove none. */
+  /** Public API: adopts the epochs that `proofs` prove. Changes alone prove nothing. */
   learn(_changes: readonly KeyChange[], proofs: readonly EpochProof[] = []): void {
     this.#replicas.learnEpochs(proofs)
   }
@@ -138,16 +135,15 @@ export class Keyring {
       if (bad === undefined && message.batch.requests.some(isUnsigned)) return null
       // This replica may not have applied the entry that enables votes.
       if (bad !== undefined && isVote(bad)) return 'unneeded'
-      // During a change of the permitted clients the primary may still know this one, so it is not
-      // at fault.
+      // While the client list is changing, a correct primary may accept a client unknown here.
       if (bad !== undefined) return this.#clients.isStranger(bad) ? 'unneeded' : null
     }
     return message
   }
 
   /**
-   * Whether a permitted client has signed the request, itself or through a warrant, and Q replicas
-   * have if it changes a key. A vote needs the signature of a replica instead.
+   * True if a permitted client has signed the request, directly or through a warrant. A key change
+   * or administrative change also needs Q replicas' signatures. A vote needs one replica's instead.
    */
   verifyRequest(request: Request): boolean {
     const vote = voteIn(request)
@@ -155,7 +151,7 @@ export class Keyring {
     return this.#clients.verifyRequest(request) && this.#replicas.problem(request) === null
   }
 
-  /** The same for a read that is not ordered. Nobody else has to be convinced, so a MAC suffices. */
+  /** Verifies an unordered read. No third party has to be convinced, so a MAC suffices. */
   verifyRead(request: Request): boolean {
     return this.#clients.verifyProposed(request)
   }
@@ -173,8 +169,8 @@ export class Keyring {
   }
 
   /**
-   * A vote of a former key stays valid, and the machine ignores it. Otherwise one that waits during a
-   * change of the replicas would make each primary that proposes it look faulty.
+   * A vote signed with a former key stays valid here, and the state machine ignores it. Otherwise a
+   * vote pending during a membership change would make each primary that proposes it look faulty.
    */
   #verifyVote(request: Request, { epoch }: Vote): boolean {
     const { auth, manifest } = request
@@ -184,7 +180,7 @@ export class Keyring {
     return voter !== undefined && this.#signatures.verify(voter, bytes, proofOf(auth))
   }
 
-  /** Returns the signed requests of a Forward, or null if its sender has not verified them. */
+  /** Returns the valid requests of a Forward, or null if too many are forged. */
   #genuine(requests: readonly Request[]): Request[] | null {
     let forged = 0
     const genuine: Request[] = []

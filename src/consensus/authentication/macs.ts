@@ -22,8 +22,8 @@ export function inOrder(replicas: readonly NamedKey[]): NamedKey[] {
 }
 
 /**
- * Returns the key for messages of this kind from `from` to `to` in this cluster, or null if the
- * other key allows no secret.
+ * Derives the MAC key for messages of this kind from `from` to `to` in this cluster. Returns null
+ * if no shared secret can be derived from the other public key.
  */
 export function macKey(
   options: MacOptions,
@@ -43,7 +43,7 @@ export function macOf(hashing: Hashing, key: Uint8Array, bytes: Uint8Array): Uin
   return hashing.mac(key, bytes).slice(0, MAC_BYTES)
 }
 
-/** Whether the MAC at this position of a vector belongs to the bytes. */
+/** True if the MAC at this position of the vector is valid for the bytes. */
 export function isMacAt(
   vector: Uint8Array,
   place: number,
@@ -52,7 +52,7 @@ export function isMacAt(
   const at = place * MAC_BYTES
   if (place < 0 || vector.length < at + MAC_BYTES) return false
   const mac = of.suite.mac(of.key, of.bytes)
-  // In constant time, wherever they differ.
+  // Compare in constant time.
   let difference = 0
   for (let i = 0; i < MAC_BYTES; i++) difference |= (mac[i] ?? 0) ^ (vector[at + i] ?? 0)
   return difference === 0

@@ -1,8 +1,7 @@
 /**
- * One signature for many requests. A manifest lists their digests. Each request has the manifest
- * and its own position in it. The manifest is the same for all of them, and is encoded once for
- * consecutive ones. So each request can be verified alone, and verifying one verifies the signature
- * for all.
+ * Batch signing of requests. A manifest is a signed list of request digests. Each request carries
+ * the manifest and its own position in it, so it can be verified alone, and one signature check
+ * covers the whole list. Consecutive requests that share a manifest encode it only once.
  */
 import { assert } from '../../base/assert.js'
 import { concat } from '../../base/bytes.js'
@@ -10,10 +9,7 @@ import { utf8Encode } from '../../base/utf8.js'
 import { SIGNATURE_BYTES, type Signer, type Suite } from './suite.js'
 
 const DIGEST_BYTES = 32
-/**
- * Maximum number of requests in a manifest. Each has to carry the digests of all if it is sent
- * alone.
- */
+/** Maximum number of requests in a manifest. A request sent alone still carries all digests. */
 export const MANIFEST_REQUESTS_MAX = 128
 /** Distinguishes a single signed request from a list, and both from anything else. */
 const ONE_CONTEXT = utf8Encode('quorate-pbft-signed-request-1')
@@ -39,10 +35,7 @@ export function signatureIn(manifest: Uint8Array): Uint8Array {
   return manifest.subarray(0, SIGNATURE_BYTES)
 }
 
-/**
- * Returns what the signature must cover if the request with this digest has this position, or null
- * if it has not.
- */
+/** Returns the bytes that the signature must cover, or null if `digest` is not at `place`. */
 export function signedIn(
   manifest: Uint8Array,
   of: { readonly suite: Suite; readonly digest: Uint8Array; readonly place: number },

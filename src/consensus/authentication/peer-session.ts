@@ -1,16 +1,16 @@
 /**
- * Proves on a stream between two members that both know a secret. Each end has chosen a nonce for
- * the stream. The keys depend on both nonces, so that a recording is invalid on another stream.
- * Every message ends with a seal: a MAC over the message and its position on the stream, with a
- * different key in each direction. The MAC is taken of a digest, which for long messages may be a
- * GMAC: it takes a quarter of the time of SHA-256.
+ * Authenticates the messages on a stream between two members that share a secret. Each end picks a
+ * nonce for the stream. The keys depend on both nonces, so messages cannot be replayed on another
+ * stream. Every message ends with a seal: a MAC over the message and its position on the stream,
+ * with a different key in each direction. The MAC covers a digest of the message. For long messages
+ * the digest may be a GMAC, which takes a quarter of the time of SHA-256.
  */
 import { Writer } from '../../base/varint.js'
 import type { NodeId } from '../ids.js'
 import { MAC_BYTES, macOf } from './macs.js'
 import type { Hashing } from './suite.js'
 
-/** Field 15 of a message, which its decoder ignores. */
+/** The protobuf tag and length of field 15, which the message's decoder ignores. */
 const TAG = [(15 << 3) | 2, MAC_BYTES]
 const SEAL_BYTES = TAG.length + MAC_BYTES
 const DIGEST_BYTES = 32
@@ -38,7 +38,7 @@ export interface StreamEnds {
   /** The end that opened the stream. */
   readonly dialler: StreamEnd
   readonly listener: StreamEnd
-  /** They have agreed on GMAC for long messages. */
+  /** True if both ends have agreed on GMAC for long messages. */
   readonly gmac?: boolean
 }
 
@@ -73,15 +73,12 @@ export class PeerSession {
     return seal
   }
 
-  /**
-   * Whether this is the next message that the other end has sealed. After an invalid one, no other
-   * is valid.
-   */
+  /** Verifies the next incoming message's seal. After a gap or an insertion, all others fail. */
   opens(sealed: Uint8Array): boolean {
     const length = sealed.length - SEAL_BYTES
     if (length < 0) return false
     const mac = this.#macOf(this.#receiving, sealed.subarray(0, length))
-    // In constant time, wherever they differ.
+    // Compare in constant time.
     let difference = 0
     TAG.forEach((byte, i) => {
       difference |= byte ^ (sealed[length + i] ?? 0)

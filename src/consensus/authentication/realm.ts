@@ -1,7 +1,6 @@
 /**
- * Where a signature is valid: in one cluster, and with one list of its members. Everything signed
- * begins with both. Statements that count towards quorums include them in their own bytes
- * (consensus/pbft/encoding.ts).
+ * The scope in which a signature is valid: one cluster and one epoch. All signed bytes begin with
+ * both. Statements that count towards quorums encode them separately (consensus/pbft/encoding.ts).
  */
 import type { Writer } from '../../base/varint.js'
 import { writeText } from '../encoding.js'

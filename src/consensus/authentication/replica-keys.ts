@@ -25,7 +25,7 @@ import { KeyError, type NamedKey, type Verifier } from './suite.js'
 
 const MALFORMED = 'it is malformed, has too many signatures, or has a name that is too long'
 
-/** A key, and the first epoch in which it is valid. Undefined: the name is no replica from then on. */
+/** A key and its first epoch. An undefined `verifier` means that the replica was removed then. */
 interface Held {
   readonly since: number
   readonly verifier: Verifier | undefined
@@ -48,7 +48,7 @@ export class ReplicaKeys {
     return copy
   }
 
-  /** The newest one that is known. */
+  /** The newest known epoch. */
   get epoch(): number {
     return this.#changes.size
   }
@@ -94,8 +94,8 @@ export class ReplicaKeys {
   }
 
   /**
-   * Takes over the changes of all epochs so far. Each names the key before it as well, so it does not
-   * matter whether the keys that were added are older or newer. Throws KeyError for an invalid key.
+   * Applies the key changes of all epochs so far. Each also names the previous key, so the keys
+   * passed to `add` may be from any epoch. Throws KeyError for an invalid key.
    */
   follow(changes: readonly KeyChange[]): void {
     for (const change of changes) this.#changes.set(change.epoch, change)
@@ -110,11 +110,11 @@ export class ReplicaKeys {
   }
 
   /**
-   * Takes over further epochs from anybody, as far as Q checkpoints prove that each has begun. The
-   * Q signatures of a change only allow it:
+   * Adopts later epochs from an untrusted source, as far as Q checkpoints prove that each has
+   * begun. A change's own Q signatures only authorize it. If they were enough:
    * 1. A new key for n2 is signed in advance, and never ordered.
    * 2. A faulty replica shows the change to n2 and to a client.
-   * 3. n2 would end for good, and the client would count the replies of the unused key.
+   * 3. n2 would stop permanently, and the client would count replies from the unused key.
    */
   learnEpochs(proofs: readonly EpochProof[]): void {
     for (const proof of proofs) {
@@ -125,7 +125,7 @@ export class ReplicaKeys {
   }
 
   /**
-   * Takes over other keys of the same replicas, as far as the holders of Q keys have signed each.
+   * Adopts key replacements, as far as Q replicas have signed each.
    * @deprecated The caller has to know that the changes were ordered. Use `learnEpochs`.
    */
   learn(changes: readonly KeyChange[]): void {
@@ -134,8 +134,8 @@ export class ReplicaKeys {
   }
 
   /**
-   * Takes over signed changes if they give this replica another key.
-   * @deprecated As `learn`.
+   * Adopts signed changes if they replace the key of the replica `name`.
+   * @deprecated For the same reason as `learn`.
    */
   learnEnd(name: NodeId, changes: readonly KeyChange[]): void {
     const later = ReplicaKeys.copyOf(this)
@@ -144,8 +144,8 @@ export class ReplicaKeys {
   }
 
   /**
-   * Returns why the holders of Q keys have not agreed to the change in this request, or null. Any
-   * other request needs no agreement.
+   * Returns why the change in this request lacks the valid signatures of Q replicas, or null. Other
+   * requests need no such signatures.
    */
   problem({ enables, command }: Pick<Request, 'enables' | 'command'>): string | null {
     if (enables !== true) return null
@@ -218,7 +218,7 @@ export class ReplicaKeys {
     }
   }
 
-  /** A former key never returns, since its holder may have kept it. */
+  /** A former key may never be reused, since its holder may have kept it. */
   #isFree(publicKey: Uint8Array, epoch: number): boolean {
     for (const held of this.#keys.values())
       for (const { since, verifier } of held)

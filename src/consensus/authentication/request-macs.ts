@@ -1,17 +1,18 @@
 /**
- * MACs in addition to a client's signature, one for each replica in the order of their names, with
- * keys that client and replica derive from each other's (Signer.agree). A backup with a valid MAC
- * need not verify the signature of a proposed request, which is most of the request's cost. MACs
- * prove nothing to others and decide nothing:
+ * MACs that accompany a client's signature, one per replica in name order, with keys derived by key
+ * agreement (Signer.agree). A backup with a valid MAC need not verify the signature of a proposed
+ * request, which is most of the request's cost. MACs prove nothing to third parties, so ordering
+ * must not depend on them:
  * 1. A client sends a MAC that is valid for the primary only.
- * 2. If the primary proposed the request because of it, the backups would reject it and consider an
- *    honest primary faulty (Aardvark, 2009).
+ * 2. If the primary proposed the request on that basis, the backups would reject it and suspect a
+ *    correct primary (Aardvark, 2009).
  *
  * So a replica that orders, forwards or waits for a request verifies the signature, and so does one
- * with an invalid MAC (docs/internals/decisions/0010-pbft-authentication.md).
+ * whose MAC is invalid (docs/internals/decisions/0010-pbft-authentication.md).
  *
- * A reply is for its client only. So a replica that got a valid MAC answers with a MAC under the
- * same key instead of a signature. The hashed bytes tell requests and replies apart (decision 16).
+ * Only its client needs to verify a reply. So a replica that got a valid MAC replies with a MAC
+ * under the same key instead of a signature. Requests and replies hash different prefixes (decision
+ * 16).
  */
 import { equalBytes } from '../../base/bytes.js'
 import { latin1Decode } from '../../base/latin1.js'
@@ -20,18 +21,14 @@ import type { NodeId } from '../ids.js'
 import { inOrder, isMacAt, MAC_BYTES, type MacOptions, macKey } from './macs.js'
 import type { NamedKey } from './suite.js'
 
-/**
- * With more requests or replies under one signature, the signature costs each of them less than a
- * MAC.
- */
+/** Above this many requests or replies per signature, sharing it is cheaper than a MAC for each. */
 export const MACED_MAX = 8
 const CONTEXT = 'quorate-request-mac-1'
 /**
- * The first signatures of a client have no MACs, and a replica derives no key before it has
- * verified so many. Deriving a key costs as much as verifying them (1 to 2 ms). For fewer requests
- * it would not pay, and a client that always uses new keys could multiply the usual work. With this
- * limit it can only double it. Signatures are counted instead of requests, as one can be for
- * thousands.
+ * A client sends this many signatures without MACs, and a replica derives no MAC key until it has
+ * verified as many. Deriving a key costs as much as those verifications (1 to 2 ms), so it would
+ * not pay earlier. The limit also means that a client that keeps changing keys can at most double
+ * the work. It counts signatures, not requests, because one signature can cover many requests.
  */
 export const BARE_SIGNATURES = 16
 /** Maximum number of derived keys kept for reuse. */
@@ -47,10 +44,10 @@ export class RequestMacs {
   readonly #options: MacOptions
   #replicas: readonly NamedKey[]
   #bare: number
-  /** Keys by replica, each derived with its first MAC. Null for one that allows no secret. */
+  /** MAC keys by replica, derived at first use. Null if no shared secret can be derived. */
   readonly #keys = new Map<NodeId, Uint8Array | null>()
 
-  /** `bare`: number of first signatures without MACs. */
+  /** `bare`: the number of initial signatures that are sent without MACs. */
   constructor(options: MacOptions, bare: number = BARE_SIGNATURES) {
     this.#options = options
     this.#replicas = inOrder(options.replicas)
@@ -58,8 +55,8 @@ export class RequestMacs {
   }
 
   /**
-   * Takes over the replicas of a later epoch. The next signatures have no MACs: a replica that has
-   * not reached that epoch would reject their number.
+   * Switches to the replicas of a later epoch. The next signatures have no MACs, because a replica
+   * that has not reached that epoch would reject a MAC vector of the new length.
    */
   follow(replicas: readonly NamedKey[]): void {
     for (const { name, publicKey } of this.#replicas) {
@@ -71,8 +68,7 @@ export class RequestMacs {
   }
 
   /**
-   * Whether the next signature, which is for so many requests, needs MACs. To be called once for
-   * each.
+   * True if the next signature, which covers `requests` requests, needs MACs. Call once for each.
    */
   areDue(requests: number): boolean {
     if (this.#bare === 0) return requests <= MACED_MAX
@@ -80,7 +76,7 @@ export class RequestMacs {
     return false
   }
 
-  /** `request`: the request's digest. */
+  /** Returns the MAC vector for the request with this digest. */
   of(request: Uint8Array): Uint8Array {
     const macs = new Uint8Array(this.#replicas.length * MAC_BYTES)
     this.#replicas.forEach((replica, place) => {
@@ -113,18 +109,18 @@ export class RequestMacs {
 }
 
 /**
- * The replica's side: verifies its own MAC. Two maps are kept in the order of their last use, so
- * that a client in use is not displaced easily: new keys displace each other's counts, and a
- * derived key is only displaced by one with as many verified signatures. A displaced client is
- * counted from zero, and verified by its signatures until then.
+ * The replica's side: verifies its own MAC. Signature counts and derived keys are in separate LRU
+ * maps, so that an active client is hard to evict. New clients evict only each other's counts, and
+ * a derived key is evicted only by another derived key. An evicted client is counted from zero, and
+ * verified by its signatures meanwhile.
  */
 export class OwnMacs {
   readonly #options: MacOptions
   readonly #name: NodeId
   #place = -1
-  /** Number of verified signatures by the client's key, up to the necessary one. */
+  /** Verified signatures per client public key, up to BARE_SIGNATURES. */
   readonly #counts = new Map<string, number>()
-  /** By the client's key. */
+  /** Derived MAC keys by client public key. */
   readonly #keys = new Map<string, Uint8Array | null>()
 
   /** `name`: this replica, which the signer's key belongs to. */
@@ -134,7 +130,7 @@ export class OwnMacs {
     this.follow(options.replicas)
   }
 
-  /** A client that knows other replicas may have this one's MAC elsewhere. Its signature counts then. */
+  /** A client with another replica list may misplace this MAC. Its signature is verified then. */
   follow(replicas: readonly NamedKey[]): void {
     this.#place = inOrder(replicas).findIndex((one) => one.name === this.#name)
   }

@@ -1,6 +1,6 @@
 /**
- * What clients and replicas sign for each other: requests, replies, and the proof that a client may
- * receive replies. Each is only valid in its cluster and epoch, and as its own kind.
+ * Signs what clients and replicas send each other: requests, replies, and the proof that a client
+ * may receive replies. Each signature is valid only in its cluster and epoch, and for its own kind.
  */
 import { EMPTY } from '../../base/bytes.js'
 import { utf8Encode } from '../../base/utf8.js'
@@ -21,7 +21,7 @@ const REQUEST_CONTEXT = utf8Encode('quorate-pbft-request-1')
 const READ_CONTEXT = utf8Encode('quorate-pbft-unordered-read-1')
 const REPLIES_CONTEXT = utf8Encode('quorate-pbft-replies-1')
 
-/** A participant's key, and where its signatures are valid. */
+/** A signing identity: a client's or replica's key, with its cluster and epoch. */
 export interface Voice extends Realm {
   readonly signer: Signer
   /** Adds MACs to requests, which makes them cheaper for the replicas. */
@@ -32,9 +32,9 @@ export interface Voice extends Realm {
 export interface Answered {
   readonly session: number
   readonly seq: number
-  /** The requestDigest, so that the answer is not valid for another request. */
+  /** The requestDigest, so that the reply is not valid for another request. */
   readonly request: Uint8Array
-  /** The answer of the state machine. */
+  /** The state machine's response. */
   readonly answer: Uint8Array
   /** Present if the request is a read that was not ordered. `request` is its readDigest then. */
   readonly readEpoch?: number | undefined
@@ -43,7 +43,7 @@ export interface Answered {
 /** Results that a replica signs. */
 export interface Replies {
   readonly replica: NodeId
-  /** The replica's view when it answered, from which clients find the primary. */
+  /** The replica's view when it replied, from which clients find the primary. */
   readonly view: number
   readonly answers: readonly Answered[]
 }
@@ -55,10 +55,7 @@ function hashedWriter(length: number): Writer {
   return length <= 2_048 ? HASHED.restart() : new Writer(256 + length)
 }
 
-/**
- * Digests of requests. Each is needed on arrival, in its batch and for its answer, and never
- * changes.
- */
+/** Caches request digests, which are needed on arrival, in the batch and for the reply. */
 const DIGESTS = new WeakMap<Request, { readonly realm: Realm; readonly digest: Uint8Array }>()
 
 /** Returns a hash over everything that the client signs. */
@@ -80,17 +77,17 @@ function digestOf(realm: Realm, principal: Uint8Array, request: Request): Uint8A
 }
 
 /**
- * Returns what stands for a request in an answer that was not ordered. It must differ from the
- * request's digest:
- * 1. A client orders a read, and waits for f+1 replies.
- * 2. A faulty replica sends the request, as one not to be ordered, to a replica that is behind.
- * 3. It passes that answer on, with an equal one of its own.
+ * Returns the digest that identifies a request in an unordered reply. It must differ from the
+ * request's digest. Otherwise:
+ * 1. A client submits an ordered read, and waits for f+1 replies.
+ * 2. A faulty replica sends the request as an unordered read to a lagging replica.
+ * 3. It relays that stale reply, together with a matching one of its own.
  */
 export function readDigest({ suite }: Realm, request: Uint8Array, epoch: number): Uint8Array {
   return suite.digest(hashedWriter(0).chunk(READ_CONTEXT).varint(epoch).chunk(request).finish())
 }
 
-/** A signed request. Its signer knows the digest. */
+/** What signing adds to a request, and the digest that was computed for it. */
 interface Proved {
   readonly digest: Uint8Array
   readonly proof: Uint8Array
@@ -112,7 +109,7 @@ function withProof(voice: Voice, request: Request, { digest, proof, manifest }: 
   return signed
 }
 
-/** Drops the digest of an answered request, whose batch may be kept for long. */
+/** Drops the cached digest of a finished request, because its batch may be retained for long. */
 export function forgetDigest(request: Request): void {
   DIGESTS.delete(request)
 }
@@ -142,22 +139,19 @@ function inPieces<T>(all: readonly T[], sign: (some: readonly T[]) => Request[])
   return signed
 }
 
-/** Signs a warrant: the program's key may sign for this client in this session. */
+/** Signs a warrant, which lets the key `delegate` sign for this client in this session. */
 export function signWarrant(voice: Voice, session: number, delegate: Uint8Array): Warrant {
   return { delegate, signature: voice.signer.sign(warrantBytes(voice, { session, delegate })) }
 }
 
-/** A client's request that its program signs. */
+/** A client's request that a delegated key signs. */
 export interface Warranted {
   readonly voice: Voice
   readonly request: Request
   readonly warrant: Warrant
 }
 
-/**
- * Returns requests of several clients with the program's signature, one for up to
- * MANIFEST_REQUESTS_MAX of them.
- */
+/** Signs requests of several clients with the delegated key, one signature per manifest. */
 export function signWarranted(
   { suite, signer }: Pick<Voice, 'suite' | 'signer'>,
   asked: readonly Warranted[],
@@ -195,12 +189,12 @@ export function macReplies(realm: Realm, key: Uint8Array, replies: Replies): Uin
   return macOf(realm.suite, key, repliesDigest(realm, replies))
 }
 
-/** Whether the replica that they name made this MAC for this client. */
+/** True if the MAC was made for this client by the replica named in `replies`. */
 export function areMaced(voice: Voice, replies: Replies, mac: Uint8Array): boolean {
   return voice.macs?.isGood(mac, replies.replica, repliesDigest(voice, replies)) === true
 }
 
-/** Returns one signature for each, which anybody can verify. */
+/** Returns a seal (seals.ts) for each item, which anybody can verify. */
 export function signReplies(voice: Voice, all: readonly Replies[]): Uint8Array[] {
   const { suite, signer } = voice
   const seals: Uint8Array[] = []

@@ -1,7 +1,7 @@
 /**
- * One signature for many things. It covers the root of a Merkle tree, and each thing carries it
- * together with the path from its leaf. So each can be verified alone, and verifying one verifies
- * the signature for all. A single thing has an empty path.
+ * Batch signing with a Merkle tree. The signature covers the root, and each item carries a seal:
+ * the signature and the path from its leaf. So each item can be verified alone, and one signature
+ * check covers all items. A single item has an empty path.
  */
 import { assert } from '../../base/assert.js'
 import { utf8Encode } from '../../base/utf8.js'
@@ -11,7 +11,7 @@ import { SIGNATURE_BYTES } from './suite.js'
 const HASH_BYTES = 32
 /** Maximum number of levels. */
 const PATH_HASHES_MAX = 12
-/** Maximum number of things under one signature. */
+/** Maximum number of items under one signature. */
 export const SEALED_MAX: number = 2 ** PATH_HASHES_MAX
 /** Distinguishes the hash of a node from that of a leaf. */
 const NODE_CONTEXT = utf8Encode('quorate-seal-node-1')
@@ -31,7 +31,7 @@ export interface Seal {
   readonly signature: Uint8Array
 }
 
-/** Returns one seal for each leaf. A leaf is a hash of the thing with its context. */
+/** Returns one seal for each leaf. A leaf is the hash of an item and its context. */
 export function seal(
   hash: Hash,
   sign: (bytes: Uint8Array) => Uint8Array,
@@ -51,7 +51,7 @@ export function seal(
   return leaves.map((_, i) => encode(pathOf(levels, i), signature))
 }
 
-/** Returns null if the bytes are no seal. Its parts are views. */
+/** Returns null if the bytes are malformed. The result's fields are views of them. */
 export function readSeal(bytes: Uint8Array): Seal | null {
   const r = new Reader(bytes)
   const count = r.byte()

@@ -1,6 +1,6 @@
 /**
- * Verifies each signature once and remembers it. The same statement often arrives several times:
- * alone, in certificates, in view changes, and from several peers.
+ * A cache of verified signatures, so that each is verified once. The same statement often arrives
+ * several times: alone, in certificates, in view changes, and from several peers.
  */
 import { latin1Decode } from '../../base/latin1.js'
 import { keepNewest } from '../../base/oldest.js'
@@ -29,17 +29,17 @@ export class Signatures {
     this.#suite = suite
   }
 
-  /** Number of signatures verified since the start, valid or not. */
+  /** Number of signatures verified since startup, valid or not. */
   get verifications(): number {
     return this.#verifications
   }
 
-  /** Number of signatures recognised since the start. */
+  /** Number of cache hits since startup. */
   get remembered(): number {
     return this.#remembered
   }
 
-  /** Only valid signatures are remembered, so invalid ones cannot displace them. */
+  /** Only valid signatures are cached, so invalid ones cannot evict them. */
   verify(verifier: Verifier, bytes: Uint8Array, signature: Uint8Array): boolean {
     const w = new Writer(128 + bytes.length)
     w.chunk(verifier.publicKey).chunk(signature).raw(bytes)
@@ -55,7 +55,7 @@ export class Signatures {
     return true
   }
 
-  /** `bytes`: the seal (seals.ts) of the thing with the hash `leaf`. */
+  /** `bytes`: the seal (seals.ts) of the item with the hash `leaf`. */
   verifySeal(verifier: Verifier, leaf: Uint8Array, bytes: Uint8Array): boolean {
     const seal = readSeal(bytes)
     if (seal === null) return false

@@ -16,7 +16,7 @@ export interface Hashing {
 }
 
 export interface Suite extends Hashing {
-  /** From the 32 secret bytes of RFC 8032. */
+  /** Creates a signer from the 32-byte private key of RFC 8032. */
   signer(seed: Uint8Array): Signer
   /** Throws KeyError if no honest participant can have this key. */
   verifier(publicKey: Uint8Array): Verifier
@@ -30,7 +30,7 @@ export interface Signer {
   sign(bytes: Uint8Array): Uint8Array
   /**
    * Returns 32 secret bytes that only the owners of both keys can compute (X25519 with the keys'
-   * Montgomery forms), or null if the other key allows no secret.
+   * Montgomery forms), or null if the other key yields no usable secret.
    */
   agree(publicKey: Uint8Array): Uint8Array | null
 }

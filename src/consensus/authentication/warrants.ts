@@ -1,11 +1,11 @@
 /**
- * One signature for several clients of a program. Each client has its own key, and signs a warrant
- * for each session in which the program's key may sign for it. From then on the program signs the
- * requests of all clients in a turn together, and each request has its warrant. The sender is still
- * the client: the session and the answer are its own.
+ * Warrants (delegations) let one signature cover several clients in a process. Each client has its
+ * own key, and signs a warrant per session that lets the process's key sign for it. The process
+ * then signs all clients' requests of one event loop turn together, and each request carries its
+ * warrant. The client remains the sender, and owns the session and the response.
  *
- * A warrant names its session. So a stolen program's key can be used for the open sessions until
- * they expire, but not to open others, as the client itself signs the request for a new session.
+ * A warrant names its session. So a stolen process key can use the open sessions until they expire,
+ * but cannot open others, because only the client's own key can sign a request for a new session.
  */
 import { utf8Encode } from '../../base/utf8.js'
 import { Reader, Writer } from '../../base/varint.js'
@@ -13,14 +13,11 @@ import { type Realm, writeRealm } from './realm.js'
 import { PUBLIC_KEY_BYTES, SIGNATURE_BYTES } from './suite.js'
 
 const WARRANT_CONTEXT = utf8Encode('quorate-pbft-warrant-1')
-/**
- * Replaces the position in a manifest that the client itself signed. No manifest has so many
- * requests.
- */
+/** Marks a proof with a warrant. It is in the position's byte, and is not a valid position. */
 const WARRANTED = 0xff
 
 export interface Warrant {
-  /** The program's key, which may sign for the client. */
+  /** The process's key, which may sign for the client. */
   readonly delegate: Uint8Array
   /** The client's signature of `warrantBytes`. */
   readonly signature: Uint8Array
@@ -36,10 +33,7 @@ export function warrantBytes(
   return w.varint(of.session).chunk(of.delegate).finish()
 }
 
-/**
- * Returns what follows the client's key in a request's auth. `place` is the position in the
- * program's manifest.
- */
+/** Returns what follows the client's key in `auth`. `place`: the position in the manifest. */
 export function warrantedProof(warrant: Warrant, place: number): Uint8Array {
   const { delegate, signature } = warrant
   const w = new Writer(2 + PUBLIC_KEY_BYTES + SIGNATURE_BYTES)

@@ -1,8 +1,8 @@
 /**
  * Decides when to renew a lease, and when its holder must consider it lost. Pure: the caller
- * provides the clock (ms). The holder counts from when it sent the answered request, the server
- * from when it received it. That is later, and the holder stops a little before its time is over,
- * because clocks differ and a busy process notices late.
+ * provides the clock (ms). The holder counts the TTL from when it sent the request, and the server
+ * from when it received it, which is later. The holder also gives up slightly early, because clocks
+ * drift and a busy process reacts late.
  */
 import { TIMER_MS_MAX } from '../../base/timers.js'
 
@@ -13,19 +13,16 @@ export interface KeepAlive {
   readonly nextAt: number
 }
 
-/**
- * The lease is renewed after a third of its time. After two failed attempts there is time for two
- * more.
- */
+/** Renew after a third of the TTL, which leaves time for two more attempts after two failures. */
 const SHARE = 3
-/** The longest attempt is a quarter of the time, so that there is time for another member. */
+/** An attempt times out after a quarter of the TTL, to leave time for another member. */
 const ATTEMPT_SHARE = 4
 /**
- * The holder of a lease that is renewed for it stops when a twentieth of the time is left. A
- * caller that renews its lease itself can do so until the end.
+ * With automatic renewal, the lease counts as lost when a twentieth of the TTL is left. A caller
+ * that renews manually can do so until the end.
  */
 const RESERVE_SHARE = 20
-/** Pause between attempts: a tenth of the time, up to a maximum. */
+/** Pause between attempts: a tenth of the TTL, up to a maximum. */
 const RETRY_SHARE = 10
 const RETRY_MS_MAX = 1_000
 
@@ -54,9 +51,7 @@ export function isLost(state: KeepAlive, now: number): boolean {
   return now >= state.deadline
 }
 
-/**
- * Returns the time until the next renewal. Leases of months are renewed more often than necessary.
- */
+/** Returns the time until the next renewal. The timer limit makes very long leases renew early. */
 export function waitMs(state: KeepAlive, now: number): number {
   return Math.max(0, Math.min(state.nextAt - now, leftMs(state, now)))
 }

@@ -23,14 +23,12 @@ export interface PbftClientOptions {
   readonly inflightMax: number
   /** Maximum number of waiting operations. More fail at once. */
   readonly queuedMax: number
-  /**
-   * Time for the primary, at most half of the operation's, before the request goes to all replicas.
-   */
+  /** How long to wait for the primary before broadcasting, at most half the operation's timeout. */
   readonly primaryMs: number
   /** Interval between two broadcasts of a request. It doubles up to the maximum. */
   readonly againMsMin: number
   readonly againMsMax: number
-  /** Least time for Q equal answers to a query, before it is ordered. Absent: all are ordered at once. */
+  /** Minimum wait for Q matching replies before a query is ordered. Absent: always order. */
   readonly unorderedMs?: number
   readonly session: SessionCodec
 }
@@ -40,16 +38,14 @@ export interface PbftOperation {
   readonly id: number
   readonly kind: 'command' | 'enable' | 'query' | 'open'
   readonly payload: Uint8Array
-  /** In ms of the inputs' clock. */
+  /** In ms, on the clock of the Tick inputs. */
   readonly deadline: number
   /** Under overload it is rejected if it is still queued at this time. */
   staleAt: number
-  /** Whether it waits for the window, and its mark there once it is sent. */
+  /** Whether the send window applies to it, and its send mark once it is sent. */
   isPaced: boolean
   mark: SendMark | null
-  /**
-   * Null until it is sent. Signed, so it then stays the same unless it is rejected as overloaded.
-   */
+  /** Null until it is sent. It is signed, so it changes only after an Overloaded rejection. */
   request: Request | null
   /** How often it was sent: first to the primary, then to all. */
   sends: number
@@ -59,15 +55,15 @@ export interface PbftOperation {
   askAllAt: number
   /** It is not retransmitted before this time, because it waits behind earlier requests. */
   queuedUntil: number
-  /** The bound of `queuedUntil`. It is 0 after evidence of loss. */
+  /** The upper bound of `queuedUntil`. It is 0 after evidence of loss. */
   queuedUntilMax: number
   /** Whether any replica may have received it. If not, it was certainly not executed. */
   told: boolean
-  /** The last answer of each replica. */
+  /** The last reply of each replica. */
   readonly answers: Map<NodeId, Uint8Array>
   /**
-   * For a query that was sent without ordering: what each replica has answered to that, or null if
-   * it will not. These answers still count after the query was sent for ordering as well.
+   * For an unordered query: each replica's reply, or null if it will not give a usable one. These
+   * replies still count after the query has been submitted for ordering.
    */
   reads: Map<NodeId, Uint8Array | null> | null
 }
@@ -79,7 +75,7 @@ export interface PbftClientState extends SessionState {
   /** f, the number of faulty replicas that are tolerated. */
   faultyMax: number
   epoch: number
-  /** Number of queries that are ordered at once, and how many will be after the next failure. */
+  /** How many of the next queries skip the unordered attempt, now and after the next mismatch. */
   orderedLeft: number
   orderedNext: number
   readonly random: RandomState
@@ -108,7 +104,7 @@ export type PbftClientInput =
       readonly id: number
       readonly payload: Uint8Array
       readonly deadline: number
-      /** The command passes those that wait for the window, as queries do. */
+      /** The command overtakes those that wait for the send window, as queries do. */
       readonly isUrgent?: boolean
     }
   /** A reply for exactly the signed request. The host has verified the replica's signature. */
@@ -131,7 +127,7 @@ export type PbftClientInput =
       readonly session: number
       readonly seq: number
       readonly told: boolean
-      /** As far as known. It only decides how soon the request goes to all. */
+      /** The replica, if known. It affects only how soon the request is broadcast. */
       readonly replica?: NodeId
       /** The connection to that replica has closed, or could not be opened. */
       readonly isLost?: boolean
@@ -156,7 +152,7 @@ export type PbftClientEffect =
       readonly type: 'Send'
       readonly to: NodeId | null
       readonly request: Request
-      /** The replicas are to answer the query from their own state. */
+      /** The replicas should reply from their local state, without ordering the query. */
       readonly unordered?: true
     }
   /** No reply to this request is expected any more. */

@@ -1,8 +1,8 @@
 /**
- * The rules of a client that accepts a result from f+1 replicas, as one of them must be honest
- * (OSDI 1999 §4.1). A request keeps its session, seq and command in all attempts, so it is executed
- * once, however often it is ordered. A query first goes to all replicas, and is ordered only if Q of
- * them do not answer alike (pbft/reads.ts).
+ * The PBFT client's protocol. It accepts a result from f+1 matching replies, as one of them must be
+ * from a correct replica (OSDI 1999 §4.1). A request keeps its session, seq and command in all
+ * attempts, so it is executed once, however often it is ordered. A query first goes to all
+ * replicas, and is ordered only if it does not get Q matching replies (pbft/reads.ts).
  */
 
 import { assert, unreachable } from '../../base/assert.js'
@@ -30,17 +30,17 @@ import {
 } from './state.js'
 
 /**
- * A queue delays the first broadcast by at most this multiple of `primaryMs`, and half of the
- * operation's time. A faulty primary could otherwise trickle replies, unnoticed by the backups.
+ * Queueing delays the first broadcast by at most this multiple of `primaryMs`, and half of the
+ * operation's timeout. A faulty primary could otherwise trickle replies, unnoticed by the backups.
  */
 const QUEUED_FACTOR_MAX = 10
 /** Under overload, the share of its timeout that an operation may spend in the client's queue. */
 const QUEUED_SHARE_MAX = 1 / 4
-/** Bounds the wait for Q equal answers on a long round trip, as a multiple of `primaryMs`. */
+/** Bounds the wait for Q matching replies on a slow link, as a multiple of `primaryMs`. */
 const UNORDERED_FACTOR_MAX = 4
 /**
- * While others write, replicas seldom answer alike. So after each failure in a row twice as many
- * queries are ordered at once, up to this number.
+ * Unordered replies seldom match during concurrent writes. So each consecutive mismatch doubles the
+ * number of queries that skip the unordered attempt, up to this limit.
  */
 const ORDERED_MAX = 63
 
@@ -88,7 +88,7 @@ function onRefused(c: PbftClientState, input: PbftClientInput & { type: 'Refused
   operation.queuedUntilMax = 0
   operation.askAllAt = Math.min(operation.askAllAt, c.now + c.options.againMsMin)
   const { replica, isLost } = input
-  // Only the primary had it. The backups hand it to the next one.
+  // Only the lost primary had it. Broadcast now, so that the backups pass it to the next one.
   if (isLost === true && operation.sends === 1 && replica === believedPrimary(c))
     operation.askAllAt = c.now
   if (replica === undefined || operation.reads?.has(replica) !== false) return
@@ -97,7 +97,7 @@ function onRefused(c: PbftClientState, input: PbftClientInput & { type: 'Refused
   orderIfHopeless(c, operation)
 }
 
-/** From now on only the new replicas count. What is under way may wait at one that has left. */
+/** Switches to the new replicas, and rebroadcasts: a request may be stuck at a removed one. */
 function onEpoch(c: PbftClientState, input: PbftClientInput & { type: 'Epoch' }): void {
   if (input.epoch <= c.epoch) return
   c.epoch = input.epoch
@@ -165,7 +165,7 @@ function isUrgent({ kind, isPaced }: PbftOperation): boolean {
 function newOperation(
   of: Pick<PbftOperation, 'id' | 'kind' | 'payload' | 'deadline'>,
 ): PbftOperation {
-  // Copied fields come last: in Node 20 each field after them costs 1 µs.
+  // Keep the spread last: in Node 20 each field after it costs 1 µs.
   return {
     request: null,
     staleAt: 0,
@@ -214,7 +214,7 @@ function advance(c: PbftClientState, out: PbftClientEffect[]): void {
   }
 }
 
-/** Gives the operation its final bytes. */
+/** Assigns the operation its session and seq, and builds its request. */
 function number(c: PbftClientState, operation: PbftOperation): void {
   const { payload: command, kind } = operation
   if (kind === 'enable')
@@ -231,8 +231,8 @@ function number(c: PbftClientState, operation: PbftOperation): void {
 }
 
 /**
- * Updates a rejected request with the acknowledgements since, without which it would be rejected
- * again and again. It may be ordered in both forms, but one seq is executed once.
+ * Updates `ackedThrough` in a rejected request, which would otherwise be rejected indefinitely.
+ * Both versions may be ordered, but each seq is executed only once.
  */
 function acknowledging(
   { session, ackedThrough }: PbftClientState,
@@ -256,7 +256,7 @@ function openSession(c: PbftClientState): void {
   c.byNumber.set(numberOf(opening.request), opening)
 }
 
-/** Asks all replicas for their own answer. `send` orders the query when its time is over. */
+/** Broadcasts a query for unordered replies. `send` submits it for ordering after a timeout. */
 function sendUnordered(
   c: PbftClientState,
   operation: PbftOperation,
@@ -309,7 +309,7 @@ function countOf(answers: ReadonlyMap<NodeId, Uint8Array | null>, answer: Uint8A
   return same
 }
 
-/** `queuedBytes`: of this request and those ahead of it. */
+/** `queuedBytes`: the size of this request plus the in-flight requests ahead of it. */
 function send(
   c: PbftClientState,
   operation: PbftOperation,
@@ -339,11 +339,10 @@ function send(
 }
 
 /**
- * Returns the timeout for the primary, at most half of the operation's time, so that others are
- * asked as well:
- * 1. The replica that the client considers the primary has left its view alone.
- * 2. Each operation is given up before its timeout, and no other replica is asked.
- * 3. The client keeps asking that replica, although the cluster works.
+ * Caps the wait for the primary at half of the operation's remaining time. Otherwise:
+ * 1. The replica that the client considers the primary is the only one to have left its view.
+ * 2. Each operation reaches its deadline before it is broadcast.
+ * 3. The client keeps trying that replica, although the cluster works.
  */
 function primaryTimeout(primaryMs: number, { deadline }: PbftOperation, now: number): number {
   return Math.min(primaryMs, Math.ceil((deadline - now) / 2))
@@ -379,8 +378,8 @@ function onAccepted(
 ): void {
   const refused = c.options.session.refused(bytes)
   if (refused === 'overloaded') {
-    // Not executed, but it may be once the session has space for its answer. The primary is not at
-    // fault.
+    // Not executed, but it may be once the session has space for its response. The primary is not
+    // at fault.
     operation.answers.clear()
     operation.sends = 0
     operation.queuedUntilMax = 0
@@ -401,7 +400,7 @@ function onAccepted(
   finish(c, operation, { type: 'Answer', bytes }, out)
 }
 
-/** Restarts the timers of the requests behind a completed one. Those that it has overtaken keep theirs. */
+/** Restarts the timers of the requests sent after a completed one, but not of earlier ones. */
 function postponeLater(c: PbftClientState, completed: PbftOperation): void {
   // It completed right after its first broadcast, so the others may need one too.
   if (completed.sends === 2) return
@@ -451,14 +450,17 @@ function expire(c: PbftClientState, out: PbftClientEffect[]): void {
   if (c.session !== 0) shedStale(c, out)
 }
 
-/** Otherwise each operation would leave the queue just before its deadline, and none would succeed. */
+/**
+ * Rejects queued operations that have waited too long. Otherwise each would leave the queue just
+ * before its deadline, and none would succeed.
+ */
 function shedStale(c: PbftClientState, out: PbftClientEffect[]): void {
   const [dueAt, isOverloaded] = [c.now + neededMs(c.window, c.now), c.now < c.overloadedUntil]
   const isStale = ({ deadline, staleAt }: PbftOperation): boolean =>
     deadline < dueAt || (isOverloaded && staleAt <= c.now)
   const stale = c.queue.filter(isStale)
   if (stale.length === 0) return
-  // Any other than the oldest may only have had a short timeout.
+  // Only a stale head of the queue shows overload. Others may just have short timeouts.
   if (stale[0] === c.queue[0]) c.overloadedUntil = Math.max(c.overloadedUntil, dueAt)
   for (const operation of stale) finish(c, operation, { type: 'Failed', reason: QUEUE_FULL }, out)
   c.queue = c.queue.filter((operation) => !isStale(operation))
@@ -493,7 +495,7 @@ function finish(
     commandEnded(c.window, mark, payload.length, outcome.type === 'Answer' ? c.now : null)
   if (request === null) return
   forget(c, operation, out)
-  // The session stores no answers to reads.
+  // The session does not store responses to reads.
   const isStored = outcome.type === 'Answer' && operation.kind === 'command'
   if (request.session === c.session) seqEnded(c, request.seq, isStored ? outcome.bytes.length : 0)
 }

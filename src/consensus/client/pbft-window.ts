@@ -1,7 +1,7 @@
 /**
- * Keeps a backlog of commands in the PBFT client (docs/internals/overload.md#clients). Only there can
- * a command be rejected with certainty. In the primary's backlog it would look ignored, so the client
- * would broadcast it, and each backup would add its own window of late requests.
+ * The PBFT client's send window (docs/internals/overload.md#clients). The backlog stays in the
+ * client, because only there can a command be rejected with certainty. In the primary's backlog it
+ * would look ignored, so the client would broadcast it, and each backup would forward more copies.
  */
 import {
   acknowledge,
@@ -12,21 +12,21 @@ import {
   WINDOW_BYTES_MIN,
 } from '../send-window.js'
 
-/** The queueing delay that the window aims at. A replica admits as much. */
+/** The target queueing delay, the same as in a replica's admission control. */
 const QUEUE_MS = 1_000
-/** From this queueing delay on, commands are gathered until the next response. */
+/** Above this queueing delay, new commands are held until the next response, to batch them. */
 const GATHERING_DELAY_MS = QUEUE_MS / 4
-/** A command needs this multiple of the expected latency before its deadline. */
+/** A command is sent only if this multiple of the expected latency is left before its deadline. */
 const LATENCY_MARGIN = 1.25
 /**
- * A command counts as at least so many bytes, for its signature. The smallest window would otherwise
- * hold a thousand small commands, which is several request timeouts on a slow CPU.
+ * The minimum size counted per command, to account for its signature. The smallest window would
+ * otherwise hold a thousand small commands, which take several request timeouts on a slow CPU.
  */
 const COMMAND_BYTES_MIN = 4 * 1024
 
 export interface CommandWindow extends SendWindow {
   inFlightBytes: number
-  /** Of the last command that succeeded, or 0 after a pause. */
+  /** The latency of the last successful command, or 0 after an idle period. */
   latencyMs: number
 }
 

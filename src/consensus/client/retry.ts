@@ -1,4 +1,4 @@
-/** What may be repeated, and when. All clients follow it, with sessions or without. */
+/** The retry policy that all clients share, with or without sessions. */
 
 /**
  * `read`: changes nothing. `repeatable`: has the same effect if it is executed twice, as a command
@@ -11,7 +11,7 @@ export type FailureType =
   | 'NotExecuted'
   /** It may have been executed, or may still be. */
   | 'Unknown'
-  /** Repeating it is useless. */
+  /** Rejected permanently, so a retry is useless. */
   | 'Refused'
 
 /**

@@ -1,6 +1,7 @@
 /**
- * A client's session, as plain data: its id, the numbers used in it, and which of them have ended.
- * The next request acknowledges those, and the state machine drops their answers.
+ * A client's session, as plain data: its id, its sequence numbers, and which requests have
+ * finished. The next request acknowledges those, so that the state machine can drop their stored
+ * responses.
  */
 import { nextInt, nextUint32, type RandomState } from '../../base/random.js'
 
@@ -10,15 +11,14 @@ import { nextInt, nextUint32, type RandomState } from '../../base/random.js'
  */
 export interface SessionCodec {
   readonly openCommand: Uint8Array
-  /** Returns the session's id from the answer to `openCommand`, or null. */
+  /** Returns the session id from the response to `openCommand`, or null. */
   opened(answer: Uint8Array): number | null
   /** Returns null if the request was executed, otherwise why it was not. */
   refused(answer: Uint8Array): 'expired' | 'overloaded' | null
-  /** A session expires after so much time without requests (ms). */
+  /** A session expires after this long without requests (ms). */
   readonly idleMsMax: number
   /**
-   * Maximum number and bytes of unacknowledged answers in a session. More requests are answered
-   * with Overloaded.
+   * Maximum count and bytes of a session's unacknowledged responses. More requests get Overloaded.
    */
   readonly answersMax: number
   readonly answerBytesMax: number
@@ -27,10 +27,10 @@ export interface SessionCodec {
 export interface SessionState {
   /** 0 before the first session. */
   session: number
-  /** When the newest answered request of the session was first sent. The session existed then. */
+  /** When the newest successful request was first sent. The session was alive at that time. */
   sessionAliveAt: number
   lastSeq: number
-  /** Ended seqs: all up to here, and some later ones with the size of their answers. */
+  /** Finished seqs: all up to `ackedThrough`, and later ones with the sizes of their responses. */
   ackedThrough: number
   readonly endedBeyond: Map<number, number>
   /** Sum of these sizes. */
@@ -69,29 +69,28 @@ export function isUsedUp(c: SessionState, now: number, codec: SessionCodec): boo
 }
 
 /**
- * Whether the session may have expired. What an expired session rejects is indeterminate, so it
- * must not be used. Agreed time may be ahead of the client's clock, so half of the time is left as
- * a margin.
+ * True if the session may have expired. A request rejected by an expired session is indeterminate,
+ * so the session is abandoned after half its timeout, in case agreed time runs ahead of this clock.
  */
 function hasIdled(c: SessionState, now: number, { idleMsMax }: SessionCodec): boolean {
   return now - c.sessionAliveAt >= idleMsMax / 2
 }
 
 /**
- * Whether the session could soon be full. Half of the bytes are reserved for operations in
- * progress:
- * 1. One request is lost and not repeated before its attempt times out.
- * 2. Meanwhile a thousand others are answered. None can be acknowledged, as an earlier one is open.
- * 3. The session has no space for another answer. The lost request is rejected as well, and so are
- *    all others until its deadline.
+ * True if the session could soon be full. Half of its bytes are reserved for operations in
+ * progress. Otherwise:
+ * 1. One request is lost, and is not retried until its attempt times out.
+ * 2. Meanwhile a thousand later ones complete. None can be acknowledged before the lost one.
+ * 3. The session has no space for another response. The retry is rejected, and so are all other
+ *    requests until its deadline.
  */
 function isFull(c: SessionState, { answersMax, answerBytesMax }: SessionCodec): boolean {
   return c.lastSeq - c.ackedThrough >= answersMax || c.beyondBytes >= answerBytesMax / 2
 }
 
 /**
- * Records the end of a seq, whatever the outcome. A copy that is still under way will then be
- * rejected instead of executed later.
+ * Records that a seq has finished, whatever the outcome. Once it is acknowledged, a copy that is
+ * still in flight is rejected instead of executed.
  */
 export function seqEnded(c: SessionState, seq: number, answerBytes: number): void {
   if (seq === c.ackedThrough + 1) c.ackedThrough = seq

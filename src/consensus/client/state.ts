@@ -28,13 +28,10 @@ export interface ClientOptions {
 export interface Operation {
   /** The caller's number for it. */
   readonly id: number
-  /**
-   * `enable` is a command to the cluster without a session. Executing it twice has the effect of
-   * once.
-   */
+  /** `enable` is a cluster command, which has no session and is idempotent. */
   readonly kind: 'command' | 'enable' | 'query'
   readonly payload: Uint8Array
-  /** In ms of the inputs' clock. */
+  /** In ms, on the clock of the Tick inputs. */
   readonly deadline: number
   /** 0 until the first attempt. Then it is the same for all attempts, together with the session. */
   session: number
@@ -45,9 +42,9 @@ export interface Operation {
    * definitely.
    */
   unknown: number[]
-  /** Failed attempts since the last useful answer. */
+  /** Failed attempts since the last useful response. */
   failures: number
-  /** Those of them without any answer. */
+  /** The failed attempts that got no response at all. */
   unanswered: number
   retryAt: number
 }
@@ -61,7 +58,7 @@ export interface Attempt {
 }
 
 export type Opening = Pick<Operation, 'attempt' | 'retryAt' | 'failures' | 'unanswered'> & {
-  /** The last attempt before it began. */
+  /** The number of the last attempt made before this session was requested. */
   readonly after: number
 }
 
@@ -142,7 +139,7 @@ export type ClientOutcome =
   /** It may have been executed, or may still be. */
   | { readonly type: 'Indeterminate'; readonly reason: Unanswered }
 
-/** Why an operation ended without an answer. */
+/** Why an operation failed without a response. */
 export type Unanswered = typeof QUEUE_FULL | typeof DEADLINE_PASSED | typeof SESSION_EXPIRED
 export const QUEUE_FULL = 'too many operations wait'
 export const DEADLINE_PASSED = 'the deadline passed'

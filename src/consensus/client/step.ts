@@ -1,7 +1,7 @@
 /**
- * The rules of a client. A command gets its session and seq once and keeps them in all attempts, so
- * that it is executed once, whichever nodes receive it. An attempt without a definite rejection may
- * have been appended. The command then ends as Indeterminate instead of failed (PROTOCOL 2).
+ * The Raft client's protocol. A command gets its session and seq once and keeps them in all
+ * attempts, so it is executed once, whichever nodes receive it. An attempt without a definite
+ * rejection may have been appended. Its outcome is then Indeterminate, not Failed (PROTOCOL 2).
  */
 import { assert, unreachable } from '../../base/assert.js'
 import { nextInt } from '../../base/random.js'
@@ -29,8 +29,8 @@ import {
  */
 const ATTEMPT_FACTOR_MAX = 4
 /**
- * After so many failures another node is still asked without a pause. A failover can take four: the
- * leader fails, a follower still names it, it cannot be reached, a follower names the next one.
+ * Up to this many failures are retried without backoff. A failover can cause four: the leader
+ * fails, a follower still redirects to it, it is unreachable, a follower redirects to the new one.
  */
 const PROMPT_FAILURES_MAX = 4
 
@@ -169,16 +169,18 @@ function openSession(c: ClientState, out: ClientEffect[]): void {
 
 function onOpened(c: ClientState, number: number, outcome: ReplyOutcome): void {
   const { opening } = c
-  // Any attempt of the current opening may bring a session, but not those of an earlier one:
+  // Accept a session from any attempt of the current opening, but not of an earlier one:
   // 1. A session is opened and its seqs are used.
-  // 2. It expires here, and a new one is requested.
-  // 3. The answer to the first opening arrives again. If it counted, its seqs would be reused, and
-  //    the client would get the answers to other requests.
+  // 2. The client considers it expired, and requests a new one.
+  // 3. The response to the first opening arrives again. If it counted, its seqs would be reused,
+  // and
+  //    the client would get the responses to other requests.
   if (opening === null || number <= opening.after) return
   if (outcome.type === 'Answer') {
     const session = c.options.session.opened(outcome.bytes)
     if (session !== null) {
-      // If an earlier attempt is answered this time is too late, by the duration of the opening.
+      // If the response is to an earlier attempt, this is too late by at most the opening's
+      // duration.
       beginSession(c, session, opening.attempt?.sentAt ?? c.now)
       c.opening = null
       return
@@ -204,7 +206,7 @@ function onReply(
   if (outcome.type === 'Answer') {
     if (onAnswer(c, operation, outcome.bytes, current, out)) return
   }
-  // This attempt was certainly not appended. A late answer to an abandoned attempt counts as well.
+  // `definite`: this attempt was certainly not appended, even if its response arrives late.
   // A rejection by the state machine does not prove that:
   // 1. A node forwards the request twice, as the first copy seems to be lost.
   // 2. The second copy is rejected, because the session is full.
@@ -220,10 +222,10 @@ function onReply(
   operation.failures++
   operation.retryAt = retryAt(c, current, operation.failures, outcome)
   if (outcome.type !== 'Overloaded') return
-  // Rejected payloads would otherwise fill the link that the accepted ones need.
+  // Back off by size, or rejected payloads would fill the link that accepted ones need.
   const copyMs = transferMs(operation.payload.length)
   operation.retryAt += backoffMs(copyMs, c.options.attemptTimeoutMs, operation.failures)
-  // So would a copy that has no time left to commit, and its outcome would be unknown.
+  // Skip a retry that has no time to commit. It would waste the link, with an unknown outcome.
   if (operation.deadline - operation.retryAt < Math.min(copyMs, c.options.attemptTimeoutMs))
     operation.retryAt = operation.deadline
 }
@@ -249,7 +251,7 @@ function onAnswer(
     // 1. A proxy sends it twice.
     // 2. The first copy is executed.
     // 3. The clocks jump, and the session expires.
-    // 4. The second copy is rejected, and this answer arrives first.
+    // 4. The second copy is rejected, and that rejection arrives first.
     finish(c, operation, { type: 'Indeterminate', reason: SESSION_EXPIRED }, out)
     return true
   }
@@ -295,9 +297,8 @@ function lookElsewhere(c: ClientState, asked: NodeId): void {
 }
 
 /**
- * Creates the next attempt. A cluster that does not answer is asked less often. Each attempt may be
- * ordered again, and if the cluster takes longer than the timeout, repeated requests would slow it
- * down further, even after the load has ended.
+ * Creates the next attempt, with a longer timeout after each unanswered one. Every attempt may be
+ * ordered again, so retries would keep a slow cluster overloaded even after the load has ended.
  */
 function newAttempt(c: ClientState, unanswered: number): Attempt {
   const { nodes, attemptTimeoutMs } = c.options
@@ -307,7 +308,7 @@ function newAttempt(c: ClientState, unanswered: number): Attempt {
   return { number: ++c.lastAttempt, to, sentAt: c.now, timeoutMs }
 }
 
-/** Ends attempts without an answer, and operations whose deadline has passed. */
+/** Times out overdue attempts, and fails operations whose deadline has passed. */
 function expire(
   c: ClientState,
   inFlight: ReadonlySet<number> | undefined,

@@ -1,19 +1,15 @@
 /**
- * Keeps the position of a watch, so that it continues after a disconnection without a gap or a
- * repetition. Pure: the owner of the stream passes each response on, and asks from which revision
- * to continue.
+ * Tracks a watch's position, so that it resumes after a disconnection without gaps or duplicates.
+ * Pure: the owner of the stream passes in each response, and reads the revision to resume from.
  */
 import type { WatchResponse } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import type { Event } from '../../gen/etcd/api/mvccpb/kv.js'
 
-/**
- * 1. Every change below `next` was reported once.
- * 2. `next` only grows.
- */
+/** A watch's position. Every change below `next` has been delivered once, and `next` only grows. */
 export interface WatchPlace {
   /** The revision to continue from; 0 until the server has reported the current one. */
   readonly next: number
-  /** The parts so far of a revision that is not complete. */
+  /** The events received so far of a fragmented revision. */
   readonly parts: readonly Event[]
 }
 
@@ -27,7 +23,7 @@ export type WatchMessage =
   | { readonly type: 'Compacted'; readonly compactRevision: number }
   /** The server rejects the watch, and others would too. */
   | { readonly type: 'Refused'; readonly reason: string }
-  /** The server ended the watch. Continue with another one. */
+  /** The server cancelled the watch without a reason. Resume it with a new watch. */
   | { readonly type: 'Ended' }
   | { readonly type: 'Nothing' }
 
