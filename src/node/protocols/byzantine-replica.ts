@@ -1,7 +1,6 @@
 /**
- * Fault injection for PBFT: switches for the behaviours of fault-injection/byzantine/ on a real
- * node. A decorated core changes what it sends to peers, and the signed replies what it sends to
- * clients.
+ * Fault injection for PBFT: switches the behaviours of fault-injection/byzantine/ on and off in a
+ * real node. A decorated core tampers with messages to peers, and `answer` with replies to clients.
  */
 
 import { join } from 'node:path'
@@ -65,7 +64,7 @@ export class ByzantineReplica {
     }
   }
 
-  /** Returns what a client gets instead of the answer, or null for none. */
+  /** Returns the reply that a client gets instead of the correct one, or null for no reply. */
   answer(answer: Uint8Array): Uint8Array | null {
     let changed: Uint8Array | null = answer
     for (const [kind, behaviour] of this.#on) {
@@ -102,8 +101,8 @@ export class ByzantineReplica {
 const FILE = 'byzantine-amnesia'
 
 /**
- * A replica that forgets at a start what it signed (the behaviour `amnesia`). This takes
- * effect at the next start, so a file in the data directory keeps the switch.
+ * The `amnesia` behaviour: after a restart, the replica forgets what it has signed. The switch is a
+ * file in the data directory, so that it survives the restart.
  */
 class Amnesia implements ByzantineKind {
   readonly kind = 'amnesia'
@@ -131,7 +130,7 @@ class Amnesia implements ByzantineKind {
     return this.#acted
   }
 
-  /** Returns what is still known of the log at a start. */
+  /** Returns the log records that the replica still remembers at startup. */
   remembered(records: readonly WalRecord[]): readonly WalRecord[] {
     if (!this.isOn) return records
     const known = BEHAVIOURS.amnesia().records?.(records) ?? records

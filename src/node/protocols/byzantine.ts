@@ -1,11 +1,11 @@
 /**
- * The Byzantine behaviours that a node can be switched to with --enable-fault-injection, and how
- * often each was used. All are kept in memory, except for the one that only a start can apply.
+ * The Byzantine behaviours that --enable-fault-injection can switch on, and how often each has
+ * acted. The switches are in memory, except for `amnesia`, which takes effect at the next startup.
  */
 
 export interface ByzantineKind {
   readonly kind: string
-  /** Whether it was on before this start. */
+  /** Whether it was left on by the previous run of the node. */
   readonly isOn: boolean
   set(on: boolean): void
   /** Number of uses since the start of the node. */
@@ -34,7 +34,7 @@ export class Byzantine {
     kind.set(this.#on.has(kind.kind))
   }
 
-  /** Switches exactly these on. None means honest. */
+  /** Switches these behaviours on and all others off. An empty list makes the node correct. */
   set(kinds: readonly string[]): void {
     const before = this.#on
     this.#on = new Set(kinds)

@@ -1,6 +1,7 @@
 /**
- * The client keys that a PBFT replica accepts. It follows its cluster file while that only gains
- * clients. Any other file is ignored as a whole, because it may be incomplete or of another cluster.
+ * The client keys that a PBFT replica accepts. The replica reloads its cluster file if that only
+ * adds clients. Any other change is ignored entirely, as the file may be incomplete or another
+ * cluster's.
  */
 import { toHex } from '../../base/bytes.js'
 import { messageOf } from '../../base/error-code.js'
@@ -19,7 +20,7 @@ import type { Node } from '../node.js'
 const POLL_INTERVAL_MS = 500
 
 export class ClientList {
-  /** What the replicas compare. */
+  /** A digest of the list, which the replicas compare with each other. */
   summary: ClientListSummary
   /** Why the file is ignored, or null. Callers without a key see this, so it never quotes the file. */
   rejection: string | null = null
@@ -41,7 +42,7 @@ export class ClientList {
     return [...this.#initial.clients, ...this.#added]
   }
 
-  /** Returns the cluster file of the start, with the clients that were added since. */
+  /** Returns the text of the cluster file read at startup, plus the clients added since. */
   addedTo(text: string): string {
     return this.#added.length === 0 ? text : addClients(text, this.#added)
   }
@@ -49,7 +50,7 @@ export class ClientList {
   async poll({ host, log, life, communicator }: Node, now: number): Promise<void> {
     const path = this.#initial.clusterFilePath
     if (path === undefined || now < this.#pollAt) return
-    // A hung read must not be followed by others, which would take the threads that the log needs.
+    // One read at a time: hung reads would use up the I/O threads that the log needs.
     this.#pollAt = Number.POSITIVE_INFINITY
     const text = await host.disk.read(path).catch((error: unknown) => {
       this.rejection = `it cannot be read: ${messageOf(error)}`

@@ -20,8 +20,8 @@ export interface PbftFiles {
   /** The replica's private key: PKCS8 in PEM, mode 0600. */
   readonly keyFile: string
   /**
-   * The private key that this node uses as a client, for `submit` and `query` of its own process.
-   * It must differ from the replica's key. Without it the node only takes part in the cluster.
+   * The private key that this node uses as a client, for in-process `submit` and `query` calls. It
+   * must differ from the replica's key. Without it the node replicates, but cannot submit requests.
    */
   readonly clientKeyFile?: string
   /**
@@ -85,8 +85,8 @@ export function readKeys(files: PbftFiles, names: readonly string[]): ReadKeys {
 }
 
 /**
- * The flags give the addresses of the initial replicas. Those that were added or removed since may
- * be named or not, so that no flag has to change with them.
+ * The flags give the addresses of the initial replicas. Replicas added or removed since are
+ * optional there, so that a membership change needs no change of flags.
  */
 function areSameNodes({ replicas, changes = [] }: ClusterKeys, names: readonly string[]): boolean {
   const isFree = (name: string) =>
@@ -101,8 +101,7 @@ function areSameNodes({ replicas, changes = [] }: ClusterKeys, names: readonly s
  *
  * 1. The node submits requests under such a key.
  * 2. No primary orders them.
- * 3. The node waits in vain and votes for a view change. With f+1 such nodes, the view changes for
- *    ever.
+ * 3. The node times out and votes for a view change. With f+1 such nodes, view changes never end.
  */
 function clientKeyOf(file: string, { clusterFile }: PbftFiles, cluster: ClusterKeys): Signer {
   const signer = readKeyFile(file)

@@ -1,4 +1,4 @@
-/** Loads one protocol only, which saves a seventh of the CPU time of a start. */
+/** Imports only the configured protocol, which saves a seventh of the CPU time at startup. */
 import type { Log } from '../../base/log.js'
 import type { NodeConfig } from '../config.js'
 import type { Host } from '../host/host.js'
@@ -9,7 +9,7 @@ interface Given {
   readonly log: Log
   /** Whether the state machine writes checkpoints. */
   readonly hasPages: boolean
-  /** Of the state machine's code. */
+  /** The version of the state machine's code. */
   readonly version: number
 }
 

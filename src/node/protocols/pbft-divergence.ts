@@ -17,6 +17,6 @@ export function divergenceOf(s: Checkpoints): Divergence | null {
     if (others.length <= faultsMax(s.replicas.length)) continue
     return { members: s.diverged ? [s.id] : [], equalAt: s.stable.index, differsAt: index }
   }
-  // A snapshot was restored, and has not led to the certified state.
+  // A snapshot was restored, but the resulting state differs from the certified one.
   return s.diverged ? { members: [s.id], equalAt: 0, differsAt: s.stable.index } : null
 }

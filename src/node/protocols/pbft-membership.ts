@@ -18,7 +18,7 @@ interface Epochs extends ReplicaReports {
   isReplaced(): boolean
   /** Whether this replica was removed, and a restart would find that. */
   wasRemoved(id: NodeId): boolean
-  /** Returns an error if the cluster has made another change than the cluster file lists. */
+  /** Returns an error if the cluster file lists a change that differs from the one committed. */
   fileConflict(): NodeError | null
 }
 
@@ -30,7 +30,7 @@ export class PbftMembership extends Membership {
   readonly #epochs: Epochs
   #newest: readonly KnownMember[]
   #epoch = FIRST_EPOCH
-  /** Those that the communicator knows. */
+  /** The member list last passed to the communicator. */
   #connected: readonly KnownMember[]
   /** The peers that have said that this node was removed. */
   readonly #removedBy = new Set<NodeId>()
@@ -84,7 +84,7 @@ export class PbftMembership extends Membership {
     if (this.#epochs.isReplaced()) this.endRemoved("another key has replaced this replica's")
   }
 
-  /** A node may know of later epochs than its core, and talks to the replicas of the newest. */
+  /** The node may know of later epochs than its core, and connects to the newest replicas. */
   directoriesIn({ members }: Configuration): readonly Member[] {
     return membersAfter(members, this.#epochs.keys.changes)
   }
@@ -103,7 +103,7 @@ export class PbftMembership extends Membership {
     life.fail(error, dataDir.refuse(error.message))
   }
 
-  /** A replica knows the primary of its view even if it reaches no other. */
+  /** A replica knows its view's primary even when isolated, so count connections instead. */
   cutOff(): string | null {
     const all = this.list.length
     const count = this.list.filter(({ id }) => this.isConnected(id)).length
@@ -119,9 +119,9 @@ export class PbftMembership extends Membership {
   }
 
   /**
-   * A replica ends only when f+1 say that it was removed, even if it knows that:
-   * 1. n5 of five is removed. It has Q checkpoints for the end of the epoch, and ends.
-   * 2. Its own checkpoint was lost, and the faulty n4 withholds its one.
+   * A removed replica stops only when f+1 peers confirm its removal, even if it knows. Otherwise:
+   * 1. n5 of five is removed. It has Q checkpoints for the end of the epoch, and stops.
+   * 2. Its own checkpoint message was lost, and the faulty n4 withholds its checkpoint.
    * 3. n1, n2 and n3 would never enter the next epoch.
    */
   heardRemoved(by: NodeId): void {

@@ -1,6 +1,6 @@
 /**
- * Epochs in PBFT's handshakes. They are for a replica that its peers do not talk to any more, or the
- * other way round. Every other one gets the proofs as messages, and its log keeps them.
+ * Exchanges epoch proofs in PBFT's handshakes, for replicas that can no longer exchange messages
+ * because the membership has changed. All others get the proofs as messages, and log them.
  */
 import { EMPTY, equalBytes } from '../../base/bytes.js'
 import type { Log } from '../../base/log.js'
@@ -11,10 +11,10 @@ import { decodeEpochProof, encodeEpochProof } from '../../consensus/pbft/codec.j
 import type { EpochProof } from '../../consensus/pbft/messages.js'
 import type { HandshakeEpochs, ShownEpochs } from '../../rpc/communicator/types.js'
 
-/** An answer has 128 KiB at most. The caller gets further proofs when it connects again. */
+/** A handshake response has at most 128 KiB. The peer gets further proofs when it reconnects. */
 const PROOFS_BYTES_MAX = 24 * 1024
 const CHANGES_BYTES_MAX = 100 * 1024
-/** A replica that reaches any honest peer has a later epoch sooner than this. */
+/** A replica that can reach any correct peer learns of a later epoch within this time. */
 const OUTDATED_MS = 5_000
 
 interface Setup {
@@ -29,7 +29,7 @@ export class PeerEpochs implements HandshakeEpochs {
   readonly #setup: Setup
   /** The keys as handshakes have proved them. */
   #later: ReplicaKeys | null = null
-  /** Since when peers claim a later epoch than this one (monotonic ms). */
+  /** Since when peers have claimed an epoch later than `epoch` (monotonic ms). */
   #claims: { readonly epoch: number; readonly since: number; isLasting: boolean } | null = null
 
   constructor(setup: Setup) {
@@ -40,7 +40,7 @@ export class PeerEpochs implements HandshakeEpochs {
     return Math.max(this.#setup.keys.epoch, this.#later?.epoch ?? 0)
   }
 
-  /** For a replica that is not ready, or null. Anybody can cause it, so it decides nothing. */
+  /** A hint for a replica that is not ready, or null. Only advice, as anybody can trigger it. */
   get advice(): string | null {
     const { epoch } = this.#setup.keys
     if (this.#claims?.epoch !== epoch || !this.#claims.isLasting) return null
@@ -56,12 +56,12 @@ export class PeerEpochs implements HandshakeEpochs {
   }
 
   /**
-   * The node takes the epochs over only if its own key was replaced. Otherwise it would hang up on
+   * The node adopts the epochs only if its own key was replaced. Otherwise it would disconnect from
    * replicas whose checkpoints its core still needs.
    */
   heard({ keyChanges, epochProofs }: ShownEpochs): void {
     const { name, keys } = this.#setup
-    // Releases up to 0.3.0 show all changes, and no proof.
+    // Releases up to 0.3.0 send all changes, but no proofs.
     if (epochProofs.length === 0) return this.claimed(keyChanges.length)
     if (this.#later === null || this.#later.epoch <= keys.epoch)
       this.#later = ReplicaKeys.copyOf(keys)

@@ -20,7 +20,7 @@ import type { ClientList } from './client-list.js'
 
 export type Typed = { readonly type: string }
 
-/** All that the parts of a node know of its protocol. */
+/** The interface through which the rest of a node uses its protocol. */
 export interface ProtocolTraits {
   membership(node: Node): Membership
   /** Returns null if clients trust each member, and sign nothing. */
@@ -36,19 +36,19 @@ export interface ProtocolTraits {
   /** Returns undefined if members do not prove their identity. */
   memberProof(): MemberProof | undefined
   readonly seals: HandshakeSeals
-  /** W: of this many members that say the same, at least one is honest. */
+  /** f+1: among this many members that agree, at least one is correct. */
   readonly weakQuorum: number
-  /** Whether the leader is chosen, and alone hears from all members. Otherwise they take turns. */
+  /** True if a leader is elected, and only it hears from all members. False if the role rotates. */
   readonly electsLeader: boolean
   /** Whether the members vote on their states and snapshots, which they take at the same indices. */
   readonly certifiesState: boolean
-  /** If they do: returns how the votes differ from the state of this member, or null. */
+  /** With `certifiesState`: returns how the votes differ from this member's state, or null. */
   divergence?(): Divergence | null
   /** PBFT: returns the primary that this replica last found to delay requests, or null. */
   lastDelay?(): { readonly primary: string; readonly view: number; readonly agoMs: number } | null
   /** The role before the replica runs. */
   readonly firstRole: string
-  /** A member that lacks more committed entries is not ready. */
+  /** A member that lags by more committed entries than this is not ready. */
   readonly behindMax: number
   /** The faulty behaviours that can be injected. */
   readonly byzantine: Byzantine
@@ -59,17 +59,17 @@ export interface ProtocolTraits {
   details(): PbftStatus | undefined
 }
 
-/** What the start of a node needs besides. */
+/** The protocol traits, plus what a node needs at startup. */
 export interface NodeProtocol<M extends Typed, R extends Typed>
   extends ProtocolTraits,
     Consensus<M, R> {
-  /** Whether the cluster has formed. This can be told from a damaged log, too. */
+  /** Whether the cluster has been bootstrapped. This works on a corrupted log, too. */
   isBootstrapped(records: readonly R[]): boolean
-  /** Takes over the keys in the log, before any peer is heard. Throws NodeError. */
+  /** Adopts the key changes in the log, before any peer connects. Throws NodeError. */
   readKeys?(records: readonly R[]): void
   /** Returns the core that was recovered last, for the recorder. */
   recordable(): Recordable<M>
-  /** The same for traces. */
+  /** Returns the core that was recovered last, for tracing. */
   traceable(): Traceable<M, R>
 }
 

@@ -20,14 +20,15 @@ import { RaftMembership } from './raft-membership.js'
 import { memberProofOf } from './stream-proof.js'
 
 /**
- * Minimum that allows writes to continue while a snapshot is written, even with a small
- * `--snapshot-count`. The memory is limited by the size in bytes.
+ * The minimum log capacity, so that writes continue while a snapshot is written, even with a small
+ * `--snapshot-count`. A separate byte limit bounds the memory.
  */
 const LOG_ENTRIES_MIN = 10_000
 
 /**
- * A start applies up to twice so many bytes of small requests (docs/reference/performance.md has the times).
- * Less would slow writes down, as each checkpoint writes the busy pages again.
+ * Log bytes between checkpoints. Startup replays up to twice this (times are in
+ * docs/reference/performance.md). Less would slow writes, as each checkpoint rewrites the hot
+ * pages.
  */
 const CHECKPOINT_BYTES = 8 * 1024 * 1024
 
@@ -104,11 +105,10 @@ type AppendEntries = Message & { readonly type: 'AppendEntries' }
 type Reply = Message & { readonly type: 'AppendEntriesReply'; readonly accepted: true }
 
 /**
- * Returns an encoder that does no work twice. Followers in step get the same bytes, and a reply that
- * was just sent to the leader is left out. For a single client's Put, a follower sends two of them:
- * one when it has the entry, and the same again when it learns of the commit. After `repeatMs` the
- * same reply is sent again, so that heartbeats with a longer interval are all answered. These
- * replies also replace lost ones.
+ * Returns an encoder that avoids duplicate work. Up-to-date followers share one encoding, and a
+ * reply identical to the one just sent is dropped. For a single Put, a follower would send two:
+ * when it has the entry, and when it learns of the commit. After `repeatMs` a duplicate is sent
+ * anyway, so that every heartbeat gets a reply, which also makes up for lost replies.
  */
 export function messageEncoder(
   repeatMs: number,
@@ -139,7 +139,7 @@ function isSame(one: Reply, other: Reply): boolean {
   return one.matchIndex === other.matchIndex && one.round === other.round && one.term === other.term
 }
 
-/** Gives followers that are in step the same bytes, whose frame is then made only once, too. */
+/** Encodes identical AppendEntries once for all followers, so they are also framed only once. */
 function onceForAllFollowers(): (message: AppendEntries) => Uint8Array | null {
   let last: AppendEntries | null = null
   let bytes: Uint8Array | null = null

@@ -1,6 +1,6 @@
 /**
- * Changes of PBFT's replicas that the node's own process asks for. A change travels between the
- * signers as the text of the file that `quorate member sign` reads.
+ * Proposes, signs and commits PBFT membership changes through the embedded API. A change passes
+ * between the signers as the text of the file that `quorate member sign` reads.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { present } from '../../base/assert.js'
@@ -66,7 +66,7 @@ export class SignedChanges {
     return pendingText(signedBy(pending, this.#node.name, this.#own.signer))
   }
 
-  /** Resolves with the new cluster file once the change is in force. It can be repeated. */
+  /** Resolves with the new cluster file once the change is in force. Safe to retry. */
   async commit(text: string, timeoutMs: number): Promise<string> {
     const until = performance.now() + timeoutMs
     const { change, clusterId } = this.#read(text)
@@ -94,7 +94,7 @@ export class SignedChanges {
     if (outcome.type === 'Overloaded') throw new RpcError(Code.UNAVAILABLE, outcome.reason)
   }
 
-  /** A new replica begins without state, so a quorum of the next epoch must have it already. */
+  /** A new replica starts empty, so a quorum of the next epoch must already be up to date. */
   async #othersUpToDate(change: KeyChange, until: number): Promise<void> {
     const { name, members, replica } = this.#node
     const needed = quorum(members.list.length + { replace: 0, add: 1, remove: -1 }[kindOf(change)])

@@ -48,7 +48,7 @@ export function memberProofOf(
   const { secret, mode } = peerAuth
   const hashing = { digest: sharingDigests(), mac, gmac }
   if (pbft !== null && replicaKeys !== undefined) {
-    // Members with 0.1.0 have no proof. They take part until the log needs a later release.
+    // Members that run 0.1.0 cannot authenticate. They may take part until a feature is enabled.
     const isRequired = (features: ReadonlySet<string>) =>
       mode === null ? features.size > 0 || replicaKeys.epoch > 0 : mode === 'required'
     const secretWith = pairSecrets(pbft.signer, replicaKeys)
@@ -65,7 +65,7 @@ export function memberProofOf(
 function pairSecrets(signer: Signer, replicaKeys: ReplicaKeys): MemberProof['secretWith'] {
   const known = new Map<NodeId, { readonly with: Uint8Array; readonly secret: Uint8Array | null }>()
   return (id) => {
-    // A removed replica believes only a peer with a proof that it was removed.
+    // Use a removed replica's last key: it believes its removal only from an authenticated peer.
     const publicKey = replicaKeys.lastOf(id)?.publicKey
     if (publicKey === undefined) return null
     const found = known.get(id)
