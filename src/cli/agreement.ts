@@ -1,11 +1,11 @@
-/** Compares what PBFT replicas report by themselves. Of f+1 that say the same, one is correct. */
+/** Compares the reports of PBFT replicas. Among f+1 that agree, at least one is correct. */
 import { replicaAt } from '../client/pbft/call-signer.js'
 import type { Trust } from '../client/pbft/trust.js'
 import { weakQuorum } from '../consensus/pbft/quorum.js'
 import type { Seen } from './cluster-view.js'
 import { CliError, EXIT } from './errors.js'
 
-/** Returns the values that at least `needed` of the lists have. */
+/** Returns the values that occur in at least `needed` of the lists. */
 export function agreed<T>(lists: readonly (readonly T[])[], needed: number): T[] {
   const sets = lists.map((list) => new Set(list))
   return [...new Set(lists.flat())].filter(

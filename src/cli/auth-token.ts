@@ -42,7 +42,7 @@ export function readAuthToken(text: string, where: string, warnings: string[]): 
   const read = (file: string, make: (bytes: Buffer) => KeyObject): KeyObject => {
     try {
       const bytes = readFileSync(file)
-      // As in etcd, a secret is all bytes of its file.
+      // As in etcd, the secret is the file's entire content.
       return checked(make(method.type === 'secret' ? bytes : pemOrDer(bytes)), method)
     } catch (error) {
       throw usageError(`${where}: ${file} has no key for ${algorithm}: ${messageOf(error)}`)

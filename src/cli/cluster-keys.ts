@@ -65,7 +65,7 @@ export function signerOf({ flag, file }: KeyFlag): Signer {
   return orUsage(flag, () => readKeyFile(file))
 }
 
-/** Returns the replicas that a client trusts and its key, as far as given. Throws CliError. */
+/** Loads the trusted replicas and the client's key, where the flags name them. Throws CliError. */
 export function keysOf(flags: SigningFlags & { readonly clusterFile?: string }): {
   readonly cluster?: ClusterKeys
   readonly signer?: Signer

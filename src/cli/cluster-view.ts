@@ -9,7 +9,7 @@ import { type ClientFlags, comparedCluster, endpointsOf } from './session.js'
 
 export type Seen =
   | { readonly endpoint: string; readonly status: StatusResponse }
-  /** `diagnosed`: what it says without a login, if it was asked that. */
+  /** `diagnosed`: the problems that the node reports without authentication, if requested. */
   | { readonly endpoint: string; readonly error: string; readonly diagnosed?: DiagnoseResponse }
 
 export interface Answered {
@@ -17,10 +17,7 @@ export interface Answered {
   readonly status: StatusResponse
 }
 
-/**
- * Returns a row for each endpoint in the same order. If a node does not answer in time, the row has
- * the error.
- */
+/** Returns each endpoint's status, or its error if it fails or times out, in endpoint order. */
 export async function lookAround(client: Client, flags: ClientFlags): Promise<Seen[]> {
   // Running nodes answer quickly, so a longer timeout would only delay the command.
   const timeoutMs = Math.min(flags.commandTimeout, flags.dialTimeout)
@@ -41,7 +38,7 @@ export function answered(seen: readonly Seen[]): Answered[] {
   return seen.filter((one): one is Answered => 'status' in one)
 }
 
-/** The error if no node has answered. It has the reason of each. */
+/** The error for when no node has responded. It lists each endpoint's reason. */
 export function silence(seen: readonly Seen[]): CliError {
   const { cause, next } = whySilent(seen)
   const isRunning = seen.some((one) => 'error' in one && (one.diagnosed?.problems ?? []).length > 0)
@@ -77,7 +74,7 @@ export function leaderOf(seen: readonly Seen[]): Answered | null {
   return leaders.sort((a, b) => b.status.term - a.status.term)[0] ?? null
 }
 
-/** Names of members for people, and the ids that they stand for. They differ for members that were added later. */
+/** Maps member ids to display names. The two differ for members that were added later. */
 export class MemberNames {
   readonly #names = new Map<string, string>()
 
@@ -88,13 +85,13 @@ export class MemberNames {
         if (label !== undefined) this.#names.set(id, label)
   }
 
-  /** With the id if another member has the same name. */
+  /** Returns the display name, with the id appended if another member has the same name. */
   of(id: string): string {
     const name = this.#names.get(id) ?? id
     return name === id || this.#idsOf(name).length === 1 ? name : `${name} (${id})`
   }
 
-  /** Returns the id of a member that is given by its id or name, or null if there is none, or more than one. */
+  /** Returns the id for a member's id or name, or null if it is unknown or ambiguous. */
   idOf(text: string): string | null {
     if (this.#names.has(text)) return text
     const [id, ...others] = this.#idsOf(text)

@@ -1,6 +1,6 @@
 /**
- * Finds the program itself, for the processes that it starts. This file is two folders below the
- * package, compiled or bundled.
+ * Paths of the program's own entry points, for spawning child processes. They assume that this file
+ * is two folders below the package root, whether compiled or bundled.
  */
 import { extname } from 'node:path'
 import { fileURLToPath } from 'node:url'

@@ -85,13 +85,13 @@ export function exitCodeOf(error: unknown): number {
   return EXIT.generic
 }
 
-/** etcd returns these errors of a login as those of an invalid request. */
+/** etcd reports these login errors with the code of an invalid request. */
 const LOGIN_FAILED =
   /(etcdserver|auth): (authentication failed|user name is empty|invalid auth token)/
-/** etcd's words for a request without a user while users are on. */
+/** etcd's error for a request without a user while authentication is enabled. */
 const WITHOUT_USER = /etcdserver: user name is empty/
 const NAME_USER = 'authentication is enabled: log in with --user'
-/** The answer of a port that serves something else, or of an earlier release. */
+/** The error from a port that serves something else, or from an earlier release. */
 const NOT_SERVED = /^unknown method$/
 const NAME_CLIENT_PORT =
   'check --endpoints: this is a peer port, or the node runs an earlier release'
@@ -110,7 +110,7 @@ export function whenUnreachable(reasons: string): string {
   if (/has not formed yet/.test(reasons)) return 'the first start needs all initial members'
   if (/node is (starting|stopping)/.test(reasons)) return 'try again in a moment'
   if (/too few endpoints/.test(reasons)) return 'list all replicas in --endpoints'
-  // All have answered, and the message has its advice.
+  // All nodes have responded, and the message already contains advice.
   if (/too few were asked/.test(reasons)) return ''
   if (/replicas agreed/.test(reasons))
     return 'check with quorate status how many replicas respond, and try again'
@@ -141,13 +141,13 @@ export function lineOf(error: unknown): string {
   return messageOf(error)
 }
 
-/** Prints the error, unless that was done, and returns the exit code. */
+/** Prints the error, unless commander already has, and returns the exit code. */
 export function report(error: unknown): number {
   if (!(error instanceof CommanderError)) complain(lineOf(error))
   return exitCodeOf(error)
 }
 
-/** Prints one line on stderr, whatever characters the text contains. Errors of a server may name the program already. */
+/** Prints the text as one line on stderr, with a single `quorate:` prefix. */
 export function complain(text: string): void {
   note(`quorate: ${oneLine(text).replace(/^quorate: /, '')}`)
 }

@@ -14,7 +14,7 @@ const PROXY = 'there is no proxy'
 const COMPARED = 'members compare their states every --corrupt-check-time'
 const BOUND = 'the limit is fixed'
 
-/** What the node does instead. */
+/** Flags that are ignored, each with what the node does instead. */
 const IGNORED: Readonly<Record<string, string>> = {
   'wal-dir': 'the log is in --data-dir',
   'initial-election-tick-advance': 'the first election is always fast',

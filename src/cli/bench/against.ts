@@ -38,8 +38,8 @@ const WORKS: readonly Work[] = [true, false].flatMap((writes) =>
 )
 
 /**
- * Load before the first measurement. JavaScript is slow until it is compiled, which one caller
- * alone takes long to achieve.
+ * The load before the first measurement. JavaScript is slow until the JIT has compiled it, which
+ * would take long with a single caller.
  */
 const WARM_UP: Work = { name: 'warm-up', writes: true, concurrency: 100 }
 const WARM_UP_MS = 4_000

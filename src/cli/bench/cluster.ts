@@ -10,10 +10,10 @@ import { LocalCluster } from '../local/cluster.js'
 
 export type BenchProtocol = 'raft' | 'pbft'
 
-/** Time for every node to serve clients. */
+/** The maximum wait for all nodes to be ready. */
 export const READY_MS_MAX = 40_000
 
-/** bench/pairs.mjs loads this class from other checkouts, too, and needs the same methods there. */
+/** bench/pairs.mjs also loads this class from other checkouts, so keep its methods stable. */
 export class BenchCluster {
   readonly protocol: BenchProtocol
   readonly endpoints: readonly string[]

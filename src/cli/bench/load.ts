@@ -17,12 +17,12 @@ export interface LoadResult {
   /** Latencies of operations that ended within the measured time. */
   readonly latenciesMs: Float64Array
   readonly elapsedMs: number
-  /** Number over the whole run, including warm-up and end. */
+  /** Operations acknowledged over the whole run, including warm-up and drain. */
   readonly acknowledged: number
   /** Number of operations with an unknown outcome over the whole run. */
   readonly unknown: number
   readonly errors: ReadonlyMap<string, number>
-  /** Revisions in the answers over the whole run. */
+  /** The revisions in all responses of the run. */
   readonly revisions: Float64Array
   /** CPU use of this process in cores. */
   readonly clientCpu: number
@@ -30,7 +30,7 @@ export interface LoadResult {
 
 /** Counts the outcomes of a load that starts now. */
 export class Tally {
-  /** The measured time, on the clock of `performance.now()`. */
+  /** The start and end of the measured interval, on the clock of `performance.now()`. */
   readonly #began: number
   readonly ends: number
   readonly #measureMs: number

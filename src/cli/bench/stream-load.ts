@@ -13,7 +13,7 @@ import { quorate } from '../../rpc/services.js'
 import type { Channel } from '../../rpc/types.js'
 import { type LoadResult, Tally } from './load.js'
 
-/** Maximum number of unanswered commands per session. The cluster keeps 1,024 answers for each. */
+/** Maximum in-flight commands per session. The cluster stores 1,024 responses for each. */
 const SESSION_INFLIGHT_MAX = 1_000
 const SESSIONS = 8
 const NONCE_MAX = 2 ** 47
@@ -91,7 +91,7 @@ class StreamLoad {
     return await this.#tally.result()
   }
 
-  /** Sends one message with all commands that are permitted now. */
+  /** Sends one message with as many commands as the limits allow. */
   #fill(): void {
     const now = performance.now()
     if (now >= this.#tally.ends) {

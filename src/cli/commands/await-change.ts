@@ -10,7 +10,7 @@ import { workProgress } from '../progress.js'
 const POLL_INTERVAL_MS = 200
 /** Added to the command's timeout, because the end of an epoch may need view changes. */
 const EPOCH_END_MS_MAX = 60_000
-/** Every change stops execution for a moment. Only a longer pause is announced. */
+/** Every change pauses execution briefly. Only a pause longer than this is announced. */
 const SILENT_PAUSE_MS_MAX = 1_000
 
 export interface AwaitedChange {
@@ -84,7 +84,7 @@ function announcePause(missing: readonly string[]): void {
   note('requests are paused until the replicas have written a snapshot of the whole store')
 }
 
-/** The command first asks whether the change is in force, so it can be repeated. */
+/** The error for an unknown outcome. A rerun is safe: it first checks if the change is in force. */
 export function unfinished(error: unknown): CliError {
   return new CliError(EXIT.unknown, `${messageOf(error)}; repeat the command to resume`)
 }

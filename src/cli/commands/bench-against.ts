@@ -18,7 +18,7 @@ const WARM_UP_MS = 1_000
 const AGAINST_MS_MAX = 300_000
 
 export async function benchAgainst(flags: AgainstFlags): Promise<number> {
-  // The clusters end with this process.
+  // Exiting this process also stops the clusters.
   takeSignals(['SIGINT', 'SIGTERM'], () => process.exit(EXIT.interrupted))
   const rivals = await Rivals.start(flags.dir ?? null)
   const limit = setTimeout(() => {

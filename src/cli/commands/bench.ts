@@ -34,7 +34,7 @@ export interface BenchFlags {
 
 const SECONDS = 5
 const WARM_UP = 1
-/** Maximum time for everything. A longer warm-up is added. */
+/** Timeout of the whole benchmark. A warm-up longer than the default is added to it. */
 const BENCH_MS_MAX = 120_000
 
 interface Times {

@@ -113,7 +113,7 @@ function checkWatch(source: string, file: string, flags: CheckFlags): number {
 function report(result: CheckResult, ms: number, flags: CheckFlags): void {
   if (flags.json === true) {
     const { counterexample, ...rest } = result
-    // The picture shows only the operations that matter, not the whole key.
+    // Omit the key's other operations, which only the picture needs.
     const small = counterexample === null ? null : { ...counterexample, surroundings: undefined }
     printJson({ ...rest, counterexample: small, ms: Math.round(ms) })
     return

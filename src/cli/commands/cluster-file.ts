@@ -55,7 +55,7 @@ export function add(file: string, flags: ShowFlags & { readonly clients: string 
   show(file, flags)
 }
 
-/** The fingerprint covers all that a replica or client takes from the file. */
+/** Prints the file with a fingerprint that covers everything a replica or client reads from it. */
 export function show(file: string, { json }: ShowFlags): void {
   const cluster = clusterOf(file)
   const { token, genesis, allowAnonymousClients, changes = [] } = cluster
@@ -116,7 +116,7 @@ function replicaOf(text: string): NamedKey & { readonly endpoint: string } {
   return { ...publicKeyIn('--replicas', path), endpoint }
 }
 
-/** A message never quotes the file, which may have a private key by mistake. */
+/** Error messages never quote the file, which may contain a private key by mistake. */
 function publicKeyIn(flag: string, path: string): NamedKey {
   let text: string
   try {

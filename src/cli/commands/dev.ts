@@ -27,17 +27,14 @@ const SIGNALS_ARE_ONE_MS = 500
 /** Time for a node to stop before it is killed. */
 const STOP_MS_MAX = 10_000
 const LAST_LINES = 10
-/**
- * A cluster normally has a leader after two seconds. After this time the user gets a hint where to
- * look.
- */
+/** A cluster normally has a leader within two seconds. After this time, print a hint. */
 const PATIENCE_MS = 15_000
 
 /** Resolves when it is stopped. Throws CliError if the cluster cannot continue. */
 export async function dev(flags: DevFlags): Promise<void> {
   const dir = resolve(flags.dataDir)
   const found = readCluster(dir)
-  // Checked before ports are chosen, so that invalid flags change nothing.
+  // Validate the flags with dummy ports first, so that invalid flags change nothing.
   const first = planCluster(
     flags,
     found,
@@ -214,7 +211,7 @@ class DevCluster {
   }
 }
 
-/** The keys created with this cluster, so that none have to be taken from the network. */
+/** Loads the cluster's keys from its folder, instead of trusting keys from the network. */
 async function trustIn(dir: string): Promise<PbftTrust> {
   const { readClusterFile } = await import('../../crypto/cluster-file.js')
   return { cluster: readClusterFile(join(dir, CLUSTER_FILE)) }

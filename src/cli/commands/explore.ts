@@ -1,4 +1,4 @@
-/** `explore`: checks every order of events in small clusters, one world after the other. */
+/** `explore`: model-checks small clusters by trying every order of events, one model at a time. */
 
 import { execFile } from 'node:child_process'
 import { availableParallelism } from 'node:os'
@@ -27,12 +27,12 @@ export interface ExploreFlags {
   readonly json?: boolean
 }
 
-/** Number of worlds whose moves are tried before the clock and the progress bar are updated. */
+/** Number of states to expand between updates of the clock and the progress bar. */
 const SLICE = 1_000
 const LINE_EVERY_MS = 15_000
 const OUTPUT_BYTES_MAX = 64 * 1024 * 1024
 
-/** A world of either protocol that can be searched. */
+/** A model to check: a small cluster of either protocol, with bounds on its events. */
 interface World {
   readonly name: string
   readonly about: string
@@ -83,7 +83,7 @@ export async function explore(flags: ExploreFlags): Promise<number> {
   return failed === 0 ? EXIT.ok : EXIT.generic
 }
 
-/** Runs in this process, or with several jobs each world in a process of its own. */
+/** Checks the models in this process or, with several jobs, each in its own process. */
 async function eachOf(
   worlds: readonly World[],
   flags: ExploreFlags,
@@ -113,12 +113,12 @@ function runElsewhere(world: World, flags: ExploreFlags): Promise<Outcome> {
   return new Promise((resolve, reject) => {
     const ended = (error: Error | null, stdout: string, stderr: string): void => {
       process.removeListener('exit', kill)
-      // A violation also has an exit code and an output.
+      // A violation exits with an error code, but still prints its outcome.
       if (stdout !== '') resolve(JSON.parse(stdout) as Outcome)
       else reject(error ?? new Error(`${world.name}: ${stderr}`))
     }
     const child = execFile(process.execPath, args, { maxBuffer: OUTPUT_BYTES_MAX }, ended)
-    // A search does not return to the event loop, so only this signal ends it.
+    // A search never yields to the event loop, so only SIGKILL stops it.
     const kill = (): void => void child.kill('SIGKILL')
     process.on('exit', kill)
   })
@@ -157,8 +157,7 @@ function run(world: World, flags: ExploreFlags): Outcome {
   bar?.stop()
   const ms = performance.now() - beganAt
   heapBytesMax = Math.max(heapBytesMax, memoryBytes())
-  // A world that should be searched completely and was not leaves a gap, unless the user asked for
-  // a part.
+  // Fail if a model that should be searched exhaustively was not, unless --states was lowered.
   const partial = world.whole && !exploration.complete && statesMax >= world.statesMax
   const { found, complete, progress } = exploration
   const verdict = found !== null || partial ? 'failed' : 'passed'
@@ -166,7 +165,7 @@ function run(world: World, flags: ExploreFlags): Outcome {
   return { world: name, verdict, complete, ...progress, statesMax, ms, heapBytesMax, found }
 }
 
-/** The tables are outside the JavaScript heap. */
+/** Includes array buffers, because the search keeps its tables outside the JavaScript heap. */
 function memoryBytes(): number {
   const { heapUsed, arrayBuffers } = process.memoryUsage()
   return heapUsed + arrayBuffers

@@ -14,14 +14,14 @@ import { parseUrl } from '../parse/urls.js'
 import { stopper } from '../process.js'
 import { missingFlags, tlsOf } from '../serve-tls.js'
 
-/** Each read of changes is ordered by the cluster like a command. */
+/** Bounds of `--watch-interval`. Each poll for changes is ordered like a command. */
 const WATCH_MS_MIN = 10
 const WATCH_MS_MAX = 60_000
 
 export interface GatewayFlags {
   readonly clusterFile?: string
   readonly signingKeyFile?: string
-  /** For `clientCertFile`. Without one it is an older name of `signingKeyFile`. */
+  /** The key of `clientCertFile`. Without that, it is an older name of `signingKeyFile`. */
   readonly clientKeyFile?: string
   readonly clientCertFile?: string
   readonly cacert?: string
@@ -137,7 +137,7 @@ function signingKeyOf(flags: GatewayFlags): KeyFlag | null {
     : { flag: '--client-key-file', file: clientKeyFile }
 }
 
-/** With a replica's key the gateway could vote. */
+/** Rejects a replica's key, with which the gateway could vote. */
 function checkIsNoReplica(
   { publicKey }: Signer,
   { flag, file }: KeyFlag,

@@ -1,4 +1,4 @@
-/** `lock` and `elect`: hold until a signal arrives, or while a command runs. */
+/** `lock` and `elect`: hold a lock or leadership until a signal arrives or a command exits. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import type { EtcdClient } from '../../client/etcd/client.js'
@@ -14,7 +14,7 @@ import { takeSignals } from '../signals.js'
 const NO_SUCH_COMMAND = 127
 const SIGNALLED = 128
 
-/** Seconds that replace a value of 0, as in etcdctl. */
+/** The lease TTL in seconds that `--ttl 0` selects, as in etcdctl. */
 const SESSION_TTL = 60
 
 type HoldFlags = ClientFlags & WriteOutFlag & HexFlag
@@ -69,7 +69,7 @@ async function observe(
   name: string,
   { stop, flags }: { readonly stop: AbortSignal; readonly flags: HoldFlags },
 ): Promise<number> {
-  // Some formats print the whole answer, which needs another request.
+  // The other formats print a whole range response, which needs another request.
   for await (const leader of client.election(name).observe({ signal: stop }))
     if ((flags.writeOut ?? 'simple') === 'simple') printPair(leader, flags)
     else await printKey(client, leader.key, flags)
@@ -92,17 +92,14 @@ async function printKey(
   })
 }
 
-/** Throws if it is lost before the user stops the command. */
+/** Throws if the lock or leadership is lost before the user stops the command. */
 async function untilStopped(stop: AbortSignal, lost: AbortSignal, what: string): Promise<void> {
   if (!stop.aborted && !lost.aborted) await once(AbortSignal.any([stop, lost]), 'abort')
   if (lost.aborted)
     throw new CliError(EXIT.unavailable, `the ${what} is lost: its lease has expired`)
 }
 
-/**
- * The command is ended when the lock is lost or this process is stopped, so that it never runs
- * without the lock.
- */
+/** Runs the command, and terminates it if the lock is lost or this process is stopped. */
 async function runUnder(
   { lost, stop }: { readonly lost: AbortSignal; readonly stop: AbortSignal },
   [program = '', ...args]: readonly string[],

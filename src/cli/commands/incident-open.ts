@@ -1,4 +1,4 @@
-/** `incident open`: says what recordings show, and serves the playground with them. */
+/** `incident open`: summarizes incident recordings, and serves the playground with them. */
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { systemCode } from '../../base/error-code.js'
@@ -56,7 +56,7 @@ function linesOf({ episodes, calm, caveats, tracks, twoLeaders, twoEntries }: In
   ]
 }
 
-/** A folder stands for the recordings in it, a data directory for those in its `incidents`. */
+/** Reads files, the recordings in a folder, or those in a data directory's `incidents`. */
 async function readFiles(paths: readonly string[]): Promise<IncidentFile[]> {
   const files = new Map<string, IncidentFile>()
   let bytes = 0

@@ -19,7 +19,7 @@ interface SaveFlags extends ClientFlags {
 export async function saveIncident(flags: SaveFlags): Promise<void> {
   const saved: string[] = []
   const save = async (name: string, bytes: Uint8Array) => {
-    // The name comes from a node, and must not lead out of the folder.
+    // The name comes from a node, so sanitize it against path traversal.
     const plain = name.replace(/[^\w.-]/g, '_')
     const file = join(flags.dir, plain.endsWith(EXTENSION) ? plain : `${plain}${EXTENSION}`)
     try {
@@ -42,7 +42,7 @@ export async function saveIncident(flags: SaveFlags): Promise<void> {
   note('see them with: quorate incident open FILE...')
 }
 
-/** A faulty replica could otherwise overwrite the recording of another one. */
+/** Prefixes a name that is not the replica's own, so that it cannot overwrite another's file. */
 export function fileOf(replica: string, name: string): string {
   const isOwn = name.replace(/^[0-9T-]+Z-[a-z]+-/, '') === replica + EXTENSION
   return isOwn ? name : `from-${replica}-${name}`
@@ -60,7 +60,7 @@ export async function listIncidents(flags: ClientFlags): Promise<void> {
   else printTable(['time (UTC)', 'node', 'reason', 'size', 'file'], rows.sort().reverse())
 }
 
-/** Names the nodes that are left out. Throws CliError if that is all of them. */
+/** Calls `ask` for each node, and reports those that fail. Throws CliError if all fail. */
 async function askEach(
   given: ClientFlags,
   ask: (client: Client, node: Answered, name: string) => Promise<void>,

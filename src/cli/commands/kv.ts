@@ -48,8 +48,8 @@ function ask<T extends Response>(
 }
 
 /**
- * Adds a member's ids and term for the formats that print them. An answer has only the revision, as
- * it is the same on all members. The command has succeeded, also if no member reports them.
+ * Adds a member's ids and term for the formats that print them. A response has only the revision,
+ * because it must be identical on all members. The command succeeds even if this lookup fails.
  */
 async function withIds<T extends Response>(
   response: T,
@@ -142,7 +142,7 @@ export async function get(key: string, end: string | undefined, flags: GetFlags)
   })
 }
 
-/** Returns what is left to print. */
+/** `get --stream`: prints keys as they arrive, and returns what remains to be printed. */
 function getInParts(
   key: Bytes,
   options: RangeOptions & ReadOptions,
@@ -157,7 +157,7 @@ function getInParts(
       return withEtcd(flags, (etcd) =>
         printParts(etcd.rangeStream(key, { ...range, serializable }), flags),
       )
-    // A stream would be the word of a single replica.
+    // With PBFT, read in pages: a stream would have to trust a single replica.
     const pages = rangePages(
       rangeRequest(key, options),
       ({ key: from, serializable: _, ...page }) =>
@@ -167,7 +167,7 @@ function getInParts(
   })
 }
 
-/** Formats that begin with the header have to wait for the last part. Their keys are returned. */
+/** Prints the simple format as it arrives. Other formats need the header, so keys are returned. */
 async function printParts(
   parts: AsyncIterable<RangeResponse>,
   flags: GetFlags,
@@ -200,7 +200,7 @@ interface SpanFlags {
   readonly fromKey?: boolean
 }
 
-/** A zero byte is the first of all keys. As the end of a range it means no end. */
+/** A zero byte is the smallest key. As a range end it means that the range is unbounded. */
 const EVERYTHING = Uint8Array.of(0)
 
 function span(

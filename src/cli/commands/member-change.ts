@@ -23,7 +23,7 @@ interface PeerUrlsFlag {
 }
 
 const LOOK_MS = 500
-/** Limit for what is left to do once all members run this release. */
+/** How long to keep retrying a change once all members have been upgraded. */
 const UPGRADED_MS_MAX = 15_000
 
 export async function add(
@@ -47,8 +47,8 @@ export async function add(
 }
 
 /**
- * Prints a new join token for a member that has not started, if the earlier one has expired or is
- * lost. `name`: that of a member that has just been added.
+ * Prints a new join token for a member that has not started, replacing any expired or lost one.
+ * `name` is set for a member that has just been added.
  */
 export async function token(peerUrl: string, flags: ClientFlags, name?: string): Promise<void> {
   const secret = newJoinSecret()
@@ -122,13 +122,16 @@ async function idOf(client: EtcdClient, text: string, flags: ClientFlags): Promi
   const started = members.filter(({ name }) => name === text && name !== '')
   const [named, ...others] = started.length > 0 ? started : await addedAs(text, members, flags)
   if (named !== undefined && others.length === 0) return named.ID
-  // The cluster reports an id that no member has.
+  // Pass an unknown id on, so that the cluster reports the error.
   if (/^[0-9a-fA-F]{1,16}$/.test(text)) return memberIdOf(text)
   const why = named === undefined ? 'no member has this name' : 'several members have this name'
   throw usageError(`${text}: ${why}; find its id with quorate member list`)
 }
 
-/** Returns the unstarted members of this name. etcd's list has no names for them, but a status has. */
+/**
+ * Returns the unstarted members of this name. etcd's member list omits their names, so they are
+ * looked up in the nodes' status.
+ */
 async function addedAs(
   name: string,
   members: readonly Member[],
@@ -153,8 +156,8 @@ async function changing(
 }
 
 /**
- * Repeats a change that was refused because a member runs an earlier release, until all have been
- * upgraded. They may need a moment after that, to hear of each other and to elect a leader.
+ * Retries a change that was rejected because a member runs an earlier release, until all have been
+ * upgraded. They may then need a moment to reconnect and elect a leader.
  */
 async function onceReadable<T>(flags: ClientFlags, change: () => Promise<T>): Promise<T> {
   let before = ''
@@ -182,22 +185,19 @@ async function onceReadable<T>(flags: ClientFlags, change: () => Promise<T>): Pr
     }
 }
 
-/** 0.1.0 does not know the call. */
+/** True if a member's release does not support the change. 0.1.0 does not even have the RPC. */
 function isUnreadable(error: unknown): boolean {
   if (!(error instanceof ClientError)) return false
   return error.code === Code.UNIMPLEMENTED || error.message === UNREADABLE_CHANGE
 }
 
-/** Whether no leader has taken the change up. */
+/** True if no leader has accepted the change, so that a retry is safe. */
 function isUntouched(error: unknown): boolean {
   if (error instanceof CliError) return error.exitCode === EXIT.unavailable
   return error instanceof ClientError && ['NoLeader', 'Unavailable'].includes(error.kind)
 }
 
-/**
- * Adds a member that replaces another one, and waits until that one is removed. Continues if it is
- * called again.
- */
+/** Adds a replacement member, and waits until the old one is removed. A rerun resumes the wait. */
 export async function replace(old: string, flags: ClientFlags & PeerUrlsFlag): Promise<void> {
   const peerUrls = urlsOf(flags)
   const all = await withMembers(await withPassword(flags))
@@ -247,8 +247,8 @@ function isLedByOther(seen: readonly Seen[]): boolean {
 }
 
 /**
- * Returns the flags with all members as endpoints. The leader may be another one, and `--endpoints`
- * may only name the old member.
+ * Returns the flags with all members as endpoints, because `--endpoints` may omit the leader, or
+ * name only the old member.
  */
 async function withMembers<T extends ClientFlags>(flags: T): Promise<T> {
   const listed = await withMember(flags, (client) => client.memberList()).catch(() => null)
@@ -258,8 +258,8 @@ async function withMembers<T extends ClientFlags>(flags: T): Promise<T> {
 }
 
 /**
- * Returns a test of whether the cluster can count on the new member. A status shows a configuration before
- * it is committed, and not its index. So the log that first showed it in this term has to be committed.
+ * Returns a test of whether the new member's promotion is committed. A status shows a configuration
+ * before it commits, and without its index. So wait for the log that first showed it in this term.
  */
 export function replacementBy(id: string): (status: StatusResponse) => boolean {
   const shownAt = new Map<number, number>()

@@ -68,7 +68,7 @@ export async function addToPki(flags: AddFlags): Promise<void> {
     )
 }
 
-/** Returns the cluster file with these clients, and their keys. */
+/** Generates keys for these clients, and returns them with the updated cluster file. */
 function listing(dir: string, machines: readonly Machine[]) {
   const path = join(dir, CLUSTER_FILE)
   const { replicas, clients } = clusterOf(path)

@@ -1,6 +1,6 @@
 /**
- * `quorate pki renew`: renews certificates with the same keys. So only certificates have to be
- * copied to the machines, their private keys need not be in the folder, and a node never finds a
+ * `quorate pki renew`: renews certificates without changing their keys. So only certificates have
+ * to be copied to the machines, the private keys need not be in the folder, and a node never sees a
  * certificate that does not match its key.
  */
 import { createPrivateKey, X509Certificate } from 'node:crypto'
@@ -38,7 +38,7 @@ export async function renewPki(names: readonly string[], flags: RenewFlags): Pro
     ...one,
     certificate: certificateIn(dir, one.name, old),
   }))
-  // No certificate outlives that of its authority.
+  // A certificate cannot outlive its CA's, so renew the CA too if needed.
   const isLasting = new Date(new X509Certificate(old.certificate).validTo) >= endOf(days)
   const authority = isLasting ? old : await renewAuthority(old)
   const renewed: { readonly file: string; readonly text: string }[] = []

@@ -31,7 +31,7 @@ import { isHostName, parseNamedHosts } from '../parse/hosts.js'
 
 /** Maximum number of clients in one call. */
 const CLIENTS_MAX = 1_000
-/** With PBFT. */
+/** The minimum cluster size with PBFT. */
 const NODES_MIN = 4
 
 export const CLUSTER_FILE = 'cluster.json'
@@ -90,7 +90,7 @@ export async function pki(flags: PkiFlags): Promise<void> {
   if (flags.enableAuth === true && protocol === 'raft')
     throw usageError('--enable-auth: only for PBFT; Raft needs a root user')
   check(machines, protocol)
-  // A Raft cluster then needs no flag for it.
+  // Raft gets the default token, so that its nodes need no --initial-cluster-token.
   const token =
     flags.token ?? (protocol === 'pbft' ? `pbft-${randomUUID()}` : DEFAULT_CLUSTER_TOKEN)
   const authority = await makeAuthority(token)
@@ -108,7 +108,7 @@ export async function pki(flags: PkiFlags): Promise<void> {
   else for (const line of explain(dir, protocol, machines, flags)) print(line)
 }
 
-/** With fewer than four nodes it must be Raft. */
+/** Defaults to PBFT with four or more nodes or with anonymous clients, otherwise to Raft. */
 function protocolOf(flags: PkiFlags, machines: readonly Machine[]): Protocol {
   const { protocol, allowAnonymousClients = false } = flags
   if (protocol === 'raft' && allowAnonymousClients)
@@ -288,7 +288,7 @@ export function hostsOf(name: string, hosts: readonly string[]): string[] {
 
 function makeDir(dir: string): void {
   try {
-    // Keys must not end up below a mistyped path.
+    // Require the parent to exist, so that keys do not end up under a mistyped path.
     accessSync(dirname(resolve(dir)))
     makeDirectorySync(dir)
   } catch (error) {

@@ -1,4 +1,4 @@
-/** `scale`: tells a cluster whose nodes join by themselves which members it should have. */
+/** `scale`: sets the members that a cluster with auto-join should have. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ClientError } from '../../client/errors.js'
 import { CliError, complain, EXIT, lineOf, usageError } from '../errors.js'
@@ -25,7 +25,7 @@ export async function scale(given: readonly string[], flags: ScaleFlags): Promis
   try {
     await scaleTo(names, flags)
   } catch (error) {
-    // A deployment that keeps the members may be the repair of a cluster that is down.
+    // Do not fail a deployment that keeps the members: it may be repairing a cluster that is down.
     if (!isUnchanged || !(error instanceof ClientError)) throw error
     complain(lineOf(error))
     note('The members stay the same, so this does not count as a failure.')
@@ -72,7 +72,7 @@ async function requireAllStay(names: readonly string[], flags: ClientFlags): Pro
   )
 }
 
-/** A job may run this while the nodes still start. Repeating it does no harm. */
+/** Retries an idempotent call, since a job may run while the nodes are still starting. */
 async function untilDone<T>(
   call: (timeoutMs: number) => Promise<T>,
   timeoutMs: number,

@@ -76,7 +76,7 @@ import {
   unreachedMarks,
 } from '../sim/summary.js'
 
-/** Faults of whole nodes that bring their own clients. */
+/** Whole-node fault kinds that run their own client workload. */
 const OWN_LOADS = [
   DEPLOY,
   AUTO_JOIN,
@@ -196,11 +196,11 @@ export async function sim(flags: SimFlags): Promise<number> {
   } finally {
     progress?.stop()
   }
-  // The output for a single seed is always the same, so it has no time.
+  // Omit the elapsed time, so that a seed's trace is identical in every run.
   if (flags.trace !== true) summary.realMs = performance.now() - beganAt
   if (flags.json === true) printJson(asJson(summary, plan, flags))
   else {
-    // The playground shows the same behind the same run.
+    // The playground shows the same hash at the end of the same run.
     if (count === 1) print(`trace hash ${traceHash}`)
     for (const line of summaryLines(nameOf(plan, isWhole), summary)) print(line)
   }
@@ -212,7 +212,7 @@ function nameOf({ protocol, machine }: Plan, isWhole: boolean): string {
   return machine === 'ledger' ? `sim-${protocol}` : `sim-${protocol}-${machine}`
 }
 
-/** How long faults strike whole nodes, whose steps cost more. */
+/** How long faults are injected into whole nodes, whose steps are more expensive. */
 const WHOLE_NODES_FOR = { raft: '15s', pbft: '8s' } as const
 
 /** Throws CliError. */
@@ -382,13 +382,13 @@ function failureLines(report: SeedReport, flags: SimFlags): string[] {
   ]
 }
 
-/** A difference between two processes cannot be replayed in one. */
+/** Returns the command that reproduces a failure. Nondeterminism needs `--doublecheck`. */
 function replayLine(report: SeedReport, flags: SimFlags): string {
   const how = report.failure?.invariant === 'determinism' ? '--doublecheck' : '--trace'
   return `${seedLine(report, flags)} ${how}`
 }
 
-/** The same run in the playground. */
+/** Returns the command that opens the same run in the playground. */
 function openLine(report: SeedReport, flags: SimFlags): string {
   return `${seedLine(report, flags)} --open`
 }

@@ -1,4 +1,4 @@
-/** `snapshot save` with a cluster file and a key: orders a backup, and reads it as f+1 replicas confirm it. */
+/** `snapshot save` for PBFT: requests a backup, and accepts it only if f+1 replicas confirm it. */
 import { randomBytes } from 'node:crypto'
 import { present } from '../../base/assert.js'
 import { Channels } from '../../client/channels.js'
@@ -21,8 +21,9 @@ import { note } from '../output.js'
 import { type ClientFlags, dialOf, endpointsOf, withClient } from '../session.js'
 
 /**
- * Returns null once the backup is saved, or why it cannot be confirmed. A reason in the cluster takes f+1
- * replicas too, or a faulty one could have its own word accepted.
+ * Returns null once the backup is saved, or why it cannot be confirmed. A reason given by the
+ * cluster also needs f+1 replicas, or a faulty one could force the fallback to its own unconfirmed
+ * backup.
  */
 export async function saveConfirmed(
   given: ClientFlags,
@@ -57,7 +58,7 @@ export async function saveConfirmed(
   }
 }
 
-/** If `--endpoints` names only some replicas, those come first. */
+/** Appends all replicas' endpoints if `--endpoints` names only some. */
 function withAllReplicas(flags: ClientFlags, { replicas, endpoints }: ClusterKeys): ClientFlags {
   if (endpointsOf(flags).length >= replicas.length) return flags
   return { ...flags, endpoints: [flags.endpoints, ...endpoints.values()].join(',') }
@@ -80,13 +81,13 @@ async function order(client: Client, id: Uint8Array, cluster: ClusterKeys): Prom
   }
 }
 
-/** It asks for a quorum, since `withAllReplicas` may list a faulty replica under two addresses. */
+/** Requires a quorum, since `withAllReplicas` may list a faulty replica under two addresses. */
 async function runsOwnMachine(client: Client, { replicas }: ClusterKeys): Promise<boolean> {
   const all = await Promise.all(client.endpoints.map((one) => client.status(one).catch(() => null)))
   return all.filter((status) => status?.machine !== undefined).length >= quorum(replicas.length)
 }
 
-/** Returns the endpoints with their replicas. These may have changed since the file was written. */
+/** Maps endpoints to replicas, including changes made since the cluster file was written. */
 function replicasAt(
   flags: ClientFlags,
   cluster: ClusterKeys,

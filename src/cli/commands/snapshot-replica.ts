@@ -1,6 +1,7 @@
 /**
- * `snapshot save --data-dir` of a stopped PBFT replica, which cannot run without its peers. It replays
- * the committed batches as a start would, but needs no key and changes nothing in the directory.
+ * `snapshot save --data-dir` for a stopped PBFT replica, which cannot run without its peers.
+ * Replays the committed batches as startup would, but needs no key and changes nothing in the
+ * directory.
  */
 import { join } from 'node:path'
 import { EMPTY } from '../../base/bytes.js'

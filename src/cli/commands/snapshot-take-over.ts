@@ -1,6 +1,6 @@
 /**
- * `snapshot take-over`: makes the first member of a cluster from the directory of a stopped member of
- * etcd. The other members are listed as added, so they join without data.
+ * `snapshot take-over`: converts a stopped etcd member's directory into the first member of a
+ * Quorate cluster. The other members are listed as added, so they join without data.
  */
 import { statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
@@ -110,7 +110,7 @@ function describe({ store, members, alarms, log }: EtcdData): void {
   }
 }
 
-/** A member's own flags may be outdated: etcd reads those that begin with `--initial` only once. */
+/** Prints the flags for each member. Their old ones may be stale: etcd reads `--initial-*` once. */
 function printSteps(listed: Listed, first: string, dataDir: string): void {
   const named = listed.filter(({ name }) => name !== '')
   const flagOf = ({ peerUrls }: Listed[number]) =>

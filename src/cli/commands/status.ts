@@ -52,8 +52,8 @@ export async function status(flags: StatusFlags): Promise<number> {
 }
 
 /**
- * A node without a quorum cannot log a user in, and one that waits to join has no status. Both say
- * why without a login.
+ * Adds a diagnosis for nodes without a status. A node without a quorum cannot log a user in, and
+ * one that waits to join has no status, but both report why without a login.
  */
 async function lookAndDiagnose(client: Client, flags: ClientFlags): Promise<Seen[]> {
   const timeoutMs = Math.min(flags.commandTimeout, flags.dialTimeout)
@@ -67,7 +67,7 @@ async function lookAndDiagnose(client: Client, flags: ClientFlags): Promise<Seen
   )
 }
 
-/** Returns the client endpoints of the members that have not answered, unless they were asked. */
+/** Returns the client endpoints of the other members that have not been queried yet. */
 function otherEndpoints(seen: readonly Seen[]): string[] {
   const all = answered(seen)
   const plain = (endpoint: string) => endpoint.replace(/^https?:\/\//, '')

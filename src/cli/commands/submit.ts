@@ -1,4 +1,4 @@
-/** `submit`: sends raw bytes to an embedder's state machine. */
+/** `submit`: sends raw bytes to an application's state machine. */
 import { fromHex, toHex } from '../../base/bytes.js'
 import { utf8Encode } from '../../base/utf8.js'
 import { usageError } from '../errors.js'

@@ -33,7 +33,7 @@ export async function transfer(name: string, flags: ClientFlags): Promise<void> 
   })
 }
 
-/** The leader itself need not be among the endpoints, as behind a load balancer. */
+/** Uses any node's report, since the leader may not be an endpoint, as behind a load balancer. */
 function reportedLeader(seen: readonly Seen[]): string | undefined {
   const statuses = answered(seen).map(({ status }) => status)
   return statuses.filter(({ leader }) => leader !== '').sort((a, b) => b.term - a.term)[0]?.leader

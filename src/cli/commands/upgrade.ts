@@ -30,9 +30,9 @@ const FIRST_RELEASE = '0.1.0'
 
 interface Member {
   readonly name: string
-  /** Null if the member did not answer. */
+  /** Null if the member did not respond. */
   readonly version: string | null
-  /** The newest release whose formats it can read, or null if no node that answers knows. */
+  /** The newest release whose formats it can read, or null if no responding node knows. */
   readonly reads: string | null
 }
 
@@ -43,19 +43,19 @@ export interface Upgrade {
    * The newest release whose formats the cluster writes. Members with an earlier one are refused.
    */
   readonly writes: string
-  /** The release that formed the cluster, if known. Its formats need no command. */
+  /** The release that bootstrapped the cluster, if known. Its features need no `upgrade finish`. */
   readonly formedBy?: string
   /** The newest release that a member can read. */
   readonly newest: string
-  /** All its features are enabled. */
+  /** True if all features of `newest` are enabled. */
   readonly finished: boolean
-  /** The names of its features. */
+  /** The names of the features of `newest`. */
   readonly features: readonly string[]
-  /** Set if a member has a higher version of a program's machine than the cluster is held at. */
+  /** Set if a member supports a higher state machine version than the cluster has enabled. */
   readonly heldMachine?: { readonly version: number; readonly next: number }
 }
 
-/** Returns null if no node answers. So many nodes are `needed` for each fact about the cluster. */
+/** Returns null if no node responds. `needed` nodes must confirm each fact about the cluster. */
 export function upgradeOf(seen: readonly Seen[], needed = 1): Upgrade | null {
   const statuses = answered(seen).map(({ status }) => status)
   if (statuses.length === 0) return null
@@ -68,7 +68,7 @@ export function upgradeOf(seen: readonly Seen[], needed = 1): Upgrade | null {
   const names = new MemberNames(seen)
   const own = statuses.flatMap(({ upgrade }) => upgrade ?? [])
   const claimed = [...members.values()].map(({ reads }) => reads ?? FIRST_RELEASE)
-  // One upgraded replica begins an upgrade, but it cannot invent a release.
+  // One replica suffices to show a known release, but an unknown one needs `needed` reports.
   const known = new Set<string>([
     ...Object.values(FEATURES),
     ...agreed(
@@ -89,7 +89,7 @@ export function upgradeOf(seen: readonly Seen[], needed = 1): Upgrade | null {
     ),
     ...(formedBy.length < needed ? {} : { formedBy: newestOf(formedBy, needed) }),
     newest,
-    // A member that lags has not applied it yet.
+    // Do not require all members: one that lags has not applied the entry yet.
     finished: ofNewest.filter(({ finished }) => finished).length >= needed,
     features: agreed(
       ofNewest.map(({ readable }) => readable),
@@ -172,7 +172,7 @@ export async function finishUpgrade(flags: ClientFlags): Promise<void> {
     const upgrade = await look(client, flags, ['store-almost-full'])
     const isWaiting = waitsFor(upgrade).length > 0
     if (isWaiting && !upgrade.finished) throw new CliError(EXIT.generic, summary(upgrade))
-    // Repeated even if it is finished, as the node that answered may not know that yet.
+    // Enable the features even if the upgrade is reported as finished, as that is idempotent.
     const { features, heldMachine: held } = upgrade
     if (!upgrade.finished && features.length === 0 && upgrade.newest !== FIRST_RELEASE)
       throw new CliError(
@@ -186,7 +186,7 @@ export async function finishUpgrade(flags: ClientFlags): Promise<void> {
   })
 }
 
-/** Prints the problems of these kinds while the upgrade is not finished. */
+/** Fetches the upgrade's state. While it is unfinished, also prints problems of these kinds. */
 async function look(
   client: Client,
   flags: ClientFlags,

@@ -21,7 +21,7 @@ interface WalFlags {
   readonly values?: boolean
 }
 
-/** Prints all intact records, also those after damage. */
+/** Prints all intact records, including those after a corrupted part. */
 export async function dump(dir: string, flags: WalFlags): Promise<number> {
   const folder = walFolder(dir)
   const { recovered, identity, refusal } = await inspect(folder)

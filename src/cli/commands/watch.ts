@@ -41,7 +41,7 @@ export async function watch(words: readonly string[], flags: WatchFlags): Promis
   })
 }
 
-/** As etcdctl, for a command without a key. */
+/** Like etcdctl, takes the range from the environment if the command names no key. */
 function rangeInEnvironment(): string[] {
   const { ETCDCTL_WATCH_KEY: key, ETCDCTL_WATCH_RANGE_END: end } = process.env
   if (key === undefined) return []

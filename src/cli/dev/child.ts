@@ -1,6 +1,4 @@
-/**
- * A node of a development cluster: a separate `quorate serve` process, which ends with this one.
- */
+/** A node of a development cluster: a `quorate serve` child process that exits with its parent. */
 import { type ChildProcess, fork } from 'node:child_process'
 // biome-ignore lint/style/noRestrictedImports: the next line of the log retries, without blocking
 import { closeSync, fstatSync, mkdirSync, openSync, renameSync, writeSync } from 'node:fs'
@@ -178,7 +176,7 @@ export class LogFile {
     closeSync(this.#fd)
   }
 
-  /** Keeps one old file. */
+  /** Rotates the log, keeping one old file. */
   #rotate(): void {
     renameSync(this.#path, `${this.#path}.1`)
     const fd = openSync(this.#path, 'a')

@@ -1,7 +1,4 @@
-/**
- * The folder of a development cluster. `cluster.json` describes the cluster, so that a later start
- * repeats it.
- */
+/** The folder of a development cluster. `cluster.json` records its settings for later runs. */
 
 import { randomUUID } from 'node:crypto'
 import { statSync } from 'node:fs'

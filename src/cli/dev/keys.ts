@@ -31,9 +31,8 @@ export function secretFileOf(dir: string): string {
 }
 
 /**
- * Returns the cluster with its public keys. Creates missing ones. A replaced key stays as the
- * cluster has agreed on it, whatever the folder has. Clients that somebody has added stay, too.
- * Throws CliError.
+ * Returns the cluster with its public keys, and creates missing keys. Keeps keys that the cluster
+ * has replaced, whatever the folder holds, and clients that the user has added. Throws CliError.
  */
 export function withKeys(
   dir: string,

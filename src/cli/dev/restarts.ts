@@ -1,8 +1,8 @@
 /**
- * Decides when a failed node is restarted, and when no longer. Pure: the caller passes the time.
+ * The restart policy for failed nodes: backoff, and when to give up. The caller passes the time.
  */
 
-/** After the second failure. The first restart is immediate. */
+/** The delay after the second failure. The first restart is immediate. */
 const DELAY_MS_MIN = 500
 const DELAY_MS_MAX = 5_000
 /** After running this long, the next failure counts as the first. */

@@ -25,7 +25,7 @@ export class ClusterWatch {
   readonly #client: Client
   #timer: NodeJS.Timeout | null = null
   #known: Leadership | null = null
-  /** The cluster has users, and this process is none of them. */
+  /** True if authentication is enabled, so that this client's requests are rejected. */
   #refused = false
   #closed = false
 
@@ -73,7 +73,7 @@ export class ClusterWatch {
     this.#onLeader(leader)
   }
 
-  /** Returns null if the node does not lead. Rejects if it does not answer. */
+  /** Returns null if the node does not lead. Rejects if it does not respond. */
   async #leadershipOf({ name, endpoint }: WatchedNode): Promise<Leadership | null> {
     if (this.#refused) return publicLeadershipOf({ name, endpoint })
     try {
@@ -88,7 +88,7 @@ export class ClusterWatch {
 
 const REFUSALS: readonly string[] = ['InvalidRequest', 'NotPermitted']
 
-/** The same from pages that need no user. A leader that is ready has been confirmed by a quorum. */
+/** Reads the leadership from HTTP pages that need no login. A ready leader has a quorum. */
 async function publicLeadershipOf({ name, endpoint }: WatchedNode): Promise<Leadership | null> {
   const read = async (page: string): Promise<string> => {
     const signal = AbortSignal.timeout(ASK_TIMEOUT_MS)

@@ -21,13 +21,13 @@ export interface Found {
 }
 
 export interface Discovered {
-  /** With the name and the members that were found. */
+  /** The settings, including the discovered name and members. */
   readonly written: ReadonlyMap<string, Written>
-  /** To be called once the node has its data directory. Throws NodeError. */
+  /** Saves the result. Call it once the node has its data directory. Throws NodeError. */
   keep(): Promise<void>
 }
 
-/** Unless it `registers`, a discovery service is not asked. Throws CliError. */
+/** A discovery service is contacted only if `registers` is true. Throws CliError. */
 export async function discover(
   given: ReadonlyMap<string, Written>,
   values: Values,

@@ -93,7 +93,7 @@ function domainsFor(given: string, settings: string): string[] {
   return [...new Set((isFirst ? [given, ...longer] : [...longer, given]).map(plain))]
 }
 
-/** A resolver that fails must not pass for one without records: the node would form with a part of the members. */
+/** A DNS failure must not count as no records, or the node would bootstrap with too few members. */
 async function targetsOf(name: string, { recordsOf }: Resolver): Promise<Address[]> {
   const records = await recordsOf(name).catch((error: unknown) => {
     const code = systemCode(error)
@@ -105,7 +105,7 @@ async function targetsOf(name: string, { recordsOf }: Resolver): Promise<Address
     .filter(({ host }) => host !== '')
 }
 
-/** The records have no names, and all members need the same ones. */
+/** Derives member names from the hosts, since SRV records have none and all must agree. */
 function namesOf(members: readonly Address[]): string[] {
   const short = members.map(({ host }) => host.replace(/\..*/, ''))
   if (new Set(short).size === members.length) return short

@@ -1,6 +1,7 @@
 /**
- * The initial members in a discovery service, as of etcd 3.6: another cluster, in which each member
- * writes a key. The first ones, up to the size that the operator has written there, are the members.
+ * Finds the initial members through a discovery service, as in etcd 3.6: another cluster, in which
+ * each node registers a key. The first ones, up to the size set by the operator, become the
+ * members.
  */
 import { createHash } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'

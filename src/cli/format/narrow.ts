@@ -41,7 +41,7 @@ export function wrapped(text: string, columns: number, indent = '  '): string {
   return lines.join('\n')
 }
 
-/** Returns the columns that fit, and lines that say what the others have. */
+/** Returns the columns that fit, and text lines with the contents of the others. */
 export function narrowed(grid: Grid, columns: number): Grid & { readonly lines: string[] } {
   const widthOf = ({ head, rows }: Grid, at: number): number =>
     GAP + Math.max(...[head, ...rows].map((row) => row[at]?.length ?? 0))

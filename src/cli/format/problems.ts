@@ -1,4 +1,4 @@
-/** The problems with which `status` begins. */
+/** Collects and prints the problems at the top of `status`. */
 import colors from 'picocolors'
 import { voteResult } from '../../consensus/quorum.js'
 import type { Problem } from '../../gen/quorate/v1/quorate.js'
@@ -8,7 +8,7 @@ import { escapedFor } from '../output.js'
 import { columnsOf, wrapped } from './narrow.js'
 
 const PAGE = 'docs/something-is-wrong.md'
-/** The problems that no node can report. */
+/** Problems that only the command can detect, by comparing the nodes. */
 const [NO_ANSWER, TWO_CLUSTERS, OTHER_HISTORY] = ['no-answer', 'two-clusters', 'other-history']
 const OF_THE_COMMAND = { severity: 'critical', member: '', seenBy: [] }
 
@@ -16,7 +16,7 @@ export function problemsOf(one: Seen): readonly Problem[] {
   return 'status' in one ? problemsIn(one.status) : (one.diagnosed?.problems ?? [])
 }
 
-/** Returns those of the problems that only the command can find, and that concern this node. */
+/** Returns the problems that only the command can detect, and that concern this node. */
 export function findingsAbout(
   one: Seen,
   seen: readonly Seen[],
@@ -43,7 +43,7 @@ export function problemsSeen(seen: readonly Seen[]): SharedProblem[] {
   return [...twoClusters(seen), ...reported]
 }
 
-/** Each cluster may be sound by itself, and cannot know that clients use both. */
+/** Detects endpoints of different clusters. Each may be healthy, and cannot notice the other. */
 function twoClusters(seen: readonly Seen[]): SharedProblem[] {
   const clusters: Answered[][] = []
   for (const one of answered(seen).filter(({ status }) => status.formed)) {
@@ -65,8 +65,8 @@ function twoClusters(seen: readonly Seen[]): SharedProblem[] {
 }
 
 /**
- * Finds the members of Raft that have committed more than their leader's log has. One look proves
- * nothing, since the leader may have answered first, or have been replaced without knowing it.
+ * Finds Raft members that have committed beyond the end of their leader's log. It polls twice,
+ * since the leader may have responded first, or have been replaced without knowing it.
  */
 export async function otherHistories(
   seen: readonly Seen[],
@@ -96,7 +96,7 @@ export async function otherHistories(
   })
 }
 
-/** Whether a quorum is in the leader's term. Then no later leader was elected before they were asked. */
+/** True if a quorum is in the leader's term, so no later leader was elected before the poll. */
 function hasQuorum(leader: Answered, all: readonly Answered[]): boolean {
   const { configuration, term } = leader.status
   if (configuration === undefined) return false
@@ -105,7 +105,7 @@ function hasQuorum(leader: Answered, all: readonly Answered[]): boolean {
   return voteResult({ ...configuration, members: [] }, isInTerm) === 'won'
 }
 
-/** Equal settings give equal ids. But over Raft, a member has one data directory for life. */
+/** Equal settings give equal cluster ids, so with Raft also compare the members' directory uids. */
 function isSameCluster({ status: a }: Answered, { status: b }: Answered): boolean {
   const hasOtherDirectory = (one: { readonly name: string; readonly uid: string }) =>
     b.configuration?.members.some(
@@ -115,7 +115,7 @@ function isSameCluster({ status: a }: Answered, { status: b }: Answered): boolea
   return a.clusterId === b.clusterId && !differs
 }
 
-/** Each is followed by an empty line. */
+/** Prints each problem, followed by an empty line. */
 export function printProblems(problems: readonly SharedProblem[]): void {
   const { stdout, env } = process
   const { bold, red, yellow } = colors.createColors(stdout.isTTY === true && !env.NO_COLOR)

@@ -53,8 +53,8 @@ export function pbftFields(status: StatusResponse): Record<string, unknown> {
 }
 
 /**
- * Returns how far some correct replica has executed. Of all reports f may be false, so the f+1st
- * highest is a lower bound. Null if too few nodes answer.
+ * Returns an index that some correct replica has executed: the (f+1)th highest report, since f may
+ * be false. Null if too few nodes respond.
  */
 export function honestProgress(answered: readonly Answered[]): number | null {
   const f = answered[0]?.status.pbft?.faultyMax ?? 0
@@ -79,7 +79,7 @@ export function suspectsOf(pbft: PbftStatus | undefined): string {
   return names.length === 0 ? '-' : names.join(',')
 }
 
-/** Returns a line for each epoch above 0, as its views begin with a number that looks wrong. */
+/** Returns a line for each epoch above 0, to explain its surprisingly large view numbers. */
 export function epochLines(seen: readonly Seen[]): string[] {
   const members = new Map<number, string[]>()
   for (const { status } of answered(seen)) {

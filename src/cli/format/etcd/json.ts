@@ -15,7 +15,7 @@ import { filled, type Json } from './write-out.js'
 
 type Fields = { [name: string]: Json }
 
-/** Cluster and member ids are unsigned, and omitted if the answer has none. */
+/** Cluster and member ids are unsigned, and omitted if the response has none. */
 export function headerFields(header: ResponseHeader | undefined): Fields {
   return filled({
     cluster_id: BigInt(header?.clusterId ?? 0),

@@ -30,7 +30,7 @@ export function writeOut(flags: WriteOutFlag, printers: Printers): void {
     const cells = rows.map((row) => row.map((text) => escapedFor(process.stdout, text)))
     return print(boxed(head, cells))
   }
-  // The variable is for all commands, of which not every one has each format.
+  // The environment variable applies to all commands, so fall back if this one lacks the format.
   if (process.env.QUORATE_WRITE_OUT === format) return printers.simple()
   throw usageError(`-w ${format}: not supported for this command`)
 }
