@@ -356,9 +356,7 @@ export interface CoreStatus {
   readonly isLogHeld?: true | undefined
   /** Raft: true if `leader` has been silent for an election timeout. A learner still names it. */
   readonly isLeaderSilent?: true | undefined
-  /**
-   * Raft: ticks since the last message from `leader`. Set only on a follower, until it times out.
-   */
+  /** Raft: ticks since the last message from `leader`. Only on a follower, until it times out. */
   readonly silentTicks?: number | undefined
   /**
    * Raft: true if there is no `leader` because its connection closed less than an election timeout

@@ -6,9 +6,7 @@ import type { ErrorKind, QuorateError } from '../base/error-kind.js'
 import type { FileError } from '../wal/file-system.js'
 import { endLostBefore, GO_ON_WITHOUT, REPLACE_MEMBER } from '../wal/refusal.js'
 
-/**
- * An error that prevents a node from starting or stops it, with the exit code of `quorate serve`.
- */
+/** An error that prevents a node from starting or stops it, with `quorate serve`'s exit code. */
 export class NodeError extends Error implements QuorateError {
   /** The name of the class, as a stack trace shows it. */
   override readonly name = 'NodeError'

@@ -79,9 +79,7 @@ class OpenPages implements StoredPages {
     this.#setAside(file, 'damaged', error)
   }
 
-  /**
-   * Quarantines the file and stops the node. A restart treats the checkpoint as a lost snapshot.
-   */
+  /** Quarantines the file and stops the node. A restart treats the checkpoint as lost. */
   #setAside(file: PageFile, why: SetAside, { message }: FileError): void {
     if (this.#isDamaged) return
     this.#isDamaged = true

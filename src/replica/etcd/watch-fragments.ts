@@ -32,10 +32,7 @@ export class Fragments {
     this.#changes = source.partOf === undefined ? changes : []
   }
 
-  /**
-   * Returns the next response's fields, or null if it needs another call. The source must still
-   * have the revision.
-   */
+  /** Returns the next response's fields, or null to be called again. The revision must exist. */
   next(): { readonly encodedEvents: Uint8Array[]; readonly fragment: boolean } | null {
     const [from, encodedEvents] = [this.#checked, this.#held]
     const changes =

@@ -57,9 +57,7 @@ export class WatchStream implements WatchSink {
   readonly #watchers = new Map<number, Watcher>()
   /** First revisions of watches that begin in the future. */
   readonly #future = new Map<Watcher, number>()
-  /**
-   * Watches with `progressNotify` that have received events since the last progress notification.
-   */
+  /** Watches with `progressNotify` that have had events since the last progress notification. */
   readonly #notified = new Set<Watcher>()
   /** The events encoded so far of a large revision that arrives in several parts. */
   #large: { readonly watcher: Watcher; readonly parts: Uint8Array[]; bytes: number } | null = null
