@@ -15,7 +15,7 @@ const require = createRequire(import.meta.url)
 /** The checksums of a file's text and of its code, since V8 checks neither. */
 const HEADER_BYTES = 8
 
-/** V8 reads them once, when it creates the heap. Their default is 0. */
+/** Safe to reset: V8 reads these flags only when it creates the heap. Their default is 0. */
 const HEAP_FLAG = /^--(min|max)[-_]semi[-_]space[-_]size(?==)/
 
 /** Runs a bundle, and those that it requires. */
@@ -64,7 +64,7 @@ export class Loader {
     return module.exports
   }
 
-  /** Returns the caches of the files that were loaded, by name, with the functions that have run. */
+  /** Returns each loaded file's code cache by path, including the functions that have run. */
   caches(): Map<string, Buffer> {
     return new Map(
       Array.from(this.#scripts, ([file, script]) => {
@@ -82,7 +82,7 @@ function cacheOf(file: string): string {
   return `${file}.${process.version}-${process.arch}.cache`
 }
 
-/** Returns null if there is none, if it is damaged, or if the file has changed since the build. */
+/** Returns null if the cache is missing or corrupted, or the file has changed since the build. */
 function readCode(cache: string, text: Buffer): Buffer | null {
   if (!existsSync(cache)) return null
   const bytes = readFileSync(cache)

@@ -8,11 +8,11 @@ import { ignoreEmptyVariables, takeEtcdctlVariables } from './variables.js'
 const SERVERS: ReadonlySet<unknown> = new Set(['serve', 'gateway'])
 
 if (SERVERS.has(process.argv[2])) outliveTerminal()
-// Ends at once. `serve` and `dev` replace these handlers.
+// Exit immediately on Ctrl-C. `serve` and `dev` replace this handler.
 process.once('SIGINT', () => process.exit(130))
 let exitCode = 0
-// It is no error if the reader of the output ends (`quorate get ... | head`, a closed terminal),
-// but a full disk is one.
+// A closed reader (`quorate get ... | head`, a closed terminal) is not an error, but a full disk
+// is.
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   const isLeft = error.code === 'EPIPE' || (error.code === 'EIO' && process.stdout.isTTY)
   process.exit(isLeft ? exitCode : report(error))

@@ -18,7 +18,7 @@ import { type ClientFlags, endpointsOf, withMember } from './session.js'
 interface NamedNodes {
   readonly here: readonly Answered[]
   readonly known: MemberNames
-  /** Names of the nodes that do not answer. */
+  /** Names of the nodes that do not respond. */
   readonly left: readonly string[]
 }
 
@@ -28,7 +28,7 @@ export function namesIn(texts: readonly string[]): string[] {
   return [...new Set(names.filter((name) => name !== ''))]
 }
 
-/** An empty `names` means all. Throws CliError if no node answers or a name is unknown. */
+/** An empty `names` means all. Throws CliError if no node responds or a name is unknown. */
 export async function findNodes(
   client: Client,
   names: readonly string[],
@@ -43,7 +43,7 @@ export async function findNodes(
   return { here, known, left: all.filter((id) => !reached.has(id)).map((id) => known.of(id)) }
 }
 
-/** Asks the endpoints and, if members are missing then, the addresses in the list of members. */
+/** Queries the endpoints and, if members are still missing, the addresses in the member list. */
 export async function findAll(client: Client, flags: ClientFlags): Promise<Seen[]> {
   const seen = await lookAround(client, flags)
   const found = new Set(answered(seen).map(({ status }) => status.name))
@@ -62,7 +62,7 @@ export async function findAll(client: Client, flags: ClientFlags): Promise<Seen[
   return [...seen, ...(await lookAround(client, { ...flags, endpoints: others.join() }))]
 }
 
-/** Returns the ids of members that are given by id or name. Throws CliError if no node answers or one is unknown. */
+/** Resolves member ids or names to ids. Throws CliError if no node responds or one is unknown. */
 export function memberIds(texts: readonly string[], seen: readonly Seen[]): string[] {
   if (answered(seen).length === 0) throw silence(seen)
   const known = new MemberNames(seen)
@@ -99,7 +99,7 @@ export async function tellAll(
   )
 }
 
-/** A node has the methods that inject faults only with the flag. */
+/** A node serves the fault injection RPCs only with --enable-fault-injection. */
 function whyRefused(error: unknown): string {
   const isOff = error instanceof Error && 'code' in error && error.code === Code.UNIMPLEMENTED
   return isOff

@@ -5,7 +5,7 @@ export function print(line: string): void {
   write(process.stdout, line)
 }
 
-/** Prints bytes and a newline, like etcdctl: unchanged, unless a terminal would obey them. */
+/** Prints bytes and a newline, like etcdctl. Control characters are escaped for a terminal. */
 export function printBytes(bytes: Uint8Array): void {
   const { stdout } = process
   stdout.write(stdout.isTTY ? visibleBytes(bytes) : bytes)
@@ -20,7 +20,7 @@ export function note(line: string): void {
   write(process.stderr, line)
 }
 
-/** Escapes what a terminal would obey. A pipe or file gets the text unchanged. */
+/** Escapes control characters for a terminal. A pipe or file gets the text unchanged. */
 export function escapedFor(to: NodeJS.WriteStream, text: string): string {
   return to.isTTY ? visible(text) : text
 }

@@ -43,7 +43,7 @@ export async function withGateway<T>(
   const client = new EtcdClient({
     endpoints: [OWN_GATEWAY],
     requestTimeoutMs: flags.commandTimeout,
-    // The gateway sends a request again by itself.
+    // The gateway does its own retries.
     attemptTimeoutMs: Number.POSITIVE_INFINITY,
     dial: (endpoint) => new LocalChannel(endpoint, server),
   })

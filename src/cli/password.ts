@@ -7,7 +7,7 @@ import { usageError } from './errors.js'
 export async function askPassword(prompt: string, instead: string): Promise<string> {
   if (!process.stdin.isTTY) throw usageError(`a password is needed: ${instead}`)
   process.stderr.write(prompt)
-  // Readline shows what is typed on its output.
+  // Discard readline's output, which would echo the password.
   const nowhere = new Writable({ write: (_chunk, _encoding, done) => done() })
   const lines = createInterface({ input: process.stdin, output: nowhere, terminal: true })
   try {

@@ -8,7 +8,7 @@ import { print } from './output.js'
 
 export const PLAYGROUND = join(pagesFolder(), 'playground')
 
-/** Another site can point its own name at this machine, but cannot use these. */
+/** Guards against DNS rebinding: another site cannot use these host names. */
 const OWN_HOST = /^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/
 
 /** Serves until the process is stopped. `data` has further files by their path. */

@@ -9,8 +9,8 @@ const SIGNALS_ARE_ONE_MS = 500
 const STOP_MS_MAX = 10_000
 
 /**
- * Handles unexpected errors and signals: from now on the process ends with the action passed to
- * `whenAsked`.
+ * Installs the handlers for uncaught errors and stop signals. A signal runs the action that is
+ * passed to `whenAsked`.
  */
 export function stopper(log: ProcessLog) {
   const die = (error: unknown): never => {

@@ -46,8 +46,8 @@ export function simProgress(total: number): Progress {
 const WORK_MS = { quiet: 1_000, terminal: 250, line: 5_000 }
 
 /**
- * For work that is mostly short: after a second, a line that is rewritten on a terminal, and otherwise one
- * each few seconds. Work without `update` shows only its seconds.
+ * Shows progress for work that is usually short. After a second, it prints a line that is rewritten
+ * on a terminal, or repeated every few seconds elsewhere. Without `update` it shows only the time.
  */
 export function workProgress(
   what: string,

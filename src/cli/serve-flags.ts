@@ -12,7 +12,7 @@ export const SERVE_FLAGS: readonly ServeFlag[] = Object.entries<Setting>(SETTING
   ([name, row]) => ({ ...row, name }),
 )
 
-/** With one of these, a node looks for its initial members. */
+/** The flags that make a node discover its initial members. */
 export const DISCOVERY = ['discovery-srv', 'discovery-token', 'discovery-endpoints']
 
 /** Returns the default as a person would write it, or an empty string. */
@@ -44,7 +44,7 @@ export function addServeOptions(command: Command, args: readonly string[]): Comm
     const flags = argument === undefined ? `--${name}` : `--${name} <${argument}>`
     command.addOption(new Option(flags, text).env(envNameOf(name)))
   }
-  // No help shows the flags without another name, so they are added if they are given.
+  // etcd's flags are hidden from the help unless they are aliases, so add only those given.
   const given = new Set(args.map((word) => word.split('=', 1)[0]))
   // etcd's switches accept a value only after `=`, so it is optional.
   for (const name of ETCD_FLAGS)

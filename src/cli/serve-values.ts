@@ -1,4 +1,4 @@
-/** Reads what was written for each setting. node/rules checks combinations. */
+/** Parses the raw value of each setting. node/rules checks combinations. */
 import { resolve } from 'node:path'
 import { present } from '../base/assert.js'
 import type { RawSettings } from '../node/rules/raw-settings.js'
@@ -16,7 +16,7 @@ type Name = keyof typeof ALL
 type Value<K extends Name> = (typeof ALL)[K]['read'] extends Reader<infer T> ? T : never
 type WithDefault = { [K in Name]: (typeof ALL)[K] extends { default: unknown } ? K : never }[Name]
 
-/** Only what was given. */
+/** The settings that were given, without defaults. */
 export type Values = { [K in Name]?: Value<K> }
 
 /** Returns the value that was given, or the default. */

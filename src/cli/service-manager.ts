@@ -21,8 +21,8 @@ export function serviceManager(log: Log, socket = process.env['NOTIFY_SOCKET']):
 }
 
 /**
- * By default systemd accepts notifications only from the main process, and Node has no datagrams
- * over Unix sockets.
+ * Prefers a native socket package, since Node has no Unix datagram sockets, and by default systemd
+ * accepts notifications only from the main process.
  */
 function notifierOf(socket: string, log: Log): Notify {
   const failed = (why: string): void => log.warn({ socket, why }, 'systemd was not notified')

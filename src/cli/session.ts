@@ -30,7 +30,7 @@ export interface ClientFlags extends UserFlags {
   readonly signingKey?: string
   /** PBFT: the command fails rather than trust a single node. */
   readonly mustConfirm?: boolean
-  /** PBFT: a variable names a cluster file, which does not count without a key. */
+  /** PBFT: QUORATE_CLUSTER_FILE is set, but is ignored because there is no signing key. */
   readonly ignoresClusterFile?: boolean
   /** TLS: the key of `cert`. Without a certificate it is an older name of `signingKey`. */
   readonly key?: string
@@ -41,7 +41,7 @@ export interface ClientFlags extends UserFlags {
   readonly dataDir?: string
   /** With `dataDir`: the archive of a node that this command runs. */
   readonly archive?: string
-  /** With `dataDir`, once directory.ts has reached its node: `endpoints` begins with that one. */
+  /** With `dataDir`: the connection that directory.ts has made. It is the first of `endpoints`. */
   readonly directory?: {
     readonly endpoint: string
     readonly dial: Dial
@@ -67,7 +67,7 @@ export function tlsOf(flags: ClientFlags): { readonly tls?: TlsOptions } {
   }
 }
 
-/** Other members than that of the directory are reached as usual. */
+/** Returns the dial function: through `--data-dir` for its node, and over the network otherwise. */
 export function dialOf(flags: ClientFlags): Dial {
   const { directory } = flags
   const { tls } = tlsOf(flags)
@@ -75,7 +75,7 @@ export function dialOf(flags: ClientFlags): Dial {
   return (endpoint) => (endpoint === directory?.endpoint ? directory.dial : usual)(endpoint)
 }
 
-/** Returns them as clients with the same flags take them. */
+/** Returns the endpoints in the form that a client with the same flags expects. */
 export function endpointsOf(flags: ClientFlags): readonly string[] {
   const isSecure = tlsOf(flags).tls !== undefined
   const parsed = parseEndpoints([flags.endpoints], isSecure)
@@ -137,7 +137,7 @@ export async function comparedCluster(flags: ClientFlags): Promise<ClusterKeys |
     : null
 }
 
-/** Returns what signs the calls to single PBFT replicas, if the flags have it. Throws CliError. */
+/** Returns the PBFT keys for signing calls to single replicas, if given. Throws CliError. */
 export async function signingOf(flags: ClientFlags): Promise<{ readonly pbft?: PbftTrust }> {
   if (flags.clusterFile === undefined || flags.user !== undefined) return {}
   const { pbftClusterOf, signerOf, signingKeyOf } = await import('./cluster-keys.js')
@@ -170,7 +170,7 @@ export async function withEtcd<T>(
   return withMember(flags, work)
 }
 
-/** For a command that trusts one node. It says so, if a cluster file suggests otherwise. */
+/** Warns that a command trusts a single node, if a cluster file suggests otherwise. */
 export async function noteSingleAnswer(flags: ClientFlags): Promise<void> {
   const { clusterFile, directory, ignoresClusterFile } = flags
   if (directory !== undefined) return
@@ -183,7 +183,7 @@ export async function noteSingleAnswer(flags: ClientFlags): Promise<void> {
     note('--endpoints names too few replicas to compare: one answer counts')
 }
 
-/** The same, but it always trusts the member that answers. */
+/** Like withEtcd, but always trusts the member that responds. */
 export async function withMember<T>(
   flags: ClientFlags,
   work: (client: EtcdClient) => Promise<T>,

@@ -1,7 +1,7 @@
 /**
- * The settings of `serve`, one row each. The help, the variables, the keys of the YAML file,
- * docs/reference/flags.md and the checks of `createNode`'s options follow from it.
- * They have etcd's names where they mean the same.
+ * The settings of `serve`, one row each. The help, the environment variables, the YAML keys,
+ * docs/reference/flags.md and the checks of `createNode`'s options are derived from this table.
+ * Settings have etcd's names where they mean the same.
  */
 import { isNodeId } from '../consensus/ids.js'
 import {

@@ -33,8 +33,7 @@ export function outliveTerminal(): void {
   if (IS_WINDOWS) return
   process.on('SIGHUP', () => {})
   const terminals = [0, 1, 2].filter((fd) => isatty(fd))
-  // At its end, Node resets the terminals that it had at its start, and aborts if one does not
-  // exist any more.
+  // At exit, Node resets the terminals that it started with, and aborts if one is gone.
   process.on('exit', () => {
     for (const fd of terminals) if (!isatty(fd)) closeSync(fd)
   })

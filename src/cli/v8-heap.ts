@@ -6,10 +6,10 @@ import { runInNewContext } from 'node:vm'
 const V8_WITH_EXTERNAL_ACCOUNTING = 13
 
 /**
- * Starts a full collection only when the heap has doubled since the last one. Log entries and
- * values count, which lie outside the heap. By default V8 starts one for each 64 MB of those: under
- * load every second or two, on all cores. An older V8 cannot count them; there the heap may grow to
- * four times what was alive. V8 reads both flags at the end of each collection.
+ * Makes V8 start a full collection only when the heap has doubled since the last one, counting
+ * external memory such as log entries and values. By default V8 starts one for each 64 MB of that:
+ * under load every second or two, on all cores. An older V8 cannot count it, so there the heap may
+ * grow to four times its live size. V8 reads both flags at the end of each collection.
  */
 export function tuneGarbageCollector(): void {
   const countsAll = Number.parseInt(process.versions.v8, 10) >= V8_WITH_EXTERNAL_ACCOUNTING
@@ -18,8 +18,8 @@ export function tuneGarbageCollector(): void {
 }
 
 /**
- * Collecting a larger heap at once could take longer than an election timeout. V8 collects it in
- * steps.
+ * A larger heap is left to V8's incremental collection, because a forced one could take longer than
+ * an election timeout.
  */
 const FULL_COLLECTION_HEAP_BYTES_MAX = 256 * 1024 * 1024
 

@@ -22,7 +22,7 @@ const SHARED = [
   'HEX',
 ]
 
-/** Those that would change what a command does, and what to use instead. Others change nothing. */
+/** Unsupported variables that would change a command's behaviour, with what to use instead. */
 const UNSUPPORTED: Readonly<Record<string, string>> = {
   DISCOVERY_SRV: 'list the nodes in --endpoints',
   AUTH_JWT_TOKEN: 'log in with --user',
@@ -30,7 +30,7 @@ const UNSUPPORTED: Readonly<Record<string, string>> = {
 
 /** Uses etcdctl's variables where Quorate's own are not set. Returns warnings. */
 export function takeEtcdctlVariables(environment: NodeJS.ProcessEnv = process.env): string[] {
-  // A password belongs to the user beside it.
+  // Never pair etcdctl's password with QUORATE_USER, which may be another user.
   const without = environment.QUORATE_USER === undefined ? '' : 'PASSWORD'
   for (const name of SHARED) {
     const value = environment[`ETCDCTL_${name}`]

@@ -11,7 +11,7 @@ export interface WriteFlags extends ClientFlags, WriteOutFlag {
 
 interface Write<T> {
   send(client: Client): Promise<T>
-  /** Adds to the result what further calls give. They are no part of the trace. */
+  /** Completes the result with further calls, which are not part of the trace. */
   complete?(result: T, client: Client): Promise<T>
   /** For `--json`. */
   json(result: T): object

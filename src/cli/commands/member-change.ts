@@ -128,10 +128,7 @@ async function idOf(client: EtcdClient, text: string, flags: ClientFlags): Promi
   throw usageError(`${text}: ${why}; find its id with quorate member list`)
 }
 
-/**
- * Returns the unstarted members of this name. etcd's member list omits their names, so they are
- * looked up in the nodes' status.
- */
+/** Returns the unstarted members of this name, which only the nodes' status shows. */
 async function addedAs(
   name: string,
   members: readonly Member[],

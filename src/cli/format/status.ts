@@ -130,7 +130,7 @@ function faultText(one: TargetFaults): string {
   return `${named}: ${parts.length === 0 ? 'none' : parts.join(', ')}`
 }
 
-/** Returns a line for each member that has not reported, with what the others know of it. */
+/** Returns a line for each member without a status, with what the others know of it. */
 export function unseenLines(seen: readonly Seen[]): string[] {
   const names = new MemberNames(seen)
   const all = answered(seen)
@@ -240,7 +240,7 @@ function pbftCells({ endpoint, status }: Answered, lag: number | null): string[]
   ]
 }
 
-/** Until a member that is far behind has caught up: `, 8 s left`. */
+/** Formats the estimated catch-up time of a lagging member: `, 8 s left`. */
 export function timeLeft({ catchUpMs }: Pick<Answered['status'], 'catchUpMs'>): string {
   if (catchUpMs === undefined) return ''
   const seconds = Math.ceil(catchUpMs / 1_000)

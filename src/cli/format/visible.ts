@@ -1,20 +1,20 @@
 /**
- * Stored keys and values can have characters that a terminal obeys: they move the cursor, change its
- * title, or reverse what follows. Only a terminal gets them escaped; a pipe gets every byte.
+ * Escapes terminal control characters in stored keys and values, which could move the cursor,
+ * change the window title, or reverse the text. Only output to a terminal is escaped, not a pipe.
  */
 import { equalBytes } from '../../base/bytes.js'
 import { utf8Decode, utf8Encode } from '../../base/utf8.js'
 
-/** Control characters but for line ends and tabs, and those that change the direction of text. */
+/** Control characters except newline and tab, and characters that change the text direction. */
 const OBEYED = /[^\P{Cc}\n\t]|[\p{Bidi_Control}\u2028\u2029]/gu
-/** The same for single bytes, which are no UTF-8. */
+/** The bytes to escape in data that is not valid UTF-8. */
 const NO_TEXT = /[^\n\t -~]/g
 
 export function visible(text: string): string {
   return text.replace(OBEYED, (one) => hexOf(utf8Encode(one)))
 }
 
-/** The same with the escapes of JSON, so that a line of JSON keeps its value. */
+/** Like `visible`, but with JSON escapes, so that a line of JSON keeps its value. */
 export function visibleJson(line: string): string {
   return line.replace(OBEYED, (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`)
 }

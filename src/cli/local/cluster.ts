@@ -34,7 +34,7 @@ import { LocalNode, type ProgramOptions, QUORATE } from './node.js'
 import { type PortBlock, reservePorts, reservePortsAt } from './ports.js'
 import { LocalProcess, POLL_MS, WAIT_MS_MAX } from './process.js'
 
-/** A node that does not report its status in time counts as down. */
+/** Timeout of a status request, after which the node counts as down. */
 const STATUS_MS_MAX = 1_500
 const COMMAND_MS_MAX = 10_000
 const PBFT_TOKEN = 'local'
@@ -49,25 +49,25 @@ export interface LocalOptions extends ProgramOptions {
    * and a client. Given files are used by all of them.
    */
   readonly tls?: true | NodeTlsFiles
-  /** Raft: the members prove that they have a shared secret. */
+  /** Raft: the members authenticate each other with a shared secret. */
   readonly secret?: boolean
-  /** PBFT: keys that the caller has made. Default: new ones in `root`, as `quorate dev` has them. */
+  /** PBFT: keys supplied by the caller. Default: new keys in `root`, as with `quorate dev`. */
   readonly keys?: { readonly clusterFile: string; readonly flags: (name: string) => string[] }
   /**
-   * PBFT: the set-up of docs/four-parties.md. No replica has a client's key, and users are on. The
-   * file lists `root`, as which this cluster's clients sign, and `app` and `other` without rights.
+   * PBFT: the setup of docs/four-parties.md. No replica has a client's key, and authentication is
+   * enabled. This cluster's clients sign as `root`; `app` and `other` have no permissions.
    */
   readonly parties?: boolean
-  /** PBFT: whether the cluster file names the first features. Default: if the program is this build. */
+  /** PBFT: whether the cluster file lists genesis features. Default: true for this build. */
   readonly firstFeatures?: boolean
-  /** A folder that stays, and also gets `logs/NAME.log`. Default: a temporary one in `parentDir`. */
+  /** A folder that is kept, and also gets `logs/NAME.log`. Default: temporary, in `parentDir`. */
   readonly root?: string
   readonly parentDir?: string | null
   /** Data directories outside `root`, by name. */
   readonly dataDirs?: Readonly<Record<string, string>>
   /** The first of its ports, for data that contains the members' addresses. Default: free ones. */
   readonly basePort?: number
-  /** The default limit of the cluster's waits. */
+  /** The default timeout of the methods that wait. */
   readonly waitMsMax?: number
 }
 
@@ -154,7 +154,7 @@ export class LocalCluster {
     return this.nodes.flatMap((node) => (node.alive ? (node.process.child.pid ?? []) : []))
   }
 
-  /** A line for each time that a node, present or removed, has ended unexpectedly. */
+  /** One line for each unexpected exit of a current or removed node. */
   get failures(): string[] {
     return [...this.#removed, ...this.nodes].flatMap(({ name, processes }) =>
       processes.flatMap(({ failure }) => (failure === null ? [] : `${name} ${failure}`)),
@@ -171,7 +171,9 @@ export class LocalCluster {
     return this.node(name).endpoint
   }
 
-  /** Gives a further node the lowest free ports. The caller makes it a member, and starts it. */
+  /**
+   * Creates another node on the lowest free ports. The caller adds it as a member and starts it.
+   */
   add(name: string, flags: readonly string[] = []): LocalNode {
     const seat = this.#freeSeat(name, this.nodes)
     const node = this.#newNode(seat, [...this.nodes, seat], flags)
@@ -179,7 +181,7 @@ export class LocalCluster {
     return node
   }
 
-  /** Frees the ports and deletes the data of a node that has ended. */
+  /** Frees the ports and deletes the data of a stopped node. */
   remove(name: string): void {
     const node = this.node(name)
     if (node.alive) throw new Error(`${name} still runs`)
@@ -188,7 +190,7 @@ export class LocalCluster {
     rmSync(node.dataDir, { recursive: true, force: true })
   }
 
-  /** Runs any other program in `root`, at most until the cluster closes. */
+  /** Runs another program in `root`. It is killed when the cluster closes. */
   spawn(program: string, args: readonly string[], env: NodeJS.ProcessEnv = {}): LocalProcess {
     const started = new LocalProcess([program, ...args], { cwd: this.root, env })
     this.#spawned.push(started)
@@ -206,14 +208,16 @@ export class LocalCluster {
     })
   }
 
-  /** Returns null if the node does not answer. etcd never does, so the waits below are not for it. */
+  /**
+   * Returns null without a response. etcd lacks this RPC, so the waits below do not work for it.
+   */
   async statusOf(name: string): Promise<StatusResponse | null> {
     const { running, endpoint } = this.node(name)
     if (!running) return null
     return await this.client.status(endpoint, { timeoutMs: STATUS_MS_MAX }).catch(() => null)
   }
 
-  /** Returns the status of those nodes that answer. */
+  /** Returns the status of the nodes that respond. */
   async status(names: readonly string[] = this.names): Promise<StatusResponse[]> {
     const all = await Promise.all(names.map((name) => this.statusOf(name)))
     return all.filter((status) => status !== null)
@@ -226,19 +230,21 @@ export class LocalCluster {
     return leader === undefined ? null : (this.nodes[all.indexOf(leader)] ?? null)
   }
 
-  /** Waits for a leader whom a majority follows, and all of these nodes that are alive. */
+  /** Waits for a leader that a majority follows, including every live node in `among`. */
   leader(among: readonly string[] = this.names): Promise<string> {
     return this.until(`a leader among ${among.join(', ')}`, () => this.#agreedLeader(among, 0))
   }
 
-  /** Waits for a primary whom all but f follow: a replica that left its view alone rejoins with the next. */
+  /**
+   * Waits for a primary that all but f follow. A replica that left its view alone cannot follow.
+   */
   primary(): Promise<string> {
     return this.until('a primary', () =>
       this.#agreedLeader(this.names, faultsMax(this.nodes.length)),
     )
   }
 
-  /** Waits until every node answers, and there is a `leader` or `primary`. Throws at once if one has ended. */
+  /** Waits until every node responds and there is a leader. Throws at once if a node has exited. */
   async healthy(): Promise<void> {
     const exceptions = this.protocol === 'pbft' ? faultsMax(this.nodes.length) : 0
     await this.until('an answer of every node, and one leader', async () => {
@@ -265,7 +271,9 @@ export class LocalCluster {
     return this.until(`equal state on ${names.join(', ')}`, commonHash, msMax)
   }
 
-  /** Calls `ask` until it returns a value. At the limit it throws with `what` and each node's status. */
+  /**
+   * Polls `ask` until it returns a value. On timeout, throws with `what` and each node's status.
+   */
   async until<T>(
     what: string,
     ask: () => Promise<T | null>,

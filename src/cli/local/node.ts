@@ -1,4 +1,4 @@
-/** A member of a local cluster: its addresses, its flags, and each process that has run as it. */
+/** A member of a local cluster: its addresses, its flags, and all of its processes so far. */
 import { appendFileSync, readFileSync } from 'node:fs'
 import { get as httpGet } from 'node:http'
 import { get as httpsGet } from 'node:https'
@@ -9,14 +9,14 @@ import { HOST, type Seat } from '../dev/folder.js'
 import { PACKAGE } from '../entry.js'
 import { appendLog, LocalProcess, lastLines, POLL_MS, WAIT_MS_MAX } from './process.js'
 
-/** The command line of this build. */
+/** The CLI entry point of this build. */
 export const QUORATE = join(PACKAGE, 'bin/quorate.js')
 const PROBE_MS_MAX = 5_000
 
 export interface ProgramOptions {
   /**
-   * A JavaScript file is the command line of a build of Quorate. Any other program takes etcd's
-   * command line, such as `etcd` or `bin/etcd`. Default: this build.
+   * A JavaScript file is run as the CLI of a Quorate build. Any other program, such as `etcd` or
+   * `bin/etcd`, gets etcd's flags. Default: this build.
    */
   readonly program?: string
   /** Node's own arguments, for a JavaScript file. */
@@ -30,7 +30,7 @@ export interface ProgramOptions {
 export interface StartOptions extends ProgramOptions {
   /** A program that runs the node, such as fiu-run. */
   readonly wrapper?: readonly string[]
-  /** Leaves out the flags for name and members: `env` has what `member add` has printed. */
+  /** Omits the flags for name and members, because `env` has the output of `member add`. */
   readonly identityInEnv?: boolean
 }
 
@@ -140,18 +140,18 @@ export class LocalNode {
     await this.ready()
   }
 
-  /** Waits until the node serves clients. Throws at once if it ends. */
+  /** Waits until the node serves clients. Throws at once if it exits. */
   async ready(msMax = WAIT_MS_MAX): Promise<void> {
     for (const end = performance.now() + msMax; ; await sleep(POLL_MS)) {
       const status = await this.#probe('/readyz')
-      // etcd 3.4 has only the older page.
+      // etcd 3.4 has no /readyz.
       if ((status === 404 ? await this.#probe('/health') : status) === 200) return
       if (!this.alive || performance.now() > end)
         throw new Error(`${this.name} is not ready: ${lastLines(this.log, 5)}`)
     }
   }
 
-  /** Returns the HTTP status, or null if there is no answer. */
+  /** Returns the HTTP status, or null if there is no response. */
   #probe(path: string): Promise<number | null> {
     const { tls } = this.#setup
     const files = tls === null ? [] : [tls.caFile, tls.certFile, tls.keyFile]

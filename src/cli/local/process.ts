@@ -1,9 +1,9 @@
-/** One run of a program for a test or a bench, with its output and the way in which it ended. */
+/** A child process of a test or benchmark, with its output and its exit status. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { withoutFlags } from '../dev/child.js'
 
-/** The default limit of a wait. A busy machine may need most of it for a few dozen PBFT batches. */
+/** The default timeout. A busy machine may need most of it for a few dozen PBFT batches. */
 export const WAIT_MS_MAX = 120_000
 export const POLL_MS = 25
 /** A log in memory that outgrows this loses its older half. */
@@ -11,7 +11,7 @@ const LOG_CHARS_MAX = 2_000_000
 
 export interface ProcessOptions {
   readonly cwd?: string
-  /** Added to this process's variables, of which those that configure a node are left out. */
+  /** Added to this process's environment, minus the variables that configure a node. */
   readonly env?: NodeJS.ProcessEnv
   readonly onOutput?: (text: string) => void
 }
@@ -53,7 +53,7 @@ export class LocalProcess {
     )
   }
 
-  /** Says how the process ended, if neither `stop` nor `mayExit` accounts for that. */
+  /** Describes how the process exited, or null if it is alive or the exit was expected. */
   get failure(): string | null {
     const { exitCode, signalCode } = this.child
     if (this.alive || this.#expectedCodes.includes(exitCode)) return null

@@ -5,7 +5,7 @@ export interface Line {
   readonly level: Level
   readonly message: string
   readonly fields: object
-  /** etcd names one part of itself: `raft`. */
+  /** The component, of which etcd names only one: `raft`. */
   readonly logger?: string
 }
 

@@ -1,6 +1,6 @@
 /**
- * Gives a line etcd's message, level and fields where etcd logs the same event. Alerts and scripts
- * search for these. Other lines stay as they are.
+ * Translates a log line to etcd's message, level and fields where etcd logs the same event, because
+ * alerts and scripts search for those. Other lines are unchanged.
  */
 import type { Line } from './etcd-line.js'
 
@@ -81,7 +81,7 @@ const SIGNALS: ReadonlyMap<unknown, string> = new Map([
   ['SIGTERM', 'terminated'],
 ])
 
-/** Go's words for the reasons of a failed handshake. */
+/** Go's error texts for the causes of a failed TLS handshake. */
 const GO_WORDS: readonly (readonly [reason: RegExp, words: string])[] = [
   [/PEER_DID_NOT_RETURN_A_CERTIFICATE/, "tls: client didn't provide a certificate"],
   [/accept our certificate/, 'remote error: tls: bad certificate'],

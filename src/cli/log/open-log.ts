@@ -42,7 +42,7 @@ export function openLog(
   const outputs = settings.outputs.map((name) => outputOf(name, settings))
   const output: Output = (line, level) => {
     if (LEVELS.indexOf(level) >= LEVELS.indexOf(settings.level))
-      // Also in a file, which is read in a terminal later.
+      // Escape control characters in files too, since they are read in a terminal later.
       for (const one of outputs) one(visibleJson(line), level)
   }
   const { format } = settings
@@ -94,10 +94,10 @@ function outputOf(name: string, { rotation }: LogSettings): Output {
 
 function writerTo(fd: number): (line: string) => void {
   const destination = pino.destination({ fd, sync: true, maxLength: UNWRITTEN_BYTES_MAX })
-  // Lines that cannot be written wait until there is space:
-  // 1. A node's log is on a disk that becomes full.
-  // 2. The node has a reserve, and has to log that it accepts no more writes.
-  // 3. If that write ended the process, every node with a full disk would end.
+  // Ignore write errors; the lines stay buffered until there is space. Otherwise:
+  // 1. A node's log is on a disk that fills up.
+  // 2. The node can continue on its reserved space, and logs that it accepts no more writes.
+  // 3. That write would crash the process, and with it every node whose disk is full.
   destination.on('error', () => {})
   return (line) => void destination.write(line)
 }

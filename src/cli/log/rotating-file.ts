@@ -53,7 +53,7 @@ export class RotatingFile {
     return this.#tidying
   }
 
-  /** A line that cannot be written is dropped: a full disk must not end the node. */
+  /** A line that cannot be written is dropped: a full disk must not stop the node. */
   write(line: string): void {
     const isFull = this.#bytes + Buffer.byteLength(line) > this.#rotation.bytesMax
     try {
@@ -79,13 +79,13 @@ export class RotatingFile {
     this.#tidySoon()
   }
 
-  /** Stamps sort as their times do. */
+  /** Formats a timestamp for a file name, so that names sort chronologically. */
   #stampOf(at: number): string {
     const offsetMs = this.#rotation.isLocalTime ? new Date(at).getTimezoneOffset() * 60_000 : 0
     return new Date(Math.max(0, at - offsetMs)).toISOString().slice(0, -1).replaceAll(':', '-')
   }
 
-  /** What fails is tried again after the next rotation. */
+  /** Compresses and deletes old files in the background. Failures retry at the next rotation. */
   #tidySoon(): void {
     this.#tidying = this.#tidying.then(() => this.#tidy()).catch(() => {})
   }
@@ -113,7 +113,7 @@ export class RotatingFile {
   }
 }
 
-/** A collector that may read the log must also be able to read the next file. */
+/** Copies mode and owner, so that a log collector can also read the next file. */
 function copyAccess({ mode, uid, gid }: Stats, path: string): void {
   try {
     chmodSync(path, mode)

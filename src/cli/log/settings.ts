@@ -1,4 +1,4 @@
-/** The form of a node's log and where it goes, from etcd's flags. */
+/** The format and outputs of a node's log, from etcd's flags. */
 import { unescape as percentDecode } from 'node:querystring'
 import type { Parsed } from '../parse/urls.js'
 import type { Values } from '../serve-values.js'
@@ -9,9 +9,11 @@ export type Level = (typeof LEVELS)[number]
 
 export const JOURNAL = 'systemd/journal'
 const NOWHERE = '/dev/null'
-/** Outputs that are no files. */
+/** Outputs that are not files. */
 export const STREAMS: readonly string[] = ['stderr', 'stdout', JOURNAL]
-/** Rotation must not rename the devices, and a service cannot open them if they are sockets. */
+/**
+ * Aliases. Rotation must not rename devices, and a service cannot open them if they are sockets.
+ */
 const OTHER_NAMES: ReadonlyMap<string, string> = new Map([
   ['default', 'stderr'],
   ['/dev/stderr', 'stderr'],
@@ -20,7 +22,7 @@ const OTHER_NAMES: ReadonlyMap<string, string> = new Map([
 
 export interface Rotation {
   readonly bytesMax: number
-  /** Of old files. 0: no limit. */
+  /** The maximum age and number of old files. 0: no limit. */
   readonly daysMax: number
   readonly filesMax: number
   /** Whether names of old files have the local time instead of UTC. */
@@ -58,7 +60,7 @@ export function logSettingsOf(
   return {
     format: values['log-format'] ?? DEFAULT_LOG.format,
     level: values['log-level'] ?? DEFAULT_LOG.level,
-    // As in etcd, it silences the other outputs too.
+    // As in etcd, /dev/null silences the other outputs too.
     outputs: outputs.includes(NOWHERE) ? [] : outputs,
     rotation: rotates ? (values['log-rotation-config-json'] ?? DEFAULT_ROTATION) : null,
   }

@@ -94,7 +94,9 @@ export function splitWords(line: string): string[] {
   })
 }
 
-/** The inverse. It uses printable ASCII only, so that no word can hide or imitate another. */
+/**
+ * The inverse of `splitWords`. Uses only printable ASCII, so no word can hide or imitate another.
+ */
 export function joinWords(words: Words): string {
   const escaped = (char: string) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`
   const quoted = (word: string) => JSON.stringify(word).replace(/[^ -~]/g, escaped)

@@ -25,7 +25,7 @@ const GLOBAL: ReadonlyMap<string, boolean> = new Map([
   ['--insecure-transport', false],
   ['--hex', false],
 ])
-/** Its second operand is a command with its own arguments. */
+/** The command whose second operand is a program with its own arguments. */
 const RUNS = 'lock'
 
 /** Throws a usage error for an invalid boolean. `args` does not include the program's name. */

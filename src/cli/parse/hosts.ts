@@ -31,7 +31,7 @@ export function parseNamedHosts(text: string): Parsed<NamedHosts[]> {
 /** Accepts an IP address or a name, also within a URL or with a port. `*.` stands for one label. */
 export function parseHost(text: string): Parsed<string> {
   const bare = text.replace(/^[a-z]+:\/\//i, '').replace(/\/$/, '')
-  // An IPv6 address with an interface, which only its own machine knows, or the part before a port.
+  // Strip the port, and an IPv6 zone, which is meaningful only on its own machine.
   const [, bracketed] = /^\[([^\]%]+)(?:%[^\]]*)?\](?::\d+)?$/.exec(bare) ?? []
   const host = bracketed ?? (isIP(bare) > 0 ? bare.replace(/%.*$/, '') : bare.replace(/:\d+$/, ''))
   if (host === '0.0.0.0' || host === '::')

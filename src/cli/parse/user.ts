@@ -10,7 +10,7 @@ export interface UserFlags {
   readonly password?: string
 }
 
-/** Returns null if no user is named. `password`: null if it has to be asked for. Throws CliError. */
+/** Returns null if no user is named. A null `password` needs a prompt. Throws CliError. */
 export function userOf({
   user,
   password,

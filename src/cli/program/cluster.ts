@@ -1,4 +1,4 @@
-/** Commands that look at a running cluster, change it, or inject faults into it. */
+/** Commands that inspect a running cluster, change it, or inject faults into it. */
 import { type Command, Option } from 'commander'
 import {
   archiveOption,
@@ -34,7 +34,7 @@ export function addCluster(program: Command, setExitCode: SetExitCode): void {
     .addOption(archiveOption())
     .action(async (options, command) => {
       const { status } = await import('../commands/status.js')
-      // A check has to fail while the program is down.
+      // --check must fail while the application is down, so it never runs the node itself.
       setExitCode(await reaching(command, options.check === undefined, status))
     })
   operatorOptions(
@@ -137,7 +137,7 @@ function addRelocate(program: Command): void {
       })
 }
 
-/** With `--data-dir` the program has to run, since its release counts and not that of the command. */
+/** With `--data-dir` the application must be running: its release counts, not the CLI's. */
 function addUpgrade(program: Command): void {
   const upgrade = program.command('upgrade').description('monitor and finish a rolling upgrade')
   nodesOptions(upgrade.command('status').description('show the release of each member'))

@@ -148,7 +148,7 @@ function addMembers(program: Command, setExitCode: SetExitCode): void {
       reaching(command, true, (await import('../commands/member.js')).list),
     )
   const changes = () => import('../commands/member-change.js')
-  // The node of a command has no peer port, so only a program's can change its members.
+  // A node run by the CLI has no peer port, so membership changes need the application's node.
   const change = (
     command: Command,
     run: (word: string, flags: ClientFlags) => Promise<void>,
@@ -225,7 +225,7 @@ function addMembers(program: Command, setExitCode: SetExitCode): void {
       .action(async (options) => (await import('../commands/maintenance.js')).alarm(verb, options))
 }
 
-/** Below `check`, whose other meaning is the checker of histories: etcdctl's `check perf`. */
+/** Adds etcdctl's `check perf` under `check`, which is otherwise the history checker. */
 export function addPerf(check: Command, setExitCode: SetExitCode): void {
   clientOptions(check.command('perf').description("run etcdctl's performance check for a minute"))
     .addOption(
@@ -388,7 +388,7 @@ function addTakeOver(snapshot: Command): void {
     })
 }
 
-/** Those of `serve` that say who a member is. */
+/** The flags of `serve` that identify a member. */
 const RESTORE_FLAGS = SERVE_FLAGS.filter(({ name }) =>
   [
     'name',

@@ -58,14 +58,14 @@ export function clientOptions(command: Command): Command {
     .addOption(env(new Option('--password <password>', 'password for --user')))
 }
 
-/** For commands that ask or maintain single nodes, for which no keys are needed. */
+/** Flags of commands that query or maintain single nodes, and need no keys. */
 export function nodesOptions(command: Command): Command {
   const file = new Option('--cluster-file <file>', 'PBFT: file with the addresses of the nodes')
   const key = new Option('--signing-key <file>', 'PBFT: accepted but not required by this command')
   return clientOptions(command).addOption(env(file)).addOption(key)
 }
 
-/** For commands that sign over PBFT if they have a key, and otherwise take only addresses from the file. */
+/** Flags of commands that sign PBFT calls if they have a key, and otherwise use only addresses. */
 export function operatorOptions(command: Command): Command {
   const file = new Option(
     '--cluster-file <file>',
@@ -76,8 +76,9 @@ export function operatorOptions(command: Command): Command {
 }
 
 /**
- * For commands of etcd's API. The flag `--cluster-file` rules out the word of a single node. Its variable
- * counts only beside a key, since it is also set where `serve` or a gateway runs.
+ * Flags of commands that use etcd's API. With `--cluster-file` they never trust a single node. Its
+ * environment variable counts only with a key, since it is also set where `serve` or a gateway
+ * runs.
  */
 export function storeOptions(command: Command): Command {
   return operatorOptions(command)
@@ -91,12 +92,12 @@ export function storeOptions(command: Command): Command {
     })
 }
 
-/** No variable sets it: where `serve` runs, QUORATE_DATA_DIR is set and the commands use endpoints. */
+/** It has no environment variable: QUORATE_DATA_DIR is set for `serve`, not for its clients. */
 export function dataDirOption(): Option {
   return new Option('--data-dir <dir>', 'connect to an embedded node through its data directory')
 }
 
-/** For the commands that may run the node of `--data-dir`. No variable sets it, as the directory may be a copy. */
+/** For commands that may run the node. No environment variable, as the directory may be a copy. */
 export function archiveOption(): Option {
   const help = 'with --data-dir: archive for changes made while the application is stopped'
   return new Option('--archive <place>', help).argParser((text) => {
@@ -106,8 +107,8 @@ export function archiveOption(): Option {
 }
 
 /**
- * Runs the action of a command that has `dataDirOption`, with flags that lead to the node. `borrows`: if no
- * program has the directory open, the command may run its node.
+ * Runs the action of a command that has `dataDirOption`, with flags that connect to the node.
+ * `borrows`: the command may run the node itself if no process has the directory open.
  */
 export async function reaching<F extends ClientFlags, T>(
   command: Command,

@@ -54,8 +54,8 @@ const GROUPS: readonly Group[] = [
 ]
 
 /**
- * If `args` start with one of these names, only its group is built, since all flags together take a fifth of
- * the CPU of a short command.
+ * Builds only the group of the command in `args`, if known, since defining all flags takes a fifth
+ * of a short command's CPU time.
  */
 export function buildProgram(setExitCode: SetExitCode, args: readonly string[] = []): Command {
   const program = new Command('quorate')

@@ -1,4 +1,4 @@
-/** `quorate tables`: shows and mends the tables of a program. */
+/** `quorate tables`: inspects and edits an application's tables, queues and cron jobs. */
 import { type Command, Option } from 'commander'
 import { usageError } from '../errors.js'
 import { parseDuration } from '../parse/duration.js'
@@ -168,7 +168,7 @@ export function addTables(program: Command): void {
     option.description = `with --table: the key field of each row; otherwise ${option.description}`
 }
 
-/** Elsewhere `--key` is the private key for TLS. Beside `--table`, only the variable names that. */
+/** With `--table`, `--key` names the key field, and the TLS key can only come from QUORATE_KEY. */
 function takeKeyField(command: Command): string {
   const { key, cert } = command.opts<ImportFlags>()
   if (key === undefined || command.getOptionValueSource('key') !== 'cli')

@@ -1,8 +1,8 @@
 /**
- * Writes the operations of one seed's clients as JSON lines in Jepsen's format. There a process has
- * one operation at a time, but a simulated client has many, so each operation gets the lowest free
- * process. A process whose operation had no answer is not reused. Registers are `null` at first,
- * and a list is written as its items.
+ * Writes one seed's client operations as JSON lines in Jepsen's format. A Jepsen process has one
+ * operation at a time, but a simulated client has many, so each operation gets the lowest free
+ * process. A process whose operation got no response is not reused. Registers start as `null`, and
+ * a list is written as its items.
  */
 import type { Recorded } from '../../sim/index.js'
 

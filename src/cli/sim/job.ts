@@ -36,7 +36,7 @@ export function runJob(job: Job, watch: Watch = {}): SeedReport {
   return simProtocols[job.protocol].runSeed({ ...runOptionsOf(job), ...watch })
 }
 
-/** Loaded when it is needed, as it brings a whole node along. */
+/** Imports the whole-node simulator lazily, because it loads all of a node's code. */
 export async function runWholeNodes(job: Job, watch: Watch = {}): Promise<SeedReport> {
   const { runNodes } = await import('../../node-sim/run.js')
   return await runNodes({ ...job, ...watch })

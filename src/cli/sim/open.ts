@@ -21,7 +21,7 @@ export function openRecipe(recipe: Recipe, protocol: SimProtocolName): Promise<n
   return servePlayground(printLink({ build: build(), protocol, seed, setting, actions: [] }))
 }
 
-/** What the page calls its build: part of the name of the file that runs the cluster. */
+/** Returns the playground's build id, which is part of its worker's file name. */
 function build(): string {
   const names = listed(join(PLAYGROUND, 'assets')).map(
     (name) => /^worker-([\w-]+)\.js$/.exec(name)?.[1],

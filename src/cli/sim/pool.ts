@@ -10,11 +10,11 @@ import { CliError, EXIT } from '../errors.js'
 import { SIMULATOR_FLAGS } from './flags.js'
 
 /**
- * A seed that loops within one event makes no progress, so real time limits it. This is many times
- * what the slowest needs.
+ * Wall-clock timeout of a seed, for loops within one event, which simulated time cannot detect. It
+ * is many times what the slowest seed needs.
  */
 const SEED_MS_MAX = 600_000
-/** Additional time for each ms with faults. */
+/** Additional timeout for each simulated ms with faults. */
 const MS_PER_FAULTY_MS = 4
 
 function seedMsMax({ forMs }: Job): number {

@@ -2,11 +2,11 @@
 import { present } from '../../base/assert.js'
 import { type SeedReport, type SimProtocolName, simProtocols } from '../../sim/index.js'
 
-/** From this number of seeds on, each enabled kind of fault must have occurred. */
+/** With at least this many seeds, each enabled kind of fault must have occurred. */
 const KINDS_JUDGED_FROM_SEEDS = 200
-/** From this number of seeds on, each mark must have been reached. */
+/** With at least this many seeds, each coverage mark must have been reached. */
 const MARKS_JUDGED_FROM_SEEDS = 1_000
-/** A check has to apply to this share of the seeds that it is meant for, if those are enough to tell. */
+/** A conditional check must apply in this fraction of its seeds, given enough of them. */
 const CHECKED_SHARE_MIN = 1 / 20
 const CHECKS_JUDGED_FROM_SEEDS = 40
 const MS_PER_HOUR = 3_600_000
@@ -103,7 +103,7 @@ export function unreachedMarks(summary: Summary): string[] {
   return summary.wanted.filter((mark) => !summary.marks.has(mark))
 }
 
-/** Returns the checks that were left out so often that they show little. */
+/** Returns the conditional checks that applied too rarely to prove much. */
 export function rareChecks({ checks }: Summary): string[] {
   return [...checks]
     .filter(([, { meant }]) => meant >= CHECKS_JUDGED_FROM_SEEDS)

@@ -1,4 +1,4 @@
-/** `quorate tables dashboard`: serves the tab "Tables" for a program without a client port. */
+/** `quorate tables dashboard`: serves the "Tables" tab for an application without a client port. */
 import { resolve } from 'node:path'
 import { messageOf, systemCode } from '../../base/error-code.js'
 import { pagesFolder } from '../../node/pages.js'

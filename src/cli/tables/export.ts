@@ -30,7 +30,7 @@ export function exportAll(
     )
   return withTables(flags, async (session) => {
     const { tables, client, call, overview, unused } = session
-    // An empty export would take the place of a good one.
+    // An empty export could overwrite a good one.
     if (unused !== null) throw usageError(unused)
     const only = flags.only?.split(',').map((name) => name.trim())
     for (const name of only ?? []) requireKnown(session, name)
@@ -49,7 +49,7 @@ export function exportAll(
           `skipped ${json(Buffer.from(path, 'latin1').toString())}, which another tool stored`,
         )
     }
-    // A bar would be drawn between the lines.
+    // No progress line if the export goes to the terminal, where the two would mix.
     const progress =
       file === '-' && process.stdout.isTTY
         ? null

@@ -22,7 +22,7 @@ import { asUtf8, linesOf, parseJson } from './input.js'
 import { objectsOf } from './objects.js'
 import { type Names, otherFormatOf } from './other-formats.js'
 
-/** Another format is recognised by so much. */
+/** The number of leading bytes kept to recognize other file formats. */
 const HEAD_BYTES = 2_048
 
 export interface ReaderOptions extends Names {
@@ -36,7 +36,7 @@ export interface ReaderOptions extends Names {
 
 export class ImportReader {
   readonly structure: Structure
-  /** Of the lines or objects so far. */
+  /** The number of lines or objects read so far. */
   count = 0
   readonly #options: ReaderOptions
   readonly #samples: Map<string, readonly Key[]>
@@ -49,7 +49,7 @@ export class ImportReader {
     this.#samples = new Map(options.samples)
   }
 
-  /** Passes on all that comes before a bad line. Throws LineError, TablesError and CliError. */
+  /** Passes each entry before a bad line to `take`. Throws LineError, TablesError and CliError. */
   async read(
     bytes: AsyncIterable<Buffer>,
     take: (position: Position, stored: Stored) => Promise<void> | void,
@@ -66,7 +66,7 @@ export class ImportReader {
       const cause = this.count === 0 ? otherFormatOf(String(this.#head), this.#options) : null
       throw cause === null ? error : usageError(cause)
     }
-    // An export or a query that has failed at its start leaves such a file. `[]` is a whole result.
+    // An empty file usually means a failed export or query. `[]` is a valid empty result.
     if (this.count === 0 && !this.#head.includes('[')) throw usageError('it is empty')
     this.structure.end()
   }
@@ -95,12 +95,15 @@ export class ImportReader {
     }
   }
 
-  /** A line states its key, and the last line of a key counts. So only plain objects are refused. */
+  /**
+   * Checks key types and duplicates. Only plain objects are rejected: a line states its key
+   * explicitly, so a type mismatch only warns, and the last line for a key wins.
+   */
   #checkKey(position: Position, { name: table = '', path }: Stored): void {
     const { warn } = this.#options
     const key = keyOf(path)
     const invalid = (message: string) => new TablesError('Invalid', message, { table, key })
-    // An export has the keys that its table had.
+    // Do not compare an export's keys with each other: its table already had them.
     if (!this.#samples.has(table)) this.#samples.set(table, this.structure.isInExport ? [] : [key])
     const mismatch = keyMismatchOf(key, this.#samples.get(table) ?? [])
     if (typeof position === 'number') {

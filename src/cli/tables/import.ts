@@ -23,12 +23,12 @@ import {
 
 export interface ImportFlags extends TablesFlags {
   readonly table?: string
-  /** The value of `--key` beside `--table`. */
+  /** The value of `--key` when `--table` is given. */
   readonly keyField?: string | undefined
 }
 
 const NOTHING: Present = { tables: [], queues: [], empty: [], indexes: [] }
-/** A check shows its progress after so many lines. */
+/** The validation pass updates its progress after this many lines. */
 const PROGRESS_LINES = 1_000
 
 export class Import {
@@ -52,7 +52,7 @@ export class Import {
     this.#unit = table === undefined ? 'lines' : 'objects'
   }
 
-  /** Begins a store as a program does, if the directory is absent or empty. A bad file begins none. */
+  /** Creates a store if the directory is missing or empty, but only after validating the file. */
   readonly prepare = async (dataDir: string): Promise<void> => {
     if (!isUnused(dataDir)) return
     await this.#check(NOTHING, new Map())
@@ -111,7 +111,7 @@ export class Import {
         .read(this.#open(), (position, stored) =>
           importer.add(position, stored) ? flush() : undefined,
         )
-        // Also the lines before a bad one.
+        // Also write the lines before a bad one.
         .finally(flush)
       progress.stop()
       progress = workProgress('building the indexes')

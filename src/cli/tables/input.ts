@@ -1,10 +1,10 @@
-/** JSON and JSON lines as people save them: in UTF-8 or UTF-16, with a byte order mark, CRLF or empty lines. */
+/** Reads JSON and JSON lines in UTF-8 or UTF-16, with a byte order mark, CRLF or empty lines. */
 import { isUtf8 } from 'node:buffer'
 import { messageOf } from '../../base/error-code.js'
 import { LineError } from '../../tables/tools/import.js'
 import { usageError } from '../errors.js'
 
-/** A row has 1 MiB, and an escape six bytes. */
+/** A row has at most 1 MiB, and JSON escapes can make it six times as long. */
 export const LINE_BYTES_MAX = 8 * 1024 * 1024
 export const NOT_UTF8 = 'it is not UTF-8, or is truncated: save the file as UTF-8'
 const [LF, CR] = [10, 13]
@@ -17,7 +17,7 @@ const OTHER_FILES = [
 
 type Bytes = AsyncIterable<Buffer>
 
-/** Yields the lines of each piece with their numbers, without empty ones. Throws LineError. */
+/** Yields the non-empty lines of each chunk, with their numbers. Throws LineError. */
 export async function* linesOf(utf8: Bytes): AsyncGenerator<[number, string][], void> {
   let [number, rest, last]: [number, Buffer, number | undefined] = [0, Buffer.alloc(0), undefined]
   const split = function* (piece: Buffer): Generator<[number, string][]> {

@@ -66,7 +66,7 @@ function cellsOf(
   return [state, shownId(id), time, String(attempts), json(data), plain(String(error ?? ''))]
 }
 
-/** An id is always a text, so only one that cannot be typed as it is has quotation marks. */
+/** Ids are always strings, so quote only those that cannot be typed as they are. */
 const shownId = (id: string): string =>
   /^[^\s\p{C}"][^\s\p{C}]*$/u.test(id) ? id : visibleJson(JSON.stringify(id))
 

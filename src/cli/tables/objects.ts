@@ -8,7 +8,7 @@ const BLANKS = new Set(Buffer.from(' \t\r\n\ufeff'))
 
 type State = 'outside' | 'begun' | 'afterObject' | 'afterComma'
 
-/** Which character may follow between two objects, and the state after it. `{` stands for a whole object. */
+/** The state transitions between objects, by character. `{` stands for a whole object. */
 const NEXT: Record<State, Readonly<Record<string, State>>> = {
   outside: { '{': 'outside', '[': 'begun' },
   begun: { '{': 'afterObject', ']': 'outside' },
@@ -16,7 +16,7 @@ const NEXT: Record<State, Readonly<Record<string, State>>> = {
   afterComma: { '{': 'afterObject' },
 }
 
-/** Yields the texts in each piece of UTF-8, which are found as they are taken. Throws LineError. */
+/** Yields, for each UTF-8 chunk, a lazy iterator over the objects in it. Throws LineError. */
 export async function* objectsOf(
   utf8: AsyncIterable<Buffer>,
 ): AsyncGenerator<Iterable<[Position, string]>, void> {
@@ -29,9 +29,9 @@ class Splitter {
   #state: State = 'outside'
   #line = 1
   #lastByte = 0
-  /** Of the object that is open, or was the last. */
+  /** The position of the current object, or of the last one. */
   #position = { line: 1, object: 0 }
-  /** What earlier pieces had of the open object. */
+  /** The parts of the current object from earlier chunks. */
   readonly #parts: Buffer[] = []
   #partBytes = 0
   #depth = 0

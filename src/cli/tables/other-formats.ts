@@ -11,7 +11,7 @@ export interface Names {
   readonly table?: string | undefined
 }
 
-/** `start`: of an input whose first line or object was refused. Returns null if it knows no better cause. */
+/** Given the start of a rejected input, returns advice for its format, or null if unrecognized. */
 export function otherFormatOf(start: string, { file = 'FILE', table }: Names): string | null {
   const head = start.trimStart()
   if (table === undefined && head.startsWith('['))
@@ -19,7 +19,7 @@ export function otherFormatOf(start: string, { file = 'FILE', table }: Names): s
   if (table !== undefined && head.startsWith('{"format":"quorate-tables"'))
     return 'this is an export, which names its tables and keys: omit --table and --key'
   if (/^([[{<]|\/\/|\/\*.*?\*\/\s*[[{])/s.test(head)) return null
-  // A name with other characters would need another quoting in each shell.
+  // A name with other characters would need shell-specific quoting.
   const path = /^[\w./][\w./-]*$/.test(file) ? file : 'FILE'
   const name = table ?? 'TABLE'
   const advice = (what: string, command: string) =>

@@ -1,4 +1,4 @@
-/** `tables` itself, and the commands of indexes and crons. */
+/** `quorate tables` without a subcommand, and the subcommands for indexes and cron jobs. */
 import type { Key } from '../../tables/api/api.js'
 import type { StoredIndex } from '../../tables/api/index-api.js'
 import type { ListedCron } from '../../tables/api/job-api.js'

@@ -75,7 +75,7 @@ function shownRow({ row, text, expires }: ShownRow): string {
   return json(row) + (expires === undefined ? '' : `  expires ${expires}`)
 }
 
-/** What looks like a number is a text if the first row has a text in that place. */
+/** Builds the query. A value like `42` is read as a string if the first row has a string there. */
 async function queryOf(
   { tables, call, overview }: Session,
   table: string,
@@ -103,7 +103,7 @@ async function queryOf(
   return { ...call, index, reverse, ...range }
 }
 
-/** Ids like `42` are often texts. So a number stands for the text if that has a row, or the table's keys are texts. */
+/** Parses a key. `42` is a number, unless only the string has a row or the keys are strings. */
 async function keyIn({ tables, call }: Session, table: string, text: string): Promise<Key> {
   const key = keyOfText(text)
   if (typeof key !== 'number' || (await tables.get(table, key, call))) return key

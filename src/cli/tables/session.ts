@@ -19,11 +19,11 @@ export interface TablesFlags extends ClientFlags {
 export interface Session {
   readonly tables: Inspector
   readonly client: EtcdClient
-  /** For each call of `tables`. */
+  /** The options to pass to each method of `tables`. */
   readonly call: { readonly timeoutMs: number }
-  /** As it was when the command began. */
+  /** The overview at the start of the command. */
   readonly overview: Overview
-  /** Set if no program has ever written tables with this prefix. It says so. */
+  /** An error message if no tables were ever written under this prefix, otherwise null. */
   readonly unused: string | null
 }
 
@@ -36,7 +36,7 @@ export function withTables<T>(
     const call = { timeoutMs: flags.commandTimeout }
     const onError = (error: Error) => complain(plain(error.message))
     const tables = new Inspector(client, { prefix: flags.tablesPrefix, onError })
-    // The tables would wait through an outage, and end with less than the client knows of its cause.
+    // Read through the client first: `tables` would wait out an outage, and report a vaguer error.
     const format = await client.get(flags.tablesPrefix + FORMAT.path)
     const unused =
       format === null
@@ -65,7 +65,7 @@ const CODES: Partial<Record<ErrorKind, number>> = {
 }
 
 export function codeOf(error: unknown): number {
-  // A read whose time has run out leaves nothing in doubt.
+  // A read that timed out has no unknown outcome.
   if (isQuorateError(error) && error.kind === 'Unavailable') return EXIT.unavailable
   if (!(error instanceof TablesError)) return exitCodeOf(error)
   return CODES[error.kind] ?? exitCodeOf(error.cause)
@@ -97,7 +97,7 @@ export function requireKnown(
   throw usageError(`no ${kind ?? 'table or queue'} ${name} was ever written; ${hint}${orElse}`)
 }
 
-/** Returns stored text as one line that no terminal obeys, also not behind a pipe. */
+/** Returns stored text as one line with control characters escaped, even for a pipe. */
 export const plain = (text: string): string =>
   visible(text).replaceAll('\n', '\\n').replaceAll('\t', '\\t')
 
@@ -106,7 +106,7 @@ export const json = (value: unknown): string => visibleJson(JSON.stringify(value
 export const counted = (count: number, one: string, many = `${one}s`): string =>
   `${count.toLocaleString('en')} ${count === 1 ? one : many}`
 
-/** Waits while the reader is behind. If it has ended, so does the process (main.ts). */
+/** Writes to stdout with backpressure. If the reader has gone, the process exits (main.ts). */
 export async function write(text: string): Promise<void> {
   if (!process.stdout.write(text)) await once(process.stdout, 'drain')
 }

@@ -1,4 +1,4 @@
-/** Watches the connections of a client: which requests it sends to whom, and what comes back. */
+/** Records a client's requests and replies for `--trace`, by wrapping its connections. */
 import { equalBytes } from '../../base/bytes.js'
 import { messageOf } from '../../base/error-code.js'
 import { SUBMIT_COMMAND, SUBMIT_COMMANDS } from '../../client/methods.js'
@@ -14,15 +14,15 @@ import { BLANK_STEP } from '../../replica/trace/filter.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import type { Channel, ClientStream } from '../../rpc/types.js'
 
-/** For each endpoint, so that a faulty replica crowds out no other. Later ones are left out. */
+/** Steps kept per endpoint, so that a faulty replica cannot crowd out the others. */
 const STEPS_MAX = 2_000
 
 type Commands = ClientStream<SubmitCommandsResponse, SubmitCommandsRequest>
 
 interface Observed extends RequestId {
-  /** Its peer is an endpoint. */
+  /** `step.peer` is an endpoint here, not a node id. */
   readonly step: RecordedStep
-  /** Of a PBFT replica. */
+  /** The reply's content, if it came from a PBFT replica. */
   readonly answer: Uint8Array | undefined
 }
 
@@ -61,7 +61,7 @@ export class ClientSteps {
       : [...steps, { ...BLANK_STEP, kind: 'accepted', atMs, quorum }]
   }
 
-  /** Returns a channel that does the same. */
+  /** Wraps a channel to record the commands that pass through it. */
   watch(channel: Channel): Channel {
     const { endpoint } = channel
     return {

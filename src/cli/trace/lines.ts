@@ -12,14 +12,14 @@ const CONTINUED: Partial<Record<Step['kind'], Step['kind']>> = {
   applied: 'answered',
 }
 const JOINED_MS = 1
-/** A larger error of a clock is worth a line. */
+/** A clock uncertainty of at least this is mentioned in the output. */
 const CLOCK_ERROR_MS = 5
 const NOT_SENT = 'The command was not sent.'
 
 type Row = [time: string, node: string, text: string]
 
 export function traceLines(trace: CommandTrace): string[] {
-  // After a failed login or at a gateway, each line would only repeat the error.
+  // After a failed login or at a gateway, each node's line would only repeat the error.
   const isExplained = trace.nodes.every(({ unknown }) => unknown && trace.error?.includes(unknown))
   if (trace.command === null && isExplained) return [NOT_SENT]
   const sections = sectionsOf(trace)
@@ -62,7 +62,7 @@ function continues({ kind, index }: Step, last: Step): boolean {
   return CONTINUED[last.kind] === kind && (!index || !last.index || index === last.index)
 }
 
-/** Texts come from the nodes, and must not pass for a line of another one. */
+/** Keeps each text on one line, so that a node cannot forge another node's line. */
 function aligned(rows: readonly Row[]): string[] {
   const width = Math.max(...rows.map(([, node]) => node.length))
   return rows.map(([time, node, text]) =>

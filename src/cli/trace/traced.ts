@@ -61,7 +61,7 @@ export async function traced<T>(
   }
 }
 
-/** Returns the members, or the endpoints if none of them answers. */
+/** Returns the members, or the endpoints if none of them responds. */
 function targetsOf(seen: readonly Seen[], callsTo: CallsTo): TraceTarget[] {
   const failing = (why: string) => () => Promise.reject(new Error(why))
   if (answered(seen).length === 0)
@@ -76,7 +76,7 @@ function targetsOf(seen: readonly Seen[], callsTo: CallsTo): TraceTarget[] {
   })
 }
 
-/** The client may have followed a hint to another address of a node. */
+/** Maps endpoints to node ids, including addresses that the client was redirected to. */
 async function idsAt(
   endpoints: readonly string[],
   seen: readonly Seen[],

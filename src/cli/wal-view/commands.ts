@@ -1,6 +1,6 @@
 /**
- * Names what the commands of a log do. Each field that is shown is picked by name, so the hashes of
- * passwords and tokens cannot get into a dump.
+ * Describes the commands in a log for `wal dump`. Fields are allow-listed by name, so that password
+ * and token hashes cannot get into a dump.
  */
 
 import { isUtf8 } from 'node:buffer'
@@ -20,7 +20,7 @@ import { PROBE } from '../dev/probe.js'
 import { visibleBytes } from '../format/visible.js'
 
 export interface CommandView {
-  /** The log is that of a program's own state machine, whose commands are only bytes. */
+  /** True if the log is from a custom state machine, whose commands are opaque bytes. */
   readonly isOwnMachine: boolean
   readonly showsValues: boolean
 }
@@ -184,7 +184,7 @@ function linesOf(operation: Operation, view: CommandView): string[] {
   return [[operation.name, ...fields].join(' '), ...nested]
 }
 
-/** Escapes also for a pipe, since a key with a line break could pass for a record. */
+/** Escapes even for a pipe, since a key with a line break could imitate a record. */
 function quoted(field: NonNullable<Field>): string {
   if (typeof field === 'number') return String(field)
   const escaped = Buffer.from(field)

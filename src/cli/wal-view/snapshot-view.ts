@@ -1,4 +1,4 @@
-/** Verifies the snapshots beside a node's log from outside. */
+/** Verifies the snapshots in a node's data directory, without opening it as a node. */
 
 import { existsSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
@@ -17,11 +17,11 @@ import { type Inspected, inspect, recordsOf, wordsOf } from './wal-view.js'
 const ATTEMPTS_MAX = 5
 
 export interface VerifiedSnapshots {
-  /** Of the newest one. */
+  /** The index of the newest snapshot. */
   readonly index: number
   readonly files: number
   readonly bytes: number
-  /** `isNeeded`: by the newest snapshot, and not only by the one that is kept in reserve. */
+  /** `isNeeded`: the newest snapshot needs the file, not only the older fallback. */
   readonly damage: readonly { file: string; problem: string; isNeeded: boolean }[]
 }
 
@@ -43,7 +43,7 @@ export function namedSnapshot(inspected: Inspected): SnapshotMeta | undefined {
   return namedSnapshots(inspected)[0]
 }
 
-/** Returns null if the log names no snapshot, or is in no data directory. Throws CliError. */
+/** Returns null if the log names no snapshot, or is not in a data directory. Throws CliError. */
 export async function verifySnapshots(
   walFolder: string,
   inspected: Inspected,
@@ -92,7 +92,7 @@ async function verifyAll(
   return { index: named[0]?.index ?? 0, files: seen.size, bytes, damage }
 }
 
-/** Rejects after an error that is no damage. */
+/** Resolves with a corruption error, and rejects on any other. */
 function outcome<T>(act: (done: Done<T>) => void): Promise<[FileError | null, T | null]> {
   return new Promise((resolve, reject) =>
     act((error, value) => {

@@ -1,4 +1,4 @@
-/** Reads a node's log from outside and shows its records. */
+/** Reads a node's log without opening it as a node, for `wal dump` and `wal verify`. */
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import { AssertionError } from '../../base/assert.js'
@@ -61,7 +61,7 @@ export function inspect(dir: string): Promise<Inspected> {
   })
 }
 
-/** Adds to the damage that the log has lost the marked entry, which the log alone cannot tell. */
+/** Reports corruption if the log lacks the commit mark's entry, which the log alone cannot show. */
 function withMark(inspected: Inspected, mark: EntryId | null): Inspected {
   const { recovered, refusal } = inspected
   if (refusal !== null || mark === null) return inspected
@@ -82,7 +82,7 @@ function markBeside(dir: string): EntryId | null {
   return decodeCommitMark(readFileSync(file), 0)
 }
 
-/** Returns the name of the state machine, unless the folder `wal` has no readable record of it beside it. */
+/** Returns the state machine's name from the node.json next to the WAL folder, if readable. */
 export function machineBeside(dir: string): string | undefined {
   try {
     const text = readFileSync(join(dirname(dir), IDENTITY_FILE), 'utf8')
@@ -131,7 +131,7 @@ function isWithout<R>(
   try {
     return protocol.hasLostEnd(recordsOf(recovered, protocol), mark)
   } catch (error) {
-    // Too much is damaged, which is reported anyway.
+    // The log is too corrupted to tell, which is reported anyway.
     if (error instanceof AssertionError) return false
     throw error
   }

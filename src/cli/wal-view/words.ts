@@ -10,13 +10,13 @@ export interface Shown {
 
 export interface LogWords {
   readonly protocol: 'raft' | 'pbft'
-  /** Returns the records in a batch, or null if they are not of this protocol. Only a view shows their commands. */
+  /** Returns a batch's records, or null for another protocol's. With `view`, includes commands. */
   decode(payload: Uint8Array, view?: CommandView): readonly Shown[] | null
   /**
    * Returns what recovery puts in the place of a damaged part, or null if `shape` is not of this
    * protocol.
    */
   lost(shape: Uint8Array): Shown | null
-  /** What happens to a node that starts with such damage. */
+  /** Describes what happens to a node that starts with such corruption. */
   readonly healing: string
 }
