@@ -1,7 +1,7 @@
 /**
- * Chooses the one replica from which this one gets the batches that it lacks. That is the primary at
- * first: it has sent each batch already, so only its host can tell a slow one from a lost one. A source
- * that delivers less than the minimum bandwidth, or whose turn is over, is replaced by the next replica.
+ * Chooses the single peer from which this replica fetches missing batches. It starts with the
+ * primary, which has already sent each batch, so only its driver can tell a slow one from a lost
+ * one. A source is replaced when it delivers less than the minimum bandwidth, or its time is up.
  */
 import type { NodeId } from '../ids.js'
 import { isReachable } from './connectivity.js'
@@ -9,13 +9,13 @@ import { ticksFor } from './requests/size.js'
 import type { Slot } from './slot.js'
 import { others, primary, type State, unexecuted } from './state.js'
 
-/** A source gets two status intervals, and each further one twice as long, up to so many. */
+/** A source's timeout in status intervals starts at 2, and doubles per failure up to this. */
 const STATUS_INTERVALS_MAX = 8
 
 export interface BatchSource {
   /** Where the search begins, in the ring of the replicas. Null: at the primary. */
   first: NodeId | null
-  /** Ticks spent behind the others, less the time that the batches executed meanwhile may take. */
+  /** Ticks spent behind the others, minus the transfer time credited for executed batches. */
   stalledTicks: number
   /** Sources that were replaced since this replica last executed a batch. */
   failures: number
@@ -23,24 +23,24 @@ export interface BatchSource {
   turnTicks?: number
 }
 
-/** Returns whom to ask for the batch of this slot. Default: the next one to execute. */
+/** Returns the peer to ask for this slot's batch, by default the next one to execute. */
 export function sourceOf(
   s: State,
   slot: Slot | undefined = s.slots.get(s.lastExecuted + 1),
 ): NodeId {
   const { first = null, failures = 0 } = s.batchSource ?? {}
   const ring = ringFrom(s, first ?? primary(s))
-  // Votes and reports may be false, or outdated by a lost disk. In the end every replica is asked.
+  // Votes and reports may be false or outdated, so after enough failures ask every replica.
   const holder = failures < s.replicas.length ? ring.find((id) => mayHold(s, id, slot)) : undefined
   return holder ?? ring[0] ?? s.id
 }
 
-/** Whether that replica is to send batches in response to a Status, and not only their commits. */
+/** True if that replica should respond to a Status with batches, and not only their commits. */
 export function wantsBatchesFrom(s: State, id: NodeId): boolean {
-  // After a partition, the first reports may lead to another source, which would send the same batches.
+  // After a partition, the first reports may select another source, which would resend the batches.
   if (s.heardElapsed >= s.options.requestTicks && !s.heard.has(id)) return false
   const next = s.slots.get(s.lastExecuted + 1)
-  // A Status ages in a queue. By then this replica has usually executed what it was voting on.
+  // Request no batch while voting on it: it is usually executed before the Status arrives.
   const isVoting = next?.proposed != null && !lacksBatch(next) && !isFarBehind(s)
   return (!isVoting || (s.batchSource?.failures ?? 0) > 0) && id === sourceOf(s)
 }
@@ -67,7 +67,7 @@ export function tickBatchSource(s: State): void {
   s.batchSource ??= { first: null, stalledTicks: 0, failures: 0 }
   const source = s.batchSource
   const current = sourceOf(s, missing)
-  // It stays the source, since another one would send what this one has in flight.
+  // Keep this source, since another would resend what it already has in flight.
   if (current !== primary(s)) source.first = current
   const intervals = Math.min(2 ** (source.failures + 1), STATUS_INTERVALS_MAX)
   const isStalled = ++source.stalledTicks >= intervals * s.options.statusTicks
@@ -81,13 +81,13 @@ export function tickBatchSource(s: State): void {
   source.failures = Math.min(source.failures + 1, s.replicas.length)
 }
 
-/** This replica has executed a slot with so many bytes. */
+/** Credits the source with the transfer time of a slot that this replica has executed. */
 export function creditBatchSource(s: State, slot: Slot, bytes: number): void {
   const source = s.batchSource
   if (source === undefined) return
   source.stalledTicks = Math.max(0, source.stalledTicks - 1 - ticksFor(bytes))
   source.failures = 0
-  // The primary's proposals arrive again.
+  // Caught up: the primary's proposals arrive again.
   if (slot.proposed?.view === s.view && slot.index >= reportedIndex(s)) s.batchSource = undefined
 }
 
@@ -109,7 +109,7 @@ function reportedIndex(s: State): number {
   return s.reports?.summary?.executed ?? 0
 }
 
-/** Returns the other replicas, beginning with this one. */
+/** Returns the other replicas in ring order, starting at `first`. */
 function ringFrom({ replicas, id }: State, first: NodeId): NodeId[] {
   const at = Math.max(0, replicas.indexOf(first))
   return [...replicas.slice(at), ...replicas.slice(0, at)].filter((one) => one !== id)

@@ -7,9 +7,10 @@
  * 3. n1 and n2 execute the change. The next epoch needs the checkpoint of n4, which never gets a
  *    state to sign.
  *
- * A replica stops before the change and starts a snapshot. It continues as soon as all replicas have
- * arrived there, since none needs the snapshot then. If one is missing, it continues once W have
- * certified the snapshot. Only liveness depends on this (docs/internals/decisions/0023-epochs.md).
+ * A replica stops at a barrier before the change, and starts a snapshot. It continues once all
+ * replicas have arrived, since none needs the snapshot then. If one is missing, it continues once
+ * f+1 have certified the snapshot. Only liveness depends on this
+ * (docs/internals/decisions/0023-epochs.md).
  */
 import type { Index, NodeId } from '../ids.js'
 import { type KeyChange, kindOf } from '../key-change.js'
@@ -27,7 +28,7 @@ export interface Barrier {
   readonly index: Index
   /** The replica that gets a new key. It counts as faulty during the change, so it is not awaited. */
   readonly replaced: NodeId | null
-  /** With this WAL batch on disk, a restart reaches the change without any help. */
+  /** Once this WAL batch is on disk, a restart reaches the change without help from peers. */
   readonly batch: number
 }
 
@@ -70,8 +71,9 @@ function arrivedThrough(s: State, index: Index): NodeId[] {
 }
 
 /**
- * Whether this replica's Status reports its arrival. If it has passed on a certified snapshot, it
- * cannot vouch that all have arrived, and sends that certificate instead (`helpToEnd`).
+ * True if this replica's Status reports its arrival. If it passed the barrier on a certified
+ * snapshot, it cannot vouch that all have arrived, and sends that certificate instead
+ * (`helpToEnd`).
  */
 export function reportsArrival(s: State): boolean {
   const isDurable = s.barrier != null && s.barrier.batch <= s.persistedBatch
@@ -110,9 +112,9 @@ export function tickBarrier(s: State, out: PbftOut): void {
 }
 
 /**
- * Whether requests wait for a snapshot rather than for the primary. Q arrivals include W correct
- * replicas, which certify it without a primary. With fewer, the others may need a new view to commit
- * the change, so the timers resume when this replica's own snapshot has ended.
+ * True if requests wait for a snapshot rather than for the primary. Q arrivals include f+1 correct
+ * replicas, which certify it without a primary. With fewer, the others may need a new view to
+ * commit the change, so the timers resume when this replica's own snapshot has finished.
  */
 export function isWaitingForSnapshot(s: State): boolean {
   if (!isWaiting(s)) return false

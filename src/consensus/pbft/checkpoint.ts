@@ -24,7 +24,7 @@ export interface CheckpointState {
   readonly checkpoints: Map<Index, Map<NodeId, Checkpoint>>
   /** Digest of this replica's state at each checkpoint. */
   readonly ownDigests: Map<Index, Digest>
-  /** Digest of the history at each checkpoint and snapshot that the machine is working on. */
+  /** The history digest at each checkpoint and snapshot that the state machine is computing. */
   readonly histories: Map<Index, Digest>
 }
 
@@ -69,8 +69,8 @@ export function onCheckpointTaken(
   const state = digestOfBytes(s, stateBytes(history, at.digest))
   if (s.ending?.index === at.index) s.ending.state = state
   const digest = checkpointDigest(s, at.index, state)
-  // This is a restored snapshot. W replicas certified its file, and Q the state that it must lead
-  // to.
+  // This is a restored snapshot: f+1 replicas certified its file, and Q the state that it must
+  // produce.
   if (at.index === s.stable.index) {
     if (digest !== s.stable.digest) diverge(s, at.index, out)
     else if (s.ending?.index === at.index) endEpoch(s, s.stable.checkpoints, out)
@@ -85,8 +85,7 @@ export function onCheckpointTaken(
 
 function sendCheckpoint(s: State, checkpoint: Checkpoint, out: PbftOut): void {
   for (const id of others(s)) out.send(id, checkpoint)
-  // If nothing waits for the disk it counts at once. This replica might never write another batch
-  // before it is stable.
+  // Count it now if all is on disk, since no further Persisted input may ever arrive.
   if (s.persistedBatch === s.batch) countOwnCheckpoint(s, checkpoint, out)
   else countOnceDurable(s, checkpoint)
 }
@@ -187,8 +186,8 @@ export function settle(s: State, index: Index, out: PbftOut): void {
   const certificate = agreeing(s, index, quorum(s.replicas.length))
   if (certificate === null) return
   const own = s.ownDigests.get(index)
-  // No digest of its own is needed up to a restored snapshot, which W replicas certified. The state
-  // is compared after it is restored.
+  // Up to a restored snapshot, which f+1 replicas certified, no local digest is needed. The state
+  // is compared once it is restored.
   if (own === undefined && index > s.restoredThrough) return
   if (own !== undefined && certificate[0]?.digest !== own) return diverge(s, index, out)
   makeStable(s, certificate, out)
@@ -221,7 +220,7 @@ export function makeStable(s: State, checkpoints: readonly Checkpoint[], out: Pb
   if (first === undefined || first.index <= s.stable.index) return
   if (first.index === s.ending?.index && s.ownDigests.get(first.index) === first.digest)
     return endEpoch(s, checkpoints, out)
-  // Goes by existing slots, since a replica that was away may lack millions of indices.
+  // Iterate over slots, not indices, since a replica that was away may lack millions.
   for (const [index, slot] of s.slots)
     if (slot.executed && index > s.stable.index && index <= first.index) forgetRest(slot, s.id)
   s.stable = { index: first.index, digest: first.digest, checkpoints }

@@ -122,7 +122,7 @@ function readMessage(r: Reader, tag: number): Message | null {
   switch (tag) {
     case STATEMENT: {
       const statement: Statement | null = readStatement(r)
-      // A proposal without its batch is no message.
+      // A proposal is valid only inside a PrePrepare.
       return statement === null || statement.type === 'Proposed' ? null : statement
     }
     case TAGS.PrePrepare: {
@@ -189,7 +189,7 @@ export function encodeEpochProof(proof: EpochProof): Uint8Array {
   return w.finish()
 }
 
-/** Returns null if the bytes are no proof. Verifies nothing. */
+/** Returns null if the bytes are malformed. Verifies no signature. */
 export function decodeEpochProof(bytes: Uint8Array): EpochProof | null {
   const r = new Reader(bytes)
   const proof = readEpochProof(r)
@@ -207,7 +207,8 @@ export function readEpochProof(r: Reader): EpochProof | null {
   const state = readDigest(r)
   const checkpoints = readList(r, (one) => readOf(one, 'Checkpoint'), SIGNERS_MAX)
   if (change === null || checkpoints === null) return null
-  // A proof is encoded again for the log, where invalid UTF-8 in an address would outgrow its limit.
+  // Check that it survives re-encoding for the log: invalid UTF-8 could grow past an address's
+  // limit.
   return decodeKeyChange(encodeKeyChange(change)) && { change, state, checkpoints }
 }
 
@@ -216,7 +217,7 @@ export function writeOptionalBatch(w: Writer, batch: Batch | null): void {
   if (batch !== null) w.chunk(encodeBatch(batch))
 }
 
-/** Returns undefined if there should be a batch and is none. */
+/** Returns null for the null batch, and undefined for a malformed one. */
 export function readOptionalBatch(
   r: Reader,
   requestsMax: number = BATCH_REQUESTS_MAX,

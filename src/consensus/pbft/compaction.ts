@@ -12,7 +12,7 @@ import { highWatermark, type PbftOut, type State } from './state.js'
 /** Approximate memory for each commit of a kept batch, including its share of the slot. */
 const COMMIT_BYTES = 768
 
-/** With the defaults, so many times the usual number of small batches fill `keepBytes`. */
+/** While a peer catches up, this many times more batches are kept. Small ones fill `keepBytes`. */
 const HELD_FACTOR = 5
 
 /** Returns the maximum number of batches that are normally kept below a snapshot. */
@@ -20,7 +20,7 @@ export function keptIndicesMax({ keepIndices = 0, snapshotIndices }: Options): n
   return Math.min(keepIndices, Math.ceil(snapshotIndices / 2))
 }
 
-/** Returns that maximum while a peer catches up. */
+/** Returns the maximum number of batches that are kept while a peer catches up. */
 export function heldIndicesMax(options: Options): number {
   return HELD_FACTOR * keptIndicesMax(options)
 }
@@ -85,8 +85,9 @@ export function release(s: State, out: PbftOut): void {
 }
 
 /**
- * While a replica catches up with a busy cluster, each checkpoint may be outdated before it gets
- * there, so h stays behind. It has voted on nothing above H, and its snapshot covers these slots.
+ * Drops executed slots far above H. While a replica catches up with a busy cluster, h may stay
+ * behind, as each checkpoint is outdated on arrival. It has voted on nothing above H, and its
+ * snapshot covers these slots.
  */
 export function dropFarAboveWindow(s: State): void {
   const { windowIndices, checkpointInterval } = s.options

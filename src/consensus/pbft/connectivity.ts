@@ -1,20 +1,19 @@
 /**
- * View-change timers run only while Q replicas, this one included, are reachable. With fewer no
- * other primary could do better, and a replica that leaves its view alone takes no part until the
- * next view change:
- * 1. A replica is cut off with a request open, or starts a second before the others.
+ * View-change timers run only while Q replicas, this one included, are reachable. With fewer, no
+ * other primary could do better, and a replica that leaves its view alone cannot take part until
+ * the next view change:
+ * 1. A replica is cut off with a request pending, or starts a second before the others.
  * 2. It leaves the view. The others continue in it.
- * 3. One of the f tolerated faults is spent on a healthy replica. With f more faults the cluster
- *    stops.
+ * 3. A healthy replica now uses up one of the f tolerated faults. With f more, the cluster stops.
  *
- * Time is counted in rounds. A round lasts `statusTicks`, and then until messages from Q replicas
- * have come in it; those extra ticks do not count for the timers. So the timers stop if fewer than
- * Q are reachable from some time on, and only then:
- * - f silent replicas stop no timer: all others send their status, and with this replica they are
- *   Q.
+ * Time is counted in rounds. A round lasts `statusTicks`, and is extended until Q replicas have
+ * been heard in it; those extra ticks do not count for the timers. So the timers stop exactly when
+ * fewer than Q stay reachable:
+ * - f silent replicas stop no timer: all others send their Status, and with this replica they are
+ * Q.
  * - Lost messages and a slow network make a round longer, but every round ends.
- * - A replica that does not hear from Q takes no part in what is committed meanwhile. Where Q could
- *   agree in another view, each of them hears from the others, so the timers of all of them run.
+ * - A replica that does not hear from Q takes no part in what is committed meanwhile. If Q could
+ *   agree in another view, each of them hears from the others, so all their timers run.
  */
 
 import type { NodeId } from '../ids.js'
@@ -52,8 +51,8 @@ export function heardFrom(s: State, from: NodeId): void {
 }
 
 /**
- * Returns whether Q replicas are reachable again after an interruption of at least a request
- * timeout. What was sent during it may have reached too few.
+ * Returns true when Q replicas are reachable again after an outage of at least a request timeout.
+ * Messages sent during the outage may have reached too few.
  */
 export function tickConnectivity(s: State): boolean {
   s.heardElapsed++
@@ -85,9 +84,9 @@ export function recordView(s: State, from: NodeId, { active, view }: Status): vo
 }
 
 /**
- * Returns the replica that orders requests now, or null if none is known. If this replica left its
- * view alone and Q are active in a view without it, that is their primary: this replica still
- * executes what they agree on, and answers.
+ * Returns the current primary, or null if none is known. If this replica left its view alone and Q
+ * others are active in one view, it returns their primary: this replica still executes what they
+ * commit, and replies to clients.
  */
 export function knownPrimary(s: State): NodeId | null {
   if (!isReplica(s)) return null

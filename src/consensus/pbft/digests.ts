@@ -1,13 +1,12 @@
 /**
- * Converts digests between bytes and text. All votes for an index have the same few digests. Their
- * texts are cached, so that equal ones are mostly the same string, which maps and comparisons
- * recognise without reading it.
+ * Converts digests between bytes and text. All votes for an index have the same few digests, so the
+ * texts are interned: maps and comparisons can then match them by identity.
  */
 import { toHexBetween } from '../../base/bytes.js'
 import type { Reader, Writer } from '../../base/varint.js'
 import type { Digest } from './messages.js'
 
-/** The history before the first execution. */
+/** The history digest before anything has been executed. */
 export const NO_HISTORY: string = '00'.repeat(32)
 
 const DIGEST_BYTES = 32
@@ -17,10 +16,7 @@ interface CachedDigest {
   readonly text: Digest
 }
 
-/**
- * The newest digest by its first byte. An entry is always valid, and a missing one is computed
- * again.
- */
+/** A direct-mapped cache of digests, indexed by their first byte. */
 const KNOWN: (CachedDigest | null)[] = Array.from({ length: 256 }, () => null)
 
 /** Returns the digest of the 32 bytes from `at` on. */
@@ -35,7 +31,7 @@ export function digestAt(bytes: Uint8Array, at: number): Digest {
   return text
 }
 
-/** Returns an empty string if there is none. */
+/** Returns an empty string if too few bytes are left. */
 export function readDigest(r: Reader): Digest {
   if (r.left < DIGEST_BYTES) r.fail()
   if (!r.ok) return ''
@@ -54,7 +50,7 @@ function isAt(digest: Uint8Array, bytes: Uint8Array, at: number): boolean {
   return true
 }
 
-/** Returns the first byte, or any value if the text is no hex. */
+/** Returns the first byte, or an arbitrary value if the text is not hex. */
 function firstByte(text: string): number {
   return ((nibble(text.charCodeAt(0)) << 4) | nibble(text.charCodeAt(1))) & 0xff
 }

@@ -88,7 +88,7 @@ function bufferSizeFor(batch: Batch): number {
   return 16 + 8 * batch.requests.length + bytesOf(batch)
 }
 
-/** The batch is kept as long as its index, so a small one in a large message is copied. */
+/** Copies a small batch out of a large message, because it is retained as long as its slot. */
 export function decodeBatch(from: Uint8Array, requestsMax: number): Batch | null {
   const bytes = copyBytes(from)
   const r = new Reader(bytes)
@@ -123,8 +123,8 @@ export function writeRequests(w: Writer, requests: readonly Request[]): void {
 
 /**
  * Returns views of the bytes, or null if there are more than `max` requests or the bytes are
- * invalid. The requests may be malformed: a log of 0.6.0 can hold such a proposal, and its replica
- * has to remember that vote. New requests are validated on admission (authentication/keyring.ts).
+ * invalid. Malformed requests are accepted: a 0.6.0 log can hold such a proposal, and the vote for
+ * it must be remembered. New requests are validated on admission (authentication/keyring.ts).
  */
 export function readRequests(r: Reader, max: number): Request[] | null {
   let manifest = EMPTY
@@ -225,7 +225,7 @@ export function writeStatement(w: Writer, s: Statement): void {
   w.chunk(s.signature)
 }
 
-/** Returns null if the bytes are no statement. */
+/** Returns null if the bytes are not a valid statement. */
 export function readStatement(r: Reader): Statement | null {
   const tag = r.byte()
   const epoch = r.varint()

@@ -7,14 +7,14 @@
  * 3. A replica with Q of these checkpoints enters the next epoch, in its first view, and passes
  *    them on to replicas that come later.
  *
- * Nothing may be executed between 1 and 3, and the snapshot of the last state is taken after 3:
+ * Nothing is executed between 1 and 3, and the last state is snapshotted only after 3. Otherwise:
  * 1. n1 and n2 execute the change at 10, when Q have already committed 11 in the old epoch.
  * 2. n3 fetches the state after 10 without the change in its log, and would execute that 11.
  * 3. The new epoch gives 11 to another batch.
  *
  * Until then the snapshot before it is offered. A replica that lacks the state needs it to sign the
- * checkpoint of step 2, for which Q may need that replica. So the change is executed only when every
- * correct replica has the state before it, or can fetch it (change-barrier.ts).
+ * checkpoint of step 2, for which Q may need that replica. So the change is executed only when
+ * every correct replica has the state before it, or can fetch it (change-barrier.ts).
  */
 
 import { assert } from '../../base/assert.js'
@@ -54,7 +54,7 @@ import { digestOfBytes } from './statements.js'
 import { newTenure } from './tenure.js'
 import { startViewChange } from './view-change.js'
 
-/** Maximum number of changes of a cluster. Each log segment contains their proofs. */
+/** Maximum number of membership changes of a cluster. Each log segment contains all proofs. */
 const EPOCHS_MAX = 256
 
 /** An epoch that is over, but whose last checkpoint is not certified yet. */
@@ -62,7 +62,7 @@ export interface Ending {
   /** The last index of the epoch. */
   readonly index: Index
   readonly change: KeyChange
-  /** W votes for the state before it, or null if none were needed. Absent in older recordings. */
+  /** f+1 votes for the snapshot before it, or null if not needed. Absent in older recordings. */
   readonly votes?: readonly SnapshotVote[] | null
   /** Digest of the state after it; null until the machine has computed it. */
   state: Digest | null
@@ -76,7 +76,7 @@ export interface EpochState {
   /** Sorted by the bytes of their names. primary(v) is number v mod n. */
   replicas: readonly NodeId[]
   epoch: number
-  /** Why each epoch after the first one began. */
+  /** The proof of each epoch after the first. */
   epochs: readonly EpochProof[]
   /** Not null if `lastExecuted` is the last index of its epoch, until the next one begins. */
   ending: Ending | null
@@ -86,7 +86,7 @@ export interface EpochState {
   barrier?: Barrier | null
   /** The last executed index of each replica that reports its arrival at the barrier. */
   arrivals?: Map<NodeId, Index> | null
-  /** The batch with the proof of this epoch; 0 if it was there at the start. */
+  /** The WAL batch with this epoch's proof; 0 if it was on disk at startup. */
   epochBatch: number
 }
 
@@ -117,7 +117,7 @@ export function changeIn(s: State, requests: readonly Request[]): KeyChange | nu
   return null
 }
 
-/** Remembers that the index executed last ends its epoch, if one of its requests does that. */
+/** Marks the epoch as ending if the index just executed contains a valid change. */
 export function noteEnding(s: State, requests: readonly Request[]): void {
   const change = changeIn(s, requests)
   if (change === null) return
@@ -162,7 +162,7 @@ export function replicasIn(s: State, epoch: number): readonly NodeId[] {
   return replicasBefore(s.replicas, changes)
 }
 
-/** Returns whose votes for maintenance count at an index. */
+/** Returns which replicas' maintenance votes count at an index. */
 export function votersAt(s: State, index: Index): Voters {
   const epoch = epochAt(s, index)
   const formerKeys = s.epochs.slice(0, epoch).map(({ change }) => change.formerKey)
@@ -170,8 +170,8 @@ export function votersAt(s: State, index: Index): Voters {
 }
 
 /**
- * Whether a restart would find this replica in its epoch. A removed replica may be needed until
- * another one is: without its checkpoint the others may never get Q.
+ * True if a restart would find this replica in its current epoch. Until then it may still need the
+ * checkpoint of a removed replica to collect Q.
  */
 export function isEpochDurable(s: State): boolean {
   return s.persistedBatch >= s.epochBatch
@@ -220,10 +220,7 @@ export function onEpochEnd(s: State, proof: EpochProof, out: PbftOut): void {
   out.note({ rule: 'PROTOCOL 13', event: 'malformed', detail: problem })
 }
 
-/**
- * Sends what brings a replica of an earlier epoch into this one. Its view shows which epoch it is
- * in.
- */
+/** Sends the next epoch's proof to a replica whose view shows that it is in an earlier epoch. */
 export function helpIntoEpoch(s: State, to: NodeId, view: number, out: PbftOut): void {
   const proof = s.epochs[epochOf(view)]
   if (proof === undefined) return
@@ -250,8 +247,7 @@ function begin(s: State, proof: EpochProof, out: PbftOut): void {
 }
 
 /**
- * Begins the epoch with what its proof shows to be stable, as after a start. This replica may still
- * lack that state.
+ * Enters the epoch with its proof's checkpoint as stable. This replica may still lack that state.
  */
 export function enterEpoch(s: State, proof: EpochProof): void {
   const { change, checkpoints } = proof

@@ -28,9 +28,7 @@ export { checkpointIntervalOf, DEFAULT_OPTIONS, type Options } from './options.j
 export type { WalRecord } from './records.js'
 export type { State } from './state.js'
 
-/**
- * PBFT needs no shape of the log. It is not empty, since the log takes an empty shape for damage.
- */
+/** A dummy log shape: PBFT needs none, but the WAL treats an empty one as corruption. */
 const SHAPE: Uint8Array = Uint8Array.of(1)
 
 /** One PBFT replica. `state` is plain data that anybody may read; only `step` changes it. */
@@ -86,8 +84,8 @@ export const pbft: Omit<Protocol<Message, WalRecord, Options>, 'recover'> & {
     const state = recoverState(records, self, options)
     const out = new Out<Message, WalRecord, PbftNote>(GATE, state)
     const core = new Pbft(state)
-    // The damaged segment will be deleted, and later ones begin with a State record from before the
-    // damage was found.
+    // Persist `mute` now: the corrupted segment will be deleted, and later ones begin with a State
+    // record from before the corruption was found.
     if (state.mute) out.persist(core.stateRecord())
     resume(state, out)
     return { core, effects: out.finish() }
@@ -106,7 +104,7 @@ export const pbft: Omit<Protocol<Message, WalRecord, Options>, 'recover'> & {
   snapshotLost: () => ({ type: 'SnapshotLost' }),
 }
 
-/** PBFT counts votes instead of matches. */
+/** PBFT has no match indices. */
 const NO_MATCHES: CoreStatus['matchIndex'] = new Map()
 
 function statusOf(s: State): CoreStatus {

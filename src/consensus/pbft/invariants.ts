@@ -10,7 +10,7 @@ import { firstView, quorum } from './quorum.js'
 import type { Slot } from './slot.js'
 import type { State } from './state.js'
 
-/** Certificates that were checked before. They never change. */
+/** Certificates that have already been checked. They are immutable. */
 export type Proven = WeakSet<object>
 
 export interface CheckedBefore {
@@ -33,8 +33,7 @@ export function checkState(
     proven.add(checkpoints)
   }
   if (s.primary !== null && !s.active) return 'a primary of no view'
-  // Everything since the last snapshot, which may be late, and a few windows and intervals in
-  // addition.
+  // Allow all slots since the last snapshot, which may be late, plus a few windows and intervals.
   const { windowIndices, snapshotIndices } = s.options
   const leading = Math.max(s.stable.index, s.lastExecuted) - (s.snapshot?.index ?? 0)
   if (s.slots.size > leading + 4 * windowIndices + 4 * snapshotIndices)

@@ -1,10 +1,10 @@
 /**
- * Leaves the view of a primary whose process has ended, without a timeout. A backup whose connection
- * from the primary has closed says so in its Status, until it hears the primary again. It leaves
- * once Q say so, itself included. More than f of them are honest, so faulty replicas cannot end a
- * view this way (docs/internals/decisions/0030-lost-primary.md).
+ * Starts a view change without a timeout when the primary's process has exited. A backup whose
+ * connection from the primary has closed reports that in its Status, until it hears the primary
+ * again. It leaves the view once Q report it, itself included. More than f of them are correct, so
+ * faulty replicas cannot end a view this way (docs/internals/decisions/0030-lost-primary.md).
  *
- * Unlike a VIEW-CHANGE, the report binds nobody. Otherwise:
+ * Unlike a VIEW-CHANGE, the report can be withdrawn. Otherwise:
  * 1. One link breaks, and n2 leaves the view alone.
  * 2. It cannot return, and counts as one of the f that may fail.
  */
@@ -39,7 +39,7 @@ export function tickLostPrimary(
   if (s.lostPrimary != null && s.lostPrimary.pauseTicks > 0) s.lostPrimary.pauseTicks--
   if (disconnected === undefined) return
   const lost = lostOf(s)
-  // These peers could not withdraw their reports.
+  // Drop the reports of disconnected peers, which could not withdraw them.
   for (const peer of disconnected) lost.views.delete(peer)
   if (lost.pauseTicks > 0 || !disconnected.includes(primary(s))) return
   lost.pauseTicks = s.requestTicks
@@ -53,7 +53,7 @@ export function tickLostPrimary(
 export function withdrawIfHeard(s: State, from: NodeId, out: PbftOut): void {
   if (s.lostPrimary?.views.get(s.id) !== s.view || from !== primary(s)) return
   s.lostPrimary.views.delete(s.id)
-  // Forwarded requests may have been lost with the connection. Timers would repeat only their front.
+  // Forward all requests again: they may have been lost, and timers resend only the oldest.
   for (const waiting of s.waiting.values()) waiting.handedIn = null
   out.note({ rule: 'decision 30', event: 'primary-reconnected', peer: from, term: s.view })
   broadcastStatus(s, out)

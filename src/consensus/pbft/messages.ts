@@ -1,7 +1,7 @@
 /**
- * PBFT's messages, and what must be on disk before each is sent. A statement may have to be shown
- * to a third replica, so its sender signs it, together with cluster, epoch and type. All other
- * messages only carry statements and requests, which prove themselves.
+ * PBFT's messages, and what must be on disk before each is sent. A statement is a message that may
+ * have to be shown to a third replica, so its sender signs it, together with cluster, epoch and
+ * type. Other messages are unsigned: the statements and requests in them are self-certifying.
  */
 import type { Gate, Request } from '../contract.js'
 import type { Index, NodeId } from '../ids.js'
@@ -49,7 +49,7 @@ export interface Commit extends SlotId, Signed {
   readonly type: 'Commit'
 }
 
-/** The state after `index`. Q of them make it stable. */
+/** The digest of the state after `index`. Q matching checkpoints make it stable. */
 export interface Checkpoint extends Signed {
   readonly type: 'Checkpoint'
   readonly index: Index
@@ -58,7 +58,7 @@ export interface Checkpoint extends Signed {
 
 /**
  * The digest and metadata of the snapshot file at `index`. Files of the same state are identical,
- * so W equal votes certify the state.
+ * so f+1 matching votes certify the state.
  */
 export interface SnapshotVote extends Signed {
   readonly type: 'SnapshotVote'
@@ -116,16 +116,16 @@ export interface Forward {
   readonly requests: readonly Request[]
 }
 
-/** How far the sender is. Replicas that are ahead answer with what it lacks. */
+/** The sender's progress. Replicas that are ahead respond with what it lacks. */
 export interface Status {
   readonly type: 'Status'
   readonly view: number
   readonly active: boolean
   readonly stable: Index
   readonly executed: Index
-  /** Whether the current view has lasted long enough for the sender, or it holds a late proposal. */
+  /** True if the sender votes to end the primary's tenure (tenure.ts), or holds a late proposal. */
   readonly isOver: boolean
-  /** Whether the sender could not lead a view. */
+  /** True if the sender cannot be a primary, because it is mute or has diverged. */
   readonly isUnfit: boolean
   /** The sender's connection from the primary has closed. Releases up to 0.3.0 ignore it. */
   readonly hasLostPrimary?: true
@@ -170,12 +170,12 @@ export interface EpochEnd {
   readonly state: Digest
 }
 
-/** Why an epoch began: the end of the one before, and Q checkpoints that cover it. */
+/** Proves that an epoch began: the end of the previous one, and Q checkpoints that cover it. */
 export interface EpochProof extends EpochEnd {
   readonly checkpoints: readonly Checkpoint[]
 }
 
-/** W votes for one snapshot. */
+/** f+1 matching votes for one snapshot. */
 export interface SnapshotProof {
   readonly type: 'SnapshotProof'
   readonly votes: readonly SnapshotVote[]
@@ -251,7 +251,7 @@ function statementsOfViewChange(message: ViewChange): Statement[] {
   return [message, ...message.checkpoints, ...prepared]
 }
 
-/** A batch has the same name in each message that carries it. */
+/** Returns the key by which the driver suppresses duplicates, one per batch in any message. */
 export function payloadOf(m: Message): string | null {
   if (m.type === 'ViewChange' || m.type === 'NewView') return `${m.type} ${m.view}`
   if (m.type === 'PrePrepare') return batchName(m.proposed.index, m.batch)
@@ -259,7 +259,7 @@ export function payloadOf(m: Message): string | null {
   return m.type === 'FetchedBatch' ? batchName(m.index, m.batch) : null
 }
 
-/** Not every message has the digest. Two batches that share a name only delay each other. */
+/** Not every message has the digest. If two batches share a key, one is only delayed. */
 function batchName(index: Index, batch: Batch | null): string {
   return `batch ${index} ${batch?.time}`
 }

@@ -15,8 +15,8 @@ export interface Crypto {
   /** Signs with this replica's key. Deterministic, so that a repeated vote is identical. */
   sign(bytes: Uint8Array): Uint8Array
   /**
-   * Gets each digest that the core computes, and returns the one to use. A recorder keeps it, and a
-   * replay, which has no commands to compute it from, returns the recorded one.
+   * A hook for record and replay, which receives each computed digest and returns the one to use. A
+   * replay has no commands to hash, so it returns the recorded digest.
    */
   computed?(digest: string): string
 }
@@ -31,9 +31,9 @@ export interface Options {
   readonly windowIndices: number
   /** Maximum number of indices that are proposed and not executed. */
   readonly pipelineIndices: number
-  /** With so many indices that are proposed and not prepared, only full batches are proposed. */
+  /** With this many indices proposed but not prepared, only full batches are proposed. */
   readonly unpreparedIndices: number
-  /** The primary waits for the clients of a batch with so many of them (requests/lockstep.ts). */
+  /** Minimum batch size at which the primary waits for its clients (requests/lockstep.ts). */
   readonly lockstepClientsMin: number
   readonly batchBytesMax: number
   /** At most BATCH_REQUESTS_MAX. */
@@ -47,29 +47,26 @@ export interface Options {
   readonly viewChangeTicks: number
   readonly viewChangeTicksMax: number
   /**
-   * Longest tenure of a primary in a busy cluster, and the interval in which its work is compared
-   * with that of others.
+   * The longest tenure of a primary in a busy cluster, and the length of a trial: the interval at
+   * which its throughput is compared with that of other primaries (tenure.ts).
    */
   readonly tenureTicks: number
   readonly trialTicks: number
-  /** Interval in which a replica sends its status and repeats unanswered messages. */
+  /** Interval at which a replica sends its Status, which triggers retransmissions. */
   readonly statusTicks: number
-  /**
-   * Maximum number and bytes of committed batches in one answer to a Status, but at least one
-   * batch.
-   */
+  /** Maximum count and bytes of committed batches per response to a Status, but at least one. */
   readonly catchUpBatchesMax: number
   readonly catchUpBytesMax: number
   /**
-   * Maximum bytes of proposals that are repeated in one answer to a Status, but at least one. Each
-   * Status is answered even while earlier answers are on their way. Too many large ones would fill
+   * Maximum bytes of proposals resent per response to a Status, but at least one proposal. Each
+   * Status gets a response even while earlier ones are in flight, so too many large ones would fill
    * the connection and displace votes.
    */
   readonly repeatBytesMax: number
   /**
    * Maximum bytes of batches and view proofs for one replica per tick, but at least one of them.
-   * This is the size of the communicator's queue; more would be encoded in vain. A replica requests
-   * the rest again, batches after some ticks and everything else with its next Status.
+   * This is the size of the communicator's queue, so more would be encoded and then dropped. A
+   * replica requests the rest again: batches after some ticks, and all else with its next Status.
    */
   readonly answerBytesMax: number
   /**
@@ -88,23 +85,23 @@ export interface Options {
    * Larger requests are forwarded to other replicas only when necessary (requests/forwarding.ts).
    */
   readonly largeRequestBytes: number
-  /** Maximum number of waiting requests. More are answered with Overloaded. */
+  /** Maximum number of waiting requests. Further ones get Overloaded. */
   readonly waitingRequestsMax: number
   /** Maximum bytes of waiting requests. Each may have 1.5 MiB. */
   readonly waitingBytesMax: number
-  /** Maximum number of sessions whose last executed and answered requests are remembered. */
+  /** Maximum number of sessions whose last executed and acknowledged seqs are remembered. */
   readonly sessionsMax: number
   /** B: how far the time of a proposal may be ahead of this replica's clock (ms). */
   readonly clockBoundMs: number
   /** How far it may be behind (ms). Absent in recordings up to 0.5.0. */
   readonly lateBoundMs?: number
-  /** Minimum time between two empty timed batches. */
+  /** Minimum interval between two empty batches that only advance the agreed time. */
   readonly timedBatchMsMin: number
   /** Indices between two snapshots. */
   readonly snapshotIndices: number
   /**
-   * A snapshot is also written after so many executed bytes, including a cost for each request.
-   * Everything since the last snapshot is kept for other replicas and replayed at a start. The
+   * A snapshot is also written after this many executed bytes, including a cost for each request.
+   * Everything since the last snapshot is kept for other replicas and replayed at startup. The
    * value is higher than Raft's, as all replicas write their state at the same time.
    */
   readonly snapshotBytes: number
@@ -156,8 +153,8 @@ export const DEFAULT_OPTIONS: Omit<Options, 'crypto' | 'clusterId'> = {
 }
 
 /**
- * Maximum number of signatures in a NEW-VIEW that fits into a message with names of any length:
- * that of 16 replicas with a window of 256.
+ * The most signatures that fit into a NEW-VIEW message with names of any length: those of 16
+ * replicas with a window of 256.
  */
 const NEW_VIEW_SIGNATURES_MAX = 256 * quorum(16) ** 2
 

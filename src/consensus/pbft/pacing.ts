@@ -1,6 +1,6 @@
 /**
- * Sizes the primary's batches by what its links have carried. Behind too many bytes, the time of a
- * proposal would be over when it arrives (time.ts), and backups would hear nothing else meanwhile.
+ * Sizes the primary's batches by the measured throughput of its links. A proposal queued behind too
+ * many bytes would arrive with an expired timestamp (time.ts), and would block all other messages.
  */
 import { keepNewest } from '../../base/oldest.js'
 import type { Index } from '../ids.js'
@@ -16,15 +16,15 @@ import { bytesOf } from './requests/size.js'
 import { batchAt, type Slot } from './slot.js'
 import type { Primary, State } from './state.js'
 
-/** What is proposed and not prepared should cross the links in this time, and fit into these bytes. */
+/** Unprepared proposals should cross the links in this time, and fit into this many bytes. */
 const UNPREPARED_MS = 500
 const UNPREPARED_BYTES_MAX = 3 * 1024 * 1024
-/** So many batches fill the window, so that the links stay busy while the first is voted on. */
+/** This many batches fill the window, so that the links stay busy while the first is voted on. */
 const BATCHES = 3
 
 export interface Pacing {
   readonly window: SendWindow
-  /** Of the proposals that are not prepared. */
+  /** The send marks of the proposals that are not prepared yet. */
   readonly marks: Map<Index, SendMark>
 }
 

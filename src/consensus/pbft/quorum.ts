@@ -1,4 +1,4 @@
-/** Quorum sizes, and the primary of a view, for an ordered list of replicas. */
+/** Quorum sizes (f, Q and W), and the primary of a view, for an ordered list of replicas. */
 import { assert } from '../../base/assert.js'
 import type { NodeId } from '../ids.js'
 
@@ -15,14 +15,14 @@ export function quorum(n: number): number {
   return Math.ceil((n + faultsMax(n) + 1) / 2)
 }
 
-/** W: of so many replicas at least one is honest. */
+/** W = f+1: any set of this many replicas includes a correct one. */
 export function weakQuorum(n: number): number {
   return faultsMax(n) + 1
 }
 
 /**
- * Each epoch has views of its own, so that views never go back. Another million of them would take
- * years.
+ * Each epoch has its own range of views, so view numbers never decrease. Using up a million would
+ * take years.
  */
 const VIEWS_OF_EPOCH = 1_000_000
 

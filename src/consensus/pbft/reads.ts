@@ -1,19 +1,19 @@
 /**
- * Reads without ordering (TOCS 2002 §5.1.3). A client asks all replicas and accepts Q equal answers.
- * In the paper writes then need Q replies, too, which a faulty primary can prevent (Berger, Reiser,
- * Bessani 2021). With f+1 replies a read could miss a write:
+ * Unordered reads (TOCS 2002 §5.1.3). A client asks all replicas and accepts Q matching replies. In
+ * the paper, writes then need Q replies too, which a faulty primary can prevent (Berger, Reiser,
+ * Bessani 2021). But if writes need only f+1 replies, a read could miss one:
  * 1. n1, n2 and n3 commit a write. n1 and the faulty n2 reply.
  * 2. n3 has not received the COMMITs yet, and n4 nothing at all.
- * 3. n2, n3 and n4 answer a read with the state before the write.
+ * 3. n2, n3 and n4 reply to a read with the state before the write.
  *
- * So a replica answers only when it has executed every index that it had prepared when the read
- * came. Q replicas prepared whatever anybody has executed, and an honest one of them is among any Q
- * that answer (docs/internals/decisions/0025-reads-without-ordering.md).
+ * So a replica replies only when it has executed every index that it had prepared when the read
+ * arrived. Q replicas prepared whatever anybody has executed, and a correct one of them is among
+ * any Q that reply (docs/internals/decisions/0025-reads-without-ordering.md).
  */
 import type { ReadFence } from '../contract.js'
 import { isReplica, lowWatermark, type State, unexecuted } from './state.js'
 
-/** Returns what a read that comes now has to wait for, or null if this replica must not answer. */
+/** Returns the index that a new read must wait for, or null if this replica must not reply. */
 export function readFence(s: State): ReadFence | null {
   // A mute replica does not know what it has prepared.
   if (s.mute || s.diverged) return null

@@ -49,13 +49,13 @@ export interface StateRecord {
   /** Digest of the history that the snapshot covers. */
   readonly history: Digest
   readonly members: readonly Member[]
-  /** Why each epoch after the first one began. Absent in the first epoch. */
+  /** The proof of each epoch after the first. Absent in the first epoch. */
   readonly epochs?: readonly EpochProof[]
 }
 
 export type WalRecord =
   | StateRecord
-  /** The cluster was formed. The same on every replica. */
+  /** The cluster was bootstrapped. The same on every replica. */
   | { readonly type: 'Bootstrap'; readonly members: readonly Member[] }
   /** The batch of an index in a view. Written before PRE-PREPARE and PREPARE. */
   | { readonly type: 'Accepted'; readonly proposed: Proposed; readonly batch: Batch | null }
@@ -66,7 +66,7 @@ export type WalRecord =
   | { readonly type: 'Committed'; readonly commits: readonly Commit[] }
   /** Written before VIEW-CHANGE. */
   | { readonly type: 'ViewChangeSaid'; readonly viewChange: ViewChange }
-  /** The same for a replica that may not sign. */
+  /** Written instead of ViewChangeSaid by a mute replica, which may not sign. */
   | { readonly type: 'ViewLeft'; readonly view: number }
   /** Written before NEW-VIEW and the first PREPARE in it. */
   | { readonly type: 'NewViewAccepted'; readonly newView: NewView }
@@ -82,7 +82,7 @@ export type WalRecord =
       readonly snapshot: SnapshotMeta
       readonly history: Digest
     }
-  /** Replaces records that the disk lost. The replica does not know any more what it has signed. */
+  /** Stands in for records that the disk lost. The replica no longer knows what it has signed. */
   | { readonly type: 'Lost' }
   /** Appended if the newest snapshot's file is missing. No signed statement is lost. */
   | { readonly type: 'SnapshotLost' }
@@ -104,7 +104,7 @@ const TAGS = {
   SnapshotLost: 14,
 } as const satisfies { [K in WalRecord['type']]: number }
 
-/** Tags of a Stable that ends an epoch, and of a State after the first one. 0.1.0 cannot read them. */
+/** Tags of a Stable that ends an epoch, and of a State in a later epoch. 0.1.0 cannot read them. */
 const LAST_OF_EPOCH = 15
 const STATE_WITH_EPOCHS = 16
 
@@ -255,7 +255,7 @@ function writeRecord(w: Writer, record: WalRecord): void {
   }
 }
 
-/** Returns null if the bytes are no records. */
+/** Returns null if the bytes are not valid records. */
 export function decodeRecords(bytes: Uint8Array): WalRecord[] | null {
   return readAll(bytes, readRecord)
 }

@@ -1,12 +1,12 @@
 /**
- * How far the cluster is, by the Status messages of the others. Safety does not depend on it.
+ * Estimates the cluster's progress from the peers' Status messages. Safety does not depend on it.
  *
- * The index that f+1 others report cannot be raised by faulty replicas. But they could lower it
- * while few have reported:
+ * Faulty replicas cannot raise the index that f+1 peers have reached. But they could lower it while
+ * few have reported:
  * 1. An empty replica hears 143 from n1, and 0 from the faulty n2.
- * 2. f+1 report 0 or more, and it would be ready.
+ * 2. f+1 report 0 or more, so it would consider itself caught up.
  *
- * So the index is also no lower than what Q-1 others report at most.
+ * So the estimate is also at least the (Q-1)th lowest index reported.
  */
 import type { Reported } from '../contract.js'
 import type { Index, NodeId } from '../ids.js'
@@ -38,7 +38,7 @@ export function recordReport(s: State, from: NodeId, m: Status): void {
 }
 
 /**
- * Whether this backup accepts or executes batches far behind Q others, as after a restart. This never
+ * True if this backup is making progress, but far behind Q others, as after a restart. This never
  * holds for the f+1 correct replicas that are furthest ahead.
  */
 export function isTrailing(s: State): boolean {

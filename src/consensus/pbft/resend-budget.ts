@@ -8,7 +8,7 @@
 import type { Index, NodeId } from '../ids.js'
 import type { State } from './state.js'
 
-/** What a peer may use at once, and what it regains in each tick: 13 MB or 800 messages a second. */
+/** A token bucket per peer: its burst, and its refill of 13 MB or 800 messages a second. */
 const BURST_BYTES = 8 * 1024 * 1024
 const BYTES_PER_TICK = 256 * 1024
 const MESSAGE_BYTES_MIN = 16 * 1024
@@ -19,7 +19,7 @@ export interface ResendBudget {
   sentThrough: Index
 }
 
-/** `index`: of the batch that is requested, if any. */
+/** True if the peer's budget allows a resend. `index`: that of the requested batch, if any. */
 export function mayResend(s: State, to: NodeId, index: Index = 0): boolean {
   const budget = s.resendBudgets?.get(to)
   return budget === undefined || budget.usedBytes < BURST_BYTES || index > budget.sentThrough

@@ -1,6 +1,6 @@
 /**
- * Replaces a damaged log on disk by what memory has of it. A snapshot alone would not do: the replica
- * has to remember its votes above the stable checkpoint, which does not move while it is idle.
+ * Rewrites a corrupted log from memory. A snapshot alone would not do: the replica has to remember
+ * its votes above the stable checkpoint, which does not move while the cluster is idle.
  */
 import { REWRITTEN_BYTES_MAX } from '../out.js'
 import type { WalRecord } from './records.js'
@@ -9,14 +9,14 @@ import { batchAt, type Slot } from './slot.js'
 import { takeSnapshot } from './snapshot-schedule.js'
 import type { PbftOut, State } from './state.js'
 
-/** More than a signed vote takes on disk. */
+/** An upper bound on the size of a signed vote on disk. */
 const VOTE_BYTES = 256
 
 export function onLogDamaged(s: State, out: PbftOut): void {
   // A mute replica has lost its votes already.
   if (s.mute || s.diverged || s.replicas.length === 0) return
   const { snapshot } = s
-  // A batch needs a record. This one repeats a part of the State record.
+  // A WAL batch needs at least one record. This one only repeats part of the State record.
   const records: WalRecord[] = [{ type: 'Stable', checkpoints: s.stable.checkpoints }]
   const released = Math.min(snapshot?.index ?? 0, s.stable.index)
   const taken = new Set(s.newView?.proposals.map(({ view, index }) => `${view} ${index}`))

@@ -141,9 +141,9 @@ export function markExecuted(slot: Slot): void {
 }
 
 /**
- * Keeps of an executed and stable index only what other replicas may need: its batch, its proof,
- * and this replica's own votes. Otherwise a faulty primary could fill the memory with other batches
- * for a whole window in each of its views.
+ * Trims an executed, stable slot to what other replicas may need: its batch, its proof, and this
+ * replica's own votes. Otherwise a faulty primary could fill the memory with other batches for a
+ * whole window in each of its views.
  */
 export function forgetRest(slot: Slot, own: NodeId): void {
   slot.prepared = null

@@ -2,11 +2,11 @@
 import type { PbftOut, State } from './state.js'
 
 /**
- * Snapshots are taken at the same indices everywhere, determined by the log, so that all replicas
- * write the same file. A replica that fetched a state nobody else had to write differs until the
- * next multiple. After two failed snapshots a replica tries at every checkpoint: such a file has no
- * votes, but it lets the log be released. The last state of an epoch is written for the replica
- * with the new key, unless the state before it is still being written.
+ * Snapshots are taken at indices that the log determines, so that all replicas write the same file.
+ * A replica that has fetched a snapshot outside that schedule may differ until the next multiple.
+ * After two failed snapshots a replica tries at every checkpoint: such a file gets no votes, but it
+ * lets the log be released. The last state of an epoch is written for the replica with the new key,
+ * unless the state before it is still being written.
  */
 export function takeSnapshotIfDue(s: State, isLast: boolean, out: PbftOut): void {
   const { checkpointInterval, snapshotIndices, snapshotBytes } = s.options
@@ -21,10 +21,10 @@ export function takeSnapshotIfDue(s: State, isLast: boolean, out: PbftOut): void
 }
 
 /**
- * Returns the indices between two snapshots of a replica that may be too slow for each. Powers of two
- * have common multiples, so its files are among those of any faster replica. Otherwise:
- * 1. Each replica begins its next file as soon as it has written the last, at an index of its own.
- * 2. No file gets W votes, and a replica that is behind stays there while the load lasts.
+ * Returns the snapshot interval for a replica that may be too slow for the regular one. It grows by
+ * powers of two, so this replica's snapshots are among those of any faster replica. Otherwise:
+ * 1. Each replica starts its next file as soon as it has written the last, at a different index.
+ * 2. No file gets f+1 votes, and a replica that is behind stays there while the load lasts.
  */
 function strideOf(every: number, indicesWhileWriting: number): number {
   let stride = every

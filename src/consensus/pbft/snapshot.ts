@@ -1,6 +1,6 @@
 /**
  * Snapshots and their certificates (TOCS 2002 §5.3). Each replica signs the digest of its file at
- * an index. W equal votes certify the file, so it can be fetched from any replica.
+ * an index. f+1 (W) matching votes certify the file, so it can be fetched from any replica.
  */
 
 import type { SnapshotMeta } from '../contract.js'
@@ -30,7 +30,7 @@ export interface SnapshotState {
   indicesWhileWriting?: number
   /** By index, the first vote of each replica. */
   readonly snapshotVotes: Map<Index, Map<NodeId, SnapshotVote>>
-  /** W votes for this replica's snapshot file. */
+  /** f+1 matching votes for this replica's snapshot file. */
   snapshotProof: readonly SnapshotVote[] | null
   /** The batches after this index are kept although the snapshot covers them. Absent: none are. */
   keptAfter?: Index
@@ -75,8 +75,8 @@ export function onSnapshotTaken(s: State, snapshot: SnapshotMeta, out: PbftOut):
 }
 
 /**
- * Replaces a damaged snapshot by one of the current state. At a later index no other replica has such
- * a file, so it serves only this replica's own start.
+ * Replaces a corrupted snapshot with one of the current state. At a later index no other replica
+ * has such a file, so it is useful only for this replica's own restart.
  */
 export function replaceSnapshot(s: State, damaged: SnapshotMeta, out: PbftOut): void {
   if (damaged.index === s.snapshot?.index && !s.diverged) takeSnapshot(s, out)
@@ -106,8 +106,8 @@ export function voteForSnapshot(s: State, out: PbftOut): void {
 }
 
 /**
- * Sends this replica's vote again with each status of another one until the file is certified
- * there. Votes get lost, and restarts forget them.
+ * Resends this replica's snapshot vote in response to a Status, until its own file is certified.
+ * Votes can be lost, and a restart forgets them.
  */
 export function repeatVote(s: State, to: NodeId, out: PbftOut): void {
   const own = s.snapshotVotes.get(s.snapshot?.index ?? 0)?.get(s.id)
@@ -120,8 +120,7 @@ export function onSnapshotVotes(s: State, votes: readonly SnapshotVote[], out: P
       out.note({ rule: '5.3', event: 'malformed', peer: vote.sender, index: vote.index })
       continue
     }
-    // This replica's own vote is needed to certify its file. Of others also votes for later files
-    // are kept.
+    // Ignore votes below this replica's snapshot. Those for its file and for later ones are kept.
     if (vote.index < (s.snapshot?.index ?? 0)) continue
     addVote(s, vote)
   }
@@ -165,13 +164,13 @@ function removeVote(s: State, index: Index, sender: NodeId): void {
 }
 
 /**
- * Takes a snapshot at the current index if another replica has asked in vain for a long time:
+ * Takes a snapshot at the current index if a lagging peer has been stuck for a long time:
  * 1. f replicas have failed. One of the other Q is behind the batches that are kept, and the files
  *    of the others have different indices, as one could not be written or was lost.
  * 2. No file has W votes, so that replica gets no state. Without it nothing is executed, and no new
  *    file would ever be written.
  *
- * All replicas that are not behind stand at the same index, so they write the same file. A faulty
+ * All replicas that are not behind are at the same index, so they write the same file. A faulty
  * replica can cause one file in the time of the longest timeout at most, and only while nothing is
  * executed.
  */

@@ -1,6 +1,6 @@
 /**
- * How a replica that was left behind gets the state (TOCS 2002 §5.3). It fetches a certified
- * snapshot from one replica after the other. A faulty or silent one costs one attempt.
+ * State transfer for a replica that has fallen behind (TOCS 2002 §5.3). It fetches a certified
+ * snapshot, trying one source after another. A faulty or silent source costs one attempt.
  */
 
 import type { SnapshotMeta } from '../contract.js'
@@ -34,7 +34,7 @@ export interface CatchUpState {
    * Up to this index the state was fetched from others, and this replica has no digests of its own.
    */
   restoredThrough: Index
-  /** It has installed a peer's snapshot since its start, so its peers may hold their logs for it. */
+  /** True if it has installed a peer's snapshot since startup, so peers may hold logs for it. */
   hasFetchedState?: true | undefined
   fetching: Fetching | null
   /** How often each replica has failed as a source since it last succeeded. */
@@ -52,10 +52,7 @@ export interface CatchUpState {
   statusExecuted: Index
   /** Bytes of the committed batches that it was sent since then. */
   statusBytes?: number
-  /**
-   * Ticks since a replica repeated a request that could not be served, without any progress; null
-   * if none did.
-   */
+  /** Ticks without progress since a peer repeated a request that could not be served, or null. */
   askedInVainElapsed: number | null
   /** The replicas whose last Status was behind this one. */
   readonly servedFrom: Map<NodeId, Lagging>
@@ -173,9 +170,7 @@ function fetch(s: State, fetching: Fetching, out: PbftOut): void {
   out.note({ rule: '5.3', event: 'fetching-state', peer: from, index })
 }
 
-/**
- * Answers a vote even if this replica's file is certified, since its sender still collects votes.
- */
+/** Responds to a repeated vote with this replica's certificate, which the sender still lacks. */
 export function onSnapshotVote(s: State, from: NodeId, vote: SnapshotVote, out: PbftOut): void {
   const votes = s.snapshotProof
   const again = s.snapshotVotes.get(vote.index)?.has(from) === true && from === vote.sender
@@ -218,7 +213,7 @@ export function onSnapshotReceived(
   s.diverged = false
   s.takingSnapshot = null
   s.ownDigests.clear()
-  // Which of these requests the snapshot includes is unknown. The host ends them (PROTOCOL 2).
+  // Which of these requests the snapshot includes is unknown. The driver fails them (PROTOCOL 2).
   clearWaiting(s)
   // Queued requests are dropped as well. Clients that ask this primary again get an index.
   if (s.primary !== null) s.primary.queue = []

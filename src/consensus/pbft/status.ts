@@ -1,7 +1,8 @@
 /**
- * Repairs lost messages. Each replica regularly sends how far it is, and replicas that are ahead
- * answer with what it lacks. All of that proves itself, so it does not matter who sends it. The host
- * withholds a copy of what is still in flight (replica/driver/retransmissions.ts).
+ * Retransmits lost messages. Each replica periodically sends a Status with its progress, and
+ * replicas that are ahead respond with what it lacks. All of that is self-certifying, so it does
+ * not matter who sends it. The driver withholds copies of what is still in flight
+ * (replica/driver/retransmissions.ts).
  */
 
 import { FIRST_EPOCH, type Index, type NodeId } from '../ids.js'
@@ -32,7 +33,7 @@ import { digestOf } from './statements.js'
 import { isUnfit } from './tenure.js'
 import { holdsLate } from './time.js'
 
-/** Minimum number of answers to one replica per tick. */
+/** Each replica may get at least this many Status responses per tick. */
 const ANSWERS_MIN = 4
 /** A replica that lacks more batches gets them only from the source that it has chosen. */
 const COPIED_BATCHES_MAX = 64
@@ -52,7 +53,7 @@ export function tickStatus(s: State, out: PbftOut): void {
   if (++s.statusElapsed >= s.options.statusTicks) broadcastStatus(s, out)
 }
 
-/** For one that is no replica of its epoch. The others send the proof of the next one, if any. */
+/** The tick of a node that is not a replica in its epoch. Peers reply with the next proof. */
 export function tickStatusAlone(s: State, out: PbftOut): void {
   s.served.clear()
   if (++s.statusElapsed >= s.options.statusTicks) broadcastStatus(s, out)
@@ -73,7 +74,7 @@ export function broadcastStatus(s: State, out: PbftOut): void {
   for (const id of others(s)) sendStatus(s, id, out)
 }
 
-/** Sends this replica's status to another one, which answers with what it lacks. */
+/** Sends this replica's Status to a peer, which responds with what this replica lacks. */
 export function sendStatus(s: State, id: NodeId, out: PbftOut): void {
   const { view, active, lastExecuted: executed } = s
   const stable = s.stable.index
@@ -95,8 +96,8 @@ export function sendStatus(s: State, id: NodeId, out: PbftOut): void {
 }
 
 /**
- * Whether another replica may be sent this many batches. It gets a window of them per tick, or a
- * few answers, so that endless requests cost a limited amount of work.
+ * Charges `batches` to a peer's limit for this tick, and returns false if that is exceeded. The
+ * limit is one window or a few responses, so that a flood of requests costs bounded work.
  */
 export function mayServe(s: State, to: NodeId, batches: number): boolean {
   const { windowIndices, catchUpBatchesMax } = s.options
@@ -106,7 +107,7 @@ export function mayServe(s: State, to: NodeId, batches: number): boolean {
   return true
 }
 
-/** Likewise in bytes. A short request may ask for a batch of any size. */
+/** Like `mayServe`, in bytes, because a short request may ask for a batch of any size. */
 function mayServeBytes(s: State, to: NodeId, bytes: number): boolean {
   const given = s.servedBytes.get(to) ?? 0
   if (given > 0 && given + bytes > s.options.answerBytesMax) return false
@@ -140,8 +141,8 @@ function repeatProofs(s: State, from: NodeId, m: Status, out: PbftOut): void {
 }
 
 /**
- * Sends what proves the current view, or the next epoch. A replica that asks for a view repeats that until it has
- * entered it.
+ * Sends a lagging replica the proof of the current view or the next epoch. During a view change,
+ * resends this replica's VIEW-CHANGE.
  */
 function helpIntoView(s: State, from: NodeId, m: Status, out: PbftOut): void {
   if (epochOf(m.view) < s.epoch) return helpIntoEpoch(s, from, m.view, out)
@@ -194,13 +195,13 @@ function sendCommitted(s: State, to: NodeId, m: Status, out: PbftOut): void {
     const size = slot === undefined ? undefined : committedBytes(slot)
     // Deleted below a checkpoint. The other replica fetches a snapshot if it knows a certified one.
     if (slot?.committed == null || size === undefined) return offerSnapshot(s, to, executed, out)
-    // Over many answers, even small batches are too expensive for every replica to send.
+    // Over a long gap, even small batches are too expensive for every replica to send.
     if (isMany && m.wantsNoBatches === true) return
-    // A single commit does not count beside a later one of its sender, or in a later epoch.
+    // Single commits of an old view would be ignored after later ones, or in a later epoch.
     const isOld = slot.committed[0]?.view !== s.view
     const isNear = !isFar && !isOld
-    // A replica that is near and has moved since its last Status is about to execute the batch. One
-    // that is far behind turns from the primary to a backup as soon as it knows that.
+    // A nearby replica that has advanced since its last Status is about to execute the batch. One
+    // that is far behind will switch from the primary to a backup as its source.
     const mayNotNeed = again === 0 && (isNear || (isFar && isPrimary(s)))
     if (!isCheapToCopy(size, s.options) && (m.wantsNoBatches === true || mayNotNeed)) {
       if (!isNear || s.mute || !mayResend(s, to)) return
@@ -212,7 +213,7 @@ function sendCommitted(s: State, to: NodeId, m: Status, out: PbftOut): void {
     const batch = committedBatch(slot) ?? null
     out.send(to, { type: 'CommittedBatch', commits: slot.committed, batch })
     bytes += size
-    // The Status was counted as a whole answer of batches.
+    // Refund the batches that were charged for this Status but not sent.
     if (bytes >= s.options.catchUpBytesMax)
       s.served.set(to, (s.served.get(to) ?? 0) - (through - index))
   }
@@ -259,8 +260,8 @@ export function onCommittedBatch(s: State, from: NodeId, m: CommittedBatch, out:
   const problem = commitsProblem(m.commits, rulesAt(s, index))
   if (first === undefined || problem !== null || digestOf(s, m.batch) !== first.digest)
     return out.note({ rule: '4.2', event: 'malformed', index, detail: problem ?? 'another batch' })
-  // Q may be far ahead of what is known to be stable here. More than can be executed soon is not
-  // needed at once.
+  // Commits may be far ahead of this replica's stable checkpoint. Ignore those that it cannot
+  // execute soon.
   const farthest = Math.max(highWatermark(s), s.lastExecuted) + s.options.windowIndices
   if (index <= s.lastExecuted || index > farthest) return
   const slot = slotAt(s, index)
@@ -275,8 +276,8 @@ export function onCommittedBatch(s: State, from: NodeId, m: CommittedBatch, out:
   }
   out.note({ rule: '4.2', event: 'catch-up', index })
   executeCommitted(s, out)
-  // Asks for the next batches as soon as those of an answer are executed. Otherwise a busy cluster
-  // would always stay ahead. An answer ends at either of its limits.
+  // Ask for the next batches as soon as a full response is executed, or a busy cluster would always
+  // stay ahead. A response is full at either its count or its byte limit.
   s.statusBytes = (s.statusBytes ?? 0) + bytesOf(m.batch)
   const isFull = index <= s.lastExecuted && s.statusBytes >= s.options.catchUpBytesMax
   if (isFull || s.lastExecuted >= s.statusExecuted + s.options.catchUpBatchesMax)
@@ -286,7 +287,7 @@ export function onCommittedBatch(s: State, from: NodeId, m: CommittedBatch, out:
 export function onFetchBatch(s: State, from: NodeId, m: FetchBatch, out: PbftOut): void {
   const slot = s.slots.get(m.index)
   if (slot?.batches.has(m.digest) !== true) return
-  // Checked before the batch is decoded, since each answer decodes it again.
+  // Check the limits first, since each response decodes the batch again.
   const mayAsk = mayResend(s, from, m.index) && mayServe(s, from, 1)
   const batch = mayAsk ? batchAt(slot, m.digest) : undefined
   if (batch === null) return

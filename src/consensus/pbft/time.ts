@@ -1,11 +1,11 @@
 /**
- * The time of a batch (PROTOCOL 3). A backup accepts it within fixed bounds of its own clock.
- * Without the lower bound one primary could end a lease at once:
+ * Batch timestamps (PROTOCOL 3). A backup accepts one only within fixed bounds of its own clock.
+ * Without the lower bound, one primary could make a lease expire at once:
  * 1. Its clock is a minute behind, and it orders a lease of 30 s.
  * 2. The next primary proposes the true time. The lease expires, and its holder does not know.
  *
- * The bounds do not grow on slow links. Instead the primary gives a batch the time at which it
- * should arrive. If it arrives sooner, the backups wait for their clocks.
+ * The bounds do not grow on slow links. Instead the primary stamps a batch with its expected
+ * arrival time. If it arrives sooner, the backups wait for their clocks.
  */
 import type { Request } from '../contract.js'
 import { LATE_MS_MAX } from '../time-bounds.js'
@@ -16,9 +16,9 @@ import { bytesOf, ticksFor } from './requests/size.js'
 import { batchAt, preparesFor, type Slot } from './slot.js'
 import { others, type State, unexecuted } from './state.js'
 
-/** A shorter delay leaves enough of the lower bound, and no time is set ahead for it. */
+/** A shorter link delay is well within the lower bound, so timestamps do not compensate for it. */
 const DELAY_MS_MIN = 500
-/** The length of a tick is the moving average of so many, of which none counts as longer than this. */
+/** Tick length is a moving average over RECENT_TICKS, with each sample capped at TICK_MS_MAX. */
 const RECENT_TICKS = 16
 const TICK_MS_MAX = 2 * LATE_MS_MAX
 
@@ -26,12 +26,12 @@ const TICK_MS_MAX = 2 * LATE_MS_MAX
 export interface ClockState {
   /** This replica's wall clock (ms). */
   now: number
-  /** How long the last ticks have taken by it. Absent in recordings up to 0.5.0. */
+  /** The wall-clock duration of the last RECENT_TICKS ticks. Absent in recordings up to 0.5.0. */
   recentTicksMs?: number
   nextDeadline: number | null
   /** The time that a proposal takes to arrive. Absent or 0: the links are fast. */
   delayMs?: number
-  /** The last view in which one came late. */
+  /** The last view in which a proposal arrived late. */
   lateIn?: number | null
 }
 
@@ -68,8 +68,8 @@ export function timeFor(s: State, requests: readonly Request[]): number {
 }
 
 /**
- * Takes the delay from two steps of a slot: at the primary until it is prepared, at a backup until it
- * is committed. What a view has taken over says nothing about new proposals.
+ * Estimates the link delay as half the time of two message steps: until prepared at the primary,
+ * until committed at a backup. Slots carried over from an earlier view are ignored.
  */
 export function measureDelay(s: State, slot: Slot): void {
   if (!isNew(s, slot)) return
@@ -77,14 +77,14 @@ export function measureDelay(s: State, slot: Slot): void {
   s.delayMs = ms < DELAY_MS_MIN ? 0 : Math.min(ms, longerDelay(s))
 }
 
-/** Nothing can be measured while all proposals come late. So each such view adds to the delay. */
+/** Nothing can be measured while all proposals are late, so each such view raises the estimate. */
 export function expectSlowLinks(s: State): void {
   if (s.lateIn === s.view) return
   s.lateIn = s.view
   s.delayMs = longerDelay(s)
 }
 
-/** It grows in steps. Otherwise one outage or one false time would hold up the next batches for long. */
+/** The estimate grows in steps, or one outage or false timestamp would delay many batches. */
 function longerDelay({ delayMs = 0 }: State): number {
   return delayMs + LATE_MS_MAX
 }
@@ -98,8 +98,8 @@ export function isEarly(s: State, batch: Batch): boolean {
 }
 
 /**
- * A proposal is not late if W replicas support it, its primary included: one of them is correct, and
- * has had the batch in time. So a backup that has stalled, or has lost the first copy, still votes.
+ * A proposal is not late if f+1 replicas support it, its primary included: one of them is correct,
+ * and received it in time. So a backup that has stalled, or lost the first copy, still votes.
  */
 export function isLate(s: State, proposed: Proposed, batch: Batch): boolean {
   const { lateBoundMs = Number.POSITIVE_INFINITY } = s.options
@@ -117,7 +117,7 @@ export function holdsLate(s: State): boolean {
   )
 }
 
-/** Whether a proposal of this primary is late, and too few backups are left that may have had it in time. */
+/** True if a proposal of this primary arrived late at too many backups to ever be prepared. */
 export function hasProposedInVain(s: State): boolean {
   const { isOverFor } = s.tenure
   if (s.primary === null || isOverFor.size + 1 < quorum(s.replicas.length)) return false

@@ -1,31 +1,31 @@
 /**
- * Keeps many clients that each wait for one request in one batch. Their next requests come one by
- * one, and would be spread over several indices, each of which costs every replica signatures and
- * syncs. So the primary waits for them briefly. It waits ever more rarely while that does not work.
+ * Keeps closed-loop clients (one request in flight each) together in one batch. Their next requests
+ * arrive one by one, and would be spread over several indices, each of which costs every replica
+ * signatures and syncs. So the primary waits briefly for them, and backs off if that fails.
  */
 import type { Request } from '../../contract.js'
 import type { Primary, State } from '../state.js'
 import { clientOf } from './quota.js'
 
-/** From the execution of a batch until the first of its clients has to be back. */
+/** The time from a batch's execution until the first of its clients must have sent again. */
 const REPLY_TICKS = 4
 /**
- * The primary does not wait for the last share of the clients. One share has to return in each whole
- * tick from the first on, or slow clients would set the pace of the fast ones.
+ * The primary does not wait for this last fraction of the clients. Once the first is back, this
+ * fraction must return in each tick, or slow clients would set the pace of the fast ones.
  */
 const SHARE = 1 / 4
-/** Batches that are not waited for: four times as many after a failure, half after a success. */
+/** The most batches that skip the wait. The count quadruples on failure, halves on success. */
 const SKIPPED_MAX = 255
 
 export interface Lockstep {
   /** The clients of the last batch without a new request. Empty if the primary does not wait. */
   readonly awaited: Set<string>
-  /** The number of its clients, and the ticks since it was executed. */
+  /** The number of clients in that batch, and the ticks since it was executed. */
   clients: number
   ticks: number
   /** The size of `awaited` at the last tick. */
   awaitedBefore: number
-  /** Batches that are not waited for, now and after the next failure. */
+  /** How many of the next batches skip the wait, now and after the next failure. */
   skippedLeft: number
   skippedNext: number
 }
@@ -69,7 +69,7 @@ export function onQueued({ lockstep }: Primary, request: Request): void {
   if (!isAwaiting(lockstep)) lockstep.skippedNext >>= 1
 }
 
-/** Returns whether the wait has ended now. */
+/** Returns true if the wait has just timed out. */
 export function tickLockstep(s: State): boolean {
   const p = s.primary
   if (p === null || !isAwaiting(p.lockstep) || s.lastExecuted < p.lastProposed) return false

@@ -1,6 +1,6 @@
 /**
- * Which requests a replica times, and how long the primary may take for them (PROTOCOL 19). No limit
- * depends on what the primary orders, since a replica cannot tell junk from work.
+ * Decides which requests a replica times, and how long the primary may take for them (PROTOCOL 19).
+ * No limit depends on what the primary orders, since a replica cannot tell junk from useful work.
  */
 import { sizeOf } from '../../request-size.js'
 import { faultsMax } from '../quorum.js'
@@ -57,8 +57,9 @@ export function isProposed(s: State, waiting: Waiting): boolean {
 }
 
 /**
- * Returns a function that gives the last part of a wait in which the primary has shown no work. A large
- * request may be in transit for one timeout (docs/sizing.md#network), unless the primary is silent.
+ * Returns a function that, given a wait, returns how long the primary has made no progress in it. A
+ * large request gets one timeout for transit (docs/sizing.md#network), unless the primary is
+ * silent.
  */
 export function stalledTicks(s: State): (waitedTicks: number, transitTimeouts?: number) => number {
   if (s.primaryElapsed >= s.requestTicks) return (ticks) => ticks
