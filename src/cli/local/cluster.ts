@@ -171,9 +171,7 @@ export class LocalCluster {
     return this.node(name).endpoint
   }
 
-  /**
-   * Creates another node on the lowest free ports. The caller adds it as a member and starts it.
-   */
+  /** Creates a node on the lowest free ports. The caller adds it as a member and starts it. */
   add(name: string, flags: readonly string[] = []): LocalNode {
     const seat = this.#freeSeat(name, this.nodes)
     const node = this.#newNode(seat, [...this.nodes, seat], flags)
@@ -208,9 +206,7 @@ export class LocalCluster {
     })
   }
 
-  /**
-   * Returns null without a response. etcd lacks this RPC, so the waits below do not work for it.
-   */
+  /** Returns null without a response. etcd lacks this RPC, so the waits below fail for it. */
   async statusOf(name: string): Promise<StatusResponse | null> {
     const { running, endpoint } = this.node(name)
     if (!running) return null
@@ -235,9 +231,7 @@ export class LocalCluster {
     return this.until(`a leader among ${among.join(', ')}`, () => this.#agreedLeader(among, 0))
   }
 
-  /**
-   * Waits for a primary that all but f follow. A replica that left its view alone cannot follow.
-   */
+  /** Waits for a primary that all but f follow, as a replica may have left its view alone. */
   primary(): Promise<string> {
     return this.until('a primary', () =>
       this.#agreedLeader(this.names, faultsMax(this.nodes.length)),
@@ -271,9 +265,7 @@ export class LocalCluster {
     return this.until(`equal state on ${names.join(', ')}`, commonHash, msMax)
   }
 
-  /**
-   * Polls `ask` until it returns a value. On timeout, throws with `what` and each node's status.
-   */
+  /** Polls `ask` until it returns a value. On timeout, throws with `what` and all statuses. */
   async until<T>(
     what: string,
     ask: () => Promise<T | null>,

@@ -11,9 +11,7 @@ export const JOURNAL = 'systemd/journal'
 const NOWHERE = '/dev/null'
 /** Outputs that are not files. */
 export const STREAMS: readonly string[] = ['stderr', 'stdout', JOURNAL]
-/**
- * Aliases. Rotation must not rename devices, and a service cannot open them if they are sockets.
- */
+/** Aliases, as devices must not be rotated, and cannot be opened if they are sockets. */
 const OTHER_NAMES: ReadonlyMap<string, string> = new Map([
   ['default', 'stderr'],
   ['/dev/stderr', 'stderr'],

@@ -94,9 +94,7 @@ export function splitWords(line: string): string[] {
   })
 }
 
-/**
- * The inverse of `splitWords`. Uses only printable ASCII, so no word can hide or imitate another.
- */
+/** The inverse of `splitWords`. Printable ASCII only, so no word can hide or imitate another. */
 export function joinWords(words: Words): string {
   const escaped = (char: string) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`
   const quoted = (word: string) => JSON.stringify(word).replace(/[^ -~]/g, escaped)
