@@ -19,7 +19,7 @@ export interface Answered {
 
 /** Returns each endpoint's status, or its error if it fails or times out, in endpoint order. */
 export async function lookAround(client: Client, flags: ClientFlags): Promise<Seen[]> {
-  // Running nodes answer quickly, so a longer timeout would only delay the command.
+  // Running nodes respond quickly, so a longer timeout would only delay the command.
   const timeoutMs = Math.min(flags.commandTimeout, flags.dialTimeout)
   const cluster = await comparedCluster(flags)
   const seen = await Promise.all(

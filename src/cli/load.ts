@@ -1,7 +1,7 @@
 /**
- * Loads the program's bundles (dist/program) with V8's code cache, which shortens a start
- * (docs/internals/decisions/0040-package.md). `npm run build` writes the cache for the Node that runs it. Any
- * other version loads the same files as ordinary modules.
+ * Loads the program's bundles (dist/program) with V8's code cache, which speeds up startup
+ * (docs/internals/decisions/0040-package.md). `npm run build` writes the cache for the Node that
+ * runs it. Any other version loads the same files as ordinary modules.
  */
 import { existsSync, readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'

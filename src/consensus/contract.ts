@@ -461,7 +461,7 @@ export interface Protocol<M extends { readonly type: string }, R, O> {
    */
   lost(shape: Uint8Array): R | null
   /**
-   * Returns the record that recovery appends if the newest snapshot's file is missing or damaged.
+   * Returns the record that recovery appends if the newest snapshot's file is missing or corrupted.
    */
   snapshotLost(): R
   /** Returns the highest log index in the records, or 0. */

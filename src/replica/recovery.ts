@@ -198,7 +198,7 @@ function restoredBy<M extends { readonly type: string }, R>({
 }
 
 /**
- * Logs each damaged part and how many entries are missing. Refuses to start a node that has no
+ * Logs each corrupted part and how many entries are missing. Refuses to start a node that has no
  * other members to ask.
  */
 function judged<M extends { readonly type: string }, R, C extends Core<M, R>>(

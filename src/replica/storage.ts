@@ -59,8 +59,8 @@ export interface Storage<R> {
   readonly trees: TreeCache | null
   readonly snapshotDisk: EndingDisk
   /**
-   * The log's records in order, with a Lost record for each damaged part. Emptied once the replica
-   * runs.
+   * The log's records in order, with a Lost record for each corrupted part. Emptied once the
+   * replica runs.
    */
   readonly records: R[]
   readonly damage: Damage | null

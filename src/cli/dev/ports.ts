@@ -19,10 +19,7 @@ export interface PortRange {
  */
 export const PICKED: PortRange = { from: 10_100, end: 15_000 }
 
-/**
- * Returns the first of `count` consecutive free ports, searched from a random one. Throws CliError
- * if there are none.
- */
+/** Returns `count` consecutive free ports, searching from a random one. Throws CliError if none. */
 export async function pickPorts(count: number, range = PICKED): Promise<number[]> {
   const starts = range.end - range.from - count + 1
   const first = starts > 0 ? randomInt(starts) : 0

@@ -125,7 +125,7 @@ export function parseLiars(
   })
 }
 
-/** Returns undefined for the protocol's default. Throws CliError. */
+/** Parses `--for` into ms. Without it, returns the protocol's default. Throws CliError. */
 export function parseFor(text: string | undefined, protocol: SimProtocolName = 'raft'): number {
   if (text === undefined) return simProtocols[protocol].forMs
   const ms = parseDuration(text)

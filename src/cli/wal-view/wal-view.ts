@@ -110,7 +110,7 @@ function lostEnd(recovered: Recovered, protocol: ProtocolName, mark: EntryId): W
   })
 }
 
-/** Returns the protocol's records, with one for each damaged part. */
+/** Returns the protocol's records, with one for each corrupted part. */
 export function recordsOf<R>(
   { items }: Recovered,
   protocol: Pick<Protocol<never, R, never>, 'decodeRecords' | 'lost'>,
@@ -176,7 +176,7 @@ export function decoded(
   )
 }
 
-/** Shown instead of a damaged part. */
+/** Returns the record that is shown in place of a corrupted part. */
 export function lostRecord(item: Lost, words: LogWords): Shown {
   const lost = words.lost(item.shape)
   if (lost !== null) return lost

@@ -13,7 +13,7 @@ export interface LogWords {
   /** Returns a batch's records, or null for another protocol's. With `view`, includes commands. */
   decode(payload: Uint8Array, view?: CommandView): readonly Shown[] | null
   /**
-   * Returns what recovery puts in the place of a damaged part, or null if `shape` is not of this
+   * Returns what recovery puts in the place of a corrupted part, or null if `shape` is not of this
    * protocol.
    */
   lost(shape: Uint8Array): Shown | null

@@ -115,7 +115,7 @@ export type PbftClientInput =
       readonly session: number
       readonly seq: number
       readonly answer: Uint8Array
-      /** Present if the replica has answered a query without ordering it. */
+      /** Present if the replica has replied to a query without ordering it. */
       readonly readEpoch?: number | undefined
     }
   /**

@@ -292,7 +292,7 @@ function onRead(
   finish(c, operation, { type: 'Answer', bytes: answer }, out)
 }
 
-/** Orders a query now if the replicas that have not answered cannot complete a quorum. */
+/** Orders a query now if the replicas that have not replied cannot complete a quorum. */
 function orderIfHopeless(c: PbftClientState, operation: PbftOperation): void {
   const { reads, sends } = operation
   if (reads === null || sends > 0) return

@@ -8,7 +8,7 @@ export interface ByzantineKind {
   /** Whether it was left on by the previous run of the node. */
   readonly isOn: boolean
   set(on: boolean): void
-  /** Number of uses since the start of the node. */
+  /** Number of uses since the node started. */
   acted(): number
 }
 
