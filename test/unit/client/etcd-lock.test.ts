@@ -5,6 +5,9 @@ import type { Lease } from '../../../src/client/etcd/lease.js'
 import { hold, type Lock } from '../../../src/client/etcd/lock.js'
 import { etcdClients } from './both.js'
 
+/** The watch may report a deletion before the response to it arrives. */
+const lossOf = ({ lost }: Pick<Lock, 'lost'>) => lost.aborted || once(lost, 'abort')
+
 it("cancelling a lock request keeps the caller's own lease alive", async () => {
   const giveUp = new AbortController()
   const release = vi.fn()
@@ -47,7 +50,7 @@ it.each(['lock', 'leadership'])(
     const [holder, operator] = [clients(), clients()]
     const held = await (kind === 'lock' ? holder.lock('l') : holder.election('l').campaign(''))
     await operator.delete(held.key)
-    await once(held.lost, 'abort')
+    await lossOf(held)
     expect(held.lost.reason).toMatchObject({ kind: 'LeaseLost' })
   },
 )
@@ -58,7 +61,7 @@ it('a lock is lost even if the deletion of its key is compacted, and its lease i
   const lock = await client.lock('l', { lease })
   await client.delete(lock.key)
   await client.compact((await client.put('other', '')).header!.revision)
-  await once(lock.lost, 'abort')
+  await lossOf(lock)
   expect(lease.lost.aborted).toBe(false)
 })
 
@@ -71,7 +74,7 @@ it('a release, a revocation or a compaction does not abort `lost`', async () => 
   await client.compact((await client.put('other', '')).header!.revision)
   const lose = async (lock: Lock) => {
     await client.delete(lock.key)
-    await once(lock.lost, 'abort')
+    await lossOf(lock)
   }
   // The first loss shows that the watches have begun, and the second that they have seen the rest.
   await lose(locks[0]!)
