@@ -44,11 +44,11 @@ it('refuses a worker on closed tables', async () => {
 
 it('refuses `read` and `finish` in the function of another call', async () => {
   const db = new SharedStore().open(layout)
-  await expect(db.write(() => db.read(() => {}))).rejects.toThrow('`read` was called by')
+  await expect(db.write(() => db.read(() => {}))).rejects.toThrow('`read` was called inside another transaction')
   const outer = deferred<unknown>()
   db.work('jobs', (_data, { finish }) => db.write(() => finish(() => {})).catch(outer.resolve))
   await db.write(({ jobs }) => jobs.add(0))
-  expect(String(await outer.promise)).toMatch('`finish` was called by')
+  expect(String(await outer.promise)).toMatch('`finish` was called inside another transaction')
 })
 
 it('warns of a number in the place of options, but not of known ones or of a signal name', async () => {

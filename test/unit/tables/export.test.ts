@@ -307,7 +307,7 @@ describe('an import', () => {
     }
     check('start', 'end', 'start', 'end')
     expect(() => check('start', 'end', 'start')).toThrow('was truncated')
-    expect(() => check('start', 'start', 'end')).toThrow('was truncated')
+    expect(() => check('start', 'start', 'end')).toThrow('the previous one is truncated')
   })
 
   it.each([
