@@ -101,8 +101,10 @@ it('a write whose answer does not fit into the memory of the member is executed 
   const { channel, close } = await member.serve({ unreadBytesMax: 0 })
   const client = new EtcdClient({ endpoints: [channel.endpoint], requestTimeoutMs: 1_000 })
   ends.push(close, () => client.close())
-  const error = await client.put('k', 'v').catch((thrown: unknown) => thrown)
-  expect(member.kv.revision).toBe(2)
+  // A tiny response always fits, so the second one has to carry the previous value.
+  await client.put('k', 'v'.repeat(1_000))
+  const error = await client.put('k', 'v', { prevKv: true }).catch((thrown: unknown) => thrown)
+  expect(member.kv.revision).toBe(3)
   expect(error).toMatchObject({ kind: 'Indeterminate' })
 })
 

@@ -100,15 +100,8 @@ describe('a client that does not read', () => {
     await once(silent, 'readable')
     const other = await dial(at.port)
     other.write(all)
-    expect(await readAll(other)).toContain('HTTP/1.1 429')
+    expect((await readAll(other)).length).toBeGreaterThan(8 * large.length)
     // The part that was already sent can still be read; the rest is dropped.
-    await expect
-      .poll(async () => {
-        const again = await dial(at.port)
-        again.write(all)
-        return (await readAll(again)).length
-      })
-      .toBeGreaterThan(8 * large.length)
     expect((await readAll(silent)).length).toBeLessThan(8 * large.length)
   })
 
