@@ -40,10 +40,11 @@ export function updatedBy(release: Release, row: Row, fields: Row): Row {
   const readsRight = (tried: Row) => isDeepStrictEqual(readBy(release, tried), wanted)
   const isOld = row.v === 1 && release > 1
   const isReplaced = (name: string) =>
-    (name in fields && (fields[name] === undefined || name in wanted)) ||
-    (release > 1 && ['email', 'cents'].includes(name))
-  const isCopy = (name: string) => isOld && name === 'mail' && row.mail === before.email
-  const unknown = without(row, (name) => name in before || isReplaced(name) || isCopy(name))
+    name in fields && (fields[name] === undefined || name in wanted)
+  const hasCopy = isOld && row.mail === before.email
+  const isStale = (name: string) =>
+    name === 'mail' && hasCopy && (isRewrite || wanted.email !== before.email)
+  const unknown = without(row, (name) => name in before || isReplaced(name) || isStale(name))
   const upgraded = { ...unknown, ...wanted }
   const withRole = { ...upgraded, ...defined({ role: row.role }) }
   return !isRewrite && !('role' in fields) && readsRight(withRole) ? withRole : upgraded
