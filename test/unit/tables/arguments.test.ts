@@ -44,7 +44,9 @@ it('refuses a worker on closed tables', async () => {
 
 it('refuses `read` and `finish` in the function of another call', async () => {
   const db = new SharedStore().open(layout)
-  await expect(db.write(() => db.read(() => {}))).rejects.toThrow('`read` was called inside another transaction')
+  await expect(db.write(() => db.read(() => {}))).rejects.toThrow(
+    '`read` was called inside another transaction',
+  )
   const outer = deferred<unknown>()
   db.work('jobs', (_data, { finish }) => db.write(() => finish(() => {})).catch(outer.resolve))
   await db.write(({ jobs }) => jobs.add(0))
