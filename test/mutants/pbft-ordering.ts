@@ -348,7 +348,7 @@ export const BUGS: Bugs = {
       test: {
         file: 'consensus/pbft/large-requests.test.ts',
         title:
-          'that a client sent to all replicas go to no other, and may take longer while there is progress',
+          'that a client sent to all replicas go to no other, and may take three timeouts while there is progress',
       },
     },
   },
