@@ -24,9 +24,9 @@ export interface CallBounds {
   readonly onReserved?: (bytes: number) => void
 }
 
-const TICK_MS = 1_000
+export const TICK_MS = 1_000
 /** The stall timeout, in ticks, while a budget is exhausted. */
-const SHORT_TICKS = 4
+export const SHORT_TICKS = 4
 const NEVER = Number.NEGATIVE_INFINITY
 
 /** Cutoff ticks. A call that has been waiting for its client since a cutoff is ended. */

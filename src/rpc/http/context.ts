@@ -2,6 +2,7 @@
 import type { X509Certificate } from 'node:crypto'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { FairScheduler } from '../fair-scheduler.js'
+import { SHORT_TICKS, TICK_MS } from '../open-calls.js'
 import { remoteOf } from '../socket-stream.js'
 import { callerDisconnected } from '../status.js'
 import { timeoutMsOf } from '../timeout.js'
@@ -60,9 +61,27 @@ export class HttpContext implements CallContext {
 
   holdUntilSent(reservation: Reservation): void {
     if (this.#response.closed) return reservation.release()
-    if (this.#reservation === null) this.#response.once('close', () => this.#reservation?.release())
+    if (this.#reservation === null) this.#watchReader()
     else this.#reservation.release()
     this.#reservation = reservation
+  }
+
+  /** As over gRPC, a client that reads nothing loses its response if others wait for the memory. */
+  #watchReader(): void {
+    const response = this.#response
+    let stalledTicks = 0
+    const timer = setInterval(() => {
+      if (response.writableLength > 0) stalledTicks++
+      if (stalledTicks > SHORT_TICKS && this.#reservation?.isContended() === true)
+        response.destroy()
+    }, TICK_MS).unref()
+    response.on('drain', () => {
+      stalledTicks = 0
+    })
+    response.once('close', () => {
+      clearInterval(timer)
+      this.#reservation?.release()
+    })
   }
 
   get certificate(): X509Certificate | null {

@@ -17,7 +17,7 @@ import { HttpContext, onHalfClosed } from './context.js'
 import { readJsonCall } from './json-call.js'
 import type { JsonCodec } from './json-codec.js'
 import { PIECE_BYTES } from './json-pieces.js'
-import { late, sendError, sendJson, toHttpError } from './status.js'
+import { byteLengthOf, type JsonBody, late, sendError, sendJson, toHttpError } from './status.js'
 import { HttpStream } from './stream.js'
 
 export interface GatewayOptions extends Partial<JsonLimits> {
@@ -198,7 +198,7 @@ async function textOf(
   json: JsonCodec,
   { unread, jsonQueue }: Budgets,
   { context, response }: Pick<UnaryCall, 'context' | 'response'>,
-): Promise<string> {
+): Promise<JsonBody> {
   if (response.closed) throw callerDisconnected()
   if (message.length <= PIECE_BYTES) {
     const text = json.write(message)
@@ -209,9 +209,9 @@ async function textOf(
   const heldBytes = context.hasReservation ? 0 : message.length
   const need = { slot: true, responseBytes: JSON_GROWTH * message.length, heldBytes }
   return jsonQueue.run(context, { ...need, isExecuted: true }, async (job) => {
-    const text = await json.writeLong(message, () => jsonQueue.requireWanted(job))
-    jsonQueue.resize(job, text.length)
-    return text
+    const parts = await json.writeLong(message, () => jsonQueue.requireWanted(job))
+    jsonQueue.resize(job, byteLengthOf(parts))
+    return parts
   })
 }
 

@@ -46,7 +46,7 @@ export interface JsonCodec {
    * Like `write`, but lets other calls run between the parts of a long message. `beforePart` may
    * throw to stop the work.
    */
-  writeLong(message: Uint8Array, beforePart?: () => void): Promise<string>
+  writeLong(message: Uint8Array, beforePart?: () => void): Promise<Buffer[]>
 }
 
 /** Maximum encoded size of a response. Its JSON needs about 25 times as much memory. */

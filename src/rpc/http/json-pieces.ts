@@ -12,30 +12,35 @@ export const PIECE_BYTES: number = 64 * 1024
 
 /**
  * `toJson` converts a message of this type. The items of a list are adjacent, as every encoder
- * writes them.
+ * writes them. The text is returned in parts, because joining them would need twice the memory.
  */
 export async function writeInPieces(
   message: Uint8Array,
   toJson: (piece: Uint8Array) => JsonObject,
-): Promise<string> {
-  const texts = ['{']
+): Promise<Buffer[]> {
+  const parts: Buffer[] = []
+  let text = '{'
+  let hasFields = false
   /** The list at the end of the text so far, which is not closed yet. */
   let list: string | null = null
   for (const piece of pieces(message)) {
-    if (texts.length > 1) await turn()
+    if (parts.length > 0) await turn()
     for (const [name, value] of Object.entries(toJson(piece))) {
-      const text = JSON.stringify(value)
+      const json = JSON.stringify(value)
       if (name === list) {
-        texts.push(',', text.slice(1, -1))
+        text += `,${json.slice(1, -1)}`
         continue
       }
-      if (list !== null) texts.push(']')
-      if (texts.length > 1) texts.push(',')
+      if (list !== null) text += ']'
+      if (hasFields) text += ','
+      hasFields = true
       list = Array.isArray(value) ? name : null
-      texts.push(JSON.stringify(name), ':', list === null ? text : text.slice(0, -1))
+      text += `${JSON.stringify(name)}:${list === null ? json : json.slice(0, -1)}`
     }
+    parts.push(Buffer.from(text))
+    text = ''
   }
-  return `${texts.join('')}${list === null ? '' : ']'}}`
+  return [...parts, Buffer.from(`${text}${list === null ? '' : ']'}}`)]
 }
 
 /** Yields groups of whole fields, as many as fit. */

@@ -1,5 +1,6 @@
 /** Maps gRPC statuses to HTTP/1.1 as etcd's gateway does (3.6). */
 import type { ServerResponse } from 'node:http'
+import { Readable } from 'node:stream'
 import { Code, RpcError } from '../status.js'
 
 const HTTP_STATUS: Readonly<Record<Code, number>> = {
@@ -50,9 +51,25 @@ export function sendError(response: ServerResponse, error: HttpError): void {
   sendJson(response, status, JSON.stringify({ error: message, message, code }))
 }
 
-export function sendJson(response: ServerResponse, status: number, body: string): void {
+export type JsonBody = string | readonly Buffer[]
+
+export function sendJson(response: ServerResponse, status: number, body: JsonBody): void {
   response.statusCode = status
   response.setHeader('Content-Type', 'application/json')
-  response.setHeader('Content-Length', Buffer.byteLength(body))
-  response.end(body)
+  response.setHeader('Content-Length', byteLengthOf(body))
+  if (typeof body === 'string') response.end(body)
+  else Readable.from(chunksOf(body)).pipe(response)
+}
+
+export function byteLengthOf(body: JsonBody): number {
+  if (typeof body === 'string') return Buffer.byteLength(body)
+  return body.reduce((sum, { length }) => sum + length, 0)
+}
+
+/** Each write ends with a `drain` event, which shows that the client still reads. */
+const CHUNK_BYTES = 64 * 1024
+
+function* chunksOf(parts: readonly Buffer[]): Iterable<Buffer> {
+  for (const part of parts)
+    for (let at = 0; at < part.length; at += CHUNK_BYTES) yield part.subarray(at, at + CHUNK_BYTES)
 }

@@ -37,7 +37,7 @@ it('writes the same JSON in pieces', { tags: 'slow' }, async () => {
       let turns = 0
       let text: string | null = null
       void range.writeLong(message).then((written) => {
-        text = written
+        text = Buffer.concat(written).toString()
       })
       // Other work continues meanwhile.
       for (; text === null; turns++) await turn()
@@ -45,5 +45,5 @@ it('writes the same JSON in pieces', { tags: 'slow' }, async () => {
       expect(turns).toBeGreaterThanOrEqual(message.length / (128 * 1024))
     }
   }
-  expect(await range.writeLong(new Uint8Array(0))).toBe('{}')
+  expect(Buffer.concat(await range.writeLong(new Uint8Array(0))).toString()).toBe('{}')
 })
