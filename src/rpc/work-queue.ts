@@ -212,7 +212,11 @@ export class WorkQueue {
       this.#assumedTimeoutMs = performance.now() - openedAt
     if (isAbandoned(requester)) return this.#drop(waiter, () => this.#abandoned(waiter.job))
     // A client that has only finished sending looks the same as one that has left.
-    setTimeout(() => this.#drop(waiter, () => rejectionOf(waiter)), HALF_CLOSED_MS).unref()
+    const error = (): RpcError => {
+      this.counts.abandoned++
+      return rejectionOf(waiter)
+    }
+    setTimeout(() => this.#drop(waiter, error), HALF_CLOSED_MS).unref()
   }
 
   #drop(waiter: Waiter, error: () => RpcError): void {
@@ -251,7 +255,11 @@ export class WorkQueue {
 
   #timeLeftMs({ requester, openedAt }: Job, now: number): number {
     const ms = requester.remainingMs()
-    return ms === Number.POSITIVE_INFINITY ? openedAt + this.#assumedTimeoutMs - now : ms
+    const ageMs = now - openedAt
+    // A caller that has stayed much longer disproves the assumption. Otherwise newer ones would pass it
+    // for as long as the queue is busy.
+    const isAssumed = ms === Number.POSITIVE_INFINITY && ageMs <= 2 * this.#assumedTimeoutMs
+    return isAssumed ? this.#assumedTimeoutMs - ageMs : ms
   }
 
   #canAdmit(job: Job, { slot, responseBytes }: Need): boolean {

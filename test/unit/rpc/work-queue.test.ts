@@ -51,6 +51,18 @@ test('assumes that callers without a deadline stay as long as the last one that 
   expect(ended.slice(1)).toEqual(['a', 'd', 'c'])
 })
 
+test('serves a caller without a deadline that stays much longer than the last one that left', async () => {
+  const { ended, start, pass } = rig()
+  const [, leaving] = ['a', 'b', 'patient'].map((name) => start(name))
+  await pass(10)
+  leaving!.cancel()
+  for (let i = 0; i < 5; i++) {
+    start(`newer ${i}`)
+    await pass(JOB_MS)
+  }
+  expect(ended).toContain('patient')
+})
+
 test('drops a waiter that is cancelled or late, and counts it', async () => {
   const { queue, ended, start, pass } = rig()
   const [, cancelled, late] = ['a', 'b', 'c'].map((name) => start(name))
@@ -67,12 +79,13 @@ test('drops a waiter that is cancelled or late, and counts it', async () => {
 })
 
 test('lets a half-closed client wait for a second only', async () => {
-  const { ended, start, pass } = rig()
+  const { queue, ended, start, pass } = rig()
   start('holder', { responseBytes: 70 })
   start('soon').halfClose()
   start('late', { responseBytes: 70 }).halfClose()
   await pass(1_001)
   expect(ended).toEqual(['holder', 'soon', 'late: 8 etcdserver: too many requests'])
+  expect(queue.counts).toEqual({ abandoned: 1, rejected: 0 })
 })
 
 test.each([
