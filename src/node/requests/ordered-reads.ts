@@ -4,6 +4,7 @@
  * correct replica sends the same reply, or none if nobody waits for it or its queue is full. A read
  * changes no state, and its client retries.
  */
+import { TIMER_MS_MAX } from '../../base/timers.js'
 import { principalOf } from '../../consensus/auth.js'
 import type { Request } from '../../consensus/contract.js'
 import { encodeOk, NO_ANSWER } from '../../machine/answers.js'
@@ -27,7 +28,7 @@ interface Parts {
   readonly replies: Pick<SignedReplies, 'keyOf' | 'hasListener' | 'reply'>
   readonly reads: Pick<Reads, 'continueOrdered'>
   readonly queue: WorkQueue
-  readonly clock: Pick<Clock, 'now' | 'after' | 'soon'>
+  readonly clock: Pick<Clock, 'now' | 'soon'>
   /** How long a read waits for a client that only listens, and whose deadline is unknown. */
   readonly listenerTimeoutMs: number
 }
@@ -37,6 +38,8 @@ interface Submitter {
   readonly deadline: number
   readonly requester: Sender
   readonly done: SubmitDone
+  /** Cleared at the end, since it would keep the response in memory through `done`. */
+  timer?: NodeJS.Timeout
 }
 
 export class OrderedReads {
@@ -58,7 +61,10 @@ export class OrderedReads {
     return (outcome) => {
       if (outcome.type !== 'Answer' || outcome.bytes !== NO_ANSWER) end(outcome)
       else if (!this.#unfinished.has(key)) end(SKIPPED)
-      else clock.after(Math.max(0, submitter.deadline - clock.now()), () => end(TIMED_OUT))
+      else {
+        const leftMs = Math.max(0, Math.min(submitter.deadline - clock.now(), TIMER_MS_MAX))
+        submitter.timer = setTimeout(() => end(TIMED_OUT), leftMs).unref()
+      }
     }
   }
 
@@ -127,6 +133,7 @@ export class OrderedReads {
     const all = this.#submitters.get(key)
     if (all?.delete(submitter) !== true) return
     if (all.size === 0) this.#submitters.delete(key)
+    clearTimeout(submitter.timer)
     submitter.done(outcome)
   }
 }

@@ -1,6 +1,6 @@
 /** Queries and ordered reads on a real store, whose slices the test runs one by one. */
 import { setImmediate as nextLoop } from 'node:timers/promises'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { EMPTY } from '../../../src/base/bytes.js'
 import type { Request } from '../../../src/consensus/contract.js'
 import { featureSet } from '../../../src/consensus/features.js'
@@ -205,6 +205,23 @@ describe('an ordered read', () => {
     callers[0]!.cancel()
     await until(() => outcomes.length === 2)
     expect([outcomes, kv.pins]).toEqual([['0 Overloaded', '1 Answer'], 0])
+  })
+
+  it('times out for one caller, and leaves no timer that holds the response of another', async () => {
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+    onTestFinished(() => void vi.useRealTimers())
+    const { ordered, apply, until } = replica()
+    const outcomes: string[] = []
+    const done = ({ type }: { type: string }) => void outcomes.push(type)
+    const callbacks = [1_000, Number.POSITIVE_INFINITY].map((deadline) =>
+      ordered.submitted(read(1), { deadline, requester: new TestCaller(), done }),
+    )
+    const [bytes] = apply(read(1))
+    for (const applied of callbacks) applied({ type: 'Answer', bytes: bytes! })
+    vi.advanceTimersByTime(1_000)
+    expect(outcomes).toEqual(['Indeterminate'])
+    await until(() => outcomes.length === 2)
+    expect([outcomes[1], vi.getTimerCount()]).toEqual(['Answer', 0])
   })
 
   it('is never answered with Overloaded because of the other reads of its entry', () => {
