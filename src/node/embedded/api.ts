@@ -58,7 +58,8 @@ export interface QuorateNode {
   /**
    * Queries the state machine. The result is linearizable unless `consistency` is `stale`, which
    * reads this node's current state and needs no leader. Right after startup, both kinds can wait:
-   * for a leader, or until the node has applied the entries that it knows to be committed.
+   * for a leader, or until the node has applied the entries that it knows to be committed. A long
+   * query of the store also waits for its turn, and fails as `Overloaded` after `timeoutMs`.
    */
   query(
     query: Uint8Array,

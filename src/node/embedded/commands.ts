@@ -7,6 +7,8 @@ import { TIMER_MS_MAX } from '../../base/timers.js'
 import { READABLE } from '../../consensus/features.js'
 import { encodeVersion } from '../../consensus/machine-version.js'
 import { programBytes } from '../../rpc/program-bytes.js'
+import { RpcError } from '../../rpc/status.js'
+import { THIS_NODE } from '../../rpc/work-queue.js'
 import type { CommandOutcome } from '../../server/etcd/backend.js'
 import type { Node } from '../node.js'
 import { SessionClient } from '../requests/session-client.js'
@@ -65,9 +67,10 @@ export function commandsOf(
       requireBytes('query', query)
       requireTime(timeoutMs)
       const copy = new Uint8Array(query)
+      const deadline = performance.now() + timeoutMs
       if (consistency === 'stale') {
         await untilCaughtUp(node, timeoutMs)
-        return programBytes(await node.requests.query(node.requests.ownCommand(copy)))
+        return settled(await queryLocally(node, copy, deadline), true)
       }
       if (node.requests.signed !== null) {
         // A single replica is not trusted, so the query is ordered like a command.
@@ -78,11 +81,7 @@ export function commandsOf(
         const read = await client.read(leftMs)
         if (read.type === 'Unsupported')
           return { type: 'Overloaded', reason: 'this protocol does not support this kind of read' }
-        if (read.type !== 'Ready') return read
-        return {
-          type: 'Result',
-          result: await node.requests.query(node.requests.ownCommand(copy)),
-        }
+        return read.type === 'Ready' ? queryLocally(node, copy, deadline) : read
       }
       return settled(await retryWithLeader(node, timeoutMs, ask), true)
     },
@@ -107,6 +106,33 @@ export function commandsOf(
       await order((leftMs) => client.enable(READABLE, leftMs))
       if (isRaised) await order((leftMs) => client.order(encodeVersion(version), leftMs))
     },
+  }
+}
+
+/** The deadline applies only to a query that has to wait for its turn. */
+async function queryLocally(
+  { requests }: Node,
+  query: Uint8Array,
+  deadline: number,
+): Promise<CommandOutcome> {
+  let timer: NodeJS.Timeout | undefined
+  const onCancelled = (callback: () => void): void => {
+    const cancel = (): void => {
+      requester.cancelled = true
+      callback()
+    }
+    clearTimeout(timer)
+    timer = setTimeout(cancel, Math.max(0, Math.min(deadline - performance.now(), TIMER_MS_MAX)))
+  }
+  const requester = { ...THIS_NODE, onCancelled }
+  try {
+    const result = await requests.query(requests.ownCommand(query), undefined, requester)
+    return { type: 'Result', result }
+  } catch (error) {
+    if (!(error instanceof RpcError)) throw error
+    return { type: 'Overloaded', reason: 'too many costly reads are waiting' }
+  } finally {
+    clearTimeout(timer)
   }
 }
 

@@ -1,8 +1,10 @@
 /** Whole nodes whose queue of costly reads is blocked: what clients and operators see. */
 import { expect, test } from 'vitest'
 import { EtcdClient, op } from '../../../src/client/index.js'
+import { commandsOf } from '../../../src/node/embedded/commands.js'
 import type { Member } from '../../../src/node-sim/member.js'
 import { THIS_NODE } from '../../../src/rpc/work-queue.js'
+import { command, range } from '../machine/helpers.js'
 import { played, sleep } from './client-scene.js'
 
 const SORTED = { prefix: true, limit: 1, sortTarget: 'mod', sortOrder: 'descend' } as const
@@ -51,6 +53,23 @@ test('status and metrics report a lasting overload with its method and busiest c
     unblock()
     await Promise.all(reads)
     expect(overloads()).toEqual([])
+  }))
+
+test('an embedded query waits for its turn only until its timeout', () =>
+  played({ members: 1 }, async ({ cluster, leader }) => {
+    await fill(new EtcdClient(cluster.clientOptions('client')))
+    const { query } = commandsOf(leader.node!, false, () => {})
+    const long = command.range(
+      range({ key: 'k', rangeEnd: 'l', limit: 1, sortOrder: 2, sortTarget: 3 }),
+    )
+    const unblock = block(leader)
+    const patient = query(long, { timeoutMs: Number.POSITIVE_INFINITY })
+    for (const consistency of ['linearizable', 'stale'] as const) {
+      const late = Promise.race([query(long, { consistency, timeoutMs: 500 }), sleep(1_000)])
+      await expect(late).rejects.toMatchObject({ outcome: 'Overloaded' })
+    }
+    unblock()
+    expect(await patient).toEqual(await query(long, { consistency: 'stale', timeoutMs: 0 }))
   }))
 
 test(
