@@ -11,7 +11,7 @@ const SHARE_MS = 5
 
 export class FairScheduler {
   /** Queued tasks by client. */
-  readonly #waiting = new Map<object, (() => void)[]>()
+  readonly #waiting = new Map<object | string, (() => void)[]>()
   /** Monotonic ms; null: nothing has run in this turn yet. */
   #began: number | null = null
   #isRunning = false
@@ -43,12 +43,12 @@ export class FairScheduler {
    * Runs a task that resolves promises. Their callbacks count as well, and the next task begins
    * after them.
    */
-  run(client: object, task: () => void): void {
+  run(client: object | string, task: () => void): void {
     if (this.#isRunning || this.#waiting.size > 0 || this.isOver) this.#wait(client, task)
     else this.#run(task)
   }
 
-  #wait(client: object, task: () => void): void {
+  #wait(client: object | string, task: () => void): void {
     const tasks = this.#waiting.get(client)
     if (tasks === undefined) this.#waiting.set(client, [task])
     else tasks.push(task)

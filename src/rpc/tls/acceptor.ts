@@ -5,6 +5,7 @@
 import type { X509Certificate } from 'node:crypto'
 import { Socket } from 'node:net'
 import { createServer, type SecureContextOptions, type Server, TLSSocket } from 'node:tls'
+import { FairScheduler } from '../fair-scheduler.js'
 import { alertOf } from './alerts.js'
 import type { Credentials } from './credentials.js'
 import { CLOSED_AT_ONCE } from './dial.js'
@@ -37,6 +38,7 @@ export class TlsAcceptor {
     string | Socket,
     { readonly socket: Socket; readonly timer: NodeJS.Timeout }
   >()
+  readonly #scheduler = new FairScheduler()
   #context: SecureContextOptions
 
   constructor(
@@ -70,18 +72,29 @@ export class TlsAcceptor {
   }
 
   /**
-   * Starts the handshake. `socket` is paused, and the bytes read from it are back in its buffer.
+   * Starts the handshake when it is the turn of the client's host. Each takes about a millisecond, so
+   * a thousand in one turn would cost the leadership. `socket` is paused, and the bytes read from it
+   * are back in its buffer.
    */
   accept(socket: Socket): void {
+    const address = addressOf(socket)
+    const timer = setTimeout(() => socket.destroy(), this.#handshakeMsMax)
+    this.#handshakes.set(address, { socket, timer })
+    socket.once('close', () => this.#endHandshake(address))
+    this.#scheduler.run(socket.remoteAddress ?? socket, () => {
+      if (socket.destroyed) return
+      // Otherwise an overload would start each handshake just before its timeout.
+      timer.refresh()
+      this.#begin(socket)
+    })
+  }
+
+  #begin(socket: Socket): void {
     const { context } = this.#tls.credentials
     if (context !== this.#context) {
       this.#context = context
       this.#server.setSecureContext(context)
     }
-    const address = addressOf(socket)
-    const timer = setTimeout(() => socket.destroy(), this.#handshakeMsMax)
-    this.#handshakes.set(address, { socket, timer })
-    socket.once('close', () => this.#endHandshake(address))
     this.#server.emit('connection', socket)
   }
 

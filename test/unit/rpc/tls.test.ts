@@ -2,16 +2,22 @@
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { get } from 'node:https'
-import { connect as connectSocket, createServer as createProxy, type Socket } from 'node:net'
+import {
+  type AddressInfo,
+  connect as connectSocket,
+  createServer as createProxy,
+  type Socket,
+} from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setImmediate as nextLoop } from 'node:timers/promises'
 import { connect as connectTls } from 'node:tls'
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest'
 import { EMPTY } from '../../../src/base/bytes.js'
 import { connect } from '../../../src/rpc/channel.js'
 import { CLIENT_PORT_LIMITS, type ServerLimits } from '../../../src/rpc/limits.js'
 import { createServer } from '../../../src/rpc/server.js'
-import type { ServerTls } from '../../../src/rpc/tls/acceptor.js'
+import { type ServerTls, TlsAcceptor } from '../../../src/rpc/tls/acceptor.js'
 import { alertOf } from '../../../src/rpc/tls/alerts.js'
 import { Credentials, type CredentialsOptions } from '../../../src/rpc/tls/credentials.js'
 import type { ClientTls } from '../../../src/rpc/tls/dial.js'
@@ -96,6 +102,38 @@ it('credentials can be restricted to the authority that has signed a certificate
   await expect(call(other)).rejects.toThrow('authority')
   expect(known.trustingOnly(new Uint8Array(32))).toBe(null)
   expect(trusting().authority).toBe(null)
+})
+
+it('spreads handshakes over turns, and closes those whose client has left meanwhile', async () => {
+  const sockets: Socket[] = []
+  const listener = createProxy((socket) => socket.once('readable', () => sockets.push(socket)))
+  closing.push(() => listener.close())
+  await once(listener.listen(0, '127.0.0.1'), 'listening')
+  const { port } = listener.address() as AddressInfo
+  const clients = [1, 2, 3].map(() =>
+    connectTls({ host: '127.0.0.1', port, ca: ca.cert }).on('error', () => {}),
+  )
+  closing.push(() => clients.map((client) => client.destroy()))
+  await expect.poll(() => sockets.length).toBe(3)
+  clients[2]!.destroy()
+  const hasEnded = (socket: Socket) => Reflect.get(socket, '_readableState').ended
+  await expect.poll(() => sockets.some(hasEnded)).toBe(true)
+
+  const credentials = await credentialsOf()
+  const onSecure = vi.fn()
+  const tls = { credentials, clientAuth: false }
+  const acceptor = new TlsAcceptor(tls, { handshakeMsMax: 600_000, onSecure })
+  // Each handshake reads the context once, and takes 10 ms.
+  const { context } = credentials
+  const begun = vi.fn(() => context)
+  Object.defineProperty(credentials, 'context', { get: begun })
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => 10 * begun.mock.calls.length)
+  closing.push(() => clock.mockRestore())
+  for (const socket of sockets) acceptor.accept(socket.on('error', () => {}))
+  await nextLoop()
+  expect(begun).toHaveBeenCalledTimes(2)
+  await expect.poll(() => onSecure.mock.calls.length).toBe(2)
+  await expect.poll(() => sockets.filter(({ destroyed }) => destroyed).length).toBe(1)
 })
 
 describe('a port with TLS', () => {
