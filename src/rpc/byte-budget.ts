@@ -29,6 +29,10 @@ export class ByteBudget {
     return this.#left
   }
 
+  get isHalfUsed(): boolean {
+    return this.#left < this.#bytesMax / 2
+  }
+
   /**
    * Reserves a response for a call that already has `queuedBytes` unsent. Calls that hold little
    * may exceed the budget, or clients that do not read would fail everyone else's Puts and

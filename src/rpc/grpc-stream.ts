@@ -11,6 +11,11 @@ import type { ClientStream, Codec, Sealing, ServerStream } from './types.js'
 
 /** Joined messages stay well below the size that receivers accept. */
 const JOINED_BYTES_MAX = 256 * 1024
+/**
+ * The high-water mark while half of the shared budget is used. Otherwise a few hundred streams that are
+ * never read would use up the rest, and a large message would fail any other stream.
+ */
+const SCARCE_HIGH_WATER_BYTES = 16 * 1024
 
 /** The call that carries the messages, of a server or a client. */
 export interface RawStream {
@@ -98,8 +103,14 @@ export class GrpcStream<In, Out> implements ServerStream<In, Out>, ClientStream<
     this.#queue.push(outgoing)
     this.#queuedBytes += size
     this.#flushSoon()
-    if (this.#queuedBytes >= this.#options.highWaterBytes) this.#full = true
+    if (this.#queuedBytes >= this.#highWaterBytes) this.#full = true
     return !this.#full
+  }
+
+  get #highWaterBytes(): number {
+    const { budget, highWaterBytes } = this.#options
+    if (budget?.isHalfUsed !== true) return highWaterBytes
+    return Math.min(highWaterBytes, SCARCE_HIGH_WATER_BYTES)
   }
 
   onDrain(callback: () => void): void {
@@ -202,7 +213,7 @@ export class GrpcStream<In, Out> implements ServerStream<In, Out>, ClientStream<
   readonly #written = (): void => {
     this.#left(this.#sending)
     this.#sending = 0
-    if (this.#full && this.#queuedBytes <= this.#options.highWaterBytes / 2) {
+    if (this.#full && this.#queuedBytes <= this.#highWaterBytes / 2) {
       this.#full = false
       if (!this.#closed && !this.#ending) this.#guarded(this.#onDrain)
     }

@@ -178,6 +178,26 @@ test('sends small responses and messages while unread ones use up the budget', a
   expect(await new Promise((resolve) => stream.onMessage(resolve))).toBe(tiny)
 })
 
+test('lets unread streams queue little once half of the budget is used', async () => {
+  let filled = 0
+  const filling = streaming(chat, (stream) => {
+    for (let i = 0; i < 30; i++) if (!stream.write('x'.repeat(10_000))) break
+    filled++
+  })
+  const echoingChat = { ...chat, path: '/test.Echo/Other' }
+  const other = streaming(echoingChat, (stream) => stream.onMessage((text) => stream.write(text)))
+  await open([filling, other], { unreadBytesMax: 2_000_000 })
+  for (let i = 0; i < 20; i++) call(chat.path)
+  await expect.poll(() => filled).toBe(20)
+  const stream = w.channel.stream(echoingChat)
+  stream.write(BIG)
+  const got = await new Promise((resolve) => {
+    stream.onMessage(resolve)
+    stream.onClose(resolve)
+  })
+  expect(got).toBe(BIG)
+})
+
 function reserving(queue: WorkQueue): Route {
   const need = { slot: false, responseBytes: BIG.length, heldBytes: 0 }
   return unary(echo, (_, context) => queue.run(context, need, async () => BIG))
