@@ -59,6 +59,8 @@ export class Link {
   #session: Session | null = null
   /** The stream that is connecting. */
   #dialled: ByteStream | null = null
+  /** All open streams, including those that are connecting or draining. */
+  readonly #streams = new Set<ByteStream>()
   /** Why the last attempt failed. */
   #error: RpcError | null = null
   #backoffMs: number
@@ -130,7 +132,8 @@ export class Link {
   use(change: 1 | -1): void {
     const before = this.#users
     this.#users += change
-    if (before === 0 || this.#users === 0) this.#session?.stream.holdProcess(this.#users > 0)
+    if (before > 0 && this.#users > 0) return
+    for (const stream of this.#streams) stream.holdProcess(this.#users > 0)
   }
 
   /** As in `Channel`. */
@@ -159,12 +162,15 @@ export class Link {
     const socket = this.#path === null ? { avoided: this.#avoided } : { path: this.#path }
     const stream = this.#network.dial({ authority: this.authority, tls, ...socket }, () => {
       clearTimeout(connecting)
+      // Node forgets this setting when it falls back to a second address.
+      stream.holdProcess(this.#users > 0)
       session = this.#open(stream, () => {
         clearTimeout(timer)
         clearInterval(handshake)
       })
     })
     this.#dialled = stream
+    this.#streams.add(stream)
     stream.holdProcess(this.#users > 0)
     const giveUp = () => stream.destroy(new Error(delayOf(stream)))
     const timer = setTimeout(giveUp, DIAL_MS_MAX)
@@ -178,6 +184,7 @@ export class Link {
       this.#handshakeMs,
     ).unref()
     stream.onClose((error) => {
+      this.#streams.delete(stream)
       clearTimeout(timer)
       clearTimeout(connecting)
       clearInterval(handshake)

@@ -1,7 +1,7 @@
 /** When a link replaces its connection, and which address it dials. */
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
-import { afterEach, expect, it, vi } from 'vitest'
+import { afterEach, describe, expect, it, vi } from 'vitest'
 import type { ByteStream, Target } from '../../../src/rpc/byte-stream.js'
 import type { Session } from '../../../src/rpc/http2/session.js'
 import { CHANNEL_LIMITS } from '../../../src/rpc/limits.js'
@@ -26,7 +26,8 @@ function fakeStream(onOpen: () => void) {
     write: () => true,
     end: () => {},
     onDrain: () => {},
-    holdProcess: () => {},
+    holdsProcess: true,
+    holdProcess: (holdsProcess: boolean) => void Object.assign(stream, { holdsProcess }),
     onClose: (callback: (error: null) => void) => onClose.push(callback),
     accept: () => {
       onOpen()
@@ -155,4 +156,40 @@ it('doubles the interval of its pings after too_many_pings', () => {
   expect(ping).not.toHaveBeenCalled()
   vi.advanceTimersByTime(1)
   expect(ping).toHaveBeenCalledOnce()
+})
+
+describe('a connection keeps the process alive', () => {
+  it('if a call begins while it connects', () => {
+    const { link, streams } = linked()
+    link.open(() => {})
+    link.use(1)
+    streams[0]!.accept()
+    expect(streams[0]!.holdsProcess).toBe(true)
+  })
+
+  it('not if its last call ends while it connects', () => {
+    const { link, streams } = linked()
+    link.use(1)
+    link.open(() => {})
+    link.use(-1)
+    streams[0]!.accept()
+    expect(streams[0]!.holdsProcess).toBe(false)
+  })
+
+  it('not without a call, if Node has replaced the handle for a second address', () => {
+    const { link, streams } = linked()
+    link.open(() => {})
+    streams[0]!.holdsProcess = true
+    streams[0]!.accept()
+    expect(streams[0]!.holdsProcess).toBe(false)
+  })
+
+  it('not while it drains only background calls', () => {
+    const { link, streams, use } = linked()
+    link.use(1)
+    use()
+    link.redial()
+    link.use(-1)
+    expect(streams[0]!.holdsProcess).toBe(false)
+  })
 })
