@@ -56,6 +56,7 @@ export const INNER_TYPES = [
   'Dial',
   'Held',
   'Keyring',
+  'LeaseLife',
   'LockQueues',
   'MessageFns',
   'Recipe',

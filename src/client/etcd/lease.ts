@@ -64,6 +64,13 @@ export async function grantLease(
   })
 }
 
+/** What the locks of a lease know about it. */
+export interface LeaseLife {
+  /** Aborted when the lease is revoked, released or lost. */
+  readonly released: AbortSignal
+  readonly isRenewed: boolean
+}
+
 /** A lease that is kept alive until it is revoked, released or lost. */
 export class Lease {
   /** The lease's id in decimal. A key that is put with this `lease` is deleted when it expires. */
@@ -103,8 +110,8 @@ export class Lease {
     return this.#lost.signal
   }
 
-  /** Lease state for locks. `released` is aborted when the lease is revoked, released or lost. */
-  static lifeOf(lease: Lease): { readonly released: AbortSignal; readonly isRenewed: boolean } {
+  /** Lease state for locks. */
+  static lifeOf(lease: Lease): LeaseLife {
     // Static, because a new instance member would break applications' stand-ins for this class.
     return #released in lease
       ? { released: lease.#released.signal, isRenewed: lease.#keeps }
