@@ -91,8 +91,8 @@ export const BUGS: Bugs = {
   },
   'watch-oversized-starves-others': {
     file: 'client/etcd/watch-pool.ts',
-    find: "const splits = isLarge || type === 'Refused' || cause.code === Code.RESOURCE_EXHAUSTED",
-    replace: 'const splits = isLarge',
+    find: "const splits = isLarge || type === 'Refused' || isOversized",
+    replace: 'const splits = isLarge || (isOversized && false)',
     why: 'One watch ends the stream of all others again and again.',
     caughtBy: {
       test: { file: 'client/watch-stream.test.ts', title: 'continue beside one whose revision' },

@@ -90,7 +90,8 @@ export class WatchPool {
   }
 
   #onCancelled(stream: WatchStream, watch: Subscription, reason: string): void {
-    if (this.#needsLogin(reason)) return this.#logIn(stream, [watch])
+    // Queued watches would get the same rejection, each a round trip after the one before.
+    if (this.#needsLogin(reason)) return this.#logIn(stream, [watch, ...stream.takeUnsent()])
     if (reason === FULL) {
       // Another member may have capacity, or this one later.
       stream.acceptsWatches = false
@@ -100,7 +101,8 @@ export class WatchPool {
       return watch.onRejected(new ClientError(kind, reason))
     }
     const error = new RpcError(Code.UNAVAILABLE, reason || 'the server ended the watch')
-    this.#retry([watch], ofRead(failureOf(error, stream.endpoint).error))
+    const queued = reason === FULL ? stream.takeUnsent() : []
+    this.#retry([watch, ...queued], ofRead(failureOf(error, stream.endpoint).error))
   }
 
   #onLost(stream: WatchStream, watches: Subscription[], cause: RpcError): void {
@@ -116,7 +118,9 @@ export class WatchPool {
     // An oversized request or revision of one watch can fail every stream that carries it.
     // Splitting the stream isolates that watch, and also gets below a proxy's body limit.
     const isLarge = stream.requestBytes > LARGE_BODY_BYTES && stream.hasUnconfirmed
-    const splits = isLarge || type === 'Refused' || cause.code === Code.RESOURCE_EXHAUSTED
+    // An overloaded server uses the same code, and more streams would add to its load.
+    const isOversized = cause.code === Code.RESOURCE_EXHAUSTED && error.kind !== 'Overloaded'
+    const splits = isLarge || type === 'Refused' || isOversized
     if (splits) this.#lastGroup += 2
     for (const [at, watch] of watches.entries())
       watch.group = splits ? this.#lastGroup - (at % 2) : 0

@@ -61,6 +61,8 @@ export interface Subscription {
   stream: WatchStream | null
   /** Returns the request that continues from its position. */
   request(): WatchCreateRequest
+  /** Sets its position, unless it has one. */
+  startAfter(revision: number): void
   onResponse(response: WatchResponse): void
   /** Called when the watch has received all of its events up to this revision. */
   onProgress(revision: number): void
@@ -193,6 +195,13 @@ export class WatchStream {
     if (this.size === 0) this.abort('no watch is left')
   }
 
+  /** Removes and returns the watches whose requests are still queued. */
+  takeUnsent(): Subscription[] {
+    const unsent = [...this.#unsent]
+    for (const watch of unsent) this.remove(watch)
+    return unsent
+  }
+
   abort(reason: string): void {
     this.#close(new RpcError(Code.UNAVAILABLE, reason))
   }
@@ -270,7 +279,7 @@ export class WatchStream {
       this.#stopWaiting = null
     }
     if (!canceled) {
-      this.#confirmsInOrder ??= watchId === this.#nextId - 1
+      if (this.#confirmsInOrder === null) this.#onFirstCreation(response)
       entry.id = watchId
       entry.progressRequests = this.#progressRequests
       if (entry.watch === null) this.#cancel(watchId)
@@ -284,6 +293,19 @@ export class WatchStream {
     }
     if (entry.watch !== null) this.#deliver(entry.watch, response)
     if (!this.#isClosed) this.#sendUnsent()
+  }
+
+  /**
+   * The queued watches start at the revision of the first one. Otherwise:
+   * 1. An application calls `watch(a)`, `watch(b)` and `put(b)`.
+   * 2. The request for b waits a round trip for the confirmation of a.
+   * 3. The put overtakes it, and is never reported.
+   */
+  #onFirstCreation({ watchId, header }: WatchResponse): void {
+    this.#confirmsInOrder = watchId === this.#nextId - 1
+    // etcd's gRPC proxy may report the requested revision, which can be in the future.
+    if (header === undefined || !this.#confirmsInOrder) return
+    for (const watch of this.#unsent) watch.startAfter(header.revision)
   }
 
   #deliver(watch: Subscription, response: WatchResponse): void {

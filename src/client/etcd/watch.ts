@@ -96,6 +96,8 @@ export class Watch implements AsyncIterable<WatchBatch> {
   readonly #cleanUp: (() => void)[] = []
   #unreadBytes = 0
   #place: WatchPlace
+  /** The revision for `created`, if it was set before the server confirmed the watch. */
+  #createdAt: number | null = null
   #header: ResponseHeader | undefined
   #waiting: { resolve: ResolveNext; reject: (error: Error) => void } | null = null
   #ended: { readonly error: Error | null } | null = null
@@ -114,6 +116,11 @@ export class Watch implements AsyncIterable<WatchBatch> {
       request: () => {
         this.#place = reopened(this.#place)
         return { ...request, startRevision: this.#place.next }
+      },
+      startAfter: (revision) => {
+        if (this.#place.next !== 0) return
+        this.#place = watchFrom(revision + 1)
+        this.#createdAt = revision
       },
       onResponse: (response) => this.#take(response),
       onProgress: (revision) => {
@@ -192,7 +199,7 @@ export class Watch implements AsyncIterable<WatchBatch> {
     this.#header = response.header
     switch (heard.type) {
       case 'Created':
-        return this.#settleCreated?.resolve(heard.revision)
+        return this.#settleCreated?.resolve(this.#createdAt ?? heard.revision)
       case 'Events':
         return this.#push({ revision: heard.revision, events: heard.events.flatMap(eventOf) })
       case 'Progress':

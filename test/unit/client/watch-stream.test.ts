@@ -57,7 +57,27 @@ describe('watches', () => {
     for (const key of 'abc') client.watch(key)
     last().creates.shift()
     last().respond(1, { created: true, watchId: 0 })
-    expect(last().creates).toHaveLength(1)
+    expect(last().creates.map(({ startRevision }) => startRevision)).toEqual([0])
+  })
+
+  it('miss no change while they wait for the first confirmation of their stream', async () => {
+    const { client, last } = scripted()
+    client.watch('first')
+    const waiting = client.watch('waiting')
+    client.watch('past', { startRevision: 3 })
+    last().respond(5, { created: true, watchId: last().creates.shift()!.watchId })
+    client.watch('later')
+    expect(last().creates.map(({ startRevision }) => startRevision)).toEqual([6, 3, 0])
+    last().confirm(9)
+    expect(await waiting.created).toBe(5)
+  })
+
+  it('stay together while a server is overloaded', async () => {
+    const { client, open, last } = scripted()
+    for (const key of 'abcd') client.watch(key)
+    last().end(Code.RESOURCE_EXHAUSTED, 'too many calls')
+    await elapse(PAUSE_MS)
+    expect(open()).toHaveLength(1)
   })
 
   it('go to the next member if one is full, while the others stay', async () => {
@@ -70,6 +90,15 @@ describe('watches', () => {
     last().confirm(7)
     expect(await watch.created).toBe(7)
     expect(open().map(({ endpoint }) => endpoint)).toEqual(['a:1', 'b:1'])
+  })
+
+  it('all leave a full member after its first rejection', async () => {
+    const { client, open, last } = scripted({ endpoints: ['a:1', 'b:1'] })
+    for (const key of 'abc') client.watch(key)
+    last().reject('etcdserver: too many requests')
+    await elapse(PAUSE_MS)
+    last().confirm(1)
+    expect(open().map(({ endpoint, watches }) => [endpoint, watches.size])).toEqual([['b:1', 3]])
   })
 
   it('cause a warning if every endpoint stays full', async () => {
@@ -223,6 +252,16 @@ describe('with a user', () => {
     for (const key of 'ab') await watchWithNewToken(scene, key)
     const tokens = scene.open().map(({ options }) => options.metadata?.token)
     expect(tokens).toEqual(['token 1', 'token 2'])
+  })
+
+  it('one rejection of a token moves all watches that wait for that stream', async () => {
+    const { client, server, last, open } = scripted({ user })
+    for (const key of 'abc') client.watch(key)
+    last().reject(EXPIRED)
+    await elapse(PAUSE_MS)
+    last().confirm(1)
+    expect([...last().watches.keys()]).toEqual(['a', 'b', 'c'])
+    expect([open().length, server.logins]).toEqual([1, 1])
   })
 
   it('the number of streams is bounded', async () => {

@@ -97,6 +97,21 @@ describe('a client behind one address', SLOW, () => {
     }))
 })
 
+describe('watches that begin together', SLOW, () => {
+  it('all report a write that follows them on a distant connection', () =>
+    played({}, async (scene) => {
+      const { endpoint } = scene.leader
+      scene.delaysMs.set(endpoint, 50)
+      const client = new EtcdClient({ ...scene.options(), endpoints: [endpoint] })
+      await client.get('key')
+      const watches = [client.watch('key'), client.watch('key')]
+      await client.put('key', 'first')
+      await Promise.all(watches.map(({ created }) => created))
+      await client.put('key', 'second')
+      for (const watch of watches) expect((await watch.next()).value?.events[0]?.kv.version).toBe(1)
+    }))
+})
+
 describe('an idle watch', SLOW, () => {
   it.each(['raft', 'pbft'] as const)('survives a compaction and a restart over %s', (protocol) =>
     played({ protocol }, async (scene) => {
