@@ -130,6 +130,8 @@ export interface ChannelLimits {
   readonly receiveBytesMax: number
   /** The TCP connect timeout. The peer's kernel accepts, so a busy process does not delay it. */
   readonly connectMsMax: number
+  /** A slow dial is hedged even if the endpoint has only one address. */
+  readonly expectsBalancer?: boolean
   readonly keepaliveMs: number
   readonly keepaliveTimeoutMs: number
   /** Delay between attempts to reconnect; it grows. */
@@ -148,6 +150,7 @@ export interface ChannelLimits {
 export const CHANNEL_LIMITS: ChannelLimits = {
   receiveBytesMax: 8 * MIB,
   connectMsMax: 20_000,
+  expectsBalancer: true,
   keepaliveMs: 10_000,
   keepaliveTimeoutMs: 5_000,
   backoffMsMin: 50,

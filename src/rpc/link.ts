@@ -25,8 +25,8 @@ const SOCKET = /^unix(s?):\/\/(.+)$/
 const HEADER_BYTES_MAX = 64 * 1024
 /** The timeout from dialling until HTTP/2 is ready. */
 const DIAL_MS_MAX = 20_000
-/** The first handshake timeout if the host has another address to try. It doubles per attempt. */
-const HANDSHAKE_MS_MIN = 2_000
+/** A dial is hedged after this time. The interval doubles, so it gets at most three hedges. */
+const HEDGE_MS = 2_000
 /** The maximum number of avoided addresses. Beyond it, the oldest is forgotten. */
 const AVOIDED_MAX = 16
 const PING_BYTES = 8
@@ -59,13 +59,15 @@ export class Link {
   #session: Session | null = null
   /** The stream that is connecting. */
   #dialled: ByteStream | null = null
+  /** Later dials that race with it. Their failures are ignored. */
+  readonly #hedges: ByteStream[] = []
+  #hedgeTimer: NodeJS.Timeout | undefined
   /** All open streams, including those that are connecting or draining. */
   readonly #streams = new Set<ByteStream>()
   /** Why the last attempt failed. */
   #error: RpcError | null = null
   #backoffMs: number
   #keepaliveMs: number
-  #handshakeMs = HANDSHAKE_MS_MIN
   /** Addresses that have failed, the most recent one last. */
   #avoided: readonly string[] = []
   readonly #waiting = new Set<OnLink>()
@@ -150,6 +152,7 @@ export class Link {
     this.#session?.close()
     this.#session = null
     this.#dialled?.destroy()
+    this.#endHedges()
     this.#settle(closedError())
   }
 
@@ -157,6 +160,11 @@ export class Link {
     this.#redial = null
     // After a failure, calls fail at once until a connection succeeds.
     if (this.state === 'idle') this.state = 'connecting'
+    this.#dialled = this.#connect()
+    if (this.#path === null) this.#hedgeAfter(this.#dialled, HEDGE_MS)
+  }
+
+  #connect(): ByteStream {
     const tls = this.#tls
     let session: Session | null = null
     const socket = this.#path === null ? { avoided: this.#avoided } : { path: this.#path }
@@ -164,12 +172,8 @@ export class Link {
       clearTimeout(connecting)
       // Node forgets this setting when it falls back to a second address.
       stream.holdProcess(this.#users > 0)
-      session = this.#open(stream, () => {
-        clearTimeout(timer)
-        clearInterval(handshake)
-      })
+      session = this.#open(stream, timer)
     })
-    this.#dialled = stream
     this.#streams.add(stream)
     stream.holdProcess(this.#users > 0)
     const giveUp = () => stream.destroy(new Error(delayOf(stream)))
@@ -179,19 +183,15 @@ export class Link {
       () => setImmediate(() => stream.isConnecting && giveUp()),
       this.#limits.connectMsMax,
     )
-    const handshake = setInterval(
-      () => setImmediate(() => this.#tryNextAddress(stream)),
-      this.#handshakeMs,
-    ).unref()
     stream.onClose((error) => {
       this.#streams.delete(stream)
       clearTimeout(timer)
       clearTimeout(connecting)
-      clearInterval(handshake)
       if (session !== null && this.#session === session) this.#lost(session)
       // After GOAWAY, the next connection may be opening already.
       else if (this.#dialled === stream && this.state !== 'closed') {
         this.#avoid(stream)
+        this.#endHedges()
         this.#failed(
           whyNot(error ?? session?.connection.error ?? null, {
             isShaken: tls !== null && session !== null,
@@ -200,16 +200,30 @@ export class Link {
         )
       }
     })
+    return stream
   }
 
-  /** Redials if the handshake stalls, as a frozen process's kernel still accepts connections. */
-  #tryNextAddress(stream: ByteStream): void {
-    if (this.#dialled !== stream || stream.isClosed) return
-    if (stream.hasAlternatives !== true || !stream.reached) return
-    this.#handshakeMs = Math.min(2 * this.#handshakeMs, 2 * DIAL_MS_MAX)
-    this.#avoid(stream)
-    this.#dial()
-    stream.destroy()
+  /**
+   * Races a slow dial with another one, which may reach another member. A balancer may have chosen
+   * one that is frozen or lost. The first dial continues, because its server may only be slow.
+   */
+  #hedgeAfter(first: ByteStream, ms: number): void {
+    const hedge = (): void => {
+      if (this.#dialled !== first || first.isClosed) return
+      const mayDiffer = this.#limits.expectsBalancer === true || first.hasAlternatives === true
+      if (mayDiffer && first.isResolving !== true) {
+        this.#avoid(this.#hedges.at(-1) ?? first)
+        this.#hedges.push(this.#connect())
+      }
+      this.#hedgeAfter(first, 2 * ms)
+    }
+    // A handshake that completed while this process stalled is handled first.
+    this.#hedgeTimer = setTimeout(() => setImmediate(hedge), ms).unref()
+  }
+
+  #endHedges(winner?: ByteStream): void {
+    clearTimeout(this.#hedgeTimer)
+    for (const stream of this.#hedges.splice(0)) if (stream !== winner) stream.destroy()
   }
 
   #avoid({ reached }: ByteStream): void {
@@ -218,7 +232,7 @@ export class Link {
     this.#avoided = [...others, reached.authority].slice(-AVOIDED_MAX)
   }
 
-  #open(stream: ByteStream, stopTimers: () => void): Session {
+  #open(stream: ByteStream, timer: NodeJS.Timeout): Session {
     const { windowBytes } = this.#limits
     const session: Session = new Session('client', stream, {
       settings: { streamsMax: 0, windowBytes, headerBytesMax: HEADER_BYTES_MAX },
@@ -227,8 +241,11 @@ export class Link {
       windowBytes: WINDOW_BYTES_MAX,
       buffers: this.#buffers,
       onReady: () => {
-        stopTimers()
+        clearTimeout(timer)
+        const first = this.#dialled
         this.#dialled = null
+        if (first !== stream) first?.destroy()
+        this.#endHedges(stream)
         this.#ready(session)
       },
       // The next call uses a new connection. Running calls continue on this one.
@@ -245,7 +262,6 @@ export class Link {
     this.state = 'ready'
     this.#error = null
     this.#backoffMs = this.#limits.backoffMsMin
-    this.#handshakeMs = HANDSHAKE_MS_MIN
     let unanswered: NodeJS.Timeout | null = null
     this.#missedPing = null
     const ping = (): void => {

@@ -26,6 +26,8 @@ import { type ClockOffset, type LinkFailure, type Resident, STOPPING } from './t
 export const PEER_CHANNEL = {
   receiveBytesMax: 128 * 1024,
   connectMsMax: 2_000,
+  // Further handshakes would only delay a member that is slow while it starts.
+  expectsBalancer: false,
   keepaliveMs: 2_000,
   keepaliveTimeoutMs: 4_000,
   // One frame at a time. Messages wait in the outbox, where a new partition can still drop them.
@@ -91,7 +93,8 @@ export class PeerLink {
   readonly traffic = { bytesSent: 0, sendsFailed: 0, disconnects: 0 }
   /** Probes the peer's machine. Null without an open stream, and for a Unix socket. */
   machine: MachineProbe | null = null
-  #socket: ByteStream | null = null
+  /** Several if the dial was hedged. Only the one in use stays open. */
+  #sockets: ByteStream[] = []
   #connection: Connection | null = null
   #probe: NodeJS.Timeout | null = null
   #retry: NodeJS.Timeout | null = null
@@ -257,7 +260,7 @@ export class PeerLink {
     // Each attempt has its own connection, so that no library reconnects to a peer that is blocked.
     const to = { id: this.#id, endpoint: this.endpoint }
     const channel = this.#host.connect(to, PEER_CHANNEL, (socket) => {
-      this.#socket = socket
+      this.#sockets.push(socket)
     })
     const stream = channel.stream(peer.exchange)
     const connection: Connection = {
@@ -349,7 +352,7 @@ export class PeerLink {
       connection.peerUid = reply.uid
       connection.returnsProbes = reply.returnsProbes === true
       counters.connects++
-      const reached = this.#socket?.reached ?? null
+      const reached = this.#sockets.find(({ isClosed }) => !isClosed)?.reached ?? null
       this.machine = reached && new MachineProbe(this.#host, reached)
       this.#probe = setInterval(() => this.announce(), this.#host.limits.probeMs)
       this.#probe.unref()
@@ -428,7 +431,7 @@ export class PeerLink {
     this.#probe = null
     this.machine?.close()
     this.machine = null
-    this.#socket = null
+    this.#sockets = []
     connection.channel.close()
     this.traffic.sendsFailed += this.#outbox.clear()
     if (connection.up) this.traffic.disconnects++

@@ -63,6 +63,19 @@ describe('a client behind one address', SLOW, () => {
     }),
   )
 
+  it('works within 5 s if it has redialled before the balancer drops its member', () =>
+    played({}, async (scene) => {
+      const service = balancer(scene, scene.follower)
+      const client = new EtcdClient(service.options)
+      const lease = await client.lease(15)
+      scene.follower.kill('power')
+      while (service.connections === 1) await client.get('key', { timeoutMs: 500 }).catch(() => {})
+      service.target = scene.leader
+      expect(await timed(untilItWorks(() => client.get('key')))).toBeLessThan(5_000)
+      await sleep(15_000)
+      expect(lease.lost.aborted).toBe(false)
+    }))
+
   it('keeps its watch and its lock if its member is cut off', () =>
     played({}, async (scene) => {
       const service = balancer(scene, scene.follower)

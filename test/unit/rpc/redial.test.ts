@@ -3,8 +3,9 @@ import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import type { ByteStream, Target } from '../../../src/rpc/byte-stream.js'
+import { PEER_CHANNEL } from '../../../src/rpc/communicator/link.js'
 import type { Session } from '../../../src/rpc/http2/session.js'
-import { CHANNEL_LIMITS } from '../../../src/rpc/limits.js'
+import { CHANNEL_LIMITS, type ChannelLimits } from '../../../src/rpc/limits.js'
 import { Link } from '../../../src/rpc/link.js'
 import { SYSTEM_RESOLVER } from '../../../src/rpc/resolver.js'
 import { dialSocket } from '../../../src/rpc/socket-stream.js'
@@ -122,6 +123,47 @@ it('tries the next address if a handshake hangs, and after a redial', () => {
   link.redial()
   link.open(() => {})
   expect(avoided).toEqual([[], ['address 0'], ['address 0', 'address 1']])
+})
+
+describe('a slow dial to one address', () => {
+  function dialling(limits: Partial<ChannelLimits> = {}) {
+    vi.useFakeTimers()
+    const streams: ReturnType<typeof fakeStream>[] = []
+    const dial = (_target: Target, onOpen: () => void) => {
+      streams.push(fakeStream(onOpen))
+      return streams.at(-1) as unknown as ByteStream
+    }
+    const link = new Link('service:2379', { ...CHANNEL_LIMITS, ...limits }, { network: { dial } })
+    link.open(() => {})
+    vi.advanceTimersByTime(7_000)
+    return { link, streams, closed: () => streams.map(({ isClosed }) => isClosed) }
+  }
+
+  it.each([0, 1, 2])('is hedged, and dial %i wins if it completes first', (winner) => {
+    const { link, streams, closed } = dialling()
+    streams[winner]!.accept()
+    vi.advanceTimersByTime(30_000)
+    expect([link.state, closed()]).toEqual(['ready', [0, 1, 2].map((at) => at !== winner)])
+  })
+
+  it('fails with its own timeout, and not with a hedge', () => {
+    const { link, streams, closed } = dialling()
+    streams[1]!.destroy()
+    expect(link.state).toBe('connecting')
+    vi.advanceTimersByTime(13_000)
+    expect([link.state, closed()]).toEqual(['failed', [true, true, true, true]])
+  })
+
+  it('leaves no hedge when the link is closed', () => {
+    const { link, closed } = dialling()
+    link.close()
+    vi.advanceTimersByTime(30_000)
+    expect(closed()).toEqual([true, true, true])
+  })
+
+  it('is not hedged between members', () => {
+    expect(dialling(PEER_CHANNEL).streams).toHaveLength(1)
+  })
 })
 
 it('dials an avoided address last', async () => {
