@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import type {
   Command,
   SubmitCommandsRequest,
@@ -80,8 +80,13 @@ it('sends large answers in order, in messages of limited size', async () => {
   )
 })
 
-it('verifies a few signed messages in each turn, in order, and ends after the last', async () => {
+it.each([
+  [0, [1, 2, 3, 4]],
+  [10, [1]],
+])('verifies a few signed messages of %i ms in each turn, in order', async (ms, firstTurn) => {
   const verified: number[] = []
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => ms * verified.length)
+  onTestFinished(() => clock.mockRestore())
   const refusal = ({ seq }: { seq: number }) => {
     verified.push(seq)
     return 'not good'
@@ -90,7 +95,7 @@ it('verifies a few signed messages in each turn, in order, and ends after the la
   const commands = commandsOf(10)
   for (const command of commands) caller.ask({ commands: [command], listen: [] })
   caller.end()
-  expect(verified).toEqual([1, 2, 3, 4])
+  expect(verified).toEqual(firstTurn)
   await caller.over
   expect(verified).toEqual(commands.map(({ seq }) => seq))
   expect(caller.written.flatMap(({ results }) => results)).toHaveLength(10)
