@@ -139,8 +139,8 @@ export const BUGS: Bugs = {
   },
   'pbft-requests-verified-ahead-of-votes': {
     file: 'server/signed-intake.ts',
-    find: 'this.#taken >= MESSAGES_PER_TURN || ',
-    replace: '',
+    find: 'this.#taken >= MESSAGES_PER_TURN || this.#busyMs >= TURN_MS_MAX',
+    replace: 'false',
     why: 'On a saturated CPU, votes wait behind new requests until every view times out.',
     caughtBy: {
       test: { file: 'server/submit-stream.test.ts', title: 'a few signed messages' },
@@ -158,7 +158,7 @@ export const BUGS: Bugs = {
   },
   'pbft-queued-commands-signed-singly': {
     file: 'consensus/client/pbft-window.ts',
-    find: 'return isQueueing && ',
+    find: 'return delayMs > GATHERING_DELAY_MS && ',
     replace: 'return false && ',
     why: 'A window that grew with shared signatures fills with single ones, and stalls a slow CPU.',
     caughtBy: { test: { file: 'client/core/pbft.test.ts', title: 'to share a signature' } },

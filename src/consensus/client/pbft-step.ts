@@ -208,9 +208,13 @@ function advance(c: PbftClientState, out: PbftClientEffect[]): void {
   if (started > 0) c.queue = c.queue.slice(started)
   if (c.opening !== null) send(c, c.opening, 0, out)
   let queuedBytes = 0
+  let isBehindBroadcast = false
   for (const operation of c.underWay.values()) {
     queuedBytes += operation.payload.length
+    // One broadcast makes the backups time the primary. More would only add to an overload.
+    if (isBehindBroadcast && operation.sends === 1 && c.now < operation.queuedUntilMax) continue
     send(c, operation, queuedBytes, out)
+    isBehindBroadcast ||= operation.sends > 1
   }
 }
 

@@ -9,17 +9,18 @@ import {
   newSendWindow,
   type SendMark,
   type SendWindow,
-  WINDOW_BYTES_MIN,
 } from '../send-window.js'
 
 /** The target queueing delay, the same as in a replica's admission control. */
 const QUEUE_MS = 1_000
 /** Above this queueing delay, new commands are held until the next response, to batch them. */
 const GATHERING_DELAY_MS = QUEUE_MS / 4
+/** The longest that a command is held. Of a 5 s timeout, a primary may use up the other 3 s. */
+const GATHERING_MS_MAX = 2 * QUEUE_MS
 /** A command is sent only if this multiple of the expected latency is left before its deadline. */
 const LATENCY_MARGIN = 1.25
 /**
- * The minimum size counted per command, to account for its signature. The smallest window would
+ * The minimum size counted per command, to account for its signature. The initial window would
  * otherwise hold a thousand small commands, which take several request timeouts on a slow CPU.
  */
 const COMMAND_BYTES_MIN = 4 * 1024
@@ -28,29 +29,32 @@ export interface CommandWindow extends SendWindow {
   inFlightBytes: number
   /** The latency of the last successful command, or 0 after an idle period. */
   latencyMs: number
+  /** When the newest command was sent (ms). */
+  lastSentAt: number
 }
 
 export function newCommandWindow(): CommandWindow {
-  return { inFlightBytes: 0, latencyMs: 0, ...newSendWindow() }
+  return { inFlightBytes: 0, latencyMs: 0, lastSentAt: 0, ...newSendWindow() }
 }
 
 /**
  * Whether a command has to wait. While commands queue at the primary, more are sent only after a
- * response, so that they share a signature. Otherwise:
- * 1. Commands that have waited are signed together, which is cheap to verify. The window grows.
- * 2. It is no longer full, so each command gets its own signature.
- * 3. A window of those takes a slow CPU several seconds.
+ * response or once in `GATHERING_MS_MAX`, so that they share a signature. Otherwise:
+ * 1. Each of many clients fills its window with commands that are signed one by one.
+ * 2. The primary needs longer than their timeout to verify those signatures.
+ * 3. Each command that times out makes way for another, and none succeeds.
  */
 export function isFull(w: CommandWindow, now: number): boolean {
   if (w.inFlightBytes >= w.bytes) return true
-  const isQueueing =
-    w.inFlightBytes >= WINDOW_BYTES_MIN && w.latencyMs > (w.baseMs ?? 0) + GATHERING_DELAY_MS
-  return isQueueing && now > w.acknowledgedAt && now - w.acknowledgedAt < QUEUE_MS
+  if (w.inFlightBytes === 0 || now === w.acknowledgedAt || now === w.lastSentAt) return false
+  const delayMs = Math.max(w.latencyMs, now - w.acknowledgedAt) - (w.baseMs ?? 0)
+  return delayMs > GATHERING_DELAY_MS && now - w.lastSentAt < GATHERING_MS_MAX
 }
 
 export function commandSent(w: CommandWindow, bytes: number, now: number): SendMark {
   if (now - w.acknowledgedAt >= QUEUE_MS) w.latencyMs = 0
   const mark = markSent(w, now, w.inFlightBytes)
+  w.lastSentAt = now
   w.inFlightBytes += Math.max(bytes, COMMAND_BYTES_MIN)
   return mark
 }
@@ -66,7 +70,8 @@ export function commandEnded(
   w.inFlightBytes -= counted
   if (succeededAt === null) return
   w.latencyMs = succeededAt - mark.sentAt
-  acknowledge(w, mark, counted, succeededAt, QUEUE_MS)
+  // Many clients share the primary, so each window has to be able to shrink to one command.
+  acknowledge(w, mark, counted, succeededAt, QUEUE_MS, COMMAND_BYTES_MIN)
 }
 
 /**

@@ -517,6 +517,37 @@ describe('a request in a queue', () => {
     expect(b.last.request.seq).toBe(25)
   })
 
+  it('waits for up to 2 s while the primary does not respond, however few are in flight', () => {
+    const b = new Bench(4, { session: SESSIONS }).opened()
+    b.later(300)
+    for (let id = 2; id <= 5; id++) b.command(id)
+    b.later(1_600)
+    expect(b.client.underWay.size).toBe(1)
+    b.later(100)
+    expect(b.client.underWay.size).toBe(5)
+  })
+
+  it('waits behind fewer than 16 others after slow responses', () => {
+    const b = new Bench(4, { session: SESSIONS }).opened()
+    b.client.window.baseMs = 10
+    for (let id = 2; id <= 40; id++) b.command(id)
+    b.later(4_000)
+    for (let seq = 1; seq <= 16; seq++)
+      for (const replica of ['n1', 'n2']) b.ok(replica, { session: 5, seq }, '')
+    expect(b.client.underWay.size).toBe(6)
+  })
+
+  it('is not broadcast behind one that was, for half of its timeout', () => {
+    const b = new Bench(4, { session: SESSIONS }).opened()
+    b.command(2, 'second', 5_000)
+    const isBroadcast = (seq: number) =>
+      b.sent.some(({ to, request }) => to === null && request.seq === seq)
+    b.later(2_400)
+    expect([1, 2].map(isBroadcast)).toEqual([true, false])
+    b.later(100)
+    expect(isBroadcast(2)).toBe(true)
+  })
+
   it('is not broadcast while earlier requests complete', () => {
     expect(broadcastAfterMs(20, 1)).toBeNull()
   })
