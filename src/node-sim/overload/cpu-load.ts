@@ -5,11 +5,10 @@
 import { randomBytes } from 'node:crypto'
 import { present } from '../../base/assert.js'
 import type { Client } from '../../client/client.js'
-import { DEFAULT_OPTIONS } from '../../consensus/pbft/options.js'
 import { nodeSuite } from '../../crypto/node.js'
 import { check } from '../../sim/checkers/violation.js'
 import { attempt, type Cluster } from '../cluster.js'
-import { SIGN_MS, VERIFY_MS } from '../cpu.js'
+import { VERIFY_MS } from '../cpu.js'
 import { CPU_OVERLOAD } from '../plan.js'
 
 /** Loads are multiples of the rate at which the primary can verify single signatures. */
@@ -32,7 +31,7 @@ export class CpuOverload {
   constructor(cluster: Cluster, struck: Map<string, number>) {
     this.#cluster = cluster
     this.#scene = {
-      slowdown: cluster.one(70, 100),
+      slowdown: cluster.one(100, 150),
       clients: cluster.one(2, 8, 16),
       load: cluster.one(2, 4),
     }
@@ -44,7 +43,6 @@ export class CpuOverload {
     const cluster = this.#cluster
     const { world, measures } = cluster
     const clients = await this.#start()
-    const view = this.#view()
     const normalMs = await this.#latencyMs(clients)
     const peak = await this.#offer(clients, PEAK_LOAD, PEAK_MS / 3, PEAK_MS)
     const overloaded = await this.#offer(clients, this.#scene.load, SETTLED_MS, SETTLED_MS + forMs)
@@ -57,7 +55,7 @@ export class CpuOverload {
     while ((await this.#latencyMs(clients)) > 2 * normalMs + 200) {
       recoveryMs = Math.round(world.now - endedAt)
       const idleMs = Math.round(world.now - this.#lastResponseAt)
-      const isInTime = this.#openWrites > 0 || idleMs <= DRAIN_MS_MAX + this.#viewChangeMs(view)
+      const isInTime = this.#openWrites > 0 || idleMs <= DRAIN_MS_MAX
       this.#check('drains', isInTime, `writes are slow ${idleMs} ms after the last response`)
     }
     measures.set('recovery-ms', recoveryMs)
@@ -112,17 +110,6 @@ export class CpuOverload {
       Promise.all(clients.map((client) => client.put('/key', 'v'))),
     )
     return cluster.world.now - beganAt
-  }
-
-  #view(): number {
-    return Math.max(...this.#cluster.members.map(({ node }) => node?.replica.term ?? 0))
-  }
-
-  /** Overload may rotate the primary. The new view then votes again on up to one checkpoint interval. */
-  #viewChangeMs(viewBefore: number): number {
-    if (this.#view() === viewBefore) return 0
-    const indexMs = 2 * SIGN_MS + this.#cluster.members.length * VERIFY_MS
-    return DEFAULT_OPTIONS.checkpointInterval * indexMs * this.#scene.slowdown
   }
 
   #check(invariant: string, holds: boolean, measured: string): void {
