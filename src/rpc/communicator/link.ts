@@ -1,26 +1,25 @@
 /**
- * The outgoing stream to one peer, kept open: connect, Hello, then frames of messages. The peer's
- * messages come on the stream that it opened itself. While the peer is blocked, no connection,
- * handshake or frame is started, but an open stream stays open.
+ * Keeps the outgoing stream to one peer open: it connects, sends a Hello, and then sends frames of
+ * messages. peer-verifier.ts evaluates the replies. The peer's messages arrive on a stream that the
+ * peer opens. While an injected partition blocks the peer, no connection, handshake or frame is
+ * started, but an open stream stays open.
  */
 import { nextInt } from '../../base/random.js'
-import { NO_FEATURES, unreadable } from '../../consensus/features.js'
 import type { NodeId } from '../../consensus/ids.js'
-import {
-  type ExchangeRequest,
-  type ExchangeResponse,
-  type Hello,
-  type HelloReply,
-  RefusalCode,
+import type {
+  ExchangeRequest,
+  ExchangeResponse,
+  Hello,
+  HelloReply,
 } from '../../gen/quorate/peer/v1/peer.js'
 import type { ByteStream } from '../byte-stream.js'
 import { peer } from '../services.js'
 import type { Channel, ClientStream } from '../types.js'
-import { concernsDirectory, OF_SECOND_CLUSTER, readableBy, refusalName } from './handshake.js'
 import type { Host } from './host.js'
 import { MachineProbe } from './machine-probe.js'
 import { Outbox } from './outbox.js'
-import { helloTo, ListenerProof } from './proof.js'
+import { type OutgoingHandshake, PeerVerifier } from './peer-verifier.js'
+import { ListenerProof } from './proof.js'
 import { type ClockOffset, type LinkFailure, type Resident, STOPPING } from './types.js'
 
 export const PEER_CHANNEL = {
@@ -42,32 +41,10 @@ const SILENCE_MS_MAX = PEER_CHANNEL.keepaliveMs + PEER_CHANNEL.keepaliveTimeoutM
 /** A stream that stays open this long has acknowledged a ping sent after its first data. */
 const PROVEN_MS = 2 * SILENCE_MS_MAX
 
-/**
- * Rejections that are not logged, because the peer needs a few round trips to verify a restarted
- * process or to learn that a member was added.
- */
-const QUIET_REFUSALS_MAX = 5
-/** The maximum number of unverified processes that are tracked per member. */
-const UNCONFIRMED_MAX = 8
-/** A rejected caller retries within this time, as long as it is running. */
-const RECALL_MS_MAX = 5_000
-
-/** A process that claims to be the peer, and is not verified yet. */
-interface Unconfirmed {
-  /** The number of Hellos that we had created when it first connected. */
-  readonly hellos: number
-  /** When it first and last connected (ms). */
-  readonly since: number
-  readonly at: number
-}
-
 /** One connection, from the first attempt to its end. */
-interface Connection {
+interface Connection extends OutgoingHandshake {
   readonly channel: Channel
   readonly stream: ClientStream<ExchangeResponse, ExchangeRequest>
-  readonly proof: ListenerProof
-  /** The Hello sent last. */
-  hello: Hello
   /** When `hello` was sent (ms), or null once its reply has arrived. */
   helloAt: number | null
   readonly dialedAt: number
@@ -89,6 +66,7 @@ export class PeerLink {
   readonly #id: NodeId
   readonly endpoint: string
   readonly #outbox: Outbox
+  readonly #verifier: PeerVerifier
   /** Counters since startup. */
   readonly traffic = { bytesSent: 0, sendsFailed: 0, disconnects: 0 }
   /** Probes the peer's machine. Null without an open stream, and for a Unix socket. */
@@ -104,17 +82,12 @@ export class PeerLink {
   /** Our Hello changed while the peer was blocked or had not replied to the first one. */
   #stale = false
   #closed = false
-  #hellos = 0
-  /** The process that last replied at the peer's address, and the number of that Hello. */
-  #resident: (Pick<Hello, 'uid' | 'incarnation'> & { readonly hello: number }) | null = null
-  /** Unverified processes by incarnation, oldest first. */
-  readonly #unconfirmed = new Map<number, Unconfirmed>()
-  #quietRefusals = 0
 
   constructor(host: Host, id: NodeId, endpoint: string) {
     this.#host = host
     this.#id = id
     this.endpoint = endpoint
+    this.#verifier = new PeerVerifier(host, id)
     this.#outbox = new Outbox(id, {
       linkFaults: host.linkFaults,
       limits: host.limits,
@@ -146,28 +119,13 @@ export class PeerLink {
   }
 
   get unconfirmedSince(): number | null {
-    const calling = [...this.#unconfirmed.values()].find(
-      ({ at }) => performance.now() - at < RECALL_MS_MAX,
-    )
-    return calling?.since ?? null
+    return this.#verifier.unconfirmedSince
   }
 
-  /**
-   * Returns which process runs at the peer's address, and sends a Hello there if that is unknown.
-   * Only a reply to a Hello sent after the caller appeared proves another process. An open stream
-   * does not:
-   * 1. The peer's machine loses power, and its stream stays open on our side.
-   * 2. The machine restarts, and the peer connects. It would be told that it is a copy.
-   */
-  residentFor({ uid, incarnation }: Hello): Resident {
-    const resident = this.#resident
-    if (resident?.uid === uid && resident.incarnation === incarnation) return 'caller'
-    const at = performance.now()
-    const { hellos = this.#hellos, since = at } = this.#unconfirmed.get(incarnation) ?? {}
-    if (resident?.uid === uid && resident.hello > hellos) return 'another'
-    this.#unconfirmed.set(incarnation, { hellos, since, at })
-    const [oldest = 0] = this.#unconfirmed.keys()
-    if (this.#unconfirmed.size > UNCONFIRMED_MAX) this.#unconfirmed.delete(oldest)
+  /** Returns which process runs at the peer's address. If that is unknown, sends a Hello there. */
+  residentFor(caller: Hello): Resident {
+    const resident = this.#verifier.residentFor(caller)
+    if (resident !== 'unknown') return resident
     // Another Hello would invalidate the reply to the outstanding one.
     if (this.connected && this.#connection?.helloAt === null) this.announce()
     this.greeted()
@@ -209,7 +167,7 @@ export class PeerLink {
     }
     this.#stale = false
     if (connection.helloAt === null) this.#awaitReply(connection, SILENCE_MS_MAX)
-    connection.hello = this.#hello()
+    connection.hello = this.#verifier.nextHello()
     connection.helloAt = performance.now()
     connection.stream.write({ content: { $case: 'hello', value: connection.hello } })
   }
@@ -230,15 +188,12 @@ export class PeerLink {
     this.#dial()
   }
 
-  /** See Incoming.recheck. */
+  /** Disconnects if the peer no longer matches the cluster's data directories or features. */
   recheck(): void {
     const connection = this.#connection
     if (connection === null || !connection.up) return
-    const { members, readable } = this.#host
-    if ((members.uidOf(this.#id) ?? connection.peerUid) !== connection.peerUid)
-      this.#failed(connection, 'another data directory')
-    else if (unreadable(members.features(), readable.get(this.#id) ?? NO_FEATURES).size > 0)
-      this.#failed(connection, 'an older version')
+    const problem = this.#verifier.problemWith(connection.peerUid)
+    if (problem !== null) this.#failed(connection, problem)
   }
 
   close(): void {
@@ -246,11 +201,6 @@ export class PeerLink {
     if (this.#retry !== null) clearTimeout(this.#retry)
     this.#retry = null
     this.#hangUp()
-  }
-
-  #hello(): Hello {
-    this.#hellos++
-    return helloTo(this.#host, this.#id)
   }
 
   #dial(): void {
@@ -267,7 +217,7 @@ export class PeerLink {
       channel,
       stream,
       proof: new ListenerProof(this.#host, stream),
-      hello: this.#hello(),
+      hello: this.#verifier.nextHello(),
       helloAt: null,
       dialedAt: performance.now(),
       clock: null,
@@ -298,50 +248,22 @@ export class PeerLink {
     if (connection.helloAt !== null) this.#awaitReply(connection, SILENCE_MS_MAX)
     const reply = response.hello
     if (reply === undefined) return
-    const { options, counters, log } = this.#host
-    const verdict = connection.proof.judge(connection.hello, reply)
+    const verdict = this.#verifier.judge(connection, reply)
     if (verdict.type === 'stale') return
     if (verdict.type === 'challenged') {
-      options.proof?.epochs?.heard(reply)
       connection.writing = !connection.stream.write({
         content: { $case: 'hello', value: connection.hello },
       })
       return
     }
-    if (this.#isOfMember(reply) && connection.proof.isEnough) {
-      this.#host.readable.set(this.#id, readableBy(reply))
-      options.machines?.heard(this.#id, reply.machine)
-    }
-    const heard = { nodeId: this.#id, uid: reply.uid, bootstrap: reply.bootstrap }
     if (verdict.type === 'refused') {
-      const { refusal } = verdict
-      const text = refusal.text.slice(0, 256)
-      const isUnconfirmed = refusal.code === RefusalCode.UNCONFIRMED
-      const mayPass = isUnconfirmed || refusal.code === RefusalCode.MEMBER
-      if (!mayPass || ++this.#quietRefusals > QUIET_REFUSALS_MAX) {
-        counters.refusals++
-        log.tell({ type: 'refused-by-peer', peer: this.#id, code: refusalName(refusal), text })
-      }
-      this.#noteFailure(text, true)
+      this.#noteFailure(verdict.refusal.text, true)
       this.#hangUp()
       this.#retryLater()
-      const isOurs = reply.nodeId === this.#id && connection.proof.isEnough
-      const { clusterId, nodeId: targetNodeId } = this.#host.identity
-      if (isOurs) options.secondCluster?.met({ ...heard, clusterId, targetNodeId, label: '' })
-      if (text === OF_SECOND_CLUSTER.text) options.secondCluster?.toldBy(this.#id)
-      if (isOurs && refusal.code === RefusalCode.REMOVED)
-        options.onRemoved?.(this.#id, connection.hello.bootstrap)
-      if (isOurs && refusal.code === RefusalCode.COPY) options.onCopy?.(this.#id)
-      if (reply.refusal === undefined || !concernsDirectory(refusal) || reply.nodeId !== this.#id)
-        return
-      this.#answeredBy(reply)
-      // A wiped member or a stale copy detects its condition only from this rejection's data.
-      options.onHello(heard)
-      // Bootstrap may count only what members report on open streams.
-      if (isUnconfirmed) options.onGone(this.#id)
+      this.#verifier.reportRefusal(connection, reply, verdict.refusal)
       return
     }
-    this.#answeredBy(reply)
+    const { options, counters, log } = this.#host
     this.#readClock(connection, reply)
     this.#answered(connection)
     clearTimeout(connection.timer)
@@ -359,19 +281,7 @@ export class PeerLink {
       log.tell({ type: 'peer-connected', peer: this.#id, endpoint: this.endpoint })
       if (this.#stale) this.announce()
     }
-    options.onHello(heard)
-  }
-
-  /** False if the reply comes from another node with this id. Most rejections carry no uid. */
-  #isOfMember({ nodeId, uid, refusal }: HelloReply): boolean {
-    if (nodeId !== this.#id || refusal?.code === RefusalCode.CLUSTER) return false
-    return uid === '' || uid === (this.#host.members.uidOf(nodeId) || uid)
-  }
-
-  /** Records the process that replied to the latest Hello. Stale replies never get here. */
-  #answeredBy({ uid, incarnation }: Pick<Hello, 'uid' | 'incarnation'>): void {
-    this.#resident = { uid, incarnation, hello: this.#hellos }
-    this.#unconfirmed.delete(incarnation)
+    options.onHello({ nodeId: this.#id, uid: reply.uid, bootstrap: reply.bootstrap })
   }
 
   /** The peer has read its clock at some time between our Hello and now. */
