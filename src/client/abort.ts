@@ -1,7 +1,7 @@
 /** Ends calls when their AbortSignal is aborted. */
 import { invalid } from './arguments.js'
 
-/** Any number of calls may share a signal, but Node warns of a leak from 11 listeners on. */
+/** Callbacks by signal. They share one listener, as Node warns of a leak above 10 listeners. */
 const CALLBACKS = new WeakMap<AbortSignal, Set<() => void>>()
 
 /** Calls back when the signal is aborted later. Returns a function that removes the callback. */

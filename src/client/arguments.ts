@@ -11,7 +11,7 @@ export function invalid(what: string, expected: string, given: unknown, advice =
   )
 }
 
-/** Leaves out the content of objects, which may be secret. */
+/** Describes a value for an error message. Omits the content of objects, which may be secret. */
 function shown(given: unknown): string {
   if (typeof given === 'string') return JSON.stringify(given.slice(0, 40))
   if (typeof given === 'function') return 'a function'
@@ -20,7 +20,7 @@ function shown(given: unknown): string {
   return `${/^[AEIO]/.test(name) ? 'an' : 'a'} ${name === 'Object' ? 'object' : name}`
 }
 
-/** The encoders take a number, a bigint and decimal digits alike. */
+/** Whether the value is an integer. The encoders accept a number, a bigint or a decimal string. */
 function isWhole(value: unknown): boolean {
   return Number.isInteger(value) || (typeof value !== 'object' && /^-?\d+$/.test(String(value)))
 }

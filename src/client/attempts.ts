@@ -30,7 +30,7 @@ export class Attempts {
   }
 
   command(to: NodeId, request: Request, options: AttemptOptions, settle: Settle): void {
-    // Metadata belongs to a whole call, so such a command cannot share the stream.
+    // A command with gRPC metadata needs its own call, because a stream's metadata is fixed.
     if (this.#transport === 'stream' && options.metadata === undefined) {
       const channel = this.channels.to(to)
       let stream = this.#streams.get(to)
@@ -81,7 +81,10 @@ export class Attempts {
     this.#streams.clear()
   }
 
-  /** Closes the stream, which a redial leaves on the old connection. Its commands are retried. */
+  /**
+   * Closes the node's stream, which would otherwise stay on the old connection after a redial. The
+   * commands that were pending on it are retried.
+   */
   #closeStream(node: NodeId): void {
     this.#streams.get(node)?.close()
     this.#streams.delete(node)

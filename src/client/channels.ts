@@ -31,7 +31,7 @@ export class Channels {
     return channel
   }
 
-  /** Whether the endpoint is silent while another one responds. */
+  /** Whether calls should skip the endpoint, because it is unresponsive while another responds. */
   avoids(endpoint: string): boolean {
     const channel = this.#channels.get(endpoint)
     return channel !== undefined && this.liveness.avoids(channel)
@@ -42,7 +42,10 @@ export class Channels {
     return this.#channels.get(endpoint)
   }
 
-  /** Monitors the endpoint until the returned function is called. Null if it is the only one. */
+  /**
+   * Watches the endpoint for unresponsiveness until the returned function is called. Returns null,
+   * and does nothing, if the client is closed or has no other endpoint.
+   */
   wait(endpoint: string, waiter: Waiter): (() => void) | null {
     if (this.#closed || this.liveness.endpoints().length < 2) return null
     return this.liveness.wait(this.to(endpoint), 'call', waiter)
@@ -56,7 +59,7 @@ export class Channels {
   /** Handles a request timeout. Returns whether the endpoint is redialled. */
   timedOut(endpoint: string): boolean {
     const channel = this.#channels.get(endpoint)
-    // While another endpoint responds, a silent one is avoided and keeps its connection.
+    // Do not redial an unresponsive endpoint while calls can use another one that responds.
     return channel !== undefined && !this.avoids(endpoint) && this.outages.redialIfQuiet(channel)
   }
 
@@ -80,7 +83,7 @@ export class Channels {
     }
   }
 
-  /** Returns the time that is left for the call. */
+  /** Waits for the connection. Returns how much of the call's timeout remains (ms). */
   async #connect(channel: Channel, timeoutMs: number): Promise<number> {
     const from = performance.now()
     const dialMs = Math.min(timeoutMs, this.#dialTimeoutMs)

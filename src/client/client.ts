@@ -110,13 +110,13 @@ export interface ReadOptions extends CallTimeout {
 export class Client {
   readonly #settings: Settings
   readonly #channels: Channels
-  /** Sends the calls that address one node, and signs them over PBFT. */
+  /** Sends the calls that are addressed to one specific node, and signs them over PBFT. */
   readonly #caller: Caller
   readonly #attempts: Attempts
   readonly #engine: Engine | LazyPbftEngine
   /** True for PBFT, where query results are wrapped like command results. */
   readonly #signs: boolean
-  /** Endpoints without a scheme use TLS. */
+  /** Whether endpoints without a scheme use TLS. */
   readonly #secure: boolean
   readonly #prefix: KeyPrefix | null
   readonly #sync: EndpointSync | null = null
@@ -260,8 +260,8 @@ export class Client {
   }
 
   /**
-   * PBFT: orders a change that Q replicas have signed (`quorate member sign`): a replica is added
-   * or removed, or gets another key.
+   * PBFT: submits a membership change that Q replicas have signed (`quorate member sign`): it adds
+   * or removes a replica, or replaces a replica's key.
    */
   async changeKey(change: KeyChange, options: CallTimeout = {}): Promise<void> {
     checkOptions('changeKey', options)
@@ -269,11 +269,11 @@ export class Client {
   }
 
   /**
-   * PBFT: orders an encoded change of users that Q replicas have signed, and returns its encoded
-   * result. `quorate member submit` uses it. Throws ClientError.
+   * PBFT: submits an encoded change of users or roles that Q replicas have signed, and returns its
+   * encoded result. `quorate member submit` uses it. Throws ClientError.
    */
   static async submitSigned(client: Client, change: Uint8Array): Promise<Uint8Array> {
-    // Static, because a new instance method would break applications' stand-ins for this class.
+    // Static, because a new instance method would break the types of applications' mocks of Client.
     return resultOf(await client.#run('enable', change, {}))
   }
 
@@ -481,12 +481,12 @@ export class Client {
     this.#channels.close()
   }
 
-  /** `using` closes it. */
+  /** Closes the client at the end of a `using` block. */
   [Symbol.dispose](): void {
     this.close()
   }
 
-  /** `await using` closes it. */
+  /** Closes the client at the end of an `await using` block. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.close()
   }
@@ -502,12 +502,12 @@ export class Client {
     return duration('a timeout', 'ms', options.timeoutMs ?? this.#settings.commandTimeoutMs)
   }
 
-  /** A silent node is asked only after all others. */
+  /** Returns the first node that is not known to be unresponsive, or else the first node. */
   #firstOf(nodes: readonly string[]): string | undefined {
     return nodes.find((node) => !this.#channels.avoids(node)) ?? nodes[0]
   }
 
-  /** Asks each node once, and returns the first response. */
+  /** Sends a stale read to each node in turn, at most once. Returns the first response. */
   async #staleQuery(query: Uint8Array, options: CallTimeout): Promise<Uint8Array> {
     const timeoutMs = this.#timeoutOf(options)
     const first = this.#turn++ % this.endpoints.length
@@ -586,7 +586,7 @@ export class Client {
 const AT_LEADER: { readonly [K in Verdict['type']]: Failure['type'] } = {
   NotLeader: 'NotExecuted',
   Unreachable: 'NotExecuted',
-  // A node that does not respond may be the leader.
+  // The node that did not respond may be the leader, and may have executed the request.
   Indeterminate: 'Unknown',
   Overloaded: 'Refused',
   Rejected: 'Refused',
@@ -640,7 +640,7 @@ function payloadOf(what: string, bytes: unknown): Uint8Array {
   throw new ClientError('InvalidRequest', `a ${what} is a Uint8Array, not ${given}`)
 }
 
-/** Throws ClientError (InvalidRequest). */
+/** Returns the function that opens channels, logged in as `user`. Throws on invalid options. */
 function dialOf(options: ClientOptions): Dial {
   const dial = dialPlainly(options)
   if (options.user === undefined) return dial
@@ -650,7 +650,7 @@ function dialOf(options: ClientOptions): Dial {
   return (endpoint) => asUser(dial(endpoint), login)
 }
 
-/** Throws ClientError (InvalidRequest). */
+/** Returns the function that opens channels without a login. Throws on invalid options. */
 function dialPlainly({ dial, connections, tls }: ClientOptions): Dial {
   if (dial !== undefined) return dial
   if (connections === undefined) return dialWith(tls === undefined ? null : clientTls(tls))
@@ -662,7 +662,7 @@ function dialPlainly({ dial, connections, tls }: ClientOptions): Dial {
   return (endpoint) => connections.channel(endpoint)
 }
 
-/** Keeps only the timeout and the signal, since the other options have been consumed. */
+/** Returns only the timeout and the signal of a call's options. */
 function timeoutIn({ timeoutMs, signal }: CallTimeout): CallTimeout {
   return timeoutMs === undefined ? { signal } : { timeoutMs, signal }
 }

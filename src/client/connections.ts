@@ -32,8 +32,9 @@ import { clientTls, type TlsOptions } from './tls.js'
 /** The options of `Connections`. */
 export interface ConnectionsOptions {
   /**
-   * Maximum number of clients per connection; more open another one. Default 256, so that a stream
-   * and a call for each stay below the 1,024 calls that a node serves per connection.
+   * Maximum number of clients per connection. Further clients open another connection. Default 256,
+   * so that one stream and one call per client stay below the 1,024 calls that a node serves per
+   * connection.
    */
   readonly clientsMax?: number
   /** For TLS endpoints. All clients use the same certificate. */
@@ -48,8 +49,8 @@ const CLIENTS_MAX = 256
  */
 export class Connections {
   /**
-   * PBFT: signs for all clients. Created when first needed, so that clients of Raft do not load the
-   * curves.
+   * PBFT: signs the requests of all clients. Created when first needed, so that Raft clients do not
+   * load the elliptic curve code.
    */
   signing: Signing | null = null
   /** PBFT: a keyring for each trusted cluster, which remembers verified signatures. */
@@ -72,7 +73,7 @@ export class Connections {
     this.#tls = tls === undefined ? null : clientTls(tls)
   }
 
-  /** Whether these connections have the option `tls`. */
+  /** Whether the `tls` option was given. */
   get isSecure(): boolean {
     return this.#tls !== null
   }
@@ -100,16 +101,19 @@ export class Connections {
 }
 
 class Connection {
-  /** Numbers connections uniquely within this process. */
+  /** The number of connections created in this process, which gives each a unique id. */
   static #numbered = 0
   readonly #endpoint: string
   readonly #tls: ClientTls | null
   readonly #number = ++Connection.#numbered
   readonly #empty: () => void
   readonly #stream: SharedStream
-  /** Carries the shared stream. */
+  /** The channel that carries the command stream shared by all clients. */
   #channel: Channel | null = null
-  /** The cached replica report. Null until it is requested, and after the stream is lost. */
+  /**
+   * The replica's name and epoch proofs, cached. Null until it is requested, and after the stream
+   * is lost.
+   */
   #report: Promise<ReplicaReport> | null = null
   #clients = 0
 
@@ -120,7 +124,7 @@ class Connection {
     this.#empty = empty
     this.#stream = new SharedStream({
       open: () => this.#dialed().stream(SUBMIT_COMMANDS),
-      // A different replica may be behind the endpoint when the stream is reopened.
+      // Drop the cached report: another replica may be at this endpoint when the stream reopens.
       ended: () => {
         this.#report = null
       },
@@ -177,8 +181,8 @@ class Connection {
 }
 
 /**
- * A client's channel on a shared connection. PBFT clients may need only the shared stream, so it
- * connects when first used.
+ * One client's channel on a shared connection. It connects only when first used, because a PBFT
+ * client may need nothing but the shared command stream.
  */
 class ConnectionShare implements SharedChannel {
   readonly #connection: Connection
@@ -246,7 +250,7 @@ class ConnectionShare implements SharedChannel {
   #dialed(): Channel {
     if (this.#channel !== null) return this.#channel
     this.#channel = this.#connection.dial()
-    // Later calls fail because the channel is closed.
+    // After `close`, return a closed channel, so that calls on it fail.
     if (this.#closed) this.#channel.close()
     return this.#channel
   }

@@ -17,13 +17,16 @@ import {
 import type { Dial } from './options.js'
 import { unheld } from './unheld.js'
 
-/** A connection to the lock holder. Neither it nor its calls keep the process alive. */
+/**
+ * A connection to the process that holds a data directory's lock. Neither the connection nor its
+ * calls keep this process alive.
+ */
 export interface DirectoryConnection {
   readonly holder: Holder
-  /** For `new EtcdClient` or `new Client`. Their calls need no login. */
+  /** Options for `new EtcdClient` or `new Client`. Such a client needs no login. */
   readonly clientOptions: { readonly endpoints: readonly string[]; readonly dial: Dial }
   readonly network: Pick<Network, 'dial'>
-  /** The socket that `closed` monitors. Nothing is sent on it after the handshake. */
+  /** An idle socket, whose closing resolves `closed`. Nothing is sent on it after the handshake. */
   readonly socket: NetSocket
   /** Resolves when the holder's node has stopped, and after `close`. */
   readonly closed: Promise<void>
@@ -60,12 +63,15 @@ export async function connectToDirectory(
   return null
 }
 
-/** Asks the holder to listen on SOCKET_FILE too, e.g. for other containers. Throws fs errors. */
+/**
+ * Asks the directory's lock holder to listen on SOCKET_FILE too, e.g. so that other containers can
+ * connect. Throws fs errors.
+ */
 export function askForSocketFile(dataDir: string): void {
   writeFileSync(join(dataDir, WANTED_FILE), '', { mode: 0o600 })
 }
 
-/** Returns a label for error messages. Commas are removed, as they separate endpoints. */
+/** Returns the directory as an endpoint name for error messages, without commas (a separator). */
 export function endpointOf(dataDir: string): string {
   return `unix://${dataDir.replaceAll(',', ' ').trimEnd()}`
 }
@@ -88,7 +94,10 @@ function greeted(socket: Socket, signal: AbortSignal | undefined): Promise<NetSo
   })
 }
 
-/** Connects and exchanges secrets. The holder then sends nothing until it gets a request. */
+/**
+ * Connects to the lock holder's socket, sends the client's secret and checks the holder's. The
+ * holder then sends nothing until it gets a request.
+ */
 function greet({ address, question, answer }: Socket, onProven: () => void): NetSocket {
   const connection = connect({ path: address }, () => connection.write(question))
   let heard = ''

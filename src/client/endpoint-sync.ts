@@ -6,11 +6,11 @@ import { invalid } from './arguments.js'
 import { publish } from './diagnostics.js'
 import { followsHint, parseEndpoints } from './endpoints.js'
 
-/** Further URLs of a member list are ignored. */
+/** The maximum number of URLs that are taken from a member list. */
 const ENDPOINTS_MAX = 64
 
 interface SyncedClient {
-  /** Makes one attempt. */
+  /** Requests the member list from this endpoint, without retries. */
   memberList(endpoint: string): Promise<MemberListResponse>
   /** Called after each refresh, so that the client can close connections that are now idle. */
   use(endpoints: readonly string[]): void
@@ -21,10 +21,10 @@ export class EndpointSync {
   readonly #intervalMs: number
   readonly #client: SyncedClient
   #endpoints: readonly string[]
-  /** Null once it is closed. */
+  /** The timer of the next refresh. Null after `close`. */
   #timer: NodeJS.Timeout | null
 
-  /** Throws ClientError (InvalidRequest). */
+  /** Starts the first refresh. Throws ClientError (InvalidRequest) if the interval is invalid. */
   constructor(given: readonly string[], intervalMs: number, client: SyncedClient) {
     if (!(intervalMs > 0)) throw invalid('syncEndpointsMs', 'a number of ms above 0', intervalMs)
     this.#given = given
@@ -50,12 +50,12 @@ export class EndpointSync {
   }
 
   async #find(): Promise<readonly string[]> {
-    // A configured DNS name may still reach the cluster after all known members were replaced.
+    // Also ask the configured endpoints: a DNS name may still work after all members were replaced.
     for (const asked of new Set([...this.#endpoints, ...this.#given])) {
       const list = await this.#ask(asked)
       if (list === null) continue
       const listed = this.#urlsOf(list)
-      // A member may advertise `localhost`, which from here reaches nothing or another cluster.
+      // Check that each URL leads to this cluster, because a member may advertise `localhost`.
       const answering = await Promise.all(
         listed.map(async (url) => {
           const other = url === asked ? list : await this.#ask(url)

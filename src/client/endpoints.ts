@@ -7,7 +7,7 @@ const SECURE = 'https://'
 export interface Endpoint {
   readonly host: string
   readonly port: number
-  /** Absent: plaintext. */
+  /** Set if the endpoint uses TLS. */
   readonly secure?: true
 }
 
@@ -26,7 +26,7 @@ export function parseEndpoint(text: string, secure = false): Endpoint | null {
   return { host, port, ...(isSecure ? { secure: true } : {}) }
 }
 
-/** Returns the text that `parseEndpoint` reads. */
+/** Formats an endpoint as `host:port` or `https://host:port`. The inverse of `parseEndpoint`. */
 export function formatEndpoint(endpoint: Endpoint): string {
   const host = endpoint.host.includes(':') ? `[${endpoint.host}]` : endpoint.host
   return `${endpoint.secure === true ? SECURE : ''}${host}:${endpoint.port}`
@@ -92,7 +92,7 @@ export function givenEndpoints(texts: readonly string[], secure: boolean): reado
   return parsed.endpoints
 }
 
-/** The endpoint of `node.client`. It is never resolved. */
+/** The placeholder endpoint of an embedded node's own client (`node.client`). Never resolved. */
 export const OWN_NODE = 'this-node:2379'
 /** The placeholder endpoint of the gateway that runs inside a CLI command. */
 export const OWN_GATEWAY = 'own-gateway:2379'

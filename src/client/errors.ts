@@ -11,11 +11,11 @@ export type ClientErrorKind =
   | 'Unavailable'
   /** A limit was reached, in this client or at the node. Not executed: retry later. */
   | 'Overloaded'
-  /** It may have been executed, or may still be. Retry it only if it is idempotent. */
+  /** The request may have been executed, or may still be. Retry it only if it is idempotent. */
   | 'Indeterminate'
   /** The request is invalid. The message is etcd's where etcd has one. Not executed. */
   | 'InvalidRequest'
-  /** Not permitted, or not offered by this node. */
+  /** The caller lacks the permission, or this node does not offer the call. */
   | 'NotPermitted'
   /** The revisions that a watch or read needs are compacted. */
   | 'Compacted'
@@ -36,8 +36,8 @@ export class ClientError extends Error implements QuorateError {
   readonly code: Code | null
 
   /**
-   * Creates one, for instance for a fake in a test. By default only `Indeterminate` may have an
-   * effect.
+   * Creates an error, e.g. for a mock in a test. By default, `mayHaveEffect` is true only for the
+   * kind `Indeterminate`.
    */
   constructor(
     kind: ClientErrorKind,
@@ -69,7 +69,7 @@ export class CompactedError extends ClientError {
   /** The oldest revision that can still be read and watched. */
   readonly compactRevision: number
 
-  /** Creates one of the kind `Compacted`, for instance for a fake in a test. */
+  /** Creates an error of the kind `Compacted`, e.g. for a mock in a test. */
   constructor(compactRevision: number) {
     const text = `the history below revision ${compactRevision} is compacted: read again, and watch from there`
     super('Compacted', text, OUT_OF_RANGE)
@@ -77,5 +77,5 @@ export class CompactedError extends ClientError {
   }
 }
 
-/** The gRPC code of this error in etcd. */
+/** The gRPC code with which etcd reports a compacted revision. */
 const OUT_OF_RANGE = 11

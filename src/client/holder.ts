@@ -12,29 +12,30 @@ import { systemCode } from '../base/error-code.js'
 
 export const HOLDER_FILE = 'lock'
 /**
- * The holder also listens on this socket once a process in another container creates WANTED_FILE.
- * It is not the default, because `fs.cp` and other tools refuse to copy a directory with a socket.
+ * The directory's lock holder also listens on this socket once a process in another container
+ * creates WANTED_FILE. It is not the default, because `fs.cp` and other tools refuse to copy a
+ * directory with a socket.
  */
 export const SOCKET_FILE = 'node.sock'
 export const WANTED_FILE = 'node.sock.wanted'
 /** An application refreshes this file while it waits for a CLI command to release the directory. */
 export const RECALL_FILE = 'lock.wanted'
-/** The limit of macOS. Linux has 107. */
+/** The maximum length of a Unix socket path on macOS. Linux allows 107. */
 export const SOCKET_PATH_BYTES_MAX = 103
 export const SECRET_CHARS = 32
 
 export interface Offer {
   /** The directory's device and inode, so that a copied lock file does not lead to this node. */
   readonly directory: string
-  /** Absent while the node starts or stops. */
+  /** How to connect to the node. Absent while the node starts or stops. */
   readonly socket?: Socket | undefined
-  /** Why the node serves no socket yet, or none in the directory. */
+  /** Why the node has no socket yet, or cannot create SOCKET_FILE in the directory. */
   readonly obstacle?: string | undefined
   /** Why this new member is not ready yet. */
   readonly joining?: string | undefined
-  /** The holder is a CLI command, which releases the directory when RECALL_FILE appears. */
+  /** Set if the holder is a CLI command, which releases the directory when RECALL_FILE appears. */
   readonly isBorrowed?: true | undefined
-  /** The holder's format for read batches (node/shared/batch-codec.ts). Absent in 0.5.0. */
+  /** The lock holder's format of read batches (node/shared/batch-codec.ts). Absent in 0.5.0. */
   readonly batchFormat?: number | undefined
   /** A digest of each option of the node. */
   readonly options?: Readonly<Record<string, string>> | undefined
@@ -42,19 +43,22 @@ export interface Offer {
 
 export type OwnOffer = Omit<Offer, 'directory'>
 
-/** An address and two secrets. Any user can dial or rebind it, so both sides authenticate. */
+/**
+ * The lock holder's socket address, and two secrets. Both sides authenticate, because any local
+ * user can connect to the address or bind it.
+ */
 export interface Socket {
   readonly address: string
-  /** A client sends this first. */
+  /** The secret that a client sends first. */
   readonly question: string
-  /** The holder replies with this. */
+  /** The secret with which the lock holder replies. */
   readonly answer: string
 }
 
 /** Identifies one acquisition of the directory's lock (node/directory/holder-file.ts). */
 export interface Claim {
   readonly token: string
-  /** The directory's device and inode, as in an Offer. */
+  /** The data directory's device and inode. */
   readonly directory: string
   /** Linux's boot id, which all containers of a machine share. Empty on other systems. */
   readonly bootId: string
@@ -66,13 +70,13 @@ export interface HolderRecord extends Holder {
 }
 
 export interface Holder {
-  /** Such as `process 12 on web-2`. In a container the host is the container's name. */
+  /** The holder's display name, e.g. `process 12 on web-2`. The host may be a container's name. */
   readonly name: string
-  /** Null if the holder does not share the directory. */
+  /** How to reach the lock holder's node. Null if it does not share the directory. */
   readonly offer: Offer | null
 }
 
-/** Reads the lock file, which may be a killed process's. Null if missing. Throws fs errors. */
+/** Reads the lock file, which a killed process may have left. Null if missing. Throws fs errors. */
 export function readHolder(dataDir: string): Holder | null {
   try {
     const record = parseHolder(readFileSync(join(dataDir, HOLDER_FILE), 'utf8'))
@@ -85,7 +89,7 @@ export function readHolder(dataDir: string): Holder | null {
   }
 }
 
-/** Returns null for an empty file. The offer may belong to another directory. */
+/** Parses a lock file, or returns null if it is empty. A copied one describes another directory. */
 export function parseHolder(text: string): HolderRecord | null {
   const [pid = '', host = '', offer = '', claim = ''] = text.split('\n')
   if (pid === '') return null
@@ -93,7 +97,7 @@ export function parseHolder(text: string): HolderRecord | null {
   return { name: `process ${pid}${where}`, host, offer: jsonOf(offer), claim: jsonOf(claim) }
 }
 
-/** Returns the content of the file for this process. */
+/** Returns the content of the lock file that names this process as the holder. */
 export function holderText(claim: Claim, offer?: OwnOffer): string {
   const shared = offer === undefined ? '' : JSON.stringify({ directory: claim.directory, ...offer })
   return `${process.pid}\n${hostname()}\n${shared}\n${JSON.stringify(claim)}\n`

@@ -21,7 +21,7 @@ export class KeyPrefix {
     this.#prefix = prefix
   }
 
-  /** Returns null if there is nothing to add. */
+  /** Returns null if the prefix is empty. */
   static of(prefix: Bytes = ''): KeyPrefix | null {
     const bytes = new Uint8Array(toBytes(prefix, 'keyPrefix'))
     return bytes.length === 0 ? null : new KeyPrefix(bytes)
@@ -52,7 +52,7 @@ export class KeyPrefix {
     return { ...kv, key: kv.key.subarray(this.#prefix.length) }
   }
 
-  /** Leaves out keys without the prefix. */
+  /** Removes the prefix from each key, and omits keys that do not have it. */
   fromKeys(keys: readonly Uint8Array[]): Uint8Array[] {
     const { length } = this.#prefix
     return keys

@@ -9,7 +9,7 @@ export function marked(call: Uint8Array): Uint8Array {
   return call
 }
 
-/** Returns the field `keyValue` for the message with this command or query. */
+/** Returns the `keyValue` field of a request: true if the command or query is for the store. */
 export function markOf(call: Uint8Array): true | undefined {
   return MARKED.has(call) || undefined
 }

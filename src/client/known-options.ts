@@ -58,7 +58,10 @@ const OWN: Record<Exclude<keyof OwnCallOptions, keyof CallTimeout>, true> = {
   uploadMsMax: true,
 }
 
-/** Shared by the process to warn only once, as an application may create a client per request. */
+/**
+ * One checker serves the whole process, so that each warning appears once even if an application
+ * creates a client per request.
+ */
 const check = unknownOptions(
   KNOWN,
   (text) => process.emitWarning(`client: ${text}`, 'QuorateWarning'),
@@ -72,7 +75,7 @@ function isExempt(name: string, options: object): boolean {
   return timeouts.includes(name) && timeouts.every((one) => one in options)
 }
 
-/** Warns once of each option that calls of this kind do not know. */
+/** Warns once about each option that this kind of call does not accept. */
 export function checkOptions(
   call: string,
   options: unknown,

@@ -21,7 +21,7 @@ import { ClientError } from './errors.js'
 import { marked } from './key-value-mark.js'
 import { rejection } from './verdict.js'
 
-/** A string stands for its UTF-8 bytes. */
+/** A key or value. A string is encoded as UTF-8. */
 export type Bytes = string | Uint8Array
 
 /** Throws ClientError (InvalidRequest) for other types. `what` names the argument in the error. */
@@ -41,7 +41,7 @@ export function prefixEnd(prefix: Uint8Array): Uint8Array {
   for (let i = prefix.length - 1; i >= 0; i--) {
     const byte = prefix[i] ?? 0
     if (byte === 0xff) continue
-    // A Buffer's `slice` is a view.
+    // Copy with `new Uint8Array`, because a Buffer's `slice` returns a view.
     const end = new Uint8Array(prefix.subarray(0, i + 1))
     end[i] = byte + 1
     return end
@@ -51,9 +51,9 @@ export function prefixEnd(prefix: Uint8Array): Uint8Array {
 
 /** The options of a put. */
 export interface PutOptions {
-  /** A lease id (any 64 bits), or `0` for none. */
+  /** The id of the lease to attach the key to, in decimal, or `0` for none. */
   readonly lease?: string
-  /** The response has the key as it was before, in `prevKv`. */
+  /** Return the key as it was before the put, in the response's `prevKv`. */
   readonly prevKv?: boolean
   /** Keep the current value. Fails if the key does not exist. */
   readonly ignoreValue?: boolean
@@ -83,9 +83,9 @@ const SORT_TARGETS: { readonly [K in SortTarget]: RangeRequest['sortTarget'] } =
  * Which keys a read returns, and in which order. Without `prefix` or `rangeEnd` it reads one key.
  */
 export interface RangeOptions {
-  /** End of the range, exclusive. Absent: only the key. */
+  /** The exclusive end of the range. If absent, only the key itself is read. */
   readonly rangeEnd?: Bytes
-  /** Every key that starts with this key. */
+  /** Read every key that starts with this key. */
   readonly prefix?: boolean
   /** The maximum number of keys; `more` is set if the range has others. Default, or 0: no limit. */
   readonly limit?: number
@@ -115,7 +115,7 @@ export interface DeleteOptions {
   readonly rangeEnd?: Bytes
   /** Deletes every key that starts with this key. */
   readonly prefix?: boolean
-  /** The response has the deleted keys with their values, in `prevKvs`. */
+  /** Return the deleted keys with their values, in the response's `prevKvs`. */
   readonly prevKv?: boolean
 }
 
@@ -132,7 +132,7 @@ export function putRequest(key: Bytes, value: Bytes, options: PutOptions = {}): 
 
 export function rangeRequest(key: Bytes, options: RangeOptions = {}): RangeRequest {
   const keys = span(key, options)
-  // Node 20 makes new hidden classes for each object that begins with a spread.
+  // Do not spread `keys`: Node 20 creates new hidden classes for objects that begin with a spread.
   return {
     key: keys.key,
     rangeEnd: keys.rangeEnd,
@@ -155,7 +155,7 @@ export function deleteRequest(key: Bytes, options: DeleteOptions = {}): DeleteRa
   return { key: keys.key, rangeEnd: keys.rangeEnd, prevKv: options.prevKv ?? false }
 }
 
-/** Throws ClientError (InvalidRequest) unless its lists hold comparisons and operations. */
+/** Validates the shape of a transaction. Throws ClientError (InvalidRequest). */
 export function checkTxn(request: TxnRequest): void {
   const { compare, success, failure } = request ?? {}
   if (![compare, success, failure].every(Array.isArray))
@@ -205,7 +205,7 @@ export const decodeDelete = (result: Uint8Array): DeleteRangeResponse =>
 export const decodeTxn = (result: Uint8Array): TxnResponse => decode(result, TxnResponse)
 export const decodeRange = (result: Uint8Array): RangeResponse => decode(result, RangeResponse)
 
-/** A status byte, then the response or an error text. */
+/** Decodes a result of the store: a status byte, followed by the response or an error text. */
 function decode<T>(result: Uint8Array, type: { decode(bytes: Uint8Array): T }): T {
   const code = result[0]
   const body = result.subarray(1)

@@ -17,7 +17,10 @@ const STATUS_TIMEOUT_MS = 5_000
 
 type Report = Pick<StatusResponse, 'role' | 'term' | 'leader' | 'leaderEndpoint' | 'commitIndex'>
 
-/** Exists only while commands are overdue at its endpoint, so no report predates those commands. */
+/**
+ * Polls the members while commands are overdue at one endpoint. It is created only then, so no
+ * status report that it holds is older than those commands.
+ */
 export class LeaderProbe {
   readonly #endpoint: string
   readonly #channels: Channels
@@ -41,7 +44,10 @@ export class LeaderProbe {
       if (!this.#pending.has(endpoint) && !this.#channels.avoids(endpoint)) void this.#ask(endpoint)
   }
 
-  /** Whether the commands may be lost. With `isForwarded`, the endpoint need only know a leader. */
+  /**
+   * Whether the pending commands may be lost because the endpoint no longer leads. If it forwards
+   * them (`isForwarded`), it only has to know a leader.
+   */
   suspectsLoss(isForwarded: boolean): boolean {
     if (this.#isRejected) return true
     const own = this.#reports.get(this.#endpoint)
@@ -53,7 +59,8 @@ export class LeaderProbe {
 
   #namesOther({ role, leader, leaderEndpoint }: Report): boolean {
     if (role === 'leader') return true
-    // If only followers respond, the leader is at this endpoint, unless some members are unknown.
+    // Only followers have responded. If just one voter is missing, it is the leader, and is at this
+    // endpoint. Otherwise compare the leader's advertised address.
     return (
       leader !== '' &&
       this.#reports.size + 1 < this.#voters &&
@@ -69,11 +76,11 @@ export class LeaderProbe {
       const before = this.#reports.get(endpoint) ?? report
       this.#reports.set(endpoint, report)
       this.#voters = report.configuration?.voters.length ?? 0
-      // A member that commits has a quorum, and frequent polls would add to its load.
+      // Poll less often: a member that commits has a quorum, and polls add to its load.
       if (endpoint === this.#endpoint && report.commitIndex > before.commitIndex)
         this.#pollAt = now() + POLL_MS_MAX
     } catch (error) {
-      // A proxy may not permit this method. The attempt timeout then decides alone.
+      // If a proxy rejects Status calls, fall back to retrying after the attempt timeout.
       this.#isRejected ||= verdictOfError(asRpcError(error)).type === 'Rejected'
     }
     this.#pending.delete(endpoint)

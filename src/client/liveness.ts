@@ -11,11 +11,14 @@ import type { Channel, UnaryMethod } from '../rpc/types.js'
 import { publish } from './diagnostics.js'
 import { ResponseHistory } from './response-history.js'
 
-/** The reason in errors and in the event `failure`. */
+/** The reason given for an unresponsive endpoint, in errors and in the `failure` event. */
 export const SILENT = 'it is silent, while another endpoint answers'
 
 const IGNORED = { encode: () => EMPTY, decode: () => null }
-/** Needs no leader or login. HTTP/2 PING is unsuitable: etcd disconnects frequent pingers. */
+/**
+ * The liveness probe: a gRPC health check, which needs no leader or login. HTTP/2 PING is
+ * unsuitable, because etcd disconnects clients that ping often.
+ */
 export const PROBE: UnaryMethod<null, null> = {
   kind: 'unary',
   path: '/grpc.health.v1.Health/Check',
@@ -24,8 +27,9 @@ export const PROBE: UnaryMethod<null, null> = {
 }
 
 /**
- * A quiet endpoint is probed after this time, the others after 2x, and the verdict follows after
- * 2.5x. Idle streams are probed constantly, so their interval outlasts three TCP retransmissions.
+ * An endpoint that has sent nothing for this time is probed. The other endpoints are probed after
+ * twice this time, and the verdict follows after 2.5 times. Idle streams are probed constantly, so
+ * their interval is long enough for three TCP retransmissions.
  */
 const QUIET_MS = { call: 200, stream: 1_000 } as const
 type Kind = keyof typeof QUIET_MS
@@ -33,13 +37,16 @@ type Kind = keyof typeof QUIET_MS
 const PROBE_TIMEOUT_MS = 5_000
 /** 2 Mbit/s: the upload rate assumed for a large request that a probe is queued behind. */
 export const UPLOAD_BYTES_PER_MS = 250
-/** Caps the measured round trip, which bounds the time until a verdict. */
+/** The cap on a probe's measured round trip, which bounds the time to detect a failure. */
 const ROUND_TRIP_MS_MAX = 1_500
 /** How long a member is tried last if it responds to probes but let a request time out. */
 const SLOW_MS = 10_000
 /** 0.5 Mbit/s: the upload rate assumed for the backlog of commands to a leader. */
 const BACKLOG_BYTES_PER_MS = 64
-/** The interval of `lossCheck`. A backlog that drains faster than this gets no extra time. */
+/**
+ * The interval of polling for a leader change while a probe waits behind queued commands. Commands
+ * that upload faster than this do not extend the wait.
+ */
 const LOSS_CHECK_MS = 20
 const NEVER = Number.NEGATIVE_INFINITY
 
@@ -47,11 +54,11 @@ export interface Waiter {
   readonly requestBytes?: number
   /** Creates a function that polls the other members and returns whether the leader changed. */
   readonly lossCheck?: (() => () => boolean) | undefined
-  /** Called at most once. */
+  /** Called at most once, when the endpoint is declared unresponsive. */
   onSilent(): void
 }
 
-/** The calls, or the streams, of one channel. */
+/** The calls, or the streams, that wait for a response on one channel. */
 class Waiting {
   readonly waiters = new PassingMap<Waiter>()
   /** When the wait for the next byte began. */
@@ -65,7 +72,7 @@ class Health {
   readonly responses = new ResponseHistory()
   /** The latency of the last probe, or of a later call that was faster. */
   roundTripMs = 0
-  /** The estimated time at which stream messages, which have no waiter, finish uploading. */
+  /** The estimated time at which the messages written to streams finish uploading. */
   uploadedAt = NEVER
   isSilent = false
   slowUntil = NEVER
@@ -75,7 +82,6 @@ class Health {
 }
 
 export class Liveness {
-  /** The endpoints among which the client chooses. */
   endpoints: () => readonly string[] = () => []
   readonly #channelTo: (endpoint: string) => Channel
   readonly #health = new WeakMap<Channel, Health>()
@@ -85,7 +91,9 @@ export class Liveness {
     this.#channelTo = channelTo
   }
 
-  /** Observes the channel until the returned function is called. */
+  /**
+   * Notifies `waiter` if the channel becomes unresponsive. Returns a function that cancels this.
+   */
   wait(channel: Channel, kind: Kind, waiter: Waiter): () => void {
     const { waiters } = this.#healthOf(channel)[kind]
     const key = ++this.#lastWaiter
@@ -94,7 +102,7 @@ export class Liveness {
     return () => waiters.delete(key)
   }
 
-  /** Observes the channel until its next byte. */
+  /** Monitors the channel for unresponsiveness until it receives its next byte. */
   expect(channel: Channel, kind: Kind = 'call', since = performance.now()): void {
     const { heardAt } = channel
     if (heardAt === undefined) return
@@ -103,10 +111,10 @@ export class Liveness {
     if (!waiting.isObserved) void this.#observe(channel, kind)
   }
 
-  /** Records a message on a stream, behind which a probe has to wait. */
+  /** Records that a message was written to a stream, because a probe has to wait for its upload. */
   uploads(channel: Channel, bytes: number): void {
     const health = this.#healthOf(channel)
-    // Further messages must not keep postponing the verdict on a lost machine.
+    // Count from the last sign of life, so that new messages cannot keep postponing the verdict.
     const endsAt =
       Math.max(health.call.since, channel.heardAt ?? NEVER) + bytes / UPLOAD_BYTES_PER_MS
     health.uploadedAt = Math.max(health.uploadedAt, endsAt)
@@ -119,13 +127,13 @@ export class Liveness {
     health.roundTripMs = Math.min(health.roundTripMs, receivedAt - sentAt)
   }
 
-  /** Returns when the queue ahead of a call last moved. */
+  /** Returns when the endpoint last responded to a call that was sent no later than `sentAt`. */
   progressAt(channel: Channel, sentAt: number): number {
     const { isSilent, responses } = this.#healthOf(channel)
     return isSilent ? NEVER : responses.progressAt(sentAt)
   }
 
-  /** Whether calls should skip this channel because it is silent. If so, it is probed again. */
+  /** Whether calls should skip this unresponsive channel for another. Also probes it again. */
   avoids(channel: Channel): boolean {
     const health = this.#health.get(channel)
     if (health?.isSilent !== true) return false
@@ -141,7 +149,10 @@ export class Liveness {
     return performance.now() < this.#healthOf(channel).slowUntil
   }
 
-  /** Keeps monitoring after the last call ends, or short timeouts would never allow a verdict. */
+  /**
+   * Monitors the channel until it responds or is declared unresponsive. This continues after the
+   * last call has ended, because calls with short timeouts would otherwise never allow a verdict.
+   */
   async #observe(channel: Channel, kind: Kind): Promise<void> {
     const waiting = this.#healthOf(channel)[kind]
     const { waiters } = waiting
@@ -153,7 +164,8 @@ export class Liveness {
       if (channel.state === 'closed') break
       if (waiters.size === 0 && isHeard(channel, waiting.since)) break
       if (quietSince() > since) continue
-      // This member may be waiting for a lost leader. Monitor the others, which a retry would use.
+      // Also monitor the other endpoints, which a retry would use: this member may only be waiting
+      // for a failed leader.
       if (kind === 'call' && waiters.size > 0)
         for (const other of this.#others(channel))
           if (other.state === 'ready') this.expect(other, kind, since)
@@ -170,7 +182,7 @@ export class Liveness {
     if (this.#others(channel).length > 0) void this.probe(channel)
     await pause(stepMs)
     if (!isOpen()) return false
-    // The other endpoints' round trip measures the current delay of the network and this process.
+    // Probe the other endpoints, to measure the current delay of the network and of this process.
     const askedAt = performance.now()
     if (!(await isAnyTrue(this.#others(channel).map((other) => this.probe(other))))) return false
     const roundTripMs = performance.now() - askedAt
@@ -183,16 +195,16 @@ export class Liveness {
       backlogBytes += waiter.requestBytes ?? 0
       lossCheck ??= waiter.lossCheck
     }
-    // The probe may wait behind all open requests. Time for that must not delay a failover, so it
-    // is granted only while the other members do not confirm the loss.
+    // Allow extra time, because the probe may be queued behind all pending requests. End that time
+    // as soon as the other members report a leader change, so that it delays no failover.
     let backlogMs = Math.min(backlogBytes / BACKLOG_BYTES_PER_MS, PROBE_TIMEOUT_MS)
     const isLost = backlogMs > LOSS_CHECK_MS && isOpen() ? lossCheck?.() : undefined
-    // This endpoint may be much further away than the one that has responded.
+    // Also allow for this endpoint's own round trip, which may be much longer than the others'.
     const dueAt = Math.max(probedAt, health.uploadedAt) + 2 * health.roundTripMs
     const waitMs = Math.max(stepMs / 2, 2 * roundTripMs, dueAt - performance.now())
     let leftMs = waitMs + bytes / UPLOAD_BYTES_PER_MS
     for (; leftMs > 0 && isOpen(); leftMs -= stepMs) {
-      // Poll early, so that the result is available when the wait ends.
+      // Start polling for a leader change early, so that the result is ready when the wait ends.
       if (leftMs <= stepMs + roundTripMs) isLost?.()
       await pause(Math.min(leftMs, stepMs))
     }
@@ -211,7 +223,7 @@ export class Liveness {
     }
   }
 
-  /** Resolves with whether the endpoint has responded. */
+  /** Sends a health check, unless one is in flight. Resolves with whether it got a response. */
   probe(channel: Channel): Promise<boolean> {
     const health = this.#healthOf(channel)
     if (health.probe !== null) return health.probe
@@ -236,7 +248,7 @@ export class Liveness {
     const before = health.roundTripMs
     health.isSilent = false
     health.roundTripMs = Math.min(performance.now() - health.probedAt, ROUND_TRIP_MS_MAX)
-    // A second measurement distinguishes a distant member from one that was paused.
+    // If the round trip has jumped, measure again to tell a distant member from a paused one.
     if (health.roundTripMs > before + QUIET_MS.call) void this.probe(channel)
   }
 

@@ -47,7 +47,7 @@ export const LIST_INCIDENTS = unaryMethod(IncidentsDefinition, listIncidents)
 export const CAPTURE_INCIDENT = unaryMethod(IncidentsDefinition, captureIncident)
 export const READ_INCIDENT = unaryMethod(IncidentsDefinition, readIncident)
 
-/** Throws TypeError. The cluster checks the range and the names. */
+/** Builds a Scale request. Throws TypeError for a wrong type; the cluster validates the values. */
 export function scaleRequest(wanted: number | readonly string[]): {
   size: number
   names: string[]

@@ -3,7 +3,7 @@ import type { CallObserver } from '../rpc/types.js'
 import type { Channels } from './channels.js'
 import type { Waiter } from './liveness.js'
 
-/** The reason in the event `failure` for an attempt that is silent. */
+/** The reason in the `failure` event for an attempt that has had no response in time. */
 export const NO_ANSWER_YET = 'no answer yet'
 
 /**
@@ -19,7 +19,7 @@ export class OpenAttempt implements CallObserver, Waiter {
   readonly endpoint: string
   readonly #sentAt = performance.now()
   #channels: Channels | undefined
-  /** When a part of its response has arrived, or the server has consumed a part of its request. */
+  /** When a part of the response last arrived, or the server last consumed request data. */
   progressAt: number = Number.NEGATIVE_INFINITY
   #cancel: (() => void) | null = null
   #stopWaiting: (() => void) | null = null
@@ -32,12 +32,12 @@ export class OpenAttempt implements CallObserver, Waiter {
     this.endpoint = endpoint
   }
 
-  /** False while waiting for a connection or login. If cancelled then, it is never sent. */
+  /** False while the attempt waits for a connection or login. Cancelling then drops it. */
   get hasBegun(): boolean {
     return this.#cancel !== null
   }
 
-  /** Calls back if its endpoint turns out to be silent before `end` or `cancel`. */
+  /** Calls `onSilent` if the endpoint is found to be unresponsive before `end` or `cancel`. */
   waitAt(channels: Channels | undefined, onSilent: () => void): void {
     this.#onSilent = onSilent
     this.#channels = channels
@@ -67,8 +67,9 @@ export class OpenAttempt implements CallObserver, Waiter {
   }
 
   /**
-   * Whether it has made progress within the last `ms`, or the queue ahead of it moves.
-   * The queue gets half of the time, so that the last responses before a failure delay no retry.
+   * Whether the attempt has made progress within `ms`, or an earlier call got a response within
+   * half of `ms`. The shorter limit keeps the last responses before a failure from delaying a
+   * retry.
    */
   hasProgress(ms: number): boolean {
     const now = performance.now()

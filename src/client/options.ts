@@ -1,4 +1,4 @@
-/** Options of the client. Names end with the unit. */
+/** The options of `Client`, and their defaults. */
 import type { Channel } from '../rpc/types.js'
 import type { Connections } from './connections.js'
 import type { User } from './etcd/login.js'
@@ -15,7 +15,7 @@ export interface ClientOptions {
    * follows the membership changes that the replicas have signed.
    */
   readonly syncEndpointsMs?: number
-  /** Added to each key that is sent, and removed from each key that is returned: `'billing/'`. */
+  /** A prefix, such as `'billing/'`, added to each key sent and removed from each key returned. */
   readonly keyPrefix?: string | Uint8Array
   /** Certificates and keys. Not used with `connections`, which have their own. */
   readonly tls?: TlsOptions
@@ -26,7 +26,7 @@ export interface ClientOptions {
   readonly user?: User
   /** Time to wait for a connection. Default 2,000. */
   readonly dialTimeoutMs?: number
-  /** Time for an operation over all its attempts. Default 5,000. */
+  /** The timeout of an operation, for all its attempts together. Default 5,000. */
   readonly commandTimeoutMs?: number
   /**
    * After this time without a response, another node is asked as well. Further attempts follow
@@ -38,22 +38,20 @@ export interface ClientOptions {
    * Default `unary`.
    */
   readonly transport?: 'unary' | 'stream'
-  /** Concurrent operations. Further ones wait. Default 512. */
+  /** The maximum number of concurrent operations. Further operations wait. Default 512. */
   readonly inflightMax?: number
-  /** Waiting operations. Further ones fail as Overloaded. Default 16,384. */
+  /** The maximum number of waiting operations. Further ones fail as Overloaded. Default 16,384. */
   readonly queuedMax?: number
   /**
-   * Fail as soon as every endpoint has refused the connection, or if they are too few for PBFT,
-   * instead of retrying until the timeout.
+   * Fail as soon as every endpoint has refused the connection, or if there are too few endpoints
+   * for PBFT, instead of retrying until the timeout.
    */
   readonly failFast?: boolean
   /** For PBFT clusters: accepts only results that f+1 replicas agree on. */
   readonly pbft?: PbftTrust
-  /**
-   * PBFT: time for the primary to reply, before the request is sent to all replicas. Default 500.
-   */
+  /** PBFT: time for the primary to reply, before the request goes to all replicas. Default 500. */
   readonly primaryMs?: number
-  /** Connections shared with other clients. Default: separate ones. */
+  /** Connections shared with other clients. Default: the client opens its own. */
   readonly connections?: Connections
   /** For tests: replaces the function that opens connections. */
   readonly dial?: Dial
@@ -82,11 +80,11 @@ export function settingsOf(options: ClientOptions): Settings {
     commandTimeoutMs: options.commandTimeoutMs ?? 5_000,
     attemptTimeoutMs: options.attemptTimeoutMs ?? 1_500,
     transport: options.user === undefined ? (options.transport ?? 'unary') : 'unary',
-    // Below the 1,024 unacknowledged results that the cluster keeps for a session.
+    // The default stays below the 1,024 unacknowledged results that the cluster keeps per session.
     inflightMax: options.inflightMax ?? 512,
     queuedMax: options.queuedMax ?? 16_384,
     failFast: options.failFast ?? false,
-    // Half of the time that the replicas give a primary.
+    // The default is half of the time that the replicas allow a primary for a request.
     primaryMs: options.primaryMs ?? 500,
   }
 }

@@ -8,15 +8,15 @@ import { PROBE } from './liveness.js'
 import type { Verdict } from './verdict.js'
 
 /**
- * A shorter outage causes no redial. In an election every member reports that it has no leader, and
- * the handshakes of all clients would delay the failover.
+ * The minimum duration of an outage before a redial. During an election every member reports that
+ * it has no leader, and new handshakes by all clients would delay the failover.
  */
 const REDIAL_MS_MIN = 1_000
 /** The interval of redials doubles during an outage, up to this time. */
 const REDIAL_MS_MAX = 3_000
 /** Failures that are further apart belong to different outages. */
 const OUTAGE_GAP_MS = 5_000
-/** An endpoint that is used last gets a probe at this interval, while the client has calls. */
+/** The interval of probes to an endpoint that is tried last, while the client makes calls. */
 const PROBE_INTERVAL_MS = 2_000
 const NEVER = Number.NEGATIVE_INFINITY
 
@@ -24,7 +24,7 @@ class Outage {
   since = NEVER
   failedAt = NEVER
   redialledAt = NEVER
-  /** Null unless the endpoint is used last. */
+  /** When the next probe is due. Null unless the endpoint is tried last. */
   probeAt: number | null = null
 }
 
@@ -35,19 +35,20 @@ export class Outages {
   note(channel: Channel, verdict: Verdict): boolean {
     const hasNoLeader = isLeaderless(verdict)
     const isUnavailable = verdict.type === 'Indeterminate' && verdict.code === Code.UNAVAILABLE
-    // A lost connection is replaced in any case.
+    // Only an open connection needs a redial. A lost connection is replaced anyway.
     if (!(hasNoLeader || isUnavailable) || channel.state !== 'ready') return false
     const [outage, now] = [this.#outageOf(channel), performance.now()]
     if (now - outage.failedAt > OUTAGE_GAP_MS) outage.since = now
     outage.failedAt = now
     const isLasting = now - outage.since >= REDIAL_MS_MIN
-    // "No leader" costs a call only a retry, but UNAVAILABLE leaves the outcome of a write unknown.
+    // Try the endpoint last from now on. UNAVAILABLE counts at once, because it leaves the outcome
+    // of a write unknown, whereas "no leader" only costs a retry.
     if (isLasting || isUnavailable) outage.probeAt = now + PROBE_INTERVAL_MS
     const intervalMs = Math.min(outage.redialledAt - outage.since, REDIAL_MS_MAX)
     return isLasting && now - outage.redialledAt >= intervalMs && this.redial(channel)
   }
 
-  /** Returns false if the endpoint was redialled a moment ago, or has no connection. */
+  /** Replaces the connection. Returns false if there is none, or it was replaced a moment ago. */
   redial(channel: Channel): boolean {
     const [outage, now] = [this.#outageOf(channel), performance.now()]
     if (channel.redial === undefined || channel.state !== 'ready') return false
@@ -57,7 +58,7 @@ export class Outages {
     return true
   }
 
-  /** As `redial`, unless the connection has just received a byte. */
+  /** Replaces the connection, unless it has recently received a byte. Returns whether it did. */
   redialIfQuiet(channel: Channel): boolean {
     const now = performance.now()
     return now - (channel.heardAt ?? now) >= REDIAL_MS_MIN && this.redial(channel)
@@ -77,7 +78,7 @@ export class Outages {
     try {
       await channel.unary(PROBE, null, { timeoutMs: PROBE_INTERVAL_MS, isBackground: true })
     } catch (error) {
-      // A proxy without this service rejects it with another code.
+      // Other codes count as healthy, because a proxy may not offer the health service.
       const code = error instanceof RpcError ? error.code : Code.UNAVAILABLE
       if (code === Code.DEADLINE_EXCEEDED) return
       if (code === Code.UNAVAILABLE) return void this.redial(channel)

@@ -6,9 +6,9 @@ import { concat } from '../base/bytes.js'
 import type { RangeRequest, RangeResponse } from '../gen/etcd/api/etcdserverpb/rpc.js'
 import type { KeyValue } from '../gen/etcd/api/mvccpb/kv.js'
 
-/** A part ends with the key that reaches this size, which keeps it below gRPC's 4 MiB limit. */
+/** A part ends once it reaches this size, which keeps it below gRPC's 4 MiB message limit. */
 export const PART_BYTES: number = 1024 * 1024
-/** Value sizes are unknown in advance. This many of the largest values fit in one response. */
+/** The maximum keys per Range request. This many values of the maximum size fit in one response. */
 const PAGE_KEYS_MAX = 128
 
 /**

@@ -1,11 +1,11 @@
-/** The recent responses of one endpoint. They show whether a call waits in a queue that moves. */
+/** Records an endpoint's recent responses, to show whether a waiting call's queue is moving. */
 
 const RESOLUTION_MS = 50
-/** The oldest sample is dropped for a new one. */
+/** The maximum number of recorded responses. Beyond it, the oldest is dropped. */
 const SAMPLES_MAX = 64
 
 export class ResponseHistory {
-  /** Ascending in both times (monotonic ms). */
+  /** Recent responses, in ascending order of both times (monotonic ms). */
   readonly #samples: { readonly sentAt: number; readonly receivedAt: number }[] = []
 
   record(sentAt: number, receivedAt: number): void {

@@ -12,15 +12,18 @@ import { SILENT } from './liveness.js'
 import { NO_ANSWER_YET, OPEN_ATTEMPTS_MAX, OpenAttempt } from './open-attempt.js'
 import { verdictOfError } from './verdict.js'
 
-/** Pause after all endpoints were tried. It grows with each round, up to the second value. */
+/** The pause after all endpoints were tried. It grows with each round, up to PAUSE_MS_MAX. */
 const PAUSE_MS_MIN = 25
 const PAUSE_MS_MAX = 800
-/** The final part of a timeout, in which a retry of an overloaded write could end as unknown. */
+/**
+ * The final fraction of a timeout in which a write that was rejected for overload is not retried. A
+ * retry would probably time out, and turn a certain failure into an unknown outcome.
+ */
 const LAST_SHARE = 1 / 5
 
 export interface Failure {
   readonly type: FailureType
-  /** Its kind says whether the request may have been executed. */
+  /** The error for the caller. Its kind says whether the request may have been executed. */
   readonly error: ClientError
 }
 
@@ -32,9 +35,12 @@ export interface Attempt<T> {
 
 export interface Retries {
   readonly repeat: Repeat
-  /** Total for all attempts. */
+  /** The timeout for all attempts together. */
   readonly timeoutMs: number
-  /** After this time without a byte of the response, the request also goes to another member. */
+  /**
+   * After this time without a byte of the response, the request also goes to another member, unless
+   * it is a write that is unsafe to repeat.
+   */
   readonly attemptTimeoutMs: number
   /** Number of attempts between two pauses. Default: no pauses. */
   readonly round?: number
@@ -42,9 +48,9 @@ export interface Retries {
   readonly stopped?: () => ClientError | null
   /** Called once for an attempt that has had no response for `attemptTimeoutMs`. */
   readonly onSlow?: (endpoint: string) => void
-  /** If given, their failure detector can report a silent endpoint before `attemptTimeoutMs`. */
+  /** If given, the channels' failure detector can trigger a retry before `attemptTimeoutMs`. */
   readonly channels?: Channels
-  /** A write fails as Indeterminate as soon as its endpoint is silent, without a timeout. */
+  /** If true, a write fails as Indeterminate as soon as its endpoint is found unresponsive. */
   readonly endsIfSilent?: boolean | undefined
   /** For writes: upload progress restarts the timeout, extending it by at most this much. */
   readonly uploadMsMax?: number | undefined
@@ -92,7 +98,7 @@ class Request<T> {
   ask(isLate = false): void {
     const { repeat, attemptTimeoutMs, stopped } = this.#retries
     const stop = stopped?.() ?? null
-    // Whatever stopped the request also fails its pending attempts, so wait for those.
+    // Fail only if no attempt is pending. Whatever stopped the request will fail those too.
     if (stop !== null && this.#open.length === 0)
       return this.#fail(repeat === 'read' ? stop : (this.#unknown ?? stop))
     const waits =
@@ -122,8 +128,8 @@ class Request<T> {
   }
 
   /**
-   * A read may be expensive, so each member gets it once. A sole endpoint gets it twice, since it
-   * may be a proxy with a frozen member behind it.
+   * Returns the next attempt, or null. A read may be expensive, so it is pending at most once per
+   * member. A sole endpoint gets it twice, since it may be a proxy with a frozen member behind it.
    */
   #nextAttempt(): Attempt<T> | null {
     const open = this.#open
@@ -167,7 +173,10 @@ class Request<T> {
     return sent
   }
 
-  /** A write that was already sent keeps its full timeout, since the member may only be paused. */
+  /**
+   * Handles an unresponsive endpoint. A write that was already sent keeps its full timeout, since
+   * the member may only be paused.
+   */
   #onSilent(sent: OpenAttempt): void {
     const { repeat, endsIfSilent } = this.#retries
     if (repeat !== 'write') {
@@ -196,7 +205,8 @@ class Request<T> {
   #onFailure({ type, error }: Failure): void {
     const { repeat, round = Number.POSITIVE_INFINITY, stopped } = this.#retries
     if (!mayRepeat(repeat, type)) {
-      // The first attempt may have revoked the lease that the second one does not find.
+      // The call may have had an effect if another attempt may have executed. For example, a
+      // retried revoke does not find the lease that the first attempt revoked.
       const isInDoubt = repeat !== 'read' && (this.#unknown !== null || this.#open.length > 0)
       return this.#fail(
         isInDoubt ? new ClientError(error.kind, error.message, error.code, true) : error,
@@ -219,7 +229,7 @@ class Request<T> {
     if (unknown === null)
       return this.#fail(rejection ?? new ClientError('Unavailable', 'no endpoint answered'))
     if (this.#retries.repeat !== 'read') return this.#fail(unknown)
-    // The last attempt may have had almost no time, so its timeout alone does not show the cause.
+    // Add the earlier rejection: the last attempt may have had almost no time left.
     if (rejection !== null && unknown.code === Code.DEADLINE_EXCEEDED)
       unknown.message += `; before that: ${rejection.message}`
     this.#fail(ofRead(unknown))
@@ -236,7 +246,7 @@ class Request<T> {
   }
 }
 
-/** Not retried, because this error persists until space is freed. */
+/** The error text of a full store. It is not retried, because it persists until space is freed. */
 const NO_SPACE = 'etcdserver: mvcc: database space exceeded'
 
 /** Classifies the error of a call of etcd's API. */

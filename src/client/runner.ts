@@ -7,7 +7,6 @@ interface RunnerHost<Input> {
   step(input: Input): void
   /** Called regularly, to pass the time to the core and check what depends on it. */
   tick(): void
-  /** Whether there are no operations. */
   idle(): boolean
   readonly tickMs: number
 }

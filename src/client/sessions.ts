@@ -1,4 +1,4 @@
-/** Encodes the session machine's commands. */
+/** Tells the pure client core how the state machine's sessions are encoded, and their limits. */
 import { EMPTY } from '../base/bytes.js'
 import type { SessionCodec } from '../consensus/client/session.js'
 import { decodeAnswer } from '../machine/answers.js'

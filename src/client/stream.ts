@@ -19,7 +19,7 @@ import { type Verdict, verdictOfError, verdictOfResult } from './verdict.js'
 
 type Settle = (verdict: Verdict) => void
 
-/** A node accepts messages of up to 2 MiB, and a command may have 1.5 MiB. */
+/** Limits of one stream message. A node accepts up to 2 MiB, and one command may have 1.5 MiB. */
 const MESSAGE_COMMANDS_MAX = 256
 const MESSAGE_BYTES_MAX = 256 * 1024
 
@@ -37,7 +37,7 @@ export class CommandStream {
   #outgoing: Queued[] = []
   #flushing = false
   #held = false
-  /** The node has responded on this stream. */
+  /** Whether the node has sent any response on this stream. */
   #heard = false
 
   constructor(channel: Channel) {
@@ -53,7 +53,7 @@ export class CommandStream {
     }
     const earlier = ofSession.get(seq)
     ofSession.set(seq, settle)
-    // The attempt was given up and sent again. The later one gets the result.
+    // If this is a resend, end the earlier attempt. Only the newest one gets the result.
     earlier?.({ type: 'Indeterminate', reason: 'sent again', code: null })
     this.#outgoing.push({
       session,
@@ -74,12 +74,12 @@ export class CommandStream {
   }
 
   close(): void {
-    // The queued commands would otherwise open another stream.
+    // Drop the queued commands, or flushing them would open another stream.
     this.#outgoing = []
     this.#stream?.cancel()
   }
 
-  /** Drops a cancelled command that still waits for a congested link. */
+  /** Removes a cancelled command from the send queue, if the stream is congested. */
   #withdraw({ session, seq }: Request, settle: Settle): void {
     const ofSession = this.#waiting.get(session)
     if (!this.#held || ofSession?.get(seq) !== settle) return
@@ -154,8 +154,8 @@ function settleOf(
 }
 
 /**
- * The error is about the stream, not about each command. Only if the node did not accept the stream
- * were the commands certainly not executed. A proxy that ends a stream may have passed them on.
+ * Classifies the commands that were pending when their stream closed. They count as not executed
+ * only if the node never accepted the stream. A proxy that ends a stream may have passed them on.
  */
 function verdictOfClosed(error: RpcError | null, heard: boolean): Verdict {
   if (error === null) return { type: 'Indeterminate', reason: 'the stream ended', code: null }
@@ -165,7 +165,7 @@ function verdictOfClosed(error: RpcError | null, heard: boolean): Verdict {
   return { type: 'Indeterminate', reason: error.message, code: error.code }
 }
 
-/** Removes commands for one message from the front of the queue: at least one, if there is one. */
+/** Takes one message's worth of commands from the front of the queue, and at least one if any. */
 export function takeMessage<T extends { readonly command: Uint8Array }>(outgoing: T[]): T[] {
   let count = 0
   let bytes = 0

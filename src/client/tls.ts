@@ -30,7 +30,7 @@ export interface TlsOptions {
   readonly insecureSkipVerify?: boolean
 }
 
-/** Throws ClientError (InvalidRequest). */
+/** Loads and validates the certificates and keys. Throws ClientError (InvalidRequest). */
 export function clientTls(options: TlsOptions): ClientTls {
   const { serverName, insecureSkipVerify: skipVerify = false } = options
   const ca = pemOf(options.ca, options.caFile)

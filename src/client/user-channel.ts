@@ -5,7 +5,7 @@ import { AUTHENTICATE } from './etcd/methods.js'
 import { PROBE } from './liveness.js'
 import { DIAGNOSE } from './methods.js'
 
-/** For unary calls only. `login` may be shared by the channels to all members of a cluster. */
+/** Wraps a channel so that its unary calls carry a login token. Channels may share a `login`. */
 export function asUser(channel: Channel, login: Login): Channel {
   return {
     endpoint: channel.endpoint,

@@ -13,7 +13,7 @@ export type Verdict =
   | { readonly type: 'Answer'; readonly bytes: Uint8Array }
   /**
    * Not executed; another node may accept it. `reason`: why this node serves no requests at all.
-   * `isLeaderHidden`: it knows a leader, but no endpoint of it that this client can use.
+   * `isLeaderHidden`: the node knows a leader, but this client cannot use the leader's endpoint.
    */
   | {
       readonly type: 'NotLeader'
@@ -29,7 +29,7 @@ export type Verdict =
   | { readonly type: 'Rejected'; readonly error: ClientError }
   | { readonly type: 'Indeterminate'; readonly reason: string; readonly code: Code | null }
 
-/** The parts of a failed call that are needed here. */
+/** The fields of an RpcError that are needed to classify it. */
 export type Failure = Pick<RpcError, 'code' | 'message' | 'trailers' | 'undelivered'>
 
 type Meaning = 'NotLeader' | 'NotServing' | 'Overloaded' | 'Rejected'
@@ -46,14 +46,14 @@ const NOT_TAKEN_UP: readonly (readonly [Meaning, RegExp])[] = [
   ['NotServing', /^UNAVAILABLE: the (node is (starting|stopping)|cluster has not formed yet)/],
   // Sent by a leader that is transferring its leadership.
   ['NotLeader', /^UNKNOWN: raft proposal dropped$/],
-  // etcd sends it with the code UNKNOWN.
+  // etcd sends "too many requests" with the code UNKNOWN.
   ['Overloaded', /^(RESOURCE_EXHAUSTED|UNKNOWN): etcdserver: too many requests$/],
   ['Overloaded', /^RESOURCE_EXHAUSTED: (overloaded: |too many calls|too many requests are being)/],
   // The request is too large, or its response would be. A response that the client found too large
   // to read does not match, because that request may have been executed.
   ['Rejected', /^RESOURCE_EXHAUSTED: grpc: received message larger than max/],
   ['Rejected', /^RESOURCE_EXHAUSTED: quorate: the answer would be larger than/],
-  // etcd has no code for these errors of passwords.
+  // etcd sends these password errors with the code UNKNOWN.
   ['Rejected', /^UNKNOWN: bcrypt: password length exceeds/],
   ['Rejected', /^UNKNOWN: auth: authentication failed/],
 ]
@@ -96,7 +96,7 @@ const MARKED: ReadonlyMap<Code, Meaning> = new Map([
   [Code.FAILED_PRECONDITION, 'NotLeader'],
 ])
 
-/** Returns null if the error does not prove that the request was not executed. */
+/** Returns why the request was not executed, or null if the error does not prove that. */
 function meaningOf({ code, message, trailers }: Failure): Meaning | null {
   if (trailers[NOT_EXECUTED] === 'yes') return MARKED.get(code) ?? 'Overloaded'
   const text = `${codeName(code)}: ${message}`
@@ -131,9 +131,7 @@ export function verdictOfResult(outcome: Result['outcome']): Verdict {
   }
 }
 
-/**
- * Returns the leader's endpoint that the node reports, or null if there is none that can be used.
- */
+/** Returns the leader's endpoint from the error's trailers, or null if it is missing or invalid. */
 function hintOf({ trailers }: Failure): NodeId | null {
   return hintedEndpoint(trailers['quorate-leader-endpoint'] ?? '')
 }

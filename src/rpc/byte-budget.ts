@@ -1,6 +1,9 @@
 import { SMALL_RESPONSE_BYTES_MAX } from '../base/response-size.js'
 
-/** Responses up to this size always fit: a call itself takes more, and calls are limited. */
+/**
+ * Responses up to this size are always accepted: the call itself takes more memory, and the number
+ * of calls is limited.
+ */
 const TINY_RESPONSE_BYTES_MAX = 512
 /** The fraction by which small responses may exceed the budget. */
 const SMALL_RESPONSES_SHARE = 1 / 4
@@ -17,7 +20,8 @@ export class ByteBudget {
 
   /**
    * `onReserved` is called with the size of each reservation. Released buffers stay in memory until
-   * they are collected, so a process with little memory uses this to trigger garbage collection.
+   * they are collected, so a process with little memory uses the callback to trigger garbage
+   * collection.
    */
   constructor(bytesMax: number, onReserved: (bytes: number) => void = () => {}) {
     this.#bytesMax = bytesMax
@@ -34,9 +38,9 @@ export class ByteBudget {
   }
 
   /**
-   * Reserves a response for a call that already has `queuedBytes` unsent. Calls that hold little
-   * may exceed the budget, or clients that do not read would fail everyone else's Puts and
-   * keep-alives.
+   * Reserves memory for a response to a call that already has `queuedBytes` unsent. Calls with few
+   * unsent bytes may exceed the budget, or clients that do not read would fail everyone else's Puts
+   * and keep-alives.
    */
   reserveResponse(bytes: number, queuedBytes = 0): boolean {
     const total = bytes + queuedBytes

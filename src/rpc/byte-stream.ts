@@ -27,28 +27,27 @@ export interface ByteStream {
   readonly hasAlternatives?: boolean
   /** The address that accepted the dial. Null or absent until then, and for a Unix socket. */
   readonly reached?: Reached | null
-  /** A write is pending. Write again after `onDrain`. */
+  /** True while a write is pending. Write again after `onDrain`. */
   readonly isBlocked: boolean
   readonly isClosed: boolean
-  /** How often a full buffer became writable again. That happens only if the other end reads. */
+  /** How many times a full send buffer has become writable again, showing that the peer reads. */
   readonly drains: number
-  /** Returns true if the caller may reuse the buffer. Otherwise the stream retains it. */
+  /** Writes the bytes. Returns true if the buffer may be reused, false if the stream keeps it. */
   write(bytes: Buffer): boolean
-  /** The bytes are valid until the callback returns. */
+  /** Sets the receiver of incoming bytes, which are valid only until the callback returns. */
   onData(callback: (bytes: Buffer) => void): void
   onDrain(callback: () => void): void
-  /** Each callback is called once, with the reason if there is one. */
+  /** Adds a callback that is called once when the stream closes, with the error if there is one. */
   onClose(callback: (error: Error | null) => void): void
   /** Half-closes after the written data. The stream closes once the other end does the same. */
   end(): void
-  /** Closes at once. */
   destroy(error?: Error): void
   /** Sets whether the open stream keeps the process alive. Initially true. */
   holdProcess(holds: boolean): void
 }
 
 export interface Reached {
-  /** `address:port`, which can be dialled without a lookup. */
+  /** The `address:port` that accepted the connection. It can be dialled without a DNS lookup. */
   readonly authority: string
   /** The time from the end of the DNS lookup to the connection: at least one round trip. */
   readonly connectMs: number
@@ -62,13 +61,13 @@ export interface StreamClock {
 }
 
 export interface Target {
-  /** `host:port` */
+  /** The address to dial, as `host:port`. */
   readonly authority: string
   /** A Unix socket to connect to instead. */
   readonly path?: string
-  /** Null: plaintext. */
+  /** The TLS options, or null for plaintext. */
   readonly tls: ClientTls | null
-  /** Addresses to try last and in this order, each as in `Reached`. */
+  /** The `address:port` pairs to try last, in this order, if the host has several addresses. */
   readonly avoided?: readonly string[]
 }
 
@@ -84,9 +83,9 @@ export interface Network {
 export interface PortOptions {
   readonly limits: ServerLimits
   readonly http1: RequestListener | null
-  /** For addresses with TLS. */
+  /** The TLS options for the addresses that are served with TLS. */
   readonly tls: ServerTls | null
-  /** `first`: the bytes read so far. */
+  /** Called with each HTTP/2 connection. `first` has the bytes that were already read from it. */
   readonly onHttp2: (stream: ByteStream, first: Buffer) => void
   /** Called for each connection that is closed because of `limits.connectionsMax`. */
   readonly onRejected: () => void
@@ -96,7 +95,7 @@ export interface PortOptions {
 
 /** Accepts connections at any number of addresses, which share the limits. */
 export interface Port {
-  /** The first TCP address. */
+  /** The first TCP address on which the port listens, or null. */
   readonly address: Listening | null
   listen(host: string, port: number, security: Security): Promise<Listening>
   listenSocket(path: string, security: Security): Promise<void>

@@ -5,7 +5,7 @@ import { Code } from './status.js'
 import { timeoutMsOf } from './timeout.js'
 import type { Route } from './types.js'
 
-/** Timers are limited to 2^31 ms. Longer timeouts are reduced to this. */
+/** Caps a call's timeout at 20 days, because timers are limited to 2^31 ms. */
 const TIMEOUT_MS_MAX = 1_728_000_000
 
 export type CallHead =

@@ -7,10 +7,10 @@ export interface Tally {
   readonly method: string
   readonly type: 'unary' | 'bidi_stream'
   started: number
-  /** Counts of messages. */
+  /** The numbers of messages received and sent. */
   received: number
   sent: number
-  /** By status code. */
+  /** The number of finished calls, indexed by status code. */
   readonly ended: number[]
   /**
    * Element i counts calls that took at most `HANDLED_S[i]` and longer than the previous limit. The
@@ -22,25 +22,25 @@ export interface Tally {
 }
 
 interface Durations {
-  /** Like `handled`, but with the bucket bounds `DOUBLING_S`. */
+  /** A histogram of call durations, with the bucket bounds `DOUBLING_S`. */
   readonly counts: number[]
-  /** Seconds. */
+  /** The total duration in seconds. */
   sum: number
 }
 
 /** Bucket bounds that double from 1 ms, so a duration's bucket is its bit length in ms. */
 export const DOUBLING_S: readonly number[] = Array.from({ length: 14 }, (_, i) => 2 ** i / 1000)
 
-/** The buckets of etcd's histogram. */
+/** The bucket bounds, in seconds, of etcd's histogram of call durations. */
 export const HANDLED_S = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10] as const
 
-/** Metadata with the version of etcd's clients. */
+/** The metadata key in which etcd's clients send their version. */
 export const CLIENT_VERSION = 'client-api-version'
-/** Maximum number of versions that are counted separately. */
+/** Maximum number of client versions that are counted separately. */
 const VERSIONS_MAX = 32
 const VERSION_CHARS_MAX = 32
 
-/** Calls of one kind by clients of one version. */
+/** The number of unary or streaming calls by the clients of one version. */
 export interface ClientCalls {
   readonly type: 'unary' | 'stream'
   readonly version: string
@@ -56,7 +56,7 @@ export interface SlowCalls {
 }
 
 export class CallTally {
-  /** Encoded size of the messages of all methods. */
+  /** The total encoded size of the messages received and sent, over all methods. */
   bytesReceived = 0
   bytesSent = 0
   readonly #byPath = new Map<string, Tally>()
@@ -83,8 +83,8 @@ export class CallTally {
   }
 
   /**
-   * Returns the time at which the call began, to be passed to `ended`. `version` is the client's
-   * `client-api-version`. `request`: size of the message that came with the call.
+   * Counts a new call, and returns its start time for `ended`. `version` is the client's
+   * `client-api-version`. `request` is the size of a unary call's request.
    */
   started(path: string, version = 'unknown', request: number | null = null): number {
     const tally = this.#byPath.get(path)
@@ -102,7 +102,7 @@ export class CallTally {
     return performance.now()
   }
 
-  /** `response`: size of the message that was sent with the status. */
+  /** Counts a finished call and its duration. `response` is the size of a unary call's response. */
   ended(path: string, code: Code, startedAt: number, response: number | null = null): void {
     const tally = this.#byPath.get(path)
     if (tally === undefined) return
@@ -124,7 +124,6 @@ export class CallTally {
     tally.handled[place] = (tally.handled[place] ?? 0) + 1
   }
 
-  /** Counts a received message. */
   received(path: string, bytes: number): void {
     const tally = this.#byPath.get(path)
     if (tally === undefined) return
@@ -132,7 +131,6 @@ export class CallTally {
     this.bytesReceived += bytes
   }
 
-  /** Counts a sent message. */
   sent(path: string, bytes: number): void {
     const tally = this.#byPath.get(path)
     if (tally === undefined) return

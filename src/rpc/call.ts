@@ -19,17 +19,16 @@ import type { CallContext } from './types.js'
  * the status.
  */
 const FINISHED_BYTES_MAX = 256 * 1024
-/** The server is not waiting for the client. */
+/** The value of `#readsSince` while the server is not waiting for data from the client. */
 const NEVER = Number.POSITIVE_INFINITY
 
-/** Where a call came from. */
 export interface CallOrigin {
   readonly client: ClientConnection
   readonly stream: Stream
   readonly headers: HeaderList
-  /** Null: no deadline. */
+  /** The timeout that the client has set, or null for none. */
   readonly timeoutMs: number | null
-  /** Whether its messages may be compressed. */
+  /** Whether the client's messages may be compressed with gzip. */
   readonly isGzip: boolean
 }
 
@@ -40,7 +39,7 @@ export abstract class Call implements CallContext, StreamUser, MayStall {
   protected readonly client: ClientConnection
   readonly #number: number
   readonly #headers: HeaderList
-  /** Monotonic ms. */
+  /** The call's deadline in monotonic ms. Infinity if it has none. */
   readonly #deadline: number
   readonly #timer: NodeJS.Timeout | null
   #trailers: Record<string, string> | null = null
@@ -50,10 +49,10 @@ export abstract class Call implements CallContext, StreamUser, MayStall {
   #isFinished = false
   /** The status was sent, or the client has disconnected. */
   protected isOver = false
-  /** The tick at which the wait for the rest of a message began. `#readAt`: its last data. */
+  /** The clock ticks at which an incomplete message began, and at which data last arrived. */
   #readsSince: number
   #readAt: number
-  /** The last tick at which part of the response was sent. */
+  /** The last tick of the server's coarse clock at which part of the response was sent. */
   #sentAt: number
 
   constructor({ client, stream, headers, timeoutMs, isGzip }: CallOrigin, open: OpenCalls) {
@@ -77,14 +76,14 @@ export abstract class Call implements CallContext, StreamUser, MayStall {
   /** Called when the client has sent everything. */
   protected abstract readAll(): void
   protected abstract readonly isEndless: boolean
-  /** Ends the call for a reason other than its handler. */
+  /** Ends the call with an error that does not come from its handler, e.g. at the deadline. */
   protected abstract interrupt(error: RpcError): void
   /**
    * Called when the client has not read its response for too long. `short`: the shorter timeout
    * applied, because other calls need the memory.
    */
   protected abstract stalled(short: boolean): void
-  /** This many bytes of the response were sent. */
+  /** Called when this many more bytes of the response have been sent. */
   protected abstract sent(bytes: number): void
   protected abstract closed(): void
 
@@ -93,7 +92,7 @@ export abstract class Call implements CallContext, StreamUser, MayStall {
     return false
   }
 
-  // Used by the handler.
+  // The members below implement CallContext, for the handler.
 
   get peer(): string {
     return this.client.session.stream.remote
@@ -152,7 +151,7 @@ export abstract class Call implements CallContext, StreamUser, MayStall {
     )
   }
 
-  // Events of the stream.
+  // The methods below receive the events of the HTTP/2 stream.
 
   onHeaders(): void {}
 
@@ -192,8 +191,8 @@ export abstract class Call implements CallContext, StreamUser, MayStall {
       this.interrupt(new RpcError(Code.DEADLINE_EXCEEDED, text))
     }
     if (!this.stream.hasUnsent) return
-    // If the stream's own window is open, it is waiting for the connection, which may be busy with
-    // other responses.
+    // If the stream's own window is open, it waits only for the connection, which may be busy with
+    // other responses. Count their progress too.
     const isNext = this.stream.sendable > 0
     const sentAt = isNext ? Math.max(this.#sentAt, this.client.sentAt) : this.#sentAt
     const isInTheWay = sentAt <= (this.isContended ? short : unread)
@@ -206,15 +205,15 @@ export abstract class Call implements CallContext, StreamUser, MayStall {
     this.interrupt(serverStopped())
   }
 
-  // Used by the subclasses.
+  // The methods below are helpers for the subclasses.
 
-  /** Whether the server waits for the rest of a message. */
+  /** Records whether the server is waiting for the rest of a request message. */
   protected awaitsRest(yes: boolean): void {
     if (!yes) this.#readsSince = NEVER
     else if (this.#readsSince === NEVER) this.#readsSince = this.open.tick
   }
 
-  /** The handler has ended the call. */
+  /** Records that the handler has ended the call. */
   protected finish(): void {
     this.#isFinished = true
     this.#callbacks = null
@@ -235,7 +234,7 @@ export abstract class Call implements CallContext, StreamUser, MayStall {
     if (!this.stream.hasHeaders) this.stream.send(HEADERS)
   }
 
-  /** Sends the status after the messages, or alone if there were none. Null: OK. */
+  /** Sends the status after the messages, or alone if there were none. A null error means OK. */
   protected sendStatus(error: RpcError | null): void {
     const { stream } = this
     if (error !== null && stream.unsentBytes > FINISHED_BYTES_MAX) {
@@ -252,7 +251,7 @@ export abstract class Call implements CallContext, StreamUser, MayStall {
   }
 
   #onDeadline(): void {
-    // The response is complete, but the client has not read it.
+    // If the response is complete but the client has not read it, just reset the stream.
     if (this.isOver) return this.stream.reset(Errors.CANCEL)
     this.#cancel()
     this.interrupt(new RpcError(Code.DEADLINE_EXCEEDED, 'Deadline exceeded'))

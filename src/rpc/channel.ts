@@ -22,20 +22,17 @@ import type {
 
 export interface ConnectOptions {
   /**
-   * Channels of this process with the same endpoint and number share a connection, with the limits
-   * and TLS options of the first one. Absent: a separate connection.
+   * A connection number. Channels of this process with the same endpoint and number share one
+   * connection, with the first channel's limits and TLS options. If absent, nothing is shared.
    */
   readonly connection?: number
-  /** For `https://` endpoints. Default: Node's certificate authorities. */
+  /** TLS options for `https://` endpoints. Default: trust Node's certificate authorities. */
   readonly tls?: ClientTls
-  /** Default: sockets. */
+  /** Opens the connections. Default: real sockets. */
   readonly network?: Pick<Network, 'dial'>
 }
 
-/**
- * Returns a channel that connects with its first call. `endpoint`: `host:port` or
- * `https://host:port`.
- */
+/** Returns a channel to `host:port` or `https://host:port`. It connects at its first call. */
 export function connect(
   endpoint: string,
   limits: Partial<ChannelLimits> = {},
@@ -63,11 +60,11 @@ class LinkedChannel implements Channel {
   readonly #limits: ChannelLimits
   readonly #leave: () => boolean
   readonly #calls = new Set<ClientCall>()
-  /** By method. Reusing the array makes the encoded headers small. */
+  /** The request headers by method path. HPACK encodes a reused array in a few bytes. */
   readonly #headers = new Map<string, Fields>()
   #closed = false
 
-  /** `leave` returns true if other channels still use the connection. */
+  /** `leave` is called on close, and returns true if other channels still use the connection. */
   constructor(link: Link, limits: ChannelLimits, leave: () => boolean) {
     this.endpoint = link.endpoint
     this.#link = link

@@ -15,11 +15,11 @@ import { Code, RpcError, type Trailers, toCode } from './status.js'
 import type { CallOptions } from './types.js'
 
 const DEADLINE_MS_MAX = 2 ** 31 - 1
-/** Clients limit the size of each response, but have no total budget. */
+/** A byte budget that never runs out. Clients limit each response's size, but not the total. */
 const UNLIMITED = { reserve: () => true, release: () => {} }
 
 export interface ClientCallOptions extends CallOptions {
-  /** The same array for all calls of a method. */
+  /** The request headers. Pass the same array for all calls of a method, so HPACK caches it. */
   readonly headers: Fields
   readonly receiveBytesMax: number
   /** Called once, with null for OK. Not called after `drop`. */
@@ -40,7 +40,7 @@ export class ClientCall implements StreamUser, RawStream {
   #isPaused = false
   #isOver = false
   #response: HeaderList | null = null
-  /** The status has arrived. It is reported after all messages. */
+  /** The call's status once it has arrived (null for OK). It is reported after all messages. */
   #end: RpcError | null | undefined
   #onMessage: (message: Buffer) => void = () => {}
   #onEnd: (() => void) | null = null
@@ -69,7 +69,7 @@ export class ClientCall implements StreamUser, RawStream {
     })
   }
 
-  // Used by the caller.
+  // The methods below are used by the code that makes the call.
 
   on(_: 'data', listener: (message: Buffer) => void): void {
     this.#onMessage = listener
@@ -113,14 +113,14 @@ export class ClientCall implements StreamUser, RawStream {
     this.#stream?.reset(Errors.CANCEL)
   }
 
-  /** Ends the call; the status is reported in a later turn. */
+  /** Cancels the call. The status CANCELLED is reported asynchronously. */
   cancel(): void {
     if (this.#isOver) return
     this.drop()
     process.nextTick(this.#options.onStatus, new RpcError(Code.CANCELLED, 'cancelled'))
   }
 
-  // Events of the stream.
+  // The methods below receive the events of the HTTP/2 stream.
 
   onHeaders(headers: HeaderList): void {
     this.#response = headers
@@ -142,7 +142,7 @@ export class ClientCall implements StreamUser, RawStream {
     this.#endIfRead()
   }
 
-  /** A failure is reported at once, even if there are messages left to read. */
+  /** The call ended while reading is paused. An error is reported ahead of unread messages. */
   onEarlyEnd(trailers: HeaderList | null): void {
     const error = statusOf(this.#response, trailers)
     if (error !== null) this.#finish(error)
@@ -156,7 +156,7 @@ export class ClientCall implements StreamUser, RawStream {
     this.#options.observer?.uploaded?.()
   }
 
-  /** The stream ended without a status, or the server needs no more of the request. */
+  /** Called when the HTTP/2 stream closes. Fails the call unless its status has already arrived. */
   onClosed(code: ErrorCode | null): void {
     if (this.#isOver || this.#end !== undefined) return
     const isUnsent = this.#stream?.isSent !== true
@@ -196,7 +196,7 @@ export class ClientCall implements StreamUser, RawStream {
   #finish(error: RpcError | null): void {
     if (this.#isOver) return
     this.#close()
-    // The server will not read the rest of the request.
+    // Stop sending, because the server will not read the rest of the request.
     if (this.#stream?.isLocalDone === false) this.#stream.reset(Errors.CANCEL)
     this.#options.onStatus(error)
   }
@@ -217,7 +217,7 @@ export class ClientCall implements StreamUser, RawStream {
   }
 }
 
-/** Returns null if the metadata does not fit into a header block. */
+/** Returns the headers for a call's metadata and timeout, or null if they are too large. */
 function ownFields({ timeoutMs, metadata = {} }: CallOptions): Field[] | null {
   const fields: Field[] = Object.entries(metadata).map(([name, value]) => ({
     name: name.toLowerCase(),
@@ -229,7 +229,7 @@ function ownFields({ timeoutMs, metadata = {} }: CallOptions): Field[] | null {
   return bytes > BLOCK_BYTES_MAX / 2 ? null : fields
 }
 
-/** The header permits eight digits. */
+/** Formats a timeout for the `grpc-timeout` header, which permits at most eight digits. */
 function timeoutText(ms: number): string {
   const whole = Math.max(1, Math.ceil(ms))
   return whole < 1e8 ? `${whole}m` : `${Math.min(99_999_999, Math.ceil(whole / 1_000))}S`
@@ -244,7 +244,7 @@ function unsent(text: string): RpcError {
   return new RpcError(Code.UNAVAILABLE, text, {}, 'unsent')
 }
 
-/** Prefixes the text, so that it cannot be mistaken for a server's rejection of the request. */
+/** Marks an error as caused by the response, so that it is not taken for a rejected request. */
 function unreadable({ code, message }: RpcError): RpcError {
   return new RpcError(code, `the response cannot be read: ${message}`)
 }
@@ -277,7 +277,7 @@ const OF_HTTP: ReadonlyMap<string, Code> = new Map([
   ['504', Code.UNAVAILABLE],
 ])
 
-/** Returns null for OK. */
+/** Returns the error that a response's status describes, or null for OK. */
 function statusOf(response: HeaderList | null, trailers: HeaderList | null): RpcError | null {
   const last = trailers ?? response
   const code = last?.get('grpc-status')
@@ -291,7 +291,10 @@ function isGrpc(response: HeaderList): boolean {
   return response.get(':status') === '200' && type.startsWith('application/grpc')
 }
 
-/** No 5xx proves that the request was not executed, since a proxy may have passed it on. */
+/**
+ * Returns the error for a response without a gRPC status. An HTTP 5xx status does not prove that
+ * the request was not executed, since a proxy may have passed it on.
+ */
 function httpError(response: HeaderList | null): RpcError {
   if (response === null || isGrpc(response))
     return new RpcError(Code.INTERNAL, 'the response ended without a status')

@@ -24,7 +24,7 @@ export class Clients {
 
   #isReady: boolean
 
-  /** `ready`: see ServerOptions. */
+  /** Until `ready` resolves, new connections are held without SETTINGS (see ServerOptions). */
   constructor(limits: ServerLimits, open: OpenCalls, onCall: OnCall, ready?: Promise<unknown>) {
     this.#limits = limits
     this.#open = open
@@ -36,7 +36,7 @@ export class Clients {
     })
   }
 
-  /** Opens a connection that speaks HTTP/2. `first`: bytes read from it so far. */
+  /** Starts serving an HTTP/2 connection. `first` has the bytes that were already read from it. */
   open(bytes: ByteStream, first: Buffer): void {
     const session = new Session('server', bytes, {
       settings: http2SettingsOf(this.#limits),
@@ -76,10 +76,10 @@ export class Clients {
 
 /**
  * Guesses from its SETTINGS whether a client fails over as soon as a request is rejected. Quorate's
- * clients do, but would wait seconds for a held connection. They limit the window but not the
- * number of pushed streams, like grpc-js, which the first release used. gRPC for Go sets neither
- * limit, and gRPC for Java and C sets both. A client that is misidentified gets an error instead of
- * a held connection.
+ * clients do, but would wait for seconds on a connection that is held without SETTINGS. They limit
+ * the window but not the number of pushed streams, and so does grpc-js, which the first release
+ * used. gRPC for Go sets neither limit, and gRPC for Java and C sets both. A client that is
+ * misidentified gets an error instead of a held connection.
  */
 function choosesAnotherServer(limits: Readonly<Settings> | null): boolean {
   return limits !== null && limits.streamsMax === Number.POSITIVE_INFINITY
@@ -88,7 +88,7 @@ function choosesAnotherServer(limits: Readonly<Settings> | null): boolean {
 /** A client's connection. Closed if it misses a ping, or stops reading while memory is short. */
 export class ClientConnection implements MayStall {
   readonly session: Session
-  /** The last tick at which part of any response was sent. */
+  /** The last tick of the server's coarse clock at which part of any response was sent. */
   sentAt: number
   readonly #open: OpenCalls
   readonly #timeoutMs: number
@@ -125,8 +125,8 @@ export class ClientConnection implements MayStall {
     const { drains } = stream
     this.#deadline = setTimeout(() => {
       this.#deadline = null
-      // A client that reads is alive: much data may be queued ahead of the ping. So is one that
-      // uploads, since its acknowledgement may be queued behind the upload.
+      // Keep the connection of a client that reads or uploads. The ping, or its acknowledgement,
+      // may be queued behind much data.
       const isUploading = this.session.receivedBytes - receivedBytes >= PROGRESS_BYTES_MIN
       if (stream.drains === drains && !isUploading) this.session.destroy()
     }, this.#timeoutMs).unref()

@@ -1,7 +1,7 @@
 /**
  * Encodes and decodes commands without the generated code, since they are most of the traffic. The
  * generated writer is slow on bytes, and the generated reader makes two objects and a string of
- * each number. The bytes are identical, which tests check.
+ * each number. Tests check that both codecs produce identical bytes.
  */
 import { BinaryReader } from '@bufbuild/protobuf/wire'
 import { EMPTY } from '../base/bytes.js'
@@ -26,9 +26,9 @@ import {
 } from './wire.js'
 
 /**
- * Maximum number of commands in one message, including requests to listen. Clients put at most 256
- * into a message and join few. Without this limit a message of a million empty commands would block
- * the node for seconds.
+ * Maximum number of commands in one message, including reply subscriptions. Clients send at most
+ * 256 per message, and merge only a few messages. Without this limit a message of a million empty
+ * commands would block the node for seconds.
  */
 const COMMANDS_MAX = 16_384
 
@@ -82,7 +82,10 @@ function encodeBatch(message: SubmitCommandsRequest): Uint8Array {
   return out
 }
 
-/** Leaves everything unusual to the generated reader. Throws RpcError if there are too many. */
+/**
+ * Decodes a batch, or passes an unusual one to the generated reader. Throws RpcError if it has too
+ * many commands.
+ */
 function decodeBatch(bytes: Uint8Array): SubmitCommandsRequest {
   checkCount(bytes)
   const r = new Reader(bytes)
@@ -103,7 +106,7 @@ function decodeBatch(bytes: Uint8Array): SubmitCommandsRequest {
 
 /** Counts the commands before decoding. Malformed bytes are left for the decoder to report. */
 function checkCount(bytes: Uint8Array): void {
-  // Each command has at least two bytes.
+  // A short message cannot exceed the limit, because each command takes at least two bytes.
   if (bytes.length <= 2 * COMMANDS_MAX) return
   const reader = new BinaryReader(bytes)
   let count = 0
@@ -128,7 +131,7 @@ function readGenerated(bytes: Uint8Array): SubmitCommandsRequest {
   return message
 }
 
-/** Returns null if the generated code has to read it. */
+/** Decodes one command. Returns null if it is unusual, so that the generated reader takes over. */
 function readCommand(r: Reader, length: number): Command | null {
   const to = r.at + length
   let [session, seq, ackedThrough, timeoutMs] = [0, 0, 0, 0]
@@ -176,7 +179,7 @@ class StrictReader extends BinaryReader {
 
 export const submitCommandRequestCodec: Codec<SubmitCommandRequest> = {
   encode: encodeOne,
-  // The command of a session, field 1, has no strings.
+  // Skip the strict UTF-8 reader for a session's command (field 1), which has no strings.
   decode: (bytes) =>
     SubmitCommandRequest.decode(bytes[0] === tag(1, BYTES) ? bytes : new StrictReader(bytes)),
 }

@@ -6,13 +6,16 @@
  * 3. The leader does nothing else for 20 s, and the others elect a new one.
  */
 
-/** The clients' share of a 20 ms turn; consensus and apply need the rest. One task may overrun. */
+/**
+ * The time for clients' requests in each event loop turn. Consensus and apply need the rest of a 20
+ * ms turn. One task may overrun it.
+ */
 const SHARE_MS = 5
 
 export class FairScheduler {
   /** Queued tasks by client. */
   readonly #waiting = new Map<object | string, (() => void)[]>()
-  /** Monotonic ms; null: nothing has run in this turn yet. */
+  /** When clients' tasks first ran in this event loop turn (monotonic ms), or null if none has. */
   #began: number | null = null
   #isRunning = false
   readonly #onNextTurn = (): void => {
@@ -20,7 +23,7 @@ export class FairScheduler {
     this.#runNext()
   }
 
-  /** Clients have used up their share of this turn. */
+  /** Whether clients' requests have used up their time in this event loop turn. */
   get isOver(): boolean {
     const now = performance.now()
     if (this.#began === null) {
@@ -30,18 +33,15 @@ export class FairScheduler {
     return now - this.#began >= SHARE_MS
   }
 
-  /**
-   * Runs a synchronous task, as most requests are, either immediately or when it is the client's
-   * turn.
-   */
+  /** Runs a synchronous task (most requests are) at once, or queues it if the time is used up. */
   runWhole(client: object, task: () => void): void {
     if (this.#isRunning || this.#waiting.size > 0 || this.isOver) this.#wait(client, task)
     else task()
   }
 
   /**
-   * Runs a task that resolves promises. Their callbacks count as well, and the next task begins
-   * after them.
+   * Runs or queues a task that resolves promises. The time of their callbacks counts too, and the
+   * next task starts only after them.
    */
   run(client: object | string, task: () => void): void {
     if (this.#isRunning || this.#waiting.size > 0 || this.isOver) this.#wait(client, task)
@@ -58,7 +58,7 @@ export class FairScheduler {
     if (this.#isRunning || this.#waiting.size === 0 || this.isOver) return
     for (const [client, tasks] of this.#waiting) {
       const task = tasks.shift()
-      // Moves the client behind all others.
+      // Move the client to the back of the queue.
       this.#waiting.delete(client)
       if (tasks.length > 0) this.#waiting.set(client, tasks)
       if (task !== undefined) this.#run(task)

@@ -9,19 +9,20 @@ import { COPIED_BYTES_MAX, type Outgoing, sizeOf } from './message-writer.js'
 import { Code, RpcError } from './status.js'
 import type { ClientStream, Codec, Sealing, ServerStream } from './types.js'
 
-/** Joined messages stay well below the size that receivers accept. */
+/** The maximum size of messages that are merged into one. Well below what receivers accept. */
 const JOINED_BYTES_MAX = 256 * 1024
 /**
- * The high-water mark while half of the shared budget is used. Otherwise a few hundred streams that are
- * never read would use up the rest, and a large message would fail any other stream.
+ * The lower high-water mark that applies while half of the server's byte budget is in use.
+ * Otherwise a few hundred streams that are never read would use up the rest, and a large message
+ * would fail any other stream.
  */
 const SCARCE_HIGH_WATER_BYTES = 16 * 1024
 
-/** The call that carries the messages, of a server or a client. */
+/** The server's or client's call that carries a stream's encoded messages. */
 export interface RawStream {
   on(event: 'data', listener: (bytes: Buffer) => void): unknown
   once(event: 'end', listener: () => void): unknown
-  /** `written` is called when they were sent or never will be. No others are written before. */
+  /** Sends the messages. Do not write again until `written` reports them sent or dropped. */
   write(messages: readonly Outgoing[], written: () => void): unknown
   pause(): unknown
   resume(): unknown
@@ -37,7 +38,7 @@ export interface StreamOptions<In, Out> {
    * fails.
    */
   readonly queuedBytesMax: number
-  /** Limits the queues of all streams together. */
+  /** A byte budget that the send queues of all streams share. */
   readonly budget?: ByteBudget
   /** If true, `end` ends the whole call instead of half-closing it. Later messages are dropped. */
   readonly endsCall?: boolean
@@ -59,13 +60,11 @@ export class GrpcStream<In, Out> implements ServerStream<In, Out>, ClientStream<
   #queuedBytes = 0
   #flushing = false
   #full = false
-  /** `end` was called. */
   #ending = false
   /** Size of the messages that are being sent. */
   #sending = 0
-  /** `finish` was called. */
   #finished = false
-  /** The call failed or was cancelled on this side: no more messages are delivered. */
+  /** True once the call has failed or was cancelled on this side. No more messages arrive. */
   #aborted = false
   #closed = false
   #sealing: Sealing | null = null
@@ -159,7 +158,7 @@ export class GrpcStream<In, Out> implements ServerStream<In, Out>, ClientStream<
     this.fail(new RpcError(Code.CANCELLED, 'cancelled'))
   }
 
-  /** Called by the transport when the call has ended. Only the first time counts. */
+  /** Called by the transport when the call has ended. Further calls are ignored. */
   close(error: RpcError | null): void {
     if (this.#closed) return
     this.#closed = true
@@ -168,11 +167,11 @@ export class GrpcStream<In, Out> implements ServerStream<In, Out>, ClientStream<
   }
 
   /**
-   * Ends the stream. Returns true if the client has disconnected, false if it received the status
-   * that this side sent.
+   * Called when the server's call is over. Returns true if the client has disconnected, and false
+   * if this side has ended the call with a status.
    */
   over(error: RpcError): boolean {
-    // If this side has failed the stream, its user is notified in a later turn.
+    // If this side has failed the stream, `fail` has already scheduled the `onClose` callback.
     if (this.#closed || this.#aborted) return false
     const gone = !this.#finished
     this.close(gone ? error : null)
@@ -185,14 +184,14 @@ export class GrpcStream<In, Out> implements ServerStream<In, Out>, ClientStream<
     this.#left(this.#queuedBytes - this.#sending)
   }
 
-  /** Releases sent bytes. */
+  /** Returns bytes that were sent or dropped to the budget. */
   #left(length: number): void {
     const bytes = Math.min(length, this.#queuedBytes)
     this.#queuedBytes -= bytes
     this.#options.budget?.release(bytes)
   }
 
-  /** Flushes at the end of the turn, so that everything written in one turn can be joined. */
+  /** Flushes on the next tick, so that messages that are written together can be merged. */
   #flushSoon(): void {
     if (this.#flushing) return
     this.#flushing = true
@@ -220,7 +219,7 @@ export class GrpcStream<In, Out> implements ServerStream<In, Out>, ClientStream<
     this.#flush()
   }
 
-  /** Returns at least one message, and sets `#sending`. */
+  /** Dequeues the next messages to send (at least one), and sets `#sending` to their size. */
   #takeNext(): Outgoing[] {
     const joins = this.#options.joins && this.#sealing === null
     const bytesMax = joins ? JOINED_BYTES_MAX : COPIED_BYTES_MAX
@@ -259,7 +258,7 @@ export class GrpcStream<In, Out> implements ServerStream<In, Out>, ClientStream<
     this.#guarded(() => this.#onMessage(message))
   }
 
-  /** An exception in a callback fails only this stream. */
+  /** Runs a callback of the stream's user, so that an exception fails only this stream. */
   #guarded(callback: () => void): void {
     const { known } = this.#options
     try {

@@ -6,25 +6,28 @@ import type { WorkLimits } from './work-queue.js'
 const KIB = 1024
 const MIB = 1024 * KIB
 
-/** Less than this is not progress: it is only pings, or a link that is too slow to be useful. */
+/**
+ * The minimum number of received bytes that counts as progress. Fewer may be only pings, or a link
+ * that is too slow to be useful.
+ */
 export const PROGRESS_BYTES_MIN: number = 8 * KIB
 
 export interface ServerLimits extends CallBounds {
-  /** Concurrent calls per connection. Clients queue more. */
+  /** Maximum concurrent calls per connection. Clients queue further calls. */
   readonly streamsPerConnectionMax: number
-  /** Size of all headers of a call. Larger ones are rejected. */
+  /** Maximum size of a call's headers. A call with more is rejected. */
   readonly headerBytesMax: number
-  /** Further connections are closed, except for probes (`PROBES_KEPT`). */
+  /** Maximum open connections. Further ones are closed, except a few for health probes. */
   readonly connectionsMax: number
   /**
-   * Time from accepting a connection until its HTTP/2 preface or HTTP/1.1 request head is complete.
-   * Later the socket is closed.
+   * The timeout from accepting a connection until its HTTP/2 preface or HTTP/1.1 request head is
+   * complete.
    */
   readonly handshakeMsMax: number
   /** A connection that is idle for this long gets a ping, and is closed if it does not respond. */
   readonly keepaliveMs: number
   readonly keepaliveTimeoutMs: number
-  /** Bytes that a connection may send before we read them; half of this for a single stream. */
+  /** The receive window of a connection. Each stream's window is half of it. */
   readonly windowBytes: number
   /** `write` returns false while more bytes than this are queued. */
   readonly streamHighWaterBytes: number
@@ -35,7 +38,7 @@ export interface ServerLimits extends CallBounds {
   readonly streamQueuedBytesMax: number
 }
 
-/** Permits a request of 1.5 MiB, as etcd does, and its envelope. */
+/** The client port's limits. Like etcd, it accepts a request of 1.5 MiB, plus its envelope. */
 export const CLIENT_PORT_LIMITS: ServerLimits = {
   receiveBytesMax: 1.5 * MIB + 512 * KIB,
   streamsPerConnectionMax: 1_024,
@@ -53,13 +56,13 @@ export const CLIENT_PORT_LIMITS: ServerLimits = {
   stallMsMax: 30_000,
 }
 
-/** The peer port has few callers with much traffic. */
+/** The peer port's limits, for few connections with much traffic. */
 export const PEER_PORT_LIMITS: ServerLimits = {
   ...CLIENT_PORT_LIMITS,
   receiveBytesMax: 8 * MIB,
   streamsPerConnectionMax: 16,
   connectionsMax: 256,
-  // As in etcd. A member with little CPU needs seconds for TLS while it starts.
+  // The same timeout as etcd's. A starting member with little CPU needs seconds for TLS.
   handshakeMsMax: 10_000,
   keepaliveMs: 2_000,
   keepaliveTimeoutMs: 4_000,
@@ -69,9 +72,9 @@ export const PEER_PORT_LIMITS: ServerLimits = {
 
 /** Limits for all JSON requests and responses of a port together. Their text is in V8's heap. */
 export interface JsonLimits {
-  /** Bodies that are being read or wait for their turn. */
+  /** The total size of request bodies that are being read or wait to be parsed. */
   readonly bodiesBytesMax: number
-  /** Responses that were not sent yet. */
+  /** The total size of responses that were not sent yet. */
   readonly unreadJsonBytesMax: number
 }
 
@@ -87,7 +90,7 @@ export const JSON_LIMITS: JsonLimits = {
 const RECEIVING_SHARE = 1 / 32
 const UNREAD_SHARE = 1 / 8
 
-/** Returns limits that fit into this much memory. They are reached before it is used up. */
+/** Lowers a port's byte budgets, so that they are exhausted before `memoryBytes` is. */
 export function limitsWithin<T extends ServerLimits>(
   limits: T,
   memoryBytes: number,
@@ -105,7 +108,10 @@ export function limitsWithin<T extends ServerLimits>(
   }
 }
 
-/** Memory per concurrent long read. A sorted range collects all keys before it reserves any. */
+/**
+ * The memory to allow for each concurrent long read. A sorted range collects all of its keys before
+ * it reserves any memory.
+ */
 const MEMORY_BYTES_PER_READ = 1_024 * MIB
 const READS_MAX = 4
 const WAITERS_MAX = 10_000
@@ -130,11 +136,11 @@ export interface ChannelLimits {
   readonly receiveBytesMax: number
   /** The TCP connect timeout. The peer's kernel accepts, so a busy process does not delay it. */
   readonly connectMsMax: number
-  /** A slow dial is hedged even if the endpoint has only one address. */
+  /** If true, a slow dial is hedged even with only one address, which may be a load balancer. */
   readonly expectsBalancer?: boolean
   readonly keepaliveMs: number
   readonly keepaliveTimeoutMs: number
-  /** Delay between attempts to reconnect; it grows. */
+  /** The range of the delay between attempts to reconnect, which grows with each failure. */
   readonly backoffMsMin: number
   readonly backoffMsMax: number
   /** Bytes that the server may send on a stream before they are read. */

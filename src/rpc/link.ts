@@ -18,19 +18,20 @@ import {
 } from './tls/dial.js'
 import type { ChannelState } from './types.js'
 
-/** Prefix of endpoints with TLS. */
 const SECURE = 'https://'
 const SOCKET = /^unix(s?):\/\/(.+)$/
-/** Maximum size of the headers of responses. */
 const HEADER_BYTES_MAX = 64 * 1024
 /** The timeout from dialling until HTTP/2 is ready. */
 const DIAL_MS_MAX = 20_000
-/** A dial is hedged after this time. The interval doubles, so it gets at most three hedges. */
+/**
+ * A slow dial is hedged with a second one after this time. The interval doubles, so there are at
+ * most three hedges.
+ */
 const HEDGE_MS = 2_000
-/** The maximum number of avoided addresses. Beyond it, the oldest is forgotten. */
+/** The maximum number of failed addresses to remember and try last. The oldest is dropped first. */
 const AVOIDED_MAX = 16
 const PING_BYTES = 8
-/** Limits the interval of pings, which doubles whenever a server reports too many of them. */
+/** The maximum keepalive interval. It doubles whenever a server reports too many pings. */
 const KEEPALIVE_MS_MAX = 2 * 60 * 60 * 1_000
 
 /** Error texts for a failed connection attempt. */
@@ -38,7 +39,7 @@ export const REFUSED = 'connection refused'
 export const NO_CONNECTION = 'no connection in time'
 export const NO_SUCH_HOST = 'no such host'
 export const NO_DNS_ANSWER = 'DNS does not answer'
-/** A suffix for error texts. The peer may be down, or may have moved to another address. */
+/** An error suffix for when DNS is down, so the server may have failed or changed its address. */
 export const AT_LAST_ADDRESS: string = ` at its last address, and ${NO_DNS_ANSWER}`
 
 /** Called once, with the connection or the reason why there is none. */
@@ -47,9 +48,8 @@ export type OnLink = (session: Session | RpcError) => void
 export class Link {
   readonly endpoint: string
   readonly isSecure: boolean
-  /** `host:port` */
+  /** The server's address as `host:port`. */
   readonly authority: string
-  /** The path of a Unix socket, or null. */
   readonly #path: string | null
   readonly #tls: ClientTls | null
   readonly #network: Pick<Network, 'dial'>
@@ -59,12 +59,11 @@ export class Link {
   #session: Session | null = null
   /** The stream that is connecting. */
   #dialled: ByteStream | null = null
-  /** Later dials that race with it. Their failures are ignored. */
+  /** Later dials that race with `#dialled`. Their failures are ignored. */
   readonly #hedges: ByteStream[] = []
   #hedgeTimer: NodeJS.Timeout | undefined
   /** All open streams, including those that are connecting or draining. */
   readonly #streams = new Set<ByteStream>()
-  /** Why the last attempt failed. */
   #error: RpcError | null = null
   #backoffMs: number
   #keepaliveMs: number
@@ -72,15 +71,16 @@ export class Link {
   #avoided: readonly string[] = []
   readonly #waiting = new Set<OnLink>()
   /**
-   * Sends the ping that was skipped while there was no call. Otherwise short calls never detect a
-   * dead connection, because each one times out between two pings.
+   * Sends the keepalive ping that was skipped while the connection was idle, when the next call
+   * starts. Otherwise short calls would never detect a dead connection, because each times out
+   * between two pings.
    */
   #missedPing: (() => void) | null = null
   #redial: NodeJS.Timeout | null = null
-  /** Number of calls. Without any, the connection does not keep the process alive. */
+  /** The number of calls in flight. Without any, the connection does not keep the process alive. */
   #users = 0
 
-  /** `tls`: for `https://` endpoints. */
+  /** `tls` applies only to `https://` and `unixs://` endpoints. */
   constructor(
     endpoint: string,
     limits: ChannelLimits,
@@ -115,8 +115,8 @@ export class Link {
   }
 
   /**
-   * Connects if necessary. After a failure it fails at once, until there is a connection again.
-   * Returns a function that stops waiting.
+   * Passes the connection to `onLink`, and dials if necessary. After a failed dial, it reports that
+   * error until a redial succeeds. Returns a function that cancels the wait.
    */
   open(onLink: OnLink): () => void {
     if (this.#session?.connection.streams.isExhausted === true) this.#drain(this.#session)
@@ -138,7 +138,7 @@ export class Link {
     for (const stream of this.#streams) stream.holdProcess(this.#users > 0)
   }
 
-  /** As in `Channel`. */
+  /** Makes new calls use a new connection, preferably to another address. Old calls continue. */
   redial(): void {
     if (this.#session === null) return
     this.#avoid(this.#session.stream)
@@ -148,7 +148,7 @@ export class Link {
   close(): void {
     this.state = 'closed'
     if (this.#redial !== null) clearTimeout(this.#redial)
-    // The server has to learn that its calls are cancelled.
+    // Close gracefully, so that the server learns that the calls are cancelled.
     this.#session?.close()
     this.#session = null
     this.#dialled?.destroy()
@@ -158,7 +158,7 @@ export class Link {
 
   #dial(): void {
     this.#redial = null
-    // After a failure, calls fail at once until a connection succeeds.
+    // Keep the state `failed` during a redial, so that calls fail at once until it succeeds.
     if (this.state === 'idle') this.state = 'connecting'
     this.#dialled = this.#connect()
     if (this.#path === null) this.#hedgeAfter(this.#dialled, HEDGE_MS)
@@ -170,7 +170,7 @@ export class Link {
     const socket = this.#path === null ? { avoided: this.#avoided } : { path: this.#path }
     const stream = this.#network.dial({ authority: this.authority, tls, ...socket }, () => {
       clearTimeout(connecting)
-      // Node forgets this setting when it falls back to a second address.
+      // Set this again, because Node forgets it when it falls back to a second address.
       stream.holdProcess(this.#users > 0)
       session = this.#open(stream, timer)
     })
@@ -188,7 +188,7 @@ export class Link {
       clearTimeout(timer)
       clearTimeout(connecting)
       if (session !== null && this.#session === session) this.#lost(session)
-      // After GOAWAY, the next connection may be opening already.
+      // Fail only the current dial. After GOAWAY, the next connection may already be opening.
       else if (this.#dialled === stream && this.state !== 'closed') {
         this.#avoid(stream)
         this.#endHedges()
@@ -204,8 +204,8 @@ export class Link {
   }
 
   /**
-   * Races a slow dial with another one, which may reach another member. A balancer may have chosen
-   * one that is frozen or lost. The first dial continues, because its server may only be slow.
+   * Races a slow dial with a second one, because a load balancer may have chosen a frozen or lost
+   * member. The first dial continues, because its server may only be slow.
    */
   #hedgeAfter(first: ByteStream, ms: number): void {
     const hedge = (): void => {
@@ -217,7 +217,7 @@ export class Link {
       }
       this.#hedgeAfter(first, 2 * ms)
     }
-    // A handshake that completed while this process stalled is handled first.
+    // `setImmediate` lets a handshake that completed during a process pause be handled first.
     this.#hedgeTimer = setTimeout(() => setImmediate(hedge), ms).unref()
   }
 
@@ -236,8 +236,8 @@ export class Link {
     const { windowBytes } = this.#limits
     const session: Session = new Session('client', stream, {
       settings: { streamsMax: 0, windowBytes, headerBytesMax: HEADER_BYTES_MAX },
-      // Only the client opens streams, and each has its limit. With a limit for all of them, one
-      // that is read slowly would hold up the responses to the other calls.
+      // Only each stream's window limits the server. With a limit for the whole connection, one
+      // slowly read stream would delay the responses to other calls.
       windowBytes: WINDOW_BYTES_MAX,
       buffers: this.#buffers,
       onReady: () => {
@@ -273,8 +273,9 @@ export class Link {
       let before = session.receivedBytes
       const judge = (): void => {
         if (unanswered !== timer) return
-        // On a slow link the ping waits behind an upload, which the server acknowledges with
-        // WINDOW_UPDATE. Its response waits behind a download.
+        // Any received byte counts as a sign of life. On a slow link the ping waits behind an
+        // upload, which the server acknowledges with WINDOW_UPDATE, and its ACK waits behind a
+        // download.
         if (session.receivedBytes === before) return session.destroy()
         before = session.receivedBytes
         timer.refresh()
@@ -332,7 +333,7 @@ function delayOf({ isResolving, isConnecting, hasStaleAddress }: ByteStream): st
 }
 
 interface Attempt {
-  /** The TLS handshake has succeeded, but the server has sent nothing since. */
+  /** Whether the TLS handshake succeeded before the connection closed. */
   readonly isShaken: boolean
   readonly isStale: boolean
 }

@@ -21,7 +21,6 @@ import type {
 
 export interface LocalServer {
   readonly routes: ReadonlyMap<string, Route>
-  /** Added to each call. */
   readonly metadata: Readonly<Record<string, string>>
   /** Receives what a handler throws, unless it is an RpcError. */
   onError(error: unknown, path: string): void
@@ -169,7 +168,7 @@ class LocalCall implements CallContext {
     if (this.cancelled) throw callerDisconnected()
   }
 
-  /** The clients read only the trailers of errors. */
+  /** Does nothing, because Quorate's clients read only the trailers of errors. */
   setTrailer(): void {}
 }
 

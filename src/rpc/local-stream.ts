@@ -1,4 +1,4 @@
-/** One end of a streaming call within a process, with the flow control of one over a socket. */
+/** One end of an in-process streaming call, with the same flow control as a call over a socket. */
 import { present } from '../base/assert.js'
 import { programBytes } from './program-bytes.js'
 import { Code, RpcError } from './status.js'
@@ -9,7 +9,7 @@ const PAUSE_BYTES = 256 * 1024
 const QUEUED_BYTES_MAX = 128 * 1024 * 1024
 
 interface Owner {
-  /** A callback of the server has thrown. */
+  /** Called when a callback of the server's handler has thrown. */
   failed(error: unknown): void
   closed(isCancelled: boolean): void
 }
@@ -17,13 +17,13 @@ interface Owner {
 export class LocalStream<In, Out> implements ClientStream<In, Out>, ServerStream<In, Out> {
   readonly #in: Codec<In>
   readonly #out: Codec<Out>
-  /** Set by `connect`. */
+  /** The other end of the stream, set by `connect`. */
   #other!: LocalStream<Out, In>
-  /** Null at the client's end. */
+  /** Receives the failures and the close of the server's end. Null at the client's end. */
   #owner: Owner | null = null
   #inbox: Uint8Array[] = []
   #inboxBytes = 0
-  /** Delivered after the inbox: the other side's half-close, then the call's status. */
+  /** The other end's half-close and the call's status, delivered after the queued messages. */
   #isEndDue = false
   #status: RpcError | null | undefined
   #hasEnded = false
@@ -61,7 +61,7 @@ export class LocalStream<In, Out> implements ClientStream<In, Out>, ServerStream
       this.abort(new RpcError(Code.RESOURCE_EXHAUSTED, 'the other end of the stream does not read'))
     if (this.#hasEnded || this.#status !== undefined) return false
     const encoded = this.#out.encode(message)
-    // Copied, as several watches may share one encoded message.
+    // Copy the bytes, because several watches may share one encoded message.
     const bytes = this.#owner === null ? new Uint8Array(encoded) : programBytes(encoded)
     this.#other.#inbox.push(bytes)
     this.#other.#inboxBytes += bytes.length

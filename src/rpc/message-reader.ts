@@ -7,8 +7,8 @@ import { Code, RpcError, WITH_NOT_EXECUTED } from './status.js'
 const HEAD_BYTES = 5
 
 /**
- * Larger messages are not allocated in Node's shared pool, because a message that is kept would
- * keep the whole pool in memory.
+ * Messages of this size or more are allocated outside Node's shared buffer pool, because a retained
+ * message would keep the whole pool in memory.
  */
 const OWN_BYTES_MIN = 4_096
 
@@ -22,8 +22,8 @@ export class MessageReader {
   /** Maximum size of a message, without its prefix. */
   bytesMax: number
   /**
-   * For an authenticated caller, memory is allocated for the announced length at once. For others
-   * the buffer grows with the bytes received.
+   * Whether the caller is authenticated. If so, a message's announced length is allocated at once.
+   * Otherwise the buffer grows with the bytes received.
    */
   isKnown = false
   /** If true, each message must be passed through `unpack`. */
@@ -38,18 +38,18 @@ export class MessageReader {
   #held: Buffer | null = null
   #length = 0
 
-  /** `budget`: reserved for incomplete messages, and released when they are complete. */
+  /** The memory of an incomplete message is reserved in `budget` until the message is complete. */
   constructor(bytesMax: number, budget: Budget) {
     this.bytesMax = bytesMax
     this.#budget = budget
   }
 
-  /** Replaces the budget. No message may be incomplete. */
+  /** Replaces the byte budget. Call it only while no message is partly received. */
   setBudget(budget: Budget): void {
     this.#budget = budget
   }
 
-  /** A message has begun and is not complete. */
+  /** Whether a message is partly received. */
   get isUnderWay(): boolean {
     return this.#held !== null
   }
@@ -59,14 +59,13 @@ export class MessageReader {
     return this.#held?.subarray(HEAD_BYTES, this.#length)
   }
 
-  /** All bytes were read. */
   get isEmpty(): boolean {
     return this.#chunk === null
   }
 
   /**
-   * Adds bytes, after all previous ones were read. They must stay valid until the last `next`, or
-   * until `keepUnread`.
+   * Supplies the next bytes, once all previous ones were read. They must stay valid until `next`
+   * has consumed them, or `keepUnread` has copied them.
    */
   push(chunk: Buffer): void {
     this.#chunk = chunk.length === 0 ? null : chunk
@@ -78,10 +77,7 @@ export class MessageReader {
     if (this.#chunk !== null) this.push(Buffer.from(this.#chunk.subarray(this.#at)))
   }
 
-  /**
-   * Returns a message with its own memory, null if none is complete, or an error that ends the
-   * call.
-   */
+  /** Returns the next message in its own buffer, null if none is complete, or a fatal error. */
   next(): Buffer | RpcError | null {
     const chunk = this.#chunk
     if (chunk === null) return null
@@ -101,14 +97,14 @@ export class MessageReader {
   }
 
   /**
-   * Returns the content of the last message of `next`. It may be a thousand times as large, so the
-   * caller waits for its turn first, and unpacking ends at `bytesMax`.
+   * Decompresses the message that `next` returned last, up to `bytesMax`. The result may be a
+   * thousand times larger, so call it only when the scheduler lets the client's request run.
    */
   unpack(message: Buffer): Buffer | RpcError {
     if (!this.#isCompressed) return message
     try {
       const content = gunzipSync(message, { maxOutputLength: this.bytesMax })
-      // Copied, because it may be a view of a larger buffer.
+      // Copy the result, because it may be a view of a larger buffer.
       const own = memoryFor(content.length)
       content.copy(own)
       return own
@@ -129,7 +125,7 @@ export class MessageReader {
     this.#chunk = null
   }
 
-  /** `whole`: length of the message, or Infinity while it is unknown. */
+  /** Buffers the start of a message. `whole` is its length, or Infinity while that is unknown. */
   #begin(chunk: Buffer, at: number, whole: number): RpcError | null {
     const left = chunk.length - at
     const size = this.isKnown && left >= HEAD_BYTES ? whole : left
@@ -161,8 +157,9 @@ export class MessageReader {
   }
 
   /**
-   * Adds bytes up to this total length. Returns null if the budget is used up. The buffer doubles
-   * each time it grows, which keeps many small pieces cheap, but never exceeds the message.
+   * Buffers more of the incomplete message, up to `length` bytes in total. Returns null if the
+   * budget is used up. The buffer doubles as it grows, which keeps many small chunks cheap, but
+   * never exceeds the message's size.
    */
   #take(chunk: Buffer, held: Buffer, length: number): Buffer | null {
     const taken = Math.min(length - this.#length, chunk.length - this.#at)
@@ -205,7 +202,7 @@ function wholeLength(
   return new RpcError(Code.RESOURCE_EXHAUSTED, text)
 }
 
-/** The error for requests beyond the budget. */
+/** The error for a request that does not fit into the server's budget for incoming bytes. */
 export function tooManyRequests(): RpcError {
   const text = 'too many requests are being received'
   return new RpcError(Code.RESOURCE_EXHAUSTED, text, WITH_NOT_EXECUTED)

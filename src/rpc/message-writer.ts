@@ -1,6 +1,6 @@
 /**
  * Writes gRPC messages to an HTTP/2 stream, each with a prefix of five bytes that contains its
- * length. What was written before must have been sent, and nothing may change until it is.
+ * length. Earlier writes must have been sent, and the messages must not change until they are sent.
  */
 import { IN_HEAP_BYTES_MAX, setBytes } from '../base/bytes.js'
 import type { Stream } from './http2/stream.js'
@@ -9,7 +9,7 @@ const HEAD_BYTES = 5
 /** A larger message is sent after its prefix without being copied. */
 export const COPIED_BYTES_MAX: number = 16 * 1024
 
-/** A message of a stream: its bytes, followed by its seal, which may be empty. */
+/** An outgoing stream message: its bytes, followed by its MAC (`seal`), which may be empty. */
 export interface Outgoing {
   readonly bytes: Uint8Array
   readonly seal: Uint8Array

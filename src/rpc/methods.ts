@@ -26,7 +26,7 @@ type MethodOf<D> =
       : StreamMethod<Req, Res>
     : never
 
-/** All methods of a service, under their names in the proto. */
+/** Returns the descriptors of all methods of a service, under their generated names. */
 export function methodsOf<M extends Record<string, MethodDefinition<unknown, unknown>>>(
   service: ServiceDefinition & { readonly methods: M },
 ): { readonly [K in keyof M]: MethodOf<M[K]> } {
@@ -44,7 +44,7 @@ export interface Codecs<Req, Res> {
   readonly response?: Codec<Res>
 }
 
-/** `codecs` replaces generated codecs that are too slow. */
+/** Describes a unary method. `codecs` replaces generated codecs that are too slow. */
 export function unaryMethod<Req, Res>(
   service: ServiceDefinition,
   method: MethodDefinition<Req, Res> & {

@@ -12,35 +12,35 @@ import { FairScheduler } from './fair-scheduler.js'
 export interface CallBounds {
   /** Maximum size of a message. A larger one ends its call with RESOURCE_EXHAUSTED. */
   readonly receiveBytesMax: number
-  /** Concurrent calls over all connections. */
+  /** Maximum number of concurrent calls over all connections. */
   readonly callsMax: number
-  /** Bytes of incomplete requests. */
+  /** Maximum total size of partly received requests. */
   readonly receivingBytesMax: number
-  /** Bytes of responses that were not sent yet. */
+  /** Maximum total size of responses that were not sent yet. */
   readonly unreadBytesMax: number
-  /** Time for a whole message to arrive, and for a client to read a part of a response. */
+  /** The timeout for a whole message to arrive, and for a client to read any part of a response. */
   readonly stallMsMax: number
   /** Called with the size of each request and response that is held (byte-budget.ts). */
   readonly onReserved?: (bytes: number) => void
 }
 
 export const TICK_MS = 1_000
-/** The stall timeout, in ticks, while a budget is exhausted. */
+/** The shorter stall timeout, in ticks of TICK_MS, while a byte budget is exhausted. */
 export const SHORT_TICKS = 4
 const NEVER = Number.NEGATIVE_INFINITY
 
-/** Cutoff ticks. A call that has been waiting for its client since a cutoff is ended. */
+/** Cutoffs in clock ticks. A call is ended if it has waited for its client since its cutoff. */
 export interface StallLimits {
   readonly long: number
-  /** For calls whose client has sent nothing, while others' requests are rejected. */
+  /** The cutoff for a client that sends nothing, while other clients' requests are rejected. */
   readonly receiving: number
-  /** For calls whose client has read nothing, while others' responses are rejected. */
+  /** The cutoff for a client that reads nothing, while other clients' responses are rejected. */
   readonly unread: number
-  /** For calls whose client has read nothing, while others wait for their reservation. */
+  /** The cutoff for a client that reads nothing, while other calls wait for its reserved memory. */
   readonly short: number
 }
 
-/** A call or a connection. */
+/** A call or connection that is ended if its client stops sending or reading. */
 export interface MayStall {
   endIfStalled(limits: StallLimits): void
 }
@@ -72,7 +72,7 @@ export class OpenCalls {
     return this.#calls.size >= this.bounds.callsMax
   }
 
-  /** Returns the call's number. */
+  /** Registers a call, and returns the number with which to remove it. */
   add(call: OpenCall): number {
     this.#calls.set(++this.#lastCall, call)
     return this.#lastCall
@@ -93,7 +93,7 @@ export class OpenCalls {
 
   #sweep(): void {
     this.tick++
-    // One more tick, because what began in a tick may have begun at its end.
+    // Allow one extra tick, because a wait may have begun at the very end of its tick.
     const ago = (ticks: number) => this.tick - 1 - ticks
     const all = Math.ceil(this.bounds.stallMsMax / TICK_MS)
     const few = ago(Math.min(all, SHORT_TICKS))

@@ -1,7 +1,7 @@
 /**
  * Serves gRPC and HTTP/1.1 on one TCP port, as etcd's clients expect. The first four bytes show
  * which one it is, and the first byte whether it is TLS. Limits the number of connections, closes
- * sockets that send nothing, and ends connections that outlast a close.
+ * sockets that send nothing, and ends the connections that remain after a shutdown.
  */
 import { lookup } from 'node:dns/promises'
 import { lstat, rm } from 'node:fs/promises'
@@ -32,7 +32,10 @@ const SNIFFED_BYTES = 4
 const TLS_HANDSHAKE = 0x16
 /** Length of the HTTP/2 preface and the header of the first SETTINGS frame. */
 const HTTP2_OPENING_BYTES = 24 + 9
-/** The kernel caps this at its maximum (4,096 on Linux), which Go uses. Node's default is 511. */
+/**
+ * The listen backlog. The kernel caps it at its own maximum (4,096 on Linux), which Go uses too.
+ * Node's default is 511.
+ */
 const BACKLOG = 65_535
 
 /**
@@ -42,7 +45,7 @@ const BACKLOG = 65_535
 export const PROBES_KEPT = 16
 const PROBED = /^\/(health|livez|readyz|metrics|version)(?![^/?])/
 
-/** Event sent to open responses when the server stops, so that endless ones can end. */
+/** The event that open HTTP responses get when the server stops, so that streams can end. */
 export const STOPPING = Symbol('stopping')
 
 export class SharedPort implements Port {
@@ -55,7 +58,7 @@ export class SharedPort implements Port {
   readonly #unknown = new Set<Socket>()
   /** Sockets that have sent a whole HTTP/1.1 request head. */
   readonly #spoken = new WeakSet<Socket>()
-  /** HTTP/1.1 connections between two requests, the longest idle first. */
+  /** Idle HTTP/1.1 keep-alive connections, the longest idle first. */
   readonly #idle = new Set<Socket>()
   readonly #responses = new Set<ServerResponse>()
   #address: Listening | null = null
@@ -93,7 +96,7 @@ export class SharedPort implements Port {
     return new Promise((resolve, reject) => {
       net.once('error', reject)
       if (this.#options.holdsProcess === false) net.unref()
-      // In a worker of node:cluster, the primary would own the port otherwise.
+      // Bind exclusively. In a worker of node:cluster, the primary would otherwise own the port.
       net.listen({ ...where, backlog: BACKLOG, exclusive: true }, () => {
         net.off('error', reject)
         // Errors when accepting a connection (such as EMFILE) lose that connection, but the port
@@ -118,7 +121,7 @@ export class SharedPort implements Port {
     this.#tls?.stop()
   }
 
-  /** Waits for all responses, because Node's `close` would drop ones that are not flushed yet. */
+  /** Closes the HTTP/1.1 server after the last response, as Node would drop unflushed ones. */
   #closeIdleHttp(): void {
     if (this.#responses.size === 0) this.#http?.close(() => {})
   }
@@ -173,10 +176,9 @@ export class SharedPort implements Port {
     http.setTimeout(this.#options.limits.stallMsMax, (socket) => {
       if (!this.#idle.has(socket) && pipeline.isStalled(socket)) socket.destroy()
     })
-    // The HTTP server never listens itself, but it checks its timeouts only after this event.
+    // Emit `listening`: the HTTP server never listens itself, but checks timeouts only afterwards.
     http.emit('listening')
-    // Clients that close their side after the request still get a response. Node's types lack the
-    // option.
+    // Let clients that half-close after the request get a response. Node's types lack the option.
     return Object.assign(http, { httpAllowHalfOpen: true })
   }
 
@@ -192,7 +194,7 @@ export class SharedPort implements Port {
     this.#await(socket, security)
   }
 
-  /** Idle connections have no time limit, so they must not keep new clients out. */
+  /** Closes the longest idle HTTP/1.1 connection, which never times out, to admit a new one. */
   #closeLongestIdle(): void {
     const [socket] = this.#idle
     if (socket === undefined) return
@@ -210,7 +212,7 @@ export class SharedPort implements Port {
     this.#options.onRejected()
   }
 
-  /** Waits until the protocol is known. */
+  /** Detects a new socket's protocol, and closes the socket if its handshake takes too long. */
   #await(socket: Socket, security: Security): void {
     const handshake = setTimeout(() => {
       const whole = this.#spoken.has(socket) || socket.bytesRead >= HTTP2_OPENING_BYTES
@@ -247,15 +249,15 @@ export class SharedPort implements Port {
         if (this.#isAboveLimit) this.#reject(socket)
         else this.#options.onHttp2(new SocketStream(socket), seen)
       } else if (this.#http !== null && isLetter(seen[0])) {
-        // Node's parser has to read the request from the beginning.
+        // Put the bytes back, because Node's HTTP parser must read the request from its start.
         socket.pause()
         socket.unshift(seen)
         socket.allowHalfOpen = true
-        // HTTP/1.1 has no pings to find a client whose machine has failed.
+        // Use TCP keepalive, because HTTP/1.1 has no pings to detect a client's failed machine.
         socket.setKeepAlive(true, this.#options.limits.keepaliveMs)
         this.#http.emit('connection', socket)
         socket.resume()
-        // Deno may give its parser the next bytes from the system before those that were put back.
+        // Force a read, or Deno may pass new bytes to its parser before those that were put back.
         if ('Deno' in globalThis) socket.read()
       } else {
         // TLS on a plaintext port, or garbage: there is no way to respond.
@@ -266,12 +268,12 @@ export class SharedPort implements Port {
   }
 }
 
-/** HTTP/1.1 methods are upper-case words. */
+/** Whether the byte is an upper-case letter, with which every HTTP/1.1 method starts. */
 function isLetter(byte: number | undefined): boolean {
   return byte !== undefined && byte >= 0x41 && byte <= 0x5a
 }
 
-/** Whether this is a socket that nobody listens on, as a process leaves it when it is killed. */
+/** Whether the path is a Unix socket without a listener, as a killed process leaves behind. */
 async function isAbandoned(path: string): Promise<boolean> {
   if ((await lstat(path).catch(() => null))?.isSocket() !== true) return false
   return await new Promise((resolve) => {

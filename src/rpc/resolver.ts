@@ -10,11 +10,17 @@ import dns from 'node:dns'
 import { isIP } from 'node:net'
 import { systemCode } from '../base/error-code.js'
 
-/** A slower lookup counts as late. This leaves half of a peer's connect timeout for TCP. */
+/**
+ * A DNS lookup that takes longer counts as late. This leaves half of a peer's connect timeout for
+ * TCP.
+ */
 const LATE_MS = 1_000
-/** The longest that a caller waits. The lookup continues, and its result is cached. */
+/** The longest that a caller waits for a lookup. The lookup continues, and its result is cached. */
 const WAIT_MS_MAX = 20_000
-/** The pause after a hung lookup. It exceeds the redial backoff, so other names get a turn. */
+/**
+ * The pause before a name whose lookup hung is looked up again. It exceeds the redial backoff, so
+ * that other names get a turn.
+ */
 export const REST_MS = 3_000
 /** The cache size. Beyond it, the least recently used name is evicted. */
 const NAMES_MAX = 1_024
@@ -29,7 +35,7 @@ export interface Found {
 export type OnSilence = (host: string, isSilent: boolean) => void
 
 interface Name {
-  /** The last result. Null if there was none, or if the name does not exist. */
+  /** The last lookup's result. Null if there was none, or if the name does not exist. */
   addresses: readonly string[] | null
   isSilent: boolean
   /** When the last lookup ended, if it was late and failed. */
@@ -54,7 +60,10 @@ export class Resolver {
     this.#ask = ask
   }
 
-  /** Asks DNS each time, since an address may change. Rejects with an error of `dns.lookup`. */
+  /**
+   * Resolves a host name. Queries DNS each time, since an address may change, but falls back to the
+   * last result if DNS is slow. Rejects with an error of `dns.lookup`.
+   */
   async find(host: string): Promise<Found> {
     const name = this.#nameOf(host)
     const lookup = this.#running.get(host) ?? this.#lookUp(host, name)
@@ -81,7 +90,10 @@ export class Resolver {
     return name
   }
 
-  /** Starts a lookup, or returns null. Hung names take turns, so they cannot fill Node's pool. */
+  /**
+   * Starts a lookup. Returns null if the name's last lookup hung and it must wait: such names take
+   * turns, so that they cannot fill Node's thread pool.
+   */
   #lookUp(host: string, name: Name): Lookup | null {
     if (name.hungAt !== null) {
       const isTaken = [...this.#running.values()].some(({ mayHang }) => mayHang)
@@ -98,7 +110,7 @@ export class Resolver {
       },
       (error: unknown) => {
         this.#running.delete(host)
-        // Some systems report a server that does not respond as a name that does not exist.
+        // Trust ENOTFOUND only if it came quickly. Some systems also report a DNS timeout that way.
         const isGone = systemCode(error) === 'ENOTFOUND' && !isLate
         if (isGone) name.addresses = null
         name.hungAt = isLate ? performance.now() : null
@@ -126,7 +138,7 @@ export class Resolver {
   }
 }
 
-/** Resolves as `ended` does, or after this time with the result of `otherwise`. */
+/** Resolves with the result of `ended`, or after `ms` with the result of `otherwise`. */
 function within(ms: number, ended: Promise<unknown>, otherwise: () => unknown): Promise<unknown> {
   return new Promise((resolve) => {
     let hasEnded = false

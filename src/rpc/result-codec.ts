@@ -122,7 +122,7 @@ function writeAnswer(out: Uint8Array, at: number, of: VouchedAnswer): number {
   return readEpoch === undefined ? at : writeOptional(out, at, 5, readEpoch)
 }
 
-/** Leaves everything unusual to the generated reader, including rejections. */
+/** Decodes a batch of results. The generated reader handles rejections and anything unusual. */
 function decodeBatch(bytes: Uint8Array): SubmitCommandsResponse {
   return readBatch(bytes) ?? SubmitCommandsResponse.decode(bytes)
 }
@@ -150,7 +150,7 @@ function readBatch(bytes: Uint8Array): SubmitCommandsResponse | null {
   return r.ok ? { results, refused, vouched } : null
 }
 
-/** Returns null if the generated code has to read the whole message. */
+/** Decodes one result. Returns null if it is unusual, so that the generated reader takes over. */
 function readResult(r: Reader, to: number): Result | null {
   let [session, seq] = [0, 0]
   let answer: Uint8Array | null = null

@@ -20,24 +20,24 @@ import { type ServeUnary, UnaryCall } from './unary-call.js'
 export interface ServerOptions {
   readonly routes: readonly Route[]
   readonly limits: ServerLimits
-  /** Default: sockets. */
+  /** Opens the port. Default: real sockets. */
   readonly network?: Network
   /** Serves HTTP/1.1 on the same port. Without it such connections are closed. */
   readonly http1?: RequestListener
-  /** For addresses with TLS. */
+  /** The TLS options for the addresses that are served with TLS. */
   readonly tls?: ServerTls
-  /** Counts the calls. */
   readonly tally?: CallTally
   /** Called for each connection that is closed because of `limits.connectionsMax`. */
   readonly onRejected?: () => void
   /**
    * Until this resolves, connections are held without SETTINGS, so that gRPC clients use another
-   * server. Requests that arrive anyway are passed to the handlers. Absent: ready.
+   * server. Requests that arrive anyway are passed to the handlers. If absent, the server is ready
+   * at once.
    */
   readonly ready?: Promise<unknown>
   /**
-   * A handler threw something other than an RpcError, which is a bug. The client gets INTERNAL
-   * without the text.
+   * Called if a handler throws anything but an RpcError, which is a bug. The client gets INTERNAL
+   * without the error's text.
    */
   readonly onError?: (error: unknown, path: string) => void
 }

@@ -10,7 +10,7 @@ import { methodsOf } from './methods.js'
 import { resultBatchCodec, submitCommandResponseCodec } from './result-codec.js'
 
 const generated = methodsOf(QuorateDefinition)
-/** Commands have codecs of their own, as the generated ones are too slow. */
+/** The methods of `quorate.v1`. Commands use handwritten codecs, as generated ones are slow. */
 export const quorate = {
   ...generated,
   submitCommand: {
@@ -31,7 +31,7 @@ export const incidents = methodsOf(IncidentsDefinition)
 export const health = methodsOf(HealthDefinition)
 
 const ofPeers = methodsOf(PeerDefinition)
-/** Every peer stream begins with a Hello, which limits the size of its first message. */
+/** Every peer stream begins with a Hello, so its first message is limited to a Hello's size. */
 const greeted = { firstBytesMax: HELLO_BYTES_MAX }
 export const peer = {
   ...ofPeers,

@@ -4,9 +4,9 @@ import { utf8Encode } from '../base/utf8.js'
 
 /** The trailer in which the replica sends its challenge. */
 export const CHALLENGE = 'quorate-challenge'
-/** A header: challenge, nonce, public key and signature, with spaces between them. */
+/** The request header with the challenge, nonce, public key and signature, separated by spaces. */
 export const SIGNATURE = 'quorate-signature'
-/** The header's value while the client has no challenge. */
+/** The value of the signature header while the client has no challenge yet. */
 export const NO_CHALLENGE = 'none'
 export const NONCE_BYTES = 16
 

@@ -9,19 +9,19 @@ import { certificateOf } from './tls/acceptor.js'
 import { connectTls } from './tls/dial.js'
 
 /**
- * Smaller writes are copied. Otherwise an unread connection would keep a whole buffer for a few
- * bytes.
+ * Writes up to this size are copied. Otherwise a connection whose peer does not read would retain a
+ * whole output buffer for a few bytes.
  */
 const COPIED_BYTES_MAX = 16 * 1024
-/** If a write over TLS takes longer than this, the system's buffer was full. */
+/** A write over TLS that takes longer than this has probably waited for a full send buffer. */
 const TLS_WRITE_MS = 100
 
-/** Bun and Deno imitate Node's sockets, but not their descriptors. */
+/** Whether this is Node itself. Bun and Deno imitate its sockets, but not their descriptors. */
 const IS_NODE = !('bun' in process.versions || 'deno' in process.versions)
 
 /** One read buffer that all sockets share. */
 const READ_BUFFER = Buffer.allocUnsafeSlow(256 * 1024)
-/** A socket yields the event loop after this many full reads. Node would read 2 MiB per turn. */
+/** A socket yields to the event loop after this many full reads. Node would read 2 MiB first. */
 const FULL_READS_MAX = 2
 
 const CLOCK: StreamClock = {
@@ -72,7 +72,10 @@ export function dialSocket(target: Target, onOpen: () => void): ByteStream {
   return stream
 }
 
-/** Node throws for some invalid addresses, but callers expect failures as a `close` event. */
+/**
+ * Turns an exception of `open` into a closed socket. Node throws for some invalid addresses, but
+ * callers expect failures as a `close` event.
+ */
 function socketOrFailure(open: () => Socket): Socket {
   try {
     return open()
@@ -81,7 +84,7 @@ function socketOrFailure(open: () => Socket): Socket {
   }
 }
 
-/** Returns `address:port`. A port for both IP versions reports IPv4 addresses with a prefix. */
+/** Returns the remote `address:port`, without the IPv4 prefix `::ffff:` of dual-stack ports. */
 export function remoteOf({ remoteAddress, remotePort }: Socket): string {
   if (remoteAddress === undefined) return 'unknown'
   return `${remoteAddress.replace(/^::ffff:(?=[0-9]+\.)/, '')}:${remotePort}`
@@ -133,7 +136,7 @@ export class SocketStream implements ByteStream {
     this.#socket.write(isCopied ? Buffer.from(bytes) : bytes, this.#onWritten)
     this.isBlocked = this.#socket.writableLength > 0
     if (this.isBlocked && this.#isTls) this.#blockedAt = performance.now()
-    // TLS has encrypted the data already, as nothing was waiting before it.
+    // With TLS the buffer is free at once: no write was pending, so it is already encrypted.
     return isCopied || !this.isBlocked || this.#isTls
   }
 
@@ -175,7 +178,7 @@ export class SocketStream implements ByteStream {
 
   readonly #onWritten = (): void => {
     if (!this.isBlocked || this.#socket.writableLength > 0) return
-    // With TLS every write completes later, even if the system accepted it at once.
+    // With TLS, count only a slow write as a drain, because every write completes asynchronously.
     if (!this.#isTls || performance.now() - this.#blockedAt > TLS_WRITE_MS) this.drains++
     this.isBlocked = false
     this.#onDrain()
@@ -184,8 +187,8 @@ export class SocketStream implements ByteStream {
 
 /**
  * Writes to the descriptor, bypassing Node's stream, which allocates for each write. Returns the
- * bytes written. The descriptor is internal to Node, and Windows has none; the stream then writes
- * everything. The stream also reports any error.
+ * bytes written. Returns 0 without a descriptor (it is internal to Node, and Windows has none) or
+ * on an error. Node's stream then writes everything, and reports the error.
  */
 function writeDirectly(socket: Socket, bytes: Buffer): number {
   if (!socket.writable || socket.connecting || socket.writableLength > 0) return 0
@@ -204,8 +207,8 @@ interface ReadingSocket {
 
 /**
  * Reads into READ_BUFFER, bypassing Node's stream, which allocates 64 KiB for each read. The option
- * `onread` does this, but not for accepted sockets. If Node's internals are not as expected, the
- * stream keeps reading. It always reports the end and errors.
+ * `onread` does this, but not for accepted sockets. If Node's internals are not as expected, Node's
+ * stream keeps reading. The stream always reports the end and errors.
  */
 function readDirectly(socket: Socket, callback: (bytes: Buffer) => void): void {
   const inner = socket as unknown as ReadingSocket

@@ -23,7 +23,7 @@ export const Code = {
 /** gRPC's status codes, such as 14 for UNAVAILABLE. */
 export type Code = (typeof Code)[keyof typeof Code]
 
-/** Keys are lower-case. Keys that end in `-bin` have base64 values. */
+/** gRPC trailers. Keys are lower-case, and those that end in `-bin` have base64 values. */
 export type Trailers = Readonly<Record<string, string>>
 
 /**
@@ -35,14 +35,14 @@ export type Undelivered = 'unsent' | 'refused'
 
 /**
  * A call that did not succeed. If a handler throws it, the client gets its code, message and
- * trailers. For any other exception the client gets INTERNAL without a text, which could contain
- * data of others.
+ * trailers. For any other exception the client gets INTERNAL without a text, because the text could
+ * reveal other clients' data.
  */
 export class RpcError extends Error {
   override readonly name = 'RpcError'
   readonly code: Code
   readonly trailers: Trailers
-  /** Set by the client. Undefined: the request may have been processed. */
+  /** Set by the client if no server has processed the request. If undefined, one may have. */
   readonly undelivered?: Undelivered | undefined
 
   constructor(code: Code, message: string, trailers: Trailers = {}, undelivered?: Undelivered) {
@@ -56,11 +56,14 @@ export class RpcError extends Error {
 /** An error whose message reaches every client unchanged; see `messageFor`. */
 export class VerbatimError extends RpcError {}
 
-/** Trailer (`yes`) of servers that have not executed the request and will not do so. */
+/**
+ * The trailer (value `yes`) by which a server promises that it has not executed the request, and
+ * will not.
+ */
 export const NOT_EXECUTED = 'quorate-not-executed'
 export const WITH_NOT_EXECUTED: Trailers = { [NOT_EXECUTED]: 'yes' }
 
-/** Message of a server that may have executed the request but cannot buffer the response. */
+/** The error text if a server may have executed the request, but cannot buffer the response. */
 export const ANSWER_NOT_BUFFERED =
   'quorate: the request may have been executed, but too many answers are waiting to be read'
 
@@ -85,7 +88,7 @@ export function messageFor(error: RpcError, userAgent = ''): string {
   return message
 }
 
-/** For endless calls when their server closes. etcd's clients then watch through another member. */
+/** The error that ends watches and other long calls at shutdown. etcd's clients fail over. */
 export function serverStopped(trailers?: Trailers): RpcError {
   return new RpcError(Code.UNAVAILABLE, 'etcdserver: server stopped', trailers)
 }
@@ -96,12 +99,12 @@ export function answerNotBuffered(): RpcError {
 
 const NAMES = new Map<number, string>(Object.entries(Code).map(([name, code]) => [code, name]))
 
-/** Returns `NOT_FOUND` for 5, and the number for unknown codes. */
+/** Returns a status code's name, such as `NOT_FOUND` for 5, or the number if it is unknown. */
 export function codeName(code: number): string {
   return NAMES.get(code) ?? String(code)
 }
 
-/** Converts a received code. Unknown ones become UNKNOWN. */
+/** Converts a received status code. Unknown codes become UNKNOWN. */
 export function toCode(code: number): Code {
   for (const known of Object.values(Code)) if (known === code) return known
   return Code.UNKNOWN
@@ -111,5 +114,5 @@ export function callerDisconnected(): RpcError {
   return new RpcError(Code.CANCELLED, 'the caller has disconnected')
 }
 
-/** A header of etcd's Snapshot call: the client will send ReportBackup when it has ended. */
+/** A header of etcd's Snapshot call, by which the client promises a ReportBackup afterwards. */
 export const REPORTS_BACKUP = 'quorate-reports-backup'

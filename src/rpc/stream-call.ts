@@ -19,12 +19,12 @@ export class StreamCall extends Call implements RawStream {
   #onWritten: (() => void) | null = null
   #isPaused = false
   #isHanding = false
-  /** More messages have arrived, and the call waits for its turn. */
+  /** True while received messages wait for the scheduler to run this client. */
   #waits = false
-  /** The client has sent everything. */
+  /** Whether the client has half-closed the stream. */
   #isAllHere = false
 
-  /** `firstBytesMax`: maximum size of a message before `admit`. */
+  /** `firstBytesMax` limits the size of each message until the handler calls `admit`. */
   constructor(
     origin: CallOrigin,
     open: OpenCalls,
@@ -43,7 +43,8 @@ export class StreamCall extends Call implements RawStream {
   }
 
   /**
-   * Lifts the size limit. A one-per-caller stream also leaves the shared budget. Otherwise:
+   * Lifts the message size limit for an authenticated caller. A stream of which each caller has
+   * only one also stops using the shared receive budget. Otherwise:
    * 1. A faulty replica begins messages that use up the budget, and never completes them.
    * 2. Each message of a correct replica that arrives in pieces fails its stream.
    */
@@ -62,12 +63,12 @@ export class StreamCall extends Call implements RawStream {
     this.#onEnd = listener
   }
 
-  /** Sets the callback for errors on this side. */
+  /** Sets the callback for errors that the server detects, e.g. a timeout or a bad message. */
   onProblem(callback: (error: RpcError) => void): void {
     this.#onProblem = callback
   }
 
-  /** Sets the callback for the end. Its error is for a handler that has not ended the call. */
+  /** Sets the callback for the stream's close. Its error applies if the handler still runs. */
   onOver(callback: (error: RpcError) => void): void {
     this.#onOver = callback
   }
@@ -85,7 +86,7 @@ export class StreamCall extends Call implements RawStream {
   pause(): void {
     this.#isPaused = true
     this.stream.pause()
-    // While the handler has paused, the server is not waiting for the client.
+    // Stop the stall timeout: while the handler has paused, we are not waiting for the client.
     this.awaitsRest(false)
   }
 
@@ -95,7 +96,7 @@ export class StreamCall extends Call implements RawStream {
     process.nextTick(() => this.#goOn())
   }
 
-  /** Ends with OK after everything was sent. */
+  /** Ends the call with OK, after all messages were sent. */
   end(): void {
     this.finish()
     if (this.settle()) this.sendStatus(null)
@@ -110,7 +111,7 @@ export class StreamCall extends Call implements RawStream {
     this.#onProblem(error)
   }
 
-  /** Delivers complete messages, unless it is paused. */
+  /** Delivers complete messages to the handler, unless the stream is paused. */
   protected override read(): void {
     if (this.#isHanding || this.#waits) return
     this.#isHanding = true
@@ -139,7 +140,7 @@ export class StreamCall extends Call implements RawStream {
     this.#endIfAllHere()
   }
 
-  /** etcd's clients resume a watch only after INTERNAL and UNAVAILABLE. */
+  /** Reset with INTERNAL, because etcd's clients resume a watch only after that or UNAVAILABLE. */
   protected override stalled(short: boolean): void {
     if (short || this.isOver) this.stream.reset(Errors.INTERNAL_ERROR)
   }

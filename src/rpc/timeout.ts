@@ -9,7 +9,7 @@ const UNIT_MS: Readonly<Record<string, number>> = {
   n: 1e-6,
 }
 
-/** Returns ms, with a fraction, or null if the header is invalid. */
+/** Returns the timeout in fractional ms, or null if the header is invalid. */
 export function timeoutMsOf(header: string): number | null {
   const [, count, unit = ''] = TIMEOUT.exec(header) ?? []
   return count === undefined ? null : Number(count) * (UNIT_MS[unit] ?? 0)

@@ -7,17 +7,15 @@ import type { RpcError } from './status.js'
 
 export interface Codec<T> {
   encode(message: T): Uint8Array
-  /**
-   * May throw, which the client sees as INVALID_ARGUMENT. The message may keep views of the bytes.
-   */
+  /** The client sees an exception as INVALID_ARGUMENT. The result may keep views of the bytes. */
   decode(bytes: Uint8Array): T
 }
 
 export interface UnaryMethod<Req, Res> {
   readonly kind: 'unary'
-  /** As in StreamMethod. Default false. */
+  /** Whether a call may block indefinitely, so that a shutdown ends it at once. Default false. */
   readonly isEndless?: boolean
-  /** `/package.Service/Method` */
+  /** The gRPC path: `/package.Service/Method`. */
   readonly path: string
   readonly request: Codec<Req>
   readonly response: Codec<Res>
@@ -27,7 +25,7 @@ export interface UnaryMethod<Req, Res> {
 export interface StreamMethod<Req, Res> {
   readonly kind: 'stream'
   /**
-   * A call may last until its client ends it. A server that closes does not wait for it. Default
+   * Whether a call may last until its client ends it, so that a shutdown ends it at once. Default
    * true.
    */
   readonly isEndless?: boolean
@@ -35,18 +33,18 @@ export interface StreamMethod<Req, Res> {
   readonly request: Codec<Req>
   readonly response: Codec<Res>
   /**
-   * Messages contain only repeated fields, so that two encoded messages joined together are one
-   * valid message. Queued messages are then sent as one, which is cheaper.
+   * True if messages contain only repeated fields, so that two encoded messages concatenated are
+   * one valid message. Queued messages are then sent as one, which is cheaper.
    */
   readonly joins: boolean
   /**
-   * Limits each message until the handler calls `admit`, because the caller is not authenticated
-   * yet. A larger one ends the call.
+   * The maximum size of a message until the handler has authenticated the caller and called
+   * `admit`. A larger message ends the call.
    */
   readonly firstBytesMax?: number
   /**
-   * Each admitted caller has only one such call, so memory may be allocated for a whole message,
-   * outside the budget that all other calls share.
+   * True if each authenticated caller has only one call of this method. Memory may then be
+   * allocated for a whole message, outside the budget that all other calls share.
    */
   readonly isOnePerCaller?: boolean
 }
@@ -66,43 +64,44 @@ export interface CallContext {
   readonly path?: string | undefined
   /** The client's verified certificate; null for plaintext, or if none was requested. */
   readonly certificate: X509Certificate | null
-  /** Bytes received on the call's connection so far. Absent: it has no HTTP/2 connection. */
+  /** Bytes received on the call's connection so far. Absent unless the call uses HTTP/2. */
   readonly connectionBytes?: number
-  /** What has arrived of an incomplete message. Neither its checksum nor its seal is verified. */
+  /** The received part of an incomplete message. Neither its checksum nor its MAC is verified. */
   readonly partialMessage?: Uint8Array | undefined
-  /** Lifts `firstBytesMax`. Call it while handling the message that authenticates the caller. */
+  /** Lifts the `firstBytesMax` limit. Call it while handling the authenticating message. */
   admit?(): void
-  /** Time until the client's deadline, or Infinity. The server ends the call automatically then. */
+  /** Time until the client's deadline, or Infinity. At the deadline, the server ends the call. */
   remainingMs(): number
-  /** The client has disconnected or the deadline has passed: nobody would receive a response. */
+  /** True once the client has disconnected or the deadline has passed: nobody awaits a reply. */
   readonly cancelled: boolean
   /** Calls back once when the call is cancelled, or at once if it already is. */
   onCancelled(callback: () => void): void
-  /** Returns the first value of a lower-case key. */
+  /** Returns the first value of a metadata key, which must be in lower case. */
   metadata(key: string): string | undefined
   /**
-   * Resolves when it is this client's turn. Await it before work that many calls may do at once,
-   * for example after their reads were confirmed together. Rejects if the client has disconnected.
+   * Resolves when the fair scheduler lets this client run. Await it before work that many calls may
+   * do at once, for example after their reads were confirmed together. Rejects if the client has
+   * disconnected.
    */
   yieldTurn(): Promise<void>
   /**
-   * Takes over the reservation for the response, which then needs no other budget, and releases it
-   * when the call ends. It replaces an earlier one. Absent: the response is not buffered, or is
-   * part of a stream.
+   * Hands the response's memory reservation to the call, which releases it when it ends. The
+   * response then counts against no other budget. Replaces an earlier reservation. Absent if the
+   * response is not buffered, or is part of a stream.
    */
   readonly holdUntilSent?: ((reservation: Reservation) => void) | undefined
-  /** Sent with the status. Trailers of an RpcError take precedence. */
+  /** Sets a trailer to be sent with the status. The trailers of an RpcError take precedence. */
   setTrailer(key: string, value: string): void
 }
 
-/** Throws RpcError, or rejects with it, for every status but OK. */
+/** Handles a unary call. For any status other than OK, it throws or rejects with RpcError. */
 export type UnaryHandler<Req, Res> = (request: Req, context: CallContext) => Res | Promise<Res>
 
 export type StreamHandler<Req, Res> = (stream: ServerStream<Req, Res>, context: CallContext) => void
 
 /** A method with its handler. Created by `unary` and `streaming`. */
 export type Route = {
-  /** The handler only says why this port does not serve the method. */
+  /** Set for a stub, whose handler only reports why this port does not serve the method. */
   readonly isShut?: true
 } & (
   | {
@@ -121,7 +120,7 @@ export function unary<Req, Res>(
   method: UnaryMethod<Req, Res>,
   handler: UnaryHandler<Req, Res>,
 ): Route {
-  // The codec returns what the handler accepts, so the types can be dropped.
+  // The cast is safe, because the method's codec returns what the handler accepts.
   return { kind: 'unary', method, handler } as Route
 }
 
@@ -132,37 +131,33 @@ export function streaming<Req, Res>(
   return { kind: 'stream', method, handler } as Route
 }
 
-/**
- * Seals and opens every encoded message of a stream. A message that `opens` rejects ends the call.
- */
+/** Adds a MAC (seal) to each message of a stream. `opens` verifies one; a failure ends the call. */
 export type Sealing = { opens(encoded: Uint8Array): boolean } & (
   | {
-      /** Returns only the seal, which is sent after the message. This saves a copy. */
+      /** Returns only the MAC, which is sent after the message. This avoids copying the message. */
       sealOf(encoded: Uint8Array): Uint8Array
     }
   | {
-      /** Returns the message with its seal. Kept because `Connections` exposes this type. */
+      /** Returns the message with its MAC. Kept because the public `Connections` exposes it. */
       seal(encoded: Uint8Array): Uint8Array
     }
 )
 
 /**
- * One side of an open stream. Set all callbacks in the turn in which you get the stream, as
- * messages wait only until then. No callback runs inside a call of `write`, `end`, `fail` or
- * `cancel`.
+ * One side of an open stream. Set all callbacks synchronously on getting the stream, or messages
+ * are lost. No callback runs inside a call of `write`, `end`, `fail` or `cancel`.
  */
 interface MessageStream<In, Out> {
   /**
-   * Returns false if too much is queued: the message is accepted, but wait for `onDrain` before the
-   * next one. The stream fails with RESOURCE_EXHAUSTED if the queue reaches a second limit. Does
-   * nothing after the end.
+   * Queues a message. Returns false if too much is queued: the message is accepted, but wait for
+   * `onDrain` before the next one. The stream fails with RESOURCE_EXHAUSTED if the queue reaches a
+   * second limit. Does nothing after the stream has ended.
    */
   write(message: Out): boolean
-  /** Bytes given to `write` and not sent yet. */
   readonly queuedBytes: number
   onDrain(callback: () => void): void
   onMessage(callback: (message: In) => void): void
-  /** The other side has ended its half of the stream. */
+  /** Sets the callback for when the other side has ended its half of the stream. */
   onEnd(callback: () => void): void
   /** Called once when the call has ended, with null for OK. No other callback follows. */
   onClose(callback: (error: RpcError | null) => void): void
@@ -177,7 +172,7 @@ interface MessageStream<In, Out> {
    * sent.
    */
   end(): void
-  /** Seals all later messages in both directions. Available over gRPC only. */
+  /** Adds and verifies a MAC on all later messages, in both directions. Only over gRPC. */
   sealWith?(sealing: Sealing): void
 }
 
@@ -192,19 +187,19 @@ export interface ClientStream<In, Out> extends MessageStream<In, Out> {
 }
 
 export interface CallOptions {
-  /** Starts now. Absent: no deadline. */
+  /** The call's timeout, counted from now. If absent, the call has no deadline. */
   readonly timeoutMs?: number
   readonly metadata?: Readonly<Record<string, string>>
-  /** A channel may ignore it. */
+  /** Is notified of the call's progress. A channel may ignore it. */
   readonly observer?: CallObserver | undefined
-  /** The call does not keep the process alive. */
+  /** If true, the call does not keep the process alive. */
   readonly isBackground?: boolean
   /** Overrides the channel's maximum size of a received message. A channel may ignore it. */
   readonly answerBytesMax?: number | undefined
 }
 
 export interface CallObserver {
-  /** `cancel` ends the call with CANCELLED, and does nothing after its end. */
+  /** Called when the call starts. `cancel` ends it with CANCELLED, unless it has already ended. */
   began(cancel: () => void, requestBytes?: number): void
   /** Some bytes of the response have arrived. */
   received(): void
@@ -216,33 +211,31 @@ export type ChannelState = 'idle' | 'connecting' | 'ready' | 'failed' | 'closed'
 
 /** Connections to one endpoint. Calls fail at once with UNAVAILABLE while it cannot be reached. */
 export interface Channel {
-  /** `host:port` or `https://host:port` */
+  /** The server's address: `host:port` or `https://host:port`. */
   readonly endpoint: string
   readonly state: ChannelState
-  /** Calls in progress. */
   readonly calls: number
-  /** When it last received a byte, as `performance.now()`. Absent: it has no network. */
+  /** When the channel last received a byte (`performance.now()`). Absent if it is in-process. */
   readonly heardAt?: number | undefined
   /** The server's verified certificate; null over plaintext or without a connection. */
   readonly certificate?: X509Certificate | null
   /**
-   * Resolves when it is connected, the attempt has failed, or the time is up. A call then reports
-   * the reason.
+   * Resolves once the channel is connected, the dial has failed, or the timeout has passed. It
+   * never rejects: the next call reports a failure.
    */
   connected(timeoutMs: number): Promise<void>
-  /** Rejects only with RpcError. */
+  /** Makes a unary call. Rejects only with RpcError. */
   unary<Req, Res>(method: UnaryMethod<Req, Res>, request: Req, options?: CallOptions): Promise<Res>
   stream<Req, Res>(method: StreamMethod<Req, Res>, options?: CallOptions): ClientStream<Res, Req>
   /**
    * Sends later calls on a new connection, to the next address of the endpoint. Calls in flight
-   * finish on the old one. Absent: it has no network.
+   * finish on the old one. Absent for in-process channels.
    */
   redial?(): void
-  /** Ends every call. */
   close(): void
 }
 
-/** What clients may use at an address. `either` is for a migration between plaintext and TLS. */
+/** Whether an address accepts plaintext, TLS or both. `either` is for migrating between them. */
 export type Security = 'plaintext' | 'tls' | 'either'
 
 export interface Listening {
@@ -252,17 +245,16 @@ export interface Listening {
 
 export interface Server {
   /**
-   * Can be called several times. Rejects with the system's error (such as EADDRINUSE). Default:
-   * plaintext.
+   * Listens on an address, by default in plaintext. Can be called several times. Rejects with the
+   * system's error, such as EADDRINUSE.
    */
   listen(host: string, port: number, security?: Security): Promise<Listening>
-  /** Listens on a Unix socket. */
   listenSocket(path: string, security?: Security): Promise<void>
-  /** The first TCP address. */
+  /** The first TCP address on which the server listens, or null. */
   readonly address: Listening | null
   /**
-   * Accepts no new connections, and ends each one after its last call. Endless calls end at once,
-   * the others after `graceMs` at the latest.
+   * Accepts no new connections, and ends each one after its last call. Calls that may block
+   * indefinitely, such as watches, end at once, and the others after `graceMs` at the latest.
    */
   close(graceMs: number): Promise<void>
 }

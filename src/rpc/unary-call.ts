@@ -85,7 +85,7 @@ export class UnaryCall extends Call {
     this.awaitsRest(false)
     this.open.scheduler.runWhole(this.client, () => {
       const request = this.#request
-      // The client has disconnected, or the deadline has passed.
+      // Skip the call if the client has disconnected or the deadline has passed meanwhile.
       if (request === null || this.isOver) return
       this.#request = null
       this.open.receiving.release(request.length)

@@ -4,13 +4,12 @@
  */
 import { varintLength, writeVarint } from '../base/varint.js'
 
-/** Wire types. */
 export const VARINT = 0
 export const FIXED64 = 1
 export const BYTES = 2
 export const FIXED32 = 5
 
-/** Fields up to 15 fit into one byte. */
+/** Returns a field's tag, which fits into one byte for field numbers up to 15. */
 export const tag = (field: number, type: number): number => (field << 3) | type
 
 export function numberLength(value: number): number {
@@ -21,7 +20,7 @@ export function writeNumber(out: Uint8Array, at: number, field: number, value: n
   return value === 0 ? at : writeOptional(out, at, field, value)
 }
 
-/** Length of a field that is present even if it is empty. */
+/** The encoded size of a length-delimited field, which is written even if it is empty. */
 export function chunkLength(length: number): number {
   return 1 + varintLength(length) + length
 }

@@ -1,8 +1,8 @@
 /**
  * Limits the costly work that runs for callers, and the memory of its responses
  * (docs/internals/overload.md). A job may need one of a few slots, bytes for its response, or both.
- * It starts at once if they are free. Otherwise it waits until its turn, or until its caller
- * leaves.
+ * It starts at once if they are free. Otherwise it waits until they are, or until its caller
+ * disconnects or times out.
  */
 import { answerNotBuffered, Code, callerDisconnected, RpcError } from './status.js'
 import type { CallContext } from './types.js'
@@ -13,7 +13,7 @@ export type Requester = Pick<
   'peer' | 'path' | 'cancelled' | 'remainingMs' | 'onCancelled' | 'holdUntilSent'
 >
 
-/** The node's own work, which has no deadline. */
+/** The requester of the node's own work, which has no deadline. */
 export const THIS_NODE: Requester = {
   peer: 'this node',
   cancelled: false,
@@ -22,16 +22,16 @@ export const THIS_NODE: Requester = {
 }
 
 export interface WorkLimits {
-  /** Number of slots. */
+  /** The number of slots: how many jobs may run at once. */
   readonly width: number
   readonly waitersMax: number
-  /** The budget for responses. */
+  /** The memory budget for all responses together. */
   readonly responseBytesMax: number
-  /** Limits what waiters keep in memory. The waiter that exceeds it is still accepted. */
+  /** Limits the memory that waiting jobs hold. The job that crosses the limit is still accepted. */
   readonly heldBytesMax: number
 }
 
-/** The memory of the process. */
+/** The process's memory accounting, to which the queue reports its reservations. */
 export interface ResponseMemory {
   /** Whether new large responses should be held back. */
   readonly isShort: boolean
@@ -44,15 +44,15 @@ export interface Need {
   readonly responseBytes: number
   /** What the job keeps in memory while it waits, such as its request. */
   readonly heldBytes: number
-  /** The request has been executed, and only its response is left to do. Such a job goes first. */
+  /** True if the request was executed and only its response is left to build. It goes first. */
   readonly isExecuted?: boolean
 }
 
 export interface Job {
   readonly requester: Requester
-  /** Monotonic ms. */
+  /** When the job was created (monotonic ms). */
   readonly openedAt: number
-  /** Null without a slot. */
+  /** When the job got its slot, or null if it has none. */
   startedAt: number | null
   reservedBytes: number
 }
@@ -64,13 +64,13 @@ interface Waiter extends Need {
 }
 
 /**
- * No response counts for more than this share of the budget. So one of any size is served when it
- * is alone, and smaller ones pass it if its client does not read.
+ * The largest fraction of the budget that one response is charged. So a response of any size is
+ * served when it is alone, and smaller ones can pass it if its client does not read.
  */
 const LARGEST_SHARE = 3 / 4
-/** The share of the budget that is used while memory is short. */
+/** The fraction of the response budget that is available while the process is short of memory. */
 const SHORT_SHARE = 1 / 4
-/** How long a waiter stays after its client has closed its side of an HTTP/1.1 connection. */
+/** How long a job stays queued after its client has half-closed its HTTP/1.1 connection. */
 const HALF_CLOSED_MS = 1_000
 
 export class WorkQueue {
@@ -87,7 +87,10 @@ export class WorkQueue {
   #busySince = 0
   /** An estimate of how long a job holds its slot, from recent jobs. */
   #runMs = 0
-  /** How long the last caller without a deadline waited. It estimates such callers' timeouts. */
+  /**
+   * The assumed timeout of callers without a deadline: how long the last of them waited before it
+   * left.
+   */
   #assumedTimeoutMs = Number.POSITIVE_INFINITY
 
   constructor(limits: WorkLimits, memory?: ResponseMemory) {
@@ -108,7 +111,7 @@ export class WorkQueue {
     return Array.from(this.#waiters, ({ job }) => job.requester)
   }
 
-  /** Runs work whose need is known in advance. Rejects as `wait` does. */
+  /** Runs work whose slot and memory needs are known in advance. Rejects as `wait` does. */
   async run<T>(requester: Requester, need: Need, work: (job: Job) => Promise<T>): Promise<T> {
     const job = this.open(requester)
     try {
@@ -122,12 +125,12 @@ export class WorkQueue {
     }
   }
 
-  /** Each job must end with `complete` or `abort`. */
+  /** Creates a job, which must later be ended with `complete` or `abort`. */
   open(requester: Requester): Job {
     return { requester, openedAt: performance.now(), startedAt: null, reservedBytes: 0 }
   }
 
-  /** Returns whether the job has a slot now. */
+  /** Takes a slot for the job if one is free. Returns whether the job has a slot. */
   tryStart(job: Job): boolean {
     if (job.startedAt !== null) return true
     if (this.#running >= this.#limits.width) return false
@@ -136,7 +139,7 @@ export class WorkQueue {
     return true
   }
 
-  /** Returns whether the job has at least this many bytes now. */
+  /** Raises the job's reservation to `bytes` if they fit. Returns whether it has that many. */
   tryReserve(job: Job, bytes: number): boolean {
     if (bytes <= job.reservedBytes) return true
     if (!this.#fits(job, bytes)) return false
@@ -186,7 +189,7 @@ export class WorkQueue {
     this.#dispatch()
   }
 
-  /** Frees the slot and the bytes. */
+  /** Frees the job's slot and its reserved bytes. */
   abort(job: Job): void {
     if (job.startedAt === null && job.reservedBytes === 0) return
     this.#freeSlot(job)
@@ -211,7 +214,7 @@ export class WorkQueue {
     if (requester.remainingMs() === Number.POSITIVE_INFINITY)
       this.#assumedTimeoutMs = performance.now() - openedAt
     if (isAbandoned(requester)) return this.#drop(waiter, () => this.#abandoned(waiter.job))
-    // A client that has only finished sending looks the same as one that has left.
+    // The client has half-closed. It may only have finished sending, so drop its job after a delay.
     const error = (): RpcError => {
       this.counts.abandoned++
       return rejectionOf(waiter)
@@ -256,8 +259,8 @@ export class WorkQueue {
   #timeLeftMs({ requester, openedAt }: Job, now: number): number {
     const ms = requester.remainingMs()
     const ageMs = now - openedAt
-    // A caller that has stayed much longer disproves the assumption. Otherwise newer ones would pass it
-    // for as long as the queue is busy.
+    // Ignore the assumed timeout for a caller that has waited much longer. Otherwise newer jobs
+    // would pass it for as long as the queue is busy.
     const isAssumed = ms === Number.POSITIVE_INFINITY && ageMs <= 2 * this.#assumedTimeoutMs
     return isAssumed ? this.#assumedTimeoutMs - ageMs : ms
   }
@@ -286,7 +289,7 @@ export class WorkQueue {
 
   #freeSlot(job: Job): void {
     if (job.startedAt === null) return
-    // A job that was cut short would have needed at least this long.
+    // Raise the run time estimate, because even an aborted job needed at least this long.
     this.#runMs = Math.max(this.#runMs, performance.now() - job.startedAt)
     job.startedAt = null
     this.#running--

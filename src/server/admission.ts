@@ -35,24 +35,24 @@ const PAUSE_MS = 50
 export interface MemberView {
   leaderKnown(): boolean
   readonly electionTimeoutMs: number
-  /** How long no request could be ordered; 0 if one can be now. Absent: always 0. */
+  /** For how long this member has been unable to order requests, or 0. If absent, always 0. */
   leaderlessMs?(): number
-  /** Returns why the member serves nothing, or null. Absent: it always serves. */
+  /** Returns why the member serves no requests, or null. If absent, the member always serves. */
   unavailable?(): string | null
-  /** Whether the member has seen a leader and caught up since startup. Absent: true. */
+  /** Whether the member has seen a leader and caught up since startup. If absent, true. */
   hasStarted?(): boolean
-  /** Returns why a new member is not ready yet, or null. Absent: it is not new. */
+  /** Returns why a newly joined member is not ready yet, or null. If absent, it is not joining. */
   joining?(): string | null
-  /** Absent: it votes. */
+  /** Whether the member is a learner. If absent, it is a voter. */
   isLearner?(): boolean
 }
 
-/** The inputs of admission control. The rules of an absent part are skipped. */
+/** What admission control consults. The checks that need an absent field are skipped. */
 export interface Gate {
-  /** Only etcd's API has rules about the member. */
+  /** The member's state. Only etcd's API has admission rules that depend on it. */
   readonly member?: MemberView | undefined
   readonly identity?: Identity | undefined
-  /** Returns whether authentication is enabled. For PBFT, where a signature identifies the user. */
+  /** For PBFT, where a signature identifies the user: returns whether authentication is enabled. */
   readonly needsSignature?: (() => boolean) | undefined
   /** Verifies signed unary calls, which can satisfy a rule that needs a user or root. */
   readonly signedCalls?: CallVerifier | undefined
@@ -97,7 +97,7 @@ export async function admitHttp(gate: Gate, path: HttpPath, context: CallContext
   try {
     requireServed(door, null)
     await allow(door, context)
-    // Require an existing user. A handler that only filters keys would show the rest to anybody.
+    // Require an existing user. A handler that only hides keys would show other data to anybody.
     if (rules.needs === 'rights' && identity?.enabled === true && identity.nameOf(context) === '')
       throw authError(AUTH_ERRORS[identity.callerOf(context) === null ? 'userEmpty' : 'denied'])
   } catch (error) {
@@ -145,7 +145,7 @@ function admitStream(
   streams: LeaderStreams | null,
 ): typeof handler {
   return (own, context) => {
-    // Authentication may be enabled while the stream is open.
+    // Check at each rejection whether to audit it: authentication may be enabled mid-stream.
     const refused = (error: RpcError): void => {
       if (hasUsers(door)) report(door, error, context)
     }
@@ -223,7 +223,10 @@ function hasUsers({ identity, needsSignature }: Door): boolean {
   return identity?.enabled ?? needsSignature?.() ?? false
 }
 
-/** Returns null if the handler can begin at once. Rejects with RpcError. */
+/**
+ * Authorizes the caller. Returns null if no check is needed, or else a promise that rejects with
+ * RpcError if the caller is denied.
+ */
 function allow(door: Door, context: CallContext, request?: unknown): Promise<void> | null {
   const { identity, rules } = door
   if (rules.needs === 'nothing' || !hasUsers(door)) return null

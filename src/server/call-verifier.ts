@@ -1,6 +1,7 @@
 /**
- * Admits calls that a client has signed for this PBFT replica, each only once. They are not
- * ordered, because operators need them most without a quorum. So permissions come from local state.
+ * Admits calls that a client has signed for this PBFT replica, each only once. They bypass
+ * consensus, because operators need them most when there is no quorum. So permissions are checked
+ * against local state.
  */
 import { createHmac, randomBytes } from 'node:crypto'
 import { AUTH_ERRORS } from '../machine/auth/errors.js'
@@ -18,12 +19,12 @@ const HEADER = /^(([0-9]{1,15})\.[0-9a-f]{64}) ([0-9a-f]{32}) ([0-9a-f]{64}) ([0
 export interface CallKeys {
   readonly clusterId: string
   readonly replica: string
-  /** False also if the cluster file does not permit the key. */
+  /** Verifies a client's signature. Also false if the cluster file does not list the key. */
   verify(publicKey: Uint8Array, bytes: Uint8Array, signature: Uint8Array): boolean
 }
 
 interface KnownUsers extends Pick<KvMachine['auth'], 'user' | 'actsAs'> {
-  /** Returns why the users may be older than before this restart, or null. */
+  /** Returns why this replica's users may be older than before its restart, or null. */
   catchingUp(): string | null
 }
 
@@ -32,10 +33,13 @@ export class CallVerifier {
   readonly #auth: KnownUsers
   readonly #now: () => number
   readonly #nonces = new Set<string>()
-  /** Never stored, so that a restart invalidates the challenges when it loses the nonces. */
+  /**
+   * The HMAC key of challenges. Never stored: a restart loses the nonces, so it must void
+   * challenges.
+   */
   #secret: Uint8Array | null = null
 
-  /** `now`: monotonic ms. */
+  /** `now` returns the monotonic time in ms. */
   constructor(keys: CallKeys, auth: KnownUsers, now: () => number) {
     this.#keys = keys
     this.#auth = auth
@@ -43,8 +47,8 @@ export class CallVerifier {
   }
 
   /**
-   * `needs`: 'user' for any user, or a built-in role. Throws RpcError, with a new challenge if the
-   * header has no valid one.
+   * Verifies a signed call and its user. `needs` is 'user' for any user, or a built-in role. Throws
+   * RpcError, which carries a new challenge if the header has no valid one.
    */
   admit(header: string, path: string, request: Uint8Array, needs: string): void {
     const [, challenge = '', issued = '', nonce = '', key = '', signature = ''] =
@@ -61,7 +65,7 @@ export class CallVerifier {
         Code.PERMISSION_DENIED,
         `quorate: no client of this cluster has signed the call for ${replica}`,
       )
-    // While the log is replayed, a deleted user exists again.
+    // Reject calls until the log is replayed, because a deleted user exists again meanwhile.
     const why = this.#auth.catchingUp()
     if (why !== null) throw notServing(why)
     const user = this.#auth.user(key)
@@ -74,7 +78,7 @@ export class CallVerifier {
     this.#secret = null
   }
 
-  /** Challenges are stateless HMACs, because any caller can request one. */
+  /** Returns the challenge for this time. It is a stateless HMAC, as any caller can request one. */
   #challengeAt(ms: number): string {
     this.#secret ??= randomBytes(32)
     return `${ms}.${createHmac('sha256', this.#secret).update(String(ms)).digest('hex')}`

@@ -24,7 +24,7 @@ export function refusal(
     (request.enables === true ? enablingRefusal(command.command, node) : null)
   if (problem !== null) return problem
   const { signed } = node.requests
-  // Raft's log does not store these fields, and a query would be read from it as a command.
+  // Reject PBFT's fields. Raft's log does not store them, so a query would come back as a command.
   if (signed == null && (command.auth ?? command.readOnly ?? command.manifest) !== undefined)
     return "this cluster runs Raft: auth, read_only and manifest are PBFT's"
   return (
@@ -35,8 +35,8 @@ export function refusal(
 }
 
 /**
- * Adds the user to a client's request, and the caller to its command. Throws RpcError if the client
- * may not send it. `identity`: null if the state machine has no users.
+ * Returns a client's request with its user added, also inside the command. Throws RpcError if the
+ * client may not send it. `identity` is null if the state machine has no users.
  */
 export function identified(
   request: Request,
@@ -50,7 +50,7 @@ export function identified(
     identity === null || request.session === 0
       ? request.command
       : identity.withCaller(call, request.command, caller)
-  // Over PBFT the signature identifies the client.
+  // Add no user name over PBFT, where the signature identifies the client.
   return signed == null
     ? { ...request, command, user: caller?.name ?? '' }
     : { ...request, command }
@@ -72,7 +72,8 @@ export function enablingRefusal(command: Uint8Array, node: ServedNode): string |
     return 'this cluster runs Raft: its members have no keys to change'
   const missing = [...unreadable(featuresOf(change), node.replica.features)]
   if (missing.length === 0) return null
-  // The change enables these features too. Do not require the departing replica, which may be lost.
+  // The change also enables the missing features, so check that all replicas support them. Exempt
+  // the departing replica, which may be lost.
   const named = featureSet(missing.filter((feature) => feature !== 'upgrade'))
   return node.members.cannotEnable(named, change.replica)
 }
@@ -87,7 +88,7 @@ export function adminRefusal(change: AdminChange, node: ServedNode): string | nu
   return members.cannotEnable(features)
 }
 
-/** `manifest`: the previous command's manifest in the message, if this command has none. */
+/** Converts a command to a request. A command without a manifest inherits the previous one's. */
 export function toRequest(command: Command, manifest = command.manifest): Request {
   const { session, seq, ackedThrough, auth, readOnly } = command
   return {

@@ -7,13 +7,13 @@ type Refused = Exclude<SubmitOutcome, { type: 'Answer' }> | Exclude<ReadOutcome,
 
 export function toRpcError(outcome: Refused, endpointOf: (name: NodeId) => string): RpcError {
   switch (outcome.type) {
-    // Not executed: send it to the leader.
+    // The request was not executed, and the client should send it to the leader.
     case 'NotLeader':
       return notLeader(outcome.leader, endpointOf)
-    // Not executed: retry later.
+    // The request was not executed, and the client may retry later.
     case 'Overloaded':
       return notExecuted(Code.RESOURCE_EXHAUSTED, `overloaded: ${outcome.reason}`)
-    // It may have been executed: retry only with the same session and seq.
+    // The request may have been executed, so a retry must use the same session and seq.
     case 'Indeterminate':
       return new RpcError(Code.UNKNOWN, `outcome unknown: ${outcome.reason}`)
     case 'Unsupported':

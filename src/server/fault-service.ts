@@ -7,7 +7,7 @@ import { invalid } from './errors.js'
 import { shutRoute } from './etcd/shut.js'
 import type { FaultSwitch } from './served-node.js'
 
-/** One day. A TTL beyond the limit of timers would end the fault at once. */
+/** The maximum TTL of a fault: one day. A TTL that overflows a timer would expire at once. */
 const TTL_MS_MAX = 86_400_000
 
 export function shutFaultRoutes(): Route[] {
@@ -73,7 +73,7 @@ function requireTtl(ttlMs: number): void {
   if (!(ttlMs >= 0 && ttlMs <= TTL_MS_MAX)) throw invalid(`ttl_ms is not within ${TTL_MS_MAX} ms`)
 }
 
-/** Quotes a name from outside for an error message. */
+/** Quotes a client-supplied name for an error message. */
 function nameOf(id: string): string {
   return id === EVERY_PEER ? 'every peer' : JSON.stringify(id.slice(0, 64))
 }

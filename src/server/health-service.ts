@@ -1,6 +1,6 @@
 /**
- * grpc.health.v1. The service `` (the process) is serving while its log is healthy.
- * `quorate.v1.Quorate` is serving while the node is ready.
+ * grpc.health.v1. The empty service name stands for the process, which is serving while its log is
+ * healthy. `quorate.v1.Quorate` is serving while the node is ready.
  */
 import { HealthCheckResponse_ServingStatus } from '../gen/grpc/health/v1/health.js'
 import { health as healthMethods } from '../rpc/services.js'

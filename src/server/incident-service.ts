@@ -1,4 +1,4 @@
-/** quorate.v1.Incidents: the recordings of this node, in parts that fit into a message. */
+/** quorate.v1.Incidents: serves this node's incident recordings, in message-sized chunks. */
 import { concat } from '../base/bytes.js'
 import type { ReadIncidentResponse, StoredIncident } from '../gen/quorate/v1/incidents.js'
 import { encodeFrame, type Frame } from '../replica/incident/format.js'
@@ -7,14 +7,17 @@ import { Code, RpcError } from '../rpc/status.js'
 import { type Route, unary } from '../rpc/types.js'
 
 const PART_BYTES = 256 * 1024
-/** Limits captures, as each may hold as much memory as the recorder. The oldest is evicted. */
+/**
+ * The maximum number of on-demand recordings kept for download. Each may hold as much memory as the
+ * recorder. The oldest is evicted.
+ */
 const CAPTURES_MAX = 2
 const CAPTURE_KEPT_MS = 60_000
 
 export interface IncidentSource {
   readonly isRecording: boolean
   list(): Promise<readonly StoredIncident[]>
-  /** Resolves with null if there is no such file. */
+  /** Reads a chunk of a stored recording. Resolves with null if there is no such file. */
   read(name: string, at: number, bytesMax: number): Promise<Uint8Array | null>
   /** Returns a recording that ends now, or why there is none. */
   capture(): { readonly fileName: string; readonly frames: readonly Frame[] } | string
@@ -71,7 +74,7 @@ export function incidentRoutes(source: IncidentSource): Route[] {
   ]
 }
 
-/** Encodes frames on demand, so that no single turn computes all their checksums. */
+/** Returns a recording's next chunk. Frames are encoded on demand, to spread the checksum work. */
 function nextPart(capture: Capture, position: number): ReadIncidentResponse {
   if (position !== capture.position)
     throw new RpcError(

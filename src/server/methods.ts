@@ -1,4 +1,7 @@
-/** The admission rules of each method and HTTP route of the client port. The types require all. */
+/**
+ * The admission rules of each method and HTTP route of the client port. A missing rule does not
+ * compile.
+ */
 import { present } from '../base/assert.js'
 import { INCIDENTS_ROLE } from '../machine/auth/rights.js'
 import {
@@ -14,7 +17,10 @@ import {
 import { faultInjection, incidents, quorate } from '../rpc/services.js'
 
 export interface MethodRules {
-  /** Applies if authentication is enabled. `rights`: the handler checks each command or watch. */
+  /**
+   * What the caller needs if authentication is enabled. With `rights`, the handler checks the
+   * permissions for each command or watch.
+   */
   readonly needs: 'nothing' | 'rights' | 'user' | 'root'
   /** Over PBFT, a built-in role that suffices in place of `root`. */
   readonly role?: string
@@ -22,11 +28,14 @@ export interface MethodRules {
   readonly atLearner?: true
   /** The method is served from the member's own state, without waiting for a leader. */
   readonly isOwn?: true
-  /** A serializable request is treated as `atLearner` and `isOwn`. */
+  /** A serializable request of this method is served by learners too, and without a leader. */
   readonly maySerialize?: true
   /** The method changes users, roles or members, and is audited. */
   readonly isChange?: true
-  /** PBFT serves it without a signed call: its payload is signed, or it reveals the protocol. */
+  /**
+   * PBFT requires no call signature: the payload is already signed, or the method reveals the
+   * protocol.
+   */
   readonly isSigned?: true
 }
 
@@ -135,8 +144,8 @@ export const RULES: ReadonlyMap<string, MethodRules> = new Map([
 ])
 
 /**
- * The rules of the HTTP routes, apart from the JSON gateway, which runs the methods above, and the
- * dashboard's static files. Here `rights` also requires that the user exists.
+ * The rules of the HTTP routes, apart from the JSON gateway, which uses the gRPC methods' rules,
+ * and the dashboard's static files. Here `rights` also requires that the user exists.
  */
 export const HTTP_RULES = {
   '/version': OPEN,
@@ -167,7 +176,7 @@ export const HTTP_RULES = {
 
 export type HttpPath = keyof typeof HTTP_RULES
 
-/** The routes that may be served without a check. */
+/** The HTTP routes that are served without authentication. */
 export type OpenPath = {
   [Path in HttpPath]: (typeof HTTP_RULES)[Path] extends typeof OPEN ? Path : never
 }[HttpPath]

@@ -36,7 +36,7 @@ import { SignedIntake } from './signed-intake.js'
 import type { Hear } from './signed-submissions.js'
 import { displaced, type SubmitHooks, serveSubmitStream } from './submit-stream.js'
 
-/** `identity` and `audit`: null if the state machine has no users. */
+/** The routes of `quorate.v1`. `identity` and `audit` are null for a machine without users. */
 export function quorateRoutes(
   node: ServedNode,
   identity: Identity | null = null,
@@ -159,14 +159,14 @@ function query(
   requireServing(node)
   return new Promise((resolve, reject) => {
     node.requests.read(timeoutOf(node, context), (outcome) => {
-      // An exception from a custom state machine must fail only the call, not the process.
+      // Query in an async function, so that a state machine's exception fails only this call.
       if (outcome.type === 'Ready') resolve(askInTurn(node, context, ask))
       else reject(readError(outcome, node))
     })
   })
 }
 
-/** Yields first, since many reads are confirmed at once. */
+/** Runs the query after yielding to other clients, since many reads are confirmed at once. */
 async function askInTurn(
   node: ServedNode,
   context: CallContext,
@@ -177,7 +177,7 @@ async function askInTurn(
   return ask()
 }
 
-/** A read changes nothing, so one that was not confirmed in time has failed. */
+/** Maps a failed read to an error. Unlike a write, an unconfirmed read has no unknown outcome. */
 function readError(outcome: Parameters<typeof toRpcError>[0], node: ServedNode): RpcError {
   if (outcome.type === 'Indeterminate')
     return new RpcError(Code.DEADLINE_EXCEEDED, `not confirmed by a quorum: ${outcome.reason}`)
@@ -212,7 +212,7 @@ async function setJoinToken(
   return { authority: node.members.memberAuthority?.() ?? EMPTY }
 }
 
-/** Returns null unless the call has to be forwarded, because the leader has no client port. */
+/** Returns the calls that forward to the leader if the leader has no client port, or null. */
 function callsToPassOn(
   { members }: ServedNode,
   outcome: ChangeOutcome | undefined,

@@ -30,22 +30,22 @@ export interface ServedNode {
 }
 
 export interface ServedRequests {
-  /** Timeout of commands without one of their own. */
+  /** The default and maximum timeout of a command. */
   readonly commandTimeoutMs: number
   readonly commandBytesMax: number
-  /** Null with Raft, where nothing is signed. */
+  /** Verifies and replies to signed requests. Null with Raft, where nothing is signed. */
   readonly signed?: SignedSubmissions | null
   /**
-   * Returns why the state machine rejects a client's call, or null. `isKeyValue`: the client has
-   * marked it as one of the key-value store.
+   * Returns why the state machine rejects a client's call, or null. `isKeyValue` is true if the
+   * client has marked the call as meant for the key-value store.
    */
   machineRefusal?(isKeyValue: boolean, request?: Request): string | null
-  /** `sender`: a read that PBFT orders is skipped once this caller has left. */
+  /** Submits a request to the log. PBFT skips an ordered read whose `sender` has disconnected. */
   submit(request: Request, timeoutMs: number, done: SubmitDone, way?: Way, sender?: Sender): void
   read(timeoutMs: number, done: ReadDone, way?: Way): void
   /**
-   * Queries the state machine as it is now. Returns a promise if that takes long. `principal`: the
-   * key whose permissions the query has. The work ends when the `requester` leaves.
+   * Queries the state machine as it is now. Returns a promise if that takes long. The query has the
+   * permissions of the client key `principal`, and stops when the `requester` disconnects.
    */
   query(
     query: Uint8Array,
@@ -60,15 +60,15 @@ export interface ServedMembers {
    * `except`: a member that is about to leave, and need not read them.
    */
   cannotEnable(features: Features, except?: NodeId): string | null
-  /** `cannotRaise` returns why an embedder's machine cannot rise to this version now, or null. */
+  /** `cannotRaise` returns why a custom state machine cannot move to this version, or null. */
   readonly machines?: { cannotRaise(version: number): string | null }
-  /** Returns `host:port` for clients of a member, or an empty string. */
+  /** Returns a member's client endpoint as `host:port`, or an empty string if none is known. */
   clientEndpointOf(name: NodeId): string
-  /** Returns null if the transfer has begun. */
+  /** Starts a leadership transfer. Returns why it is rejected, or null if it has begun. */
   transferLeadership(to: NodeId): TransferRefusal | null
   /** The membership calls, which any member accepts. Null if changes need operators' signatures. */
   calls?(): MemberCalls | null
-  /** Works only on the leader. Absent if the members cannot change. */
+  /** Replaces a member. Works only on the leader. Absent if the members cannot change. */
   replaceMember?(
     request: { readonly member: string; readonly peerUrls: readonly string[] },
     timeoutMs: number,
@@ -86,7 +86,7 @@ export type Sender = Pick<Requester, 'peer' | 'path' | 'cancelled'>
 export interface Way {
   /** Whether a node that does not lead forwards the request, and waits while there is no leader. */
   readonly forward: boolean
-  /** PBFT: the client contacts a backup only by broadcasting the request to all replicas. */
+  /** PBFT: true if the client contacts a backup only when it broadcasts to all replicas. */
   readonly isBroadcast?: boolean
 }
 
@@ -94,7 +94,7 @@ export type TransferRefusal =
   | { readonly type: 'NotLeader'; readonly leader: NodeId | null }
   | { readonly type: 'Refused'; readonly reason: string }
 
-/** What the fault-injection service needs. Absent unless it is enabled. */
+/** What the fault injection service needs from its node. */
 export interface FaultSwitch {
   /** Returns the names that are not members of the cluster. */
   unknownNodes(ids: readonly NodeId[]): NodeId[]
@@ -106,7 +106,6 @@ export interface FaultSwitch {
     targets: readonly TargetFaults[]
     faultsTtlLeftMs: number
   }
-  /** The available Byzantine behaviours. */
   readonly byzantineKinds: readonly string[]
   setByzantine(kinds: readonly string[]): void
   byzantine(): { readonly kind: string; readonly acted: number }[]

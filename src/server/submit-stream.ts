@@ -1,7 +1,7 @@
 /**
  * SubmitCommands: a stream with many commands in progress, each of which gets its own result. The
- * results of a turn are sent in one message. While the client reads too slowly or has too many
- * commands in progress, nothing more is read from the stream.
+ * results of one event loop turn are sent in one message. While the client reads too slowly or has
+ * too many commands in progress, nothing more is read from the stream.
  */
 import { equalBytes } from '../base/bytes.js'
 import { latin1Decode } from '../base/latin1.js'
@@ -29,9 +29,9 @@ import type {
   Vouched,
 } from './signed-submissions.js'
 
-/** Maximum number of commands without a result. Reading continues at half of it. */
+/** Maximum number of commands in flight. The stream then pauses until half have finished. */
 const INFLIGHT_MAX = 8_192
-/** Maximum bytes of replies for a listener that does not read. */
+/** Maximum bytes of replies queued for a subscribed client that does not read. More are dropped. */
 const UNREAD_BYTES_MAX = 64 * 1024 * 1024
 /**
  * Maximum number of signed commands in a message. Each may need up to three verifications of 100
@@ -55,7 +55,7 @@ export interface SubmitHooks {
   answered(request: Request, answer: Uint8Array): void
   /** Called when a command is rejected before it is proposed. */
   refused(error: RpcError): void
-  /** The call. Its ordered reads are skipped once it has ended. */
+  /** The client's call. Reads that PBFT orders for it are skipped once it has ended. */
   readonly sender?: Sender
 }
 
@@ -79,7 +79,7 @@ class SubmitStream {
   readonly #node: ServedNode
   readonly #hooks: SubmitHooks
   readonly #intake: SignedIntake
-  /** Messages that wait for the intake. The stream is paused meanwhile. */
+  /** Messages that wait for their signatures to be verified. The stream is paused meanwhile. */
   readonly #held: SubmitCommandsRequest[] = []
   #inflight = 0
   #results: Result[] = []
@@ -93,21 +93,21 @@ class SubmitStream {
   #paused = false
   #ended = false
   #closed = false
-  /** PBFT: listeners by the client's key in latin1. */
+  /** PBFT: this stream's reply subscriptions, by client key in latin1. */
   readonly #listening = new Map<string, Listening>()
   /**
-   * Receives the replies to all requests under the keys that listen on this stream, whichever
-   * replica they were sent to.
+   * Receives the replies to all requests under the client keys that this stream is subscribed to,
+   * whichever replica they were sent to.
    */
   readonly #hear: Hear = (vouched) => {
-    // A client that does not read loses replies, and can retry its requests.
+    // Drop replies while too many are unread. The client can retry its requests.
     if (this.#vouchedAnswers < INFLIGHT_MAX && this.#vouchedBytes < UNREAD_BYTES_MAX)
       this.#vouch(vouched)
   }
-  /** Receives the replies to requests of this stream whose key has no listener. */
+  /** Receives the replies to this stream's own requests, for client keys without a subscription. */
   readonly #hearOwn: Hear = (vouched, asked) => {
     this.#inflight -= asked
-    // Only a stream with listeners drops replies while its client does not read.
+    // Only a stream with subscriptions may drop replies when its client does not read.
     if (this.#listening.size > 0) this.#hear(vouched, asked)
     else this.#vouch(vouched)
   }
@@ -138,7 +138,7 @@ class SubmitStream {
     try {
       this.#take(message)
     } catch (error) {
-      // Outside the stream's own callback, an exception would crash the process.
+      // Fail the stream. Outside its callbacks, an uncaught exception would crash the process.
       this.#stream.fail(
         error instanceof RpcError ? error : new RpcError(Code.INTERNAL, 'internal error'),
       )
@@ -176,7 +176,7 @@ class SubmitStream {
     let manifest: Uint8Array | undefined
     for (const command of commands) {
       const { session, seq, manifest: own } = command
-      // One object for equal manifests, so that they are counted once.
+      // Reuse one object for equal manifests, so that their size is counted once.
       if (own !== undefined && (manifest === undefined || !equalBytes(own, manifest)))
         manifest = own
       const request = toRequest(command, manifest)
@@ -188,7 +188,7 @@ class SubmitStream {
     return taken
   }
 
-  /** Returns why the client may not send the request, or the request with its caller. */
+  /** Returns the request with its user added, or the reason why the client may not send it. */
   #identified(request: Request): Request | string {
     try {
       return this.#hooks.identify(request)
@@ -200,9 +200,9 @@ class SubmitStream {
   }
 
   /**
-   * Handles a listen request. A key without a proof unsubscribes: other replicas reply to this
-   * stream's earlier requests, and this one replies to later ones. A rejected request affects no
-   * other listener of this stream.
+   * Subscribes this stream to a client key's replies. A key without a proof unsubscribes: other
+   * replicas then reply to this stream's earlier requests, and this replica to later ones. A
+   * rejected subscription does not affect the stream's others.
    */
   #listen(wish: Uint8Array): void {
     const principal = latin1Decode(principalOf(wish))
@@ -213,8 +213,8 @@ class SubmitStream {
       return
     }
     const listening = this.#node.requests.signed?.listen(wish, this.#hear) ?? null
-    // Not an error: a faulty replica that replays proofs may have used up the listener slots. This
-    // stream still gets the replies to its own requests.
+    // Not an error: a faulty replica that replays proofs may have used up the subscription limit.
+    // This stream still gets the replies to its own requests.
     if (listening === 'full') return
     if (listening === null) {
       this.#refused.push(principalOf(wish))
@@ -248,7 +248,7 @@ class SubmitStream {
     const { session, seq } = command
     const { commandTimeoutMs } = this.#node.requests
     const asked = command.timeoutMs > 0 ? command.timeoutMs : commandTimeoutMs
-    // Capped, as for a unary command, so that a client cannot pin a request for weeks.
+    // Cap the timeout, as for a unary command, so that a client cannot pin a request for weeks.
     const timeoutMs = Math.min(asked, commandTimeoutMs)
     const { signed } = this.#node.requests
     if (signed != null && isUnordered(command)) this.#read(signed, request)
@@ -261,8 +261,8 @@ class SubmitStream {
   }
 
   /**
-   * Submits a signed request. Streams that listen receive its reply like those of other replicas.
-   * Otherwise the reply is signed for this stream.
+   * Submits a signed request. If this stream is subscribed to the client's key, the reply arrives
+   * through that subscription. Otherwise it is signed for this stream alone.
    */
   #submitSigned(signed: SignedSubmissions, request: Request, timeoutMs: number): void {
     const { session, seq } = request
@@ -306,7 +306,7 @@ class SubmitStream {
     this.#vouched.push(vouched)
     this.#vouchedAnswers += vouched.answers.length
     this.#vouchedBytes += bytesOfVouched(vouched)
-    // This turn's replies are already batched, so flush immediately.
+    // Flush immediately, because signed replies arrive already batched.
     this.#flush()
   }
 
@@ -359,10 +359,7 @@ function isUnordered({ unordered, readOnly }: Command): boolean {
   return unordered === true && readOnly === true
 }
 
-/**
- * Returns how many of the first items have BATCH_BYTES_MAX in total, but at least one if there is
- * any.
- */
+/** Returns how many leading items fit into BATCH_BYTES_MAX, but at least one if there is any. */
 function countUpTo<T>(all: readonly T[], bytesOf: (one: T) => number): number {
   let bytes = 0
   for (const [i, one] of all.entries()) {
@@ -382,7 +379,10 @@ function bytesOfVouched({ answers }: Vouched): number {
   return bytes
 }
 
-/** A result for this session and seq belonged to another request: the outcome is unknown. */
+/**
+ * Converts the outcome of a signed request that got no reply of its own. A result for its session
+ * and seq belonged to another request, so the outcome is unknown.
+ */
 export function displaced(outcome: SubmitOutcome): Exclude<SubmitOutcome, { type: 'Answer' }> {
   if (outcome.type !== 'Answer') return outcome
   return { type: 'Indeterminate', reason: 'another request took its number' }

@@ -15,10 +15,10 @@ import { incidents } from '../rpc/services.js'
 import { Code, RpcError } from '../rpc/status.js'
 import type { UnaryMethod } from '../rpc/types.js'
 
-/** How long the nodes beyond the quorum get to finish, after the command has ended. */
+/** How long to wait for the nodes outside the quorum to finish, after the command has ended. */
 const STRAGGLERS_MS = 1_000
 const PAUSE_MS = { first: 20, max: 200 }
-/** Nodes record this much longer than the command's timeout, unless the trace is ended. */
+/** Nodes record for this much longer than the command's timeout, unless the trace is ended. */
 const SPARE_MS = 20_000
 
 export interface TraceTarget {
@@ -32,7 +32,7 @@ interface Source extends Lane, TraceTarget {
   started: StartTraceResponse | null
 }
 
-/** What the sender of the command knows. Its times are those of `performance.now()`. */
+/** What the client recorded about the traced command. Its times come from `performance.now()`. */
 export interface Sent extends Partial<Pick<Lane, Part>> {
   readonly requests: readonly RequestId[]
   readonly error: string | null
@@ -67,7 +67,7 @@ export class TraceCollector {
       )
   }
 
-  /** Never rejects. */
+  /** Collects all nodes' steps, ends their recording, and returns the trace. Never rejects. */
   async finish({ requests, error, ...steps }: Sent): Promise<CommandTrace> {
     const nodes = this.#nodes
     const client = { ...emptyLane(), id: CLIENT, name: CLIENT, ...steps }
@@ -111,7 +111,7 @@ async function readSteps(node: Source, filters: TraceFilter[], end: boolean): Pr
   const { name, nowMs: fromMs } = node.started
   try {
     const { found, isTruncated } = await timed(node, incidents.readTrace, { name, filters, end })
-    // A faulty replica may send anything, so bound its times by the duration that we measured.
+    // A faulty replica may send anything, so accept only times within the duration we measured.
     const toMs = fromMs + 1.01 * (performance.now() - (node.readings[0]?.askedMs ?? 0))
     const isValid = ({ kind, atMs, waitedMs }: RecordedStep) =>
       RECORDED_KINDS.some((one) => one === kind) &&
@@ -132,7 +132,10 @@ function isTime(ms: number): boolean {
   return ms >= 0 && ms < 2 ** 40
 }
 
-/** Matches all of the command's seqs: a client uses a new one if an attempt was not executed. */
+/**
+ * Builds the filter for the command's steps. It includes every seq that the command had, because a
+ * client uses a new one if an attempt was not executed.
+ */
 function filterOf(part: Part, requests: readonly RequestId[], nodes: readonly Lane[]): TraceFilter {
   const own = requests.filter(({ session }) => (session === 0) === (part === 'opening'))
   const session = own.at(-1)?.session ?? 0
@@ -150,7 +153,7 @@ function isComplete({ opening, command }: CommandTrace): boolean {
     new Set(steps.flatMap(({ kind, node }) => (kind === wanted ? node : []))).size
   return (
     missing.every(({ state }) => state === 'unknown') &&
-    // A node can apply an entry before its own disk has it.
+    // Wait for all syncs too, because a node can apply an entry before its own disk has it.
     count('synced') === count('appended') &&
     steps.every(({ to = [] }) => to.every(({ fate }) => fate !== 'not-arrived'))
   )

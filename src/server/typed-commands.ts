@@ -33,13 +33,13 @@ export interface TypedParts {
   readonly commandBytesMax: number
   /** Throws RpcError if the command has to be sent elsewhere. */
   readonly admit?: UnaryHandler<SubmitCommandRequest, unknown>
-  /** Runs `raw` on a custom state machine. Absent for the store. */
+  /** Runs a `raw` command on a custom state machine. Absent for the key-value store. */
   readonly runRaw?: UnaryHandler<Uint8Array, Uint8Array>
 }
 
 /**
- * The commands whose payload is an unchanged etcd request. Commands with a password are not: they
- * carry its hash, which the handler would drop, leaving the user with an empty password.
+ * The commands whose payload is an unchanged etcd request. Commands with a password are excluded:
+ * they carry its hash, which the handler would drop, leaving the user with an empty password.
  */
 const METHODS: Readonly<Record<number, { readonly path: string }>> = {
   [CommandTag.PUT]: etcdKv.put,
@@ -70,7 +70,10 @@ const METHODS: Readonly<Record<number, { readonly path: string }>> = {
 
 const FIELDS = ['put', 'get', 'delete', 'raw', 'command'] as const
 
-/** Adds typed commands to a port's routes. Its own SubmitCommand gets only session commands. */
+/**
+ * Wraps a port's SubmitCommand route to handle put, get, delete and raw. Only commands with a
+ * session reach the original handler.
+ */
 export function withTypedCommands(routes: readonly Route[], parts: TypedParts): Route[] {
   return routes.map((route) => {
     if (route.kind !== 'unary' || route.method.path !== quorate.submitCommand.path) return route
@@ -123,7 +126,7 @@ function commandOf(request: SubmitCommandRequest): Uint8Array {
   return encodeCommand(CommandTag.DELETE_RANGE, message.finish())
 }
 
-/** Returns etcd's encoded response. */
+/** Runs a store command through the port's etcd API, and returns the encoded response. */
 async function callEtcd(
   routes: readonly Route[],
   command: Uint8Array,
@@ -169,7 +172,10 @@ function getResultOf({ header, kvs: [pair] }: RangeResponse): GetResult {
     : { revision, found: true, valueBytes: pair.value }
 }
 
-/** etcd reports an unknown outcome as UNAVAILABLE, after which gRPC clients commonly retry. */
+/**
+ * Changes etcd's timeout error from UNAVAILABLE to UNKNOWN. Its outcome is unknown, and gRPC
+ * clients commonly retry after UNAVAILABLE.
+ */
 function reworded({ code, message, trailers }: RpcError): RpcError {
   return message === TIMED_OUT && trailers[NOT_EXECUTED] === undefined
     ? new RpcError(Code.UNKNOWN, 'outcome unknown: no quorum has confirmed the command in time')

@@ -33,19 +33,19 @@ import { isOfLearner, LastingRefusals } from './refusals.js'
 import { Responses } from './responses.js'
 import { WatchPool } from './watch-pool.js'
 
-/** A member serves these without a leader, which is when operators need them most. */
+/** The methods that a member serves without a leader, which is when operators need them most. */
 const LOCAL_PATHS: readonly string[] = [STATUS, HASH_KV, DEFRAGMENT, REPORT_BACKUP].map(
   ({ path }) => path,
 )
 
 export interface Call {
   readonly repeat: Repeat
-  /** Total for all attempts. Default: the client's `requestTimeoutMs`. */
+  /** The timeout for all attempts together. Default: the client's `requestTimeoutMs`. */
   readonly timeoutMs?: number | undefined
   readonly signal?: AbortSignal | undefined
-  /** `signal` only stops retries, because the caller must undo the attempt in flight. */
+  /** If true, `signal` stops retries but lets the attempt in flight finish, so it can be undone. */
   readonly finishesAttempt?: boolean
-  /** A member without a leader may respond. */
+  /** If true, a member without a leader may serve the call. */
   readonly serializable?: boolean
   readonly endsIfSilent?: boolean | undefined
   readonly answerBytesMax?: number | undefined
@@ -54,7 +54,7 @@ export interface Call {
 
 /** Internal options for tables, whose writes are safe to retry. Applications cannot set them. */
 export interface OwnCallOptions extends CallTimeout {
-  /** A write ends as Indeterminate as soon as its endpoint is silent. */
+  /** If true, a write fails as Indeterminate as soon as its endpoint is found unresponsive. */
   readonly endsIfSilent?: boolean
   /** For reads: a larger response is rejected before it is downloaded. */
   readonly answerBytesMax?: number
@@ -112,12 +112,12 @@ export class Calls {
     return this.#settings
   }
 
-  /** The token with which a stream would be opened now. */
+  /** The current login token, which a new stream would use. Null without a login. */
   get token(): string | null {
     return this.#login?.token ?? null
   }
 
-  /** Throws ClientError, or the reason of `signal`. */
+  /** Makes a unary call with retries. Throws ClientError, or the reason of `signal`. */
   unary<Req, Res>(method: UnaryMethod<Req, Res>, request: Req, call: Call): Promise<Res> {
     const signal = call.finishesAttempt === true ? undefined : call.signal
     return traced(method.path, signal, () => this.#counted(this.#prefixed(method), request, call))
@@ -144,7 +144,7 @@ export class Calls {
     }
   }
 
-  /** Makes one attempt at this endpoint. */
+  /** Sends a request to this endpoint once, without retries. */
   at<Req, Res>(
     endpoint: string,
     method: UnaryMethod<Req, Res>,
@@ -237,7 +237,7 @@ export class Calls {
     return { endpoint, channel, stream }
   }
 
-  /** Resolves when the user is logged in, for streams to one member. Throws ClientError. */
+  /** Logs the user in at this endpoint if needed, before a stream is opened. Throws ClientError. */
   async loggedIn(endpoint: string): Promise<void> {
     const channel = this.#channels.to(endpoint)
     try {
@@ -252,19 +252,18 @@ export class Calls {
     return this.#login?.renew(reason, this.#loginAt(this.#next())) ?? false
   }
 
-  /** As `Login.replace`. Only for a client with a user. */
+  /** Replaces the outdated login token, unless that is already done. Requires the `user` option. */
   async replaceToken(outdated: string | null): Promise<void> {
     await present(this.#login, 'the login').replace(outdated, this.#loginAt(this.#next()))
   }
 
-  /** Marks an endpoint as slow after a timeout. The name is kept for released types. */
+  /** Marks an endpoint as slow after a timeout. The name stays because released types expose it. */
   readonly wasSilent = (endpoint: string): void => {
     if (this.closed) return
     this.#channels.liveness.wasSlow(this.#channels.to(endpoint))
     this.#channels.timedOut(endpoint)
   }
 
-  /** Calls back when the client is closed. */
   onClose(callback: () => void): () => void {
     this.#onClose.add(callback)
     return () => this.#onClose.delete(callback)
@@ -311,7 +310,7 @@ export class Calls {
         failureOf: (thrown) => {
           const error = asRpcError(thrown)
           if (error.code === Code.DEADLINE_EXCEEDED) this.wasSilent(channel.endpoint)
-          // Every member would return the same oversized response.
+          // Do not retry, because every member would return the same oversized response.
           if (answerBytesMax !== undefined && error.message.includes('message larger than max'))
             return {
               type: 'Refused',
@@ -357,8 +356,8 @@ export class Calls {
   }
 
   /**
-   * Returns the channel of the next endpoint that is neither in `asked` nor silent, or null. It
-   * prefers healthy endpoints, then slow or unavailable ones, then those that failed to connect.
+   * Returns the channel of the next endpoint that is neither in `asked` nor unresponsive, or null.
+   * It prefers healthy endpoints, then slow or unavailable ones, then those that failed to connect.
    */
   nextBesides(asked: readonly string[]): Channel | null {
     const { endpoints } = this
@@ -374,7 +373,7 @@ export class Calls {
       else if (outages.isUsedLast(channel) || liveness.isSlow(channel)) slow ??= channel
       else return channel
     }
-    // All were skipped, so the next call begins with another one.
+    // No endpoint is healthy. Advance the rotation, so that the next call starts at another one.
     this.#turn++
     return slow ?? failed
   }
@@ -388,7 +387,7 @@ export class Calls {
   }
 }
 
-/** Makes etcd end the stream if its member loses the leader. */
+/** gRPC metadata that makes etcd fail a call or stream if its member has no leader. */
 const METADATA: Readonly<Record<string, string>> = { hasleader: 'true' }
 
 function withToken(

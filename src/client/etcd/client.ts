@@ -58,9 +58,7 @@ import { Watch, type WatchOptions } from './watch.js'
 
 /** The options of a read by `EtcdClient`. */
 export interface SerializableOption extends CallTimeout {
-  /**
-   * Read what the member has applied so far, which works without a leader. Default: linearizable.
-   */
+  /** Read what the member has applied so far, even without a leader. Default: linearizable. */
   readonly serializable?: boolean
 }
 
@@ -127,10 +125,10 @@ export class EtcdClient {
   }
 
   /**
-   * Reads a range of any size in parts, all of one revision, as fast as the caller takes them. Only
+   * Reads a range of any size in parts, all at the same revision, at the pace of the caller. Only
    * the last part has `header`, `more` and `count`. The timeout applies to each part. Throws
-   * ClientError, also after some parts: if the revision is compacted, or the member fails.
-   * Needs Quorate 0.4 or etcd 3.7.
+   * ClientError, also after some parts: if the revision is compacted, or the member fails. Needs
+   * Quorate 0.4 or etcd 3.7.
    *
    * @example
    * for await (const { kvs } of client.rangeStream('users/', { prefix: true })) save(kvs)
@@ -190,8 +188,8 @@ export class EtcdClient {
   }
 
   /**
-   * Tries to take the lock without waiting. Returns null if another holds it, or has asked for it
-   * first.
+   * Tries to take the lock without waiting. Returns null if another client holds it or is waiting
+   * for it.
    *
    * @example
    * await using lock = await client.tryLock('jobs/nightly')
@@ -203,7 +201,7 @@ export class EtcdClient {
     return held === null ? null : new Lock(held)
   }
 
-  /** Returns the election of this name, to campaign in it or observe it. Sends nothing yet. */
+  /** Returns the election with this name, to campaign in it or observe it. Sends no request yet. */
   election(name: string): Election {
     return new Election(this.#calls, name)
   }
@@ -219,11 +217,9 @@ export class EtcdClient {
     return this.#calls.unary(methods.COMPACT, request, call)
   }
 
-  // Leases of any client, by id.
+  // Calls that manage any lease by its id.
 
-  /**
-   * Grants a lease of `ttl` seconds and does not renew it. By default the cluster chooses the id.
-   */
+  /** Grants a lease of `ttl` seconds without renewing it. By default the cluster chooses the id. */
   async grant(ttl: number, id = '0', options: CallTimeout = {}): Promise<LeaseGrantResponse> {
     checkOptions('grant', options)
     return this.#calls.unary(
@@ -265,7 +261,7 @@ export class EtcdClient {
     return this.#calls.unary(methods.LEASE_LEASES, {}, callOf('read', options))
   }
 
-  // Members.
+  // Calls that manage the cluster's members.
 
   /** Lists the members. With `linearizable: false` it works without a leader. */
   memberList(
@@ -332,21 +328,21 @@ export class EtcdClient {
     return { header, alarms: cleared }
   }
 
-  // Users and roles.
+  // Calls that manage users and roles.
 
-  /** Turns authentication on. A user with the role `root` has to exist: see docs/users.md. */
+  /** Enables authentication. A user with the role `root` must exist: see docs/users.md. */
   authEnable(options: CallTimeout = {}): Promise<AuthEnableResponse> {
     checkOptions('authEnable', options)
     return this.#calls.unary(methods.AUTH_ENABLE, {}, callOf('write', options))
   }
 
-  /** Turns authentication off. Users and roles are kept. */
+  /** Disables authentication. Users and roles are kept. */
   authDisable(options: CallTimeout = {}): Promise<AuthDisableResponse> {
     checkOptions('authDisable', options)
     return this.#calls.unary(methods.AUTH_DISABLE, {}, callOf('write', options))
   }
 
-  /** Reports whether authentication is on. */
+  /** Reports whether authentication is enabled. */
   authStatus(options: CallTimeout = {}): Promise<AuthStatusResponse> {
     checkOptions('authStatus', options)
     return this.#calls.unary(methods.AUTH_STATUS, {}, callOf('read', options))
@@ -489,7 +485,8 @@ export class EtcdClient {
   /**
    * Yields the member's state as an etcd database, in chunks. The last chunk is the SHA-256 of the
    * others. Not linearizable: it contains what this member has applied. Throws ClientError if it is
-   * incomplete. With `reports`, the member counts it as saved only after `reportBackup`.
+   * incomplete. With `reports`, the member counts the backup as saved only after a call of
+   * `reportBackup`.
    */
   snapshot(
     endpoint: string,
@@ -510,7 +507,7 @@ export class EtcdClient {
     { error = '', isSource = true }: { readonly error?: string; readonly isSource?: boolean } = {},
     options: CallTimeout = {},
   ): Promise<void> {
-    // Static, because a new instance method would break applications' stand-ins for this class.
+    // Static, because a new instance method would break the types of applications' mocks.
     await client.#ask(endpoint, methods.REPORT_BACKUP, { error, isSource }, options)
   }
 
@@ -552,12 +549,12 @@ export class EtcdClient {
     this.#calls.close()
   }
 
-  /** `using` closes it. */
+  /** Closes the client at the end of a `using` block. */
   [Symbol.dispose](): void {
     this.close()
   }
 
-  /** `await using` closes it. */
+  /** Closes the client at the end of an `await using` block. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.close()
   }

@@ -1,6 +1,6 @@
 /**
- * Elections: one client leads at a time. They exclude other leaders of the same name, including
- * those of etcdctl's `elect`.
+ * Leader election among clients. It is compatible with etcdctl's `elect`: of all candidates for one
+ * name, one leads at a time.
  */
 
 import type { KeyValue } from '../../gen/etcd/api/mvccpb/kv.js'
@@ -30,7 +30,7 @@ export class Leadership {
     return this.#held.place.key
   }
 
-  /** A fencing token: each later leader has a greater one. */
+  /** A fencing token: the revision that created the leader's key. It grows with each new leader. */
   get revision(): number {
     return this.#held.place.revision
   }
@@ -54,7 +54,7 @@ export class Leadership {
     return giveBackUntil(this.#held, options?.signal)
   }
 
-  /** `await using` resigns. */
+  /** Resigns at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.resign()
   }
@@ -79,8 +79,8 @@ export class Election {
 
   /**
    * Waits until this client leads, calls `work`, then resigns. The signal passed to `work` is
-   * aborted when the leadership is lost or `options.signal` is aborted. If all clients stop on it,
-   * `work` runs on one of them at a time. Rejects with the error that `work` throws.
+   * aborted when the leadership is lost or `options.signal` is aborted. If `work` always stops on
+   * that signal, it runs on one client at a time. Rejects with the error that `work` throws.
    */
   async run<T>(
     value: Bytes,
@@ -98,9 +98,7 @@ export class Election {
     }
   }
 
-  /**
-   * Returns the current leader's key and value, confirmed by a quorum, or null if there is none.
-   */
+  /** Returns the current leader's key and value, confirmed by a quorum, or null if none leads. */
   async leader(options: CallTimeout = {}): Promise<KeyValue | null> {
     checkOptions('leader', options)
     return (await this.#look(options)).leader

@@ -33,9 +33,9 @@ import { LEASE_GRANT, LEASE_KEEP_ALIVE, LEASE_REVOKE, LEASE_TIME_TO_LIVE } from 
  * the lease.
  */
 export interface LeaseOptions extends CallTimeout {
-  /** Any 64 bits except 0. Default: chosen by the cluster. */
+  /** The lease id in decimal: any 64-bit integer except 0. Default: chosen by the cluster. */
   readonly id?: string
-  /** Whether the client renews it. If false, call `keepAliveOnce`. Default true. */
+  /** Whether the client renews the lease. If false, call `keepAliveOnce`. Default true. */
   readonly keepAlive?: boolean
 }
 
@@ -64,7 +64,7 @@ export async function grantLease(
   })
 }
 
-/** What the locks of a lease know about it. */
+/** The state of a lease, as the locks that are attached to it need it. */
 export interface LeaseLife {
   /** Aborted when the lease is revoked, released or lost. */
   readonly released: AbortSignal
@@ -73,11 +73,11 @@ export interface LeaseLife {
 
 /** A lease that is kept alive until it is revoked, released or lost. */
 export class Lease {
-  /** The lease's id in decimal. A key that is put with this `lease` is deleted when it expires. */
+  /** The lease's id in decimal. Keys that are put with this `lease` are deleted when it expires. */
   readonly id: string
-  /** Seconds granted by the cluster, which may be more than requested. */
+  /** The TTL in seconds that the cluster granted, which may be more than requested. */
   readonly ttl: number
-  /** Locks that are held by this lease. */
+  /** Queues this process's acquisitions of each lock name under this lease. */
   readonly turns: LockQueues = new LockQueues()
   readonly #calls: Calls
   readonly #lost = new AbortController()
@@ -110,9 +110,9 @@ export class Lease {
     return this.#lost.signal
   }
 
-  /** Lease state for locks. */
+  /** Returns whether the lease is renewed, and a signal for its end. For internal use by locks. */
   static lifeOf(lease: Lease): LeaseLife {
-    // Static, because a new instance member would break applications' stand-ins for this class.
+    // Static, because a new instance member would break the types of applications' mocks.
     return #released in lease
       ? { released: lease.#released.signal, isRenewed: lease.#keeps }
       : { released: AbortSignal.abort(), isRenewed: false }
@@ -127,9 +127,7 @@ export class Lease {
     return ttl
   }
 
-  /**
-   * Returns the remaining seconds (-1 if the lease is unknown) and, with `keys`, the attached keys.
-   */
+  /** Returns the remaining seconds (-1 if the lease is unknown) and, with `keys`, its keys. */
   timeToLive(
     options: { readonly keys?: boolean } & CallTimeout = {},
   ): Promise<LeaseTimeToLiveResponse> {
@@ -145,12 +143,12 @@ export class Lease {
     try {
       await this.#calls.unary(LEASE_REVOKE, { ID: this.id }, callOf('repeatable', options))
     } catch (error) {
-      // The lease no longer exists. An earlier attempt whose response was lost may have revoked it.
+      // Ignore NOT_FOUND: an earlier attempt whose response was lost may have revoked the lease.
       if (!(error instanceof ClientError) || error.code !== Code.NOT_FOUND) throw error
     }
   }
 
-  /** `await using` revokes it. */
+  /** Revokes the lease at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.revoke()
   }
@@ -221,7 +219,7 @@ export class Lease {
   }
 }
 
-/** The abort reason. Without one, every abort would allocate an exception. */
+/** The abort reason of a released lease. Without one, each abort would allocate an exception. */
 const RELEASED = 'released'
 
 function lost(id: string, why: string): ClientError {
@@ -280,11 +278,11 @@ interface Renewal {
   readonly silentMs: number
   /** Called if the member does not even respond to a probe. The attempt continues. */
   readonly onSilent?: () => void
-  /** Default: the next endpoint. */
+  /** The endpoint to use, and an observer for the call. Default: the next endpoint in turn. */
   readonly at?: { readonly endpoint: string; readonly observer: CallObserver }
 }
 
-/** Makes one attempt on a stream of its own. */
+/** Sends one keep-alive request on a new stream, without retries. */
 function keepAlive(
   calls: Calls,
   id: string,

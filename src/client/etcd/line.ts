@@ -15,14 +15,14 @@ import { TXN } from './methods.js'
 import { compare, op, Txn } from './txn.js'
 import { type OwnWatchOptions, Watch } from './watch.js'
 
-/** The pause after a failed read of a holder's key. */
+/** How long to wait after a failed read of the lock holder's key, before watching it again. */
 const RECHECK_MS = 1_000
 
 export interface LinePosition {
-  /** The name of the queue with a slash at the end. */
+  /** The lock's or election's name, followed by a slash. */
   readonly prefix: string
   readonly key: string
-  /** Create revision of the key. A later holder always has a greater one. */
+  /** The create revision of the key. It grows with each new holder of the lock. */
   readonly revision: number
   /**
    * The key's last known mod revision. Writes are conditional on it, so a delayed request, which
@@ -32,7 +32,7 @@ export interface LinePosition {
   readonly ticket: Ticket | null
 }
 
-/** A guard key that is deleted together with the position. See `takeTicket`. */
+/** A guard key that stops a delayed request from rejoining a lock's queue. See `takeTicket`. */
 export interface Ticket {
   readonly key: string
   readonly revision: number
@@ -42,28 +42,28 @@ export interface Line {
   readonly name: string
   readonly lease: Lease
   readonly value: Bytes
-  /** Null if the lease is revoked when the position is given up. */
+  /** Null if the lease is revoked on leaving the queue, which makes a guard key unnecessary. */
   readonly ticket: Ticket | null
 }
 
 /**
- * Creates a guard key for one acquisition, if the lease outlives the position. A delayed request to
- * join the queue could execute after the client has left, and would hold the lock unnoticed. That
- * request is conditional on the ticket, which is deleted on leaving.
+ * Creates a guard key (ticket) for one acquisition of a lock whose lease outlives the acquisition.
+ * A delayed request to join the queue could execute after the client has left, and would hold the
+ * lock unnoticed. So that request is conditional on the ticket, which is deleted on leaving.
  */
 export async function takeTicket(
   calls: Calls,
   { name, lease }: Pick<Line, 'name' | 'lease'>,
   signal?: AbortSignal,
 ): Promise<Ticket> {
-  // Outside the queue's prefix, but in a range that the queue's users may write.
+  // The key lies outside the queue's prefix, but in a range that the lock's users may write.
   const key = `${name}.tickets/${hexOf(lease.id)}/${randomUUID()}`
   const create = txn(calls, signal)
     .if(compare.createRevision(key, '=', 0))
     .success(op.put(key, '', { lease: lease.id }))
     .failure(op.get(key))
   const response = await create.commit().catch(async (error: unknown) => {
-    // The ticket may have been created anyway, and would remain until the lease expires.
+    // Delete the ticket: it may have been created anyway, and would last as long as the lease.
     const remove = txn(calls).success(op.delete(key))
     await remove.commit().catch(() => {})
     throw error
@@ -98,7 +98,7 @@ export async function takePlace(
   return place
 }
 
-/** Changes the value of the key. Throws `LeaseLost` if the position is lost. */
+/** Changes the value of a waiter's key. Throws `LeaseLost` if the key was deleted. */
 export async function writePlace(
   calls: Calls,
   place: LinePosition,
@@ -114,12 +114,12 @@ export async function writePlace(
     const [kv] = rangeOf(response)?.kvs ?? []
     if (!response.succeeded && kv?.createRevision !== place.revision) throw gone(place)
     place.written = kv?.modRevision ?? response.header?.revision ?? 0
-    // The key may have been written by an earlier attempt whose response was lost.
+    // Also done if the key has the value: an earlier attempt's response may have been lost.
     if (response.succeeded || (kv !== undefined && isSame(value, kv.value))) return
   }
 }
 
-/** Deletes the position's key and ticket. A key that was re-created since is left alone. */
+/** Deletes a waiter's key and its guard key. A key that was re-created since is left alone. */
 export async function leavePlace(calls: Calls, place: LinePosition): Promise<void> {
   const ticket = place.ticket === null ? [] : [op.delete(place.ticket.key)]
   for (;;) {
@@ -135,8 +135,8 @@ export async function leavePlace(calls: Calls, place: LinePosition): Promise<voi
 }
 
 /**
- * Resolves when this position is the first. Throws the signal's reason, or `LeaseLost` if the
- * position is lost.
+ * Resolves when this waiter is first in the queue. Throws the signal's reason, or `LeaseLost` if
+ * the waiter's key was deleted.
  */
 export async function awaitTurn(
   calls: Calls,
@@ -150,7 +150,7 @@ export async function awaitTurn(
   }
 }
 
-/** Returns the key before this position and the revision of the read, or null for the first one. */
+/** Returns the key of the preceding waiter and the revision of the read. Null if there is none. */
 export async function predecessor(
   calls: Calls,
   place: LinePosition,
@@ -171,7 +171,7 @@ export async function predecessor(
     .commit()
   if (!ahead.succeeded) throw gone(place)
   const [before] = rangeOf(ahead)?.kvs ?? []
-  // Keys that are created later come after this one.
+  // A waiter without a predecessor stays first, because later keys have greater revisions.
   if (before === undefined || place.revision <= 1) return null
   return { key: before.key, seenAt: ahead.header?.revision ?? 0 }
 }
@@ -186,7 +186,7 @@ export async function lossOf(
   for (let seenAt = revision; ; ) {
     if (await deletionOf(calls, key, { ...scope, startRevision: seenAt + 1 })) break
     const exists = txn(calls, signal).if(compare.createRevision(key, '=', revision))
-    // If this read fails, pause and watch again. The watch reports the same compaction.
+    // If this read fails, pause and watch again. The watch then reports the compaction again.
     const response = await exists.commit().catch(() => sleep(RECHECK_MS, null, { ref: false }))
     if (response?.succeeded === false) break
     seenAt = response?.header?.revision ?? seenAt

@@ -33,7 +33,7 @@ export class LockQueues {
 }
 
 interface Queue {
-  /** The current or last holder. */
+  /** The current or most recent holder of the lock in this process. */
   last: LockTurn | null
   isTaken: boolean
   /** Waiters in arrival order. An aborted waiter is removed. */
@@ -41,7 +41,7 @@ interface Queue {
 }
 
 export class LockTurn {
-  /** Whether another local caller has acquired the lock since this turn. */
+  /** Whether another caller in this process has acquired the lock after this one. */
   readonly isPassedOn: () => boolean
   readonly #passOn: () => void
   readonly #forget: () => void
@@ -63,7 +63,10 @@ export class LockTurn {
     this.#passOn()
   }
 
-  /** Ends the turn and drops an unused queue. Call it once the key is known to be deleted. */
+  /**
+   * Lets the next local waiter proceed, and drops the queue if it is unused. Call it only once the
+   * lock's key is known to be deleted.
+   */
   close(): void {
     this.end()
     this.#forget()

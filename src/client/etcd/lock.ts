@@ -30,11 +30,11 @@ export interface HoldOptions {
   readonly ttl?: number
   /** The lease to attach the lock to. It outlives the lock. Default: a new lease. */
   readonly lease?: Lease
-  /** Gives up waiting for the lock. */
+  /** Aborts the wait for the lock. */
   readonly signal?: AbortSignal
 }
 
-/** A position in the queue, and its lease. */
+/** A position in a lock's wait queue, with its lease and a function that releases it. */
 export interface Held {
   readonly place: LinePosition
   readonly lease: Lease
@@ -53,7 +53,7 @@ export async function hold(
   return (await enter(calls, { name, value: toBytes(value), waits: true }, options)).held
 }
 
-/** Returns null instead of waiting. */
+/** Acquires the lock if it is free. Returns null instead of waiting. */
 export async function tryHold(
   calls: Calls,
   name: string,
@@ -67,14 +67,14 @@ export async function tryHold(
   return null
 }
 
-/** Takes a position in the queue, and leaves it if anything fails. */
+/** Joins the lock's wait queue, and leaves it again if anything fails. */
 async function enter(
   calls: Calls,
   { name, value, waits }: Pick<Line, 'name' | 'value'> & { readonly waits: boolean },
   { ttl = TTL_S, lease: given, signal }: HoldOptions,
 ): Promise<{ readonly held: Held; readonly isFirst: boolean }> {
   throwIfAborted(signal)
-  // Such values would all be converted to the same few strings, and so share a lock.
+  // Reject objects and null: they convert to the same few strings, and so would share a lock.
   if (name == null || String(name) === '[object Object]') throw invalid('a name', 'a string', name)
   if (given !== undefined && given?.lost === undefined)
     throw invalid('lease', 'what client.lease() returns', given)
@@ -86,7 +86,7 @@ async function enter(
     if (given === undefined) return lease.revoke()
     if (turn === null || turn.isPassedOn()) return
     try {
-      // An attempt whose response was lost may have joined the queue. A retry finds its position.
+      // Join again to find our position: an attempt whose response was lost may have created it.
       if (line !== null) {
         place ??= await takePlace(calls, line)
         await leavePlace(calls, place)
@@ -109,7 +109,8 @@ async function enter(
     const held = { place, lease, giveBack }
     return { held: isFirst ? watched(calls, held, given === undefined) : held, isFirst }
   } catch (error) {
-    // The key is deleted or expires with the lease. A caller's lease may hold other keys: keep it.
+    // Stop renewing only a lease that was granted here, since the caller's may hold other keys. The
+    // lock's key is deleted below, or expires with the lease.
     if (given === undefined) lease.release()
     await giveBack().catch(() => {})
     throw error
@@ -144,7 +145,10 @@ function watched(calls: Calls, held: Held, ownsLease: boolean): Held {
   return { place, lease, giveBack, lost: AbortSignal.any([lease.lost, deleted.signal]) }
 }
 
-/** Releases even if the signal is already aborted, or the lease would be renewed forever. */
+/**
+ * Releases the lock, and stops waiting for the result when the signal is aborted. The release is
+ * sent even if the signal is already aborted, or the lease would be renewed forever.
+ */
 export function giveBackUntil(held: Held, signal: AbortSignal | undefined): Promise<void> {
   const given = held.giveBack()
   given.catch(() => {})
@@ -163,8 +167,8 @@ export class Lock {
   }
 
   /**
-   * The fencing token: the revision that created the lock's key. Each later holder has a greater
-   * one. A store that remembers the greatest it has seen can reject writes of earlier holders.
+   * The fencing token: the revision that created the lock's key. It grows with each new holder. A
+   * store that remembers the greatest token it has seen can reject writes of earlier holders.
    */
   get token(): number {
     return this.#held.place.revision
@@ -181,15 +185,15 @@ export class Lock {
   }
 
   /**
-   * Releases the lock. If the outcome is unknown, the key stays until the lease expires or locks
-   * this name again. `signal` cancels only the wait, not the request.
+   * Releases the lock. If the outcome is unknown, the key stays until the lease expires or is used
+   * to lock this name again. `signal` cancels only the wait, not the request.
    */
   release(options?: Pick<CallTimeout, 'signal'>): Promise<void> {
     checkOptions('release', options, 'signal')
     return giveBackUntil(this.#held, options?.signal)
   }
 
-  /** `await using` releases it. */
+  /** Releases the lock at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.release()
   }

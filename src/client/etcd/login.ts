@@ -14,7 +14,7 @@ export interface User {
   readonly password: string
 }
 
-/** The member that a call goes to. */
+/** The member that a call goes to, and how to log in there. */
 export interface LoginMember {
   readonly endpoint: string
   /** How long the call may wait for a login. Default: no limit. */
@@ -24,7 +24,7 @@ export interface LoginMember {
 }
 
 const { invalidToken, userEmpty, oldRevision, notEnabled } = AUTH_ERRORS
-/** etcd's clients recognize these errors by their texts as well, since the codes are ambiguous. */
+/** The error texts of an outdated token. etcd's clients match them too, as codes are ambiguous. */
 const OUTDATED = [invalidToken.message, userEmpty.message, oldRevision.message]
 const NOT_ENABLED = notEnabled.message
 /** Failures of a login that say nothing about the user or its password. */
@@ -38,7 +38,10 @@ const TRANSIENT: readonly Code[] = [
 
 export class Login {
   readonly #user: User
-  /** Empty while authentication is disabled. Null before a login, and after a token is rejected. */
+  /**
+   * The login token. Empty while authentication is disabled. Null before a login, and after a token
+   * is rejected.
+   */
   #token: string | null = null
   /** Logins in flight, by endpoint, so that an unresponsive member delays no call to another. */
   readonly #pending = new Map<string, Promise<string>>()
@@ -71,8 +74,8 @@ export class Login {
   }
 
   /**
-   * Handles a stream's error. Starts a new login and returns true if that may help. A rejected
-   * login returns false only once, because the user may be created or changed later.
+   * Handles a stream's error. Starts a new login and returns true if that may help. After a
+   * rejected login it returns false only once, because the user may be created or changed later.
    */
   renew(reason: string, member: LoginMember): boolean {
     if (!isOutdated(reason)) return false
@@ -81,7 +84,7 @@ export class Login {
       return false
     }
     this.#token = null
-    // If it fails, the next stream reports it.
+    // Ignore a failed login here. The next stream reports it.
     this.#valid(member).catch(() => {})
     return true
   }
@@ -102,7 +105,7 @@ export class Login {
       try {
         return await shared
       } catch (error) {
-        // The shared login used the timeout of the call that started it, which may be shorter.
+        // Log in again if the shared login timed out: its starter's timeout may be shorter.
         const isLate = error instanceof RpcError && error.code === Code.DEADLINE_EXCEEDED
         if (!isLate || performance.now() >= end) throw error
       }

@@ -1,4 +1,4 @@
-/** Options of the etcd client. Names end with the unit. */
+/** The options of the etcd client, and their defaults. */
 import { TIMER_MS_MAX } from '../../base/timers.js'
 import { dialWith } from '../dial.js'
 import type { Dial } from '../options.js'
@@ -17,20 +17,20 @@ export interface EtcdClientOptions {
    * immediate. Default: the client keeps the given endpoints.
    */
   readonly syncEndpointsMs?: number
-  /** Added to each key that is sent, and removed from each key that is returned: `'billing/'`. */
+  /** A prefix, such as `'billing/'`, added to each key sent and removed from each key returned. */
   readonly keyPrefix?: string | Uint8Array
-  /** Certificates and keys. With it, every endpoint that does not begin with `http://` uses TLS. */
+  /** Certificates and keys. If given, endpoints that do not begin with `http://` use TLS. */
   readonly tls?: TlsOptions
-  /** Time to connect. Default 2,000. */
+  /** The timeout for connecting. Default 2,000. */
   readonly dialTimeoutMs?: number
-  /** Time for a call over all its attempts. Default 5,000. */
+  /** The timeout of a call, for all its attempts together. Default 5,000. */
   readonly requestTimeoutMs?: number
   /**
    * After this time without a byte of the response, a request that is safe to retry is also sent to
    * another member. The first response wins. Default 1,500.
    */
   readonly attemptTimeoutMs?: number
-  /** Concurrent calls. Further ones fail as Overloaded. Default 4,096. */
+  /** The maximum number of concurrent calls. Further calls fail as Overloaded. Default 4,096. */
   readonly inflightMax?: number
   /** Credentials for automatic login. Ignored while authentication is disabled. */
   readonly user?: User
@@ -43,17 +43,17 @@ export interface EtcdSettings {
   readonly requestTimeoutMs: number
   readonly attemptTimeoutMs: number
   readonly inflightMax: number
-  /** Endpoints without a scheme use TLS. */
+  /** Whether endpoints without a scheme use TLS. */
   readonly secure: boolean
   readonly dial: Dial
   readonly user: User | null
 }
 
-/** Throws ClientError (InvalidRequest). */
+/** Applies the defaults to the options. Throws ClientError (InvalidRequest). */
 export function etcdSettings(options: EtcdClientOptions): EtcdSettings {
   return {
     dialTimeoutMs: options.dialTimeoutMs ?? 2_000,
-    // Infinity becomes the maximum of a timer.
+    // Cap the timeouts, so that Infinity works with `setTimeout`.
     requestTimeoutMs: Math.min(TIMER_MS_MAX, options.requestTimeoutMs ?? 5_000),
     attemptTimeoutMs: Math.min(TIMER_MS_MAX, options.attemptTimeoutMs ?? 1_500),
     inflightMax: options.inflightMax ?? 4_096,

@@ -12,7 +12,7 @@ interface Method<Req, Res> {
   readonly response: Codec<Res>
 }
 
-/** Returns the method to use in place of this one. */
+/** Maps an etcd method to a variant that adds and removes the client's key prefix. */
 export type Prefixed = <M extends object>(method: M) => M
 
 export function prefixedMethods(prefix: KeyPrefix | null): Prefixed {
@@ -60,7 +60,7 @@ function row<Req, Res>(
 function watchWithin(prefix: KeyPrefix, { requestUnion }: WatchRequest): WatchRequest {
   if (requestUnion?.$case !== 'createRequest') return { requestUnion }
   const { value } = requestUnion
-  // To a watch, the empty key means the lowest one.
+  // In a watch request, the empty key means the lowest possible key.
   const key = value.key.length === 0 ? Uint8Array.of(0) : value.key
   return { requestUnion: { ...requestUnion, value: prefix.span({ ...value, key }) } }
 }

@@ -4,7 +4,10 @@
  */
 import { shownEndpoint } from '../endpoints.js'
 
-/** The minimum duration (joining members are briefly learners) and maximum gap of rejections. */
+/**
+ * Rejections cause a warning once they have lasted this long, with no gap longer than this. The
+ * delay is needed because a joining member is briefly a learner.
+ */
 const LASTING_MS = 10_000
 
 const CAUSES = {

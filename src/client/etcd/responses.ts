@@ -8,7 +8,7 @@ export class Responses<Res> {
   #ended: { readonly error: RpcError | null } | null = null
   #wake: () => void = () => {}
 
-  /** Half-closes the stream unless `hasMoreRequests` is set, so write the request first. */
+  /** Half-closes the stream unless `hasMoreRequests` is set, so write the request beforehand. */
   constructor(
     stream: ClientStream<Res, never>,
     signal?: AbortSignal,
@@ -31,7 +31,7 @@ export class Responses<Res> {
     if (signal?.aborted === true) cancel()
   }
 
-  /** Returns null at the end. Throws RpcError, and then the stream has ended. */
+  /** Returns the next response, or null at the end. Throws RpcError on a failure or timeout. */
   async next(timeoutMs: number): Promise<Res | null> {
     if (this.#received.length === 0 && this.#ended === null) {
       const silence = setTimeout(() => {

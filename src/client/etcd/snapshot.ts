@@ -12,7 +12,7 @@ const SILENCE_MS_MAX = 60_000
 
 interface SnapshotOptions {
   readonly signal?: AbortSignal | undefined
-  /** The caller will call `reportBackup`. Otherwise the member counts a sent backup as saved. */
+  /** If true, the caller will call `reportBackup`. Otherwise a sent backup counts as saved. */
   readonly reports?: boolean
 }
 

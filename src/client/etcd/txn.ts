@@ -22,12 +22,12 @@ const RESULTS: { readonly [K in Comparator]: Compare['result'] } = {
   '!=': 3,
 }
 
-/** A range instead of one key. All its keys must satisfy the comparison. */
+/** Makes a comparison apply to a range instead of one key. All its keys must satisfy it. */
 export type CompareSpan = Pick<kv.RangeOptions, 'prefix' | 'rangeEnd'>
 
 /**
- * Comparisons. A missing key has version, create and mod revision 0 and no value, so that comparing
- * its value always fails, even with `!=` (as in etcd).
+ * Builds the comparisons of a transaction. For a missing key, the version and both revisions are 0.
+ * It has no value, so comparing its value always fails, even with `!=` (as in etcd).
  */
 export const compare = {
   value: (key: kv.Bytes, is: Comparator, value: kv.Bytes, span?: CompareSpan): Compare =>
@@ -53,7 +53,7 @@ function made(
   return { result: oneOf('a comparator', RESULTS, is), target, key: from, targetUnion, rangeEnd }
 }
 
-/** The operations of a transaction. */
+/** Builds the operations of a transaction. */
 export const op = {
   put: (key: kv.Bytes, value: kv.Bytes, options?: kv.PutOptions): RequestOp => {
     checkOptions('op.put', options, 'putOp')

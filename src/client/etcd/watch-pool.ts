@@ -13,31 +13,31 @@ import { isOfLearner } from './refusals.js'
 import { type Subscription, WatchStream, type WatchStreamEvents } from './watch-stream.js'
 
 /**
- * A new token needs a further stream, since moving open watches would check their permissions
- * again. Beyond this number, the watches of the smallest stream are moved nevertheless.
+ * The maximum number of watch streams. Each new login token needs a new stream, and open watches
+ * stay on the old one, because moving them would check their permissions again. At this limit, the
+ * watches of the smallest stream are moved anyway.
  */
 const STREAMS_MAX = 32
 /** The pause before watches are created again. It grows with each failure. */
 const PAUSE_MS_MIN = 50
 const PAUSE_MS_MAX = 1_000
-/** A stream that fails after more requests than this may have exceeded a proxy's body limit. */
+/** A stream that fails after sending more request bytes may have exceeded a proxy's body limit. */
 const LARGE_BODY_BYTES = 256 * 1024
-/** Error of a member with the maximum number of watches. */
+/** The error text of a member that has reached its maximum number of watches. */
 const FULL = 'etcdserver: too many requests'
-/** Authentication and permission errors, which may be embedded in other text. */
 const NOT_PERMITTED = /permission denied|user name is empty|invalid auth token|auth store is old/
 
 export class WatchPool {
   readonly #calls: Calls
-  /** The oldest first. */
+  /** The open streams, oldest first. */
   readonly #streams = new Set<WatchStream>()
-  /** Watches without a stream that wait for `#timer`. */
+  /** Watches without a stream that wait for the next retry. */
   readonly #retrying = new Set<Subscription>()
   /** Watches without a stream that wait for a login. */
   readonly #loggingIn = new Set<Subscription>()
   #timer: NodeJS.Timeout | null = null
   #isLoginPending = false
-  /** The retries since a watch was last created. */
+  /** The number of retries since a watch was last created successfully. */
   #failures = 0
   #lastGroup = 0
 
@@ -90,10 +90,10 @@ export class WatchPool {
   }
 
   #onCancelled(stream: WatchStream, watch: Subscription, reason: string): void {
-    // Queued watches would get the same rejection, each a round trip after the one before.
+    // Also take the unsent watches, which would get the same rejection, one per round trip.
     if (this.#needsLogin(reason)) return this.#logIn(stream, [watch, ...stream.takeUnsent()])
     if (reason === FULL) {
-      // Another member may have capacity, or this one later.
+      // The member has too many watches. Retry on a new stream, to another member or later.
       stream.acceptsWatches = false
       this.#calls.refusals.note(stream.endpoint, 'watches')
     } else if (reason !== '') {
@@ -115,10 +115,11 @@ export class WatchPool {
       for (const watch of watches) watch.onRejected(error)
       return
     }
-    // An oversized request or revision of one watch can fail every stream that carries it.
-    // Splitting the stream isolates that watch, and also gets below a proxy's body limit.
+    // Decide whether to split the watches across two streams. One watch's oversized request or
+    // response can fail every stream that carries it. Splitting isolates that watch, and also gets
+    // below a proxy's body limit.
     const isLarge = stream.requestBytes > LARGE_BODY_BYTES && stream.hasUnconfirmed
-    // An overloaded server uses the same code, and more streams would add to its load.
+    // Do not split on overload, which has the same code: more streams would add to the load.
     const isOversized = cause.code === Code.RESOURCE_EXHAUSTED && error.kind !== 'Overloaded'
     const splits = isLarge || type === 'Refused' || isOversized
     if (splits) this.#lastGroup += 2
@@ -161,7 +162,7 @@ export class WatchPool {
       backoffMs(PAUSE_MS_MIN, PAUSE_MS_MAX, this.#failures++),
     ).unref()
     if (watches.some(({ isBackground }) => !isBackground)) this.#timer.ref()
-    // A callback may close any watch.
+    // Check `#retrying` each time, because an `onDisconnect` callback may close any watch.
     for (const watch of watches) if (error && this.#retrying.has(watch)) watch.onDisconnect(error)
   }
 

@@ -1,6 +1,6 @@
 /**
- * One gRPC stream that carries many watches, with a heartbeat that only a member can respond to. A
- * proxy responds to PING itself, and cuts streams that are idle.
+ * One gRPC stream that carries many watches, with a heartbeat that only a member can respond to.
+ * HTTP/2 PING would not do: a proxy responds to it itself, and closes idle streams.
  */
 import { EMPTY } from '../../base/bytes.js'
 import type {
@@ -18,18 +18,18 @@ import type { Calls } from './calls.js'
 import { WATCH } from './methods.js'
 
 const HEARTBEAT_MS = 5_000
-/** The stream is lost after this many heartbeats in a row without a byte. */
+/** The stream counts as lost after this many consecutive heartbeats without any received byte. */
 const MISSED_MAX = 2
-/** Further watches wait until the server has confirmed earlier ones. */
+/** The maximum number of unconfirmed create requests per stream. Further watches wait. */
 const UNCONFIRMED_MAX = 1_024
 /** The size of a create request without its keys. */
 const CREATE_BYTES = 20
 /** The watch id of a rejection, and of a progress response for the whole stream. */
 const NO_WATCH = -1
-/** A server that ignores the client's ids starts at 0. */
+/** Our watch ids start at 1, which reveals a server that ignores them: its ids start at 0. */
 const FIRST_ID = 1
 
-/** Every server rejects an empty range, so this request always gets a response. */
+/** A create request that serves as a heartbeat: every server rejects its empty range at once. */
 const EMPTY_RANGE: WatchCreateRequest = {
   key: Uint8Array.of(2),
   rangeEnd: Uint8Array.of(1),
@@ -42,7 +42,8 @@ const EMPTY_RANGE: WatchCreateRequest = {
 }
 /**
  * A create request that identifies the server: every Quorate release rejects it with a reason that
- * starts with `quorate: `. It must use this stream, as a proxy may route other calls elsewhere.
+ * starts with `quorate: `. It is sent on the watch stream itself, because a proxy may route other
+ * calls elsewhere.
  */
 const IDENTIFY: WatchCreateRequest = {
   ...EMPTY_RANGE,
@@ -50,18 +51,21 @@ const IDENTIFY: WatchCreateRequest = {
   watchId: Number.MAX_SAFE_INTEGER,
 }
 
-/** A watch, as its stream and the pool see it. */
+/** The interface of a watch towards its stream and the pool of streams. */
 export interface Subscription {
   /** If true, the watch does not keep the process alive. */
   readonly isBackground: boolean
-  /** Cancelled at the server because its consumer is behind. It still belongs to a stream. */
+  /**
+   * True while the watch is cancelled at the server because its reader is behind. It still belongs
+   * to a stream.
+   */
   isPaused: boolean
   /** Only watches of the same group share a stream. */
   group: number
   stream: WatchStream | null
-  /** Returns the request that continues from its position. */
+  /** Returns the create request that resumes the watch at its next revision. */
   request(): WatchCreateRequest
-  /** Sets its position, unless it has one. */
+  /** Makes the watch start after this revision, unless it already has a start revision. */
   startAfter(revision: number): void
   onResponse(response: WatchResponse): void
   /** Called when the watch has received all of its events up to this revision. */
@@ -74,17 +78,17 @@ export interface WatchStreamEvents {
   onCreated(): void
   /** The server rejected or ended a watch, which has left the stream. `reason` may be empty. */
   onCancelled(stream: WatchStream, watch: Subscription, reason: string): void
-  /** All of these watches have left the stream. There are none if it was closed as unused. */
+  /** The stream has closed, and `watches` were on it. Empty if it was closed for being unused. */
   onClosed(stream: WatchStream, watches: Subscription[], error: RpcError): void
 }
 
-/** One create request. */
+/** The state of one create request on the stream. */
 interface Entry {
-  /** Null for a heartbeat, and after a cancellation. */
+  /** The watch to create. Null for a heartbeat request, and after the watch was cancelled. */
   watch: Subscription | null
-  /** Null until it is confirmed. */
+  /** The server's watch id. Null until the server has confirmed the request. */
   id: number | null
-  /** The number of progress requests that were sent before its confirmation. */
+  /** The number of progress requests that were sent before the server confirmed this request. */
   progressRequests: number
 }
 
@@ -94,15 +98,15 @@ export class WatchStream {
   readonly isBackground: boolean
   /** The server checks each new watch against the token with which the stream was opened. */
   readonly token: string | null
-  /** False after a rejection that further watches would get too. */
+  /** False once the server has rejected a watch for a reason that applies to new watches too. */
   acceptsWatches = true
-  /** The approximate size of its create requests. */
+  /** The approximate total size of the create requests sent on this stream. */
   requestBytes = 0
   readonly #calls: Calls
   readonly #events: WatchStreamEvents
   readonly #channel: Channel
   readonly #stream: ClientStream<WatchResponse, WatchRequest>
-  /** The entry is null while the watch is paused or unsent. */
+  /** Each watch's create request, or null while the watch is paused or not sent yet. */
   readonly #watches = new Map<Subscription, Entry | null>()
   readonly #unsent = new Set<Subscription>()
   /** Pending create requests, in order, since a rejection does not name its watch. */
@@ -110,22 +114,22 @@ export class WatchStream {
   readonly #byId = new Map<number, Entry>()
   readonly #heartbeat: NodeJS.Timeout | undefined
   readonly #stopObserving: () => void
-  /** Ends the wait for a confirmation. */
+  /** Stops the failure detector's wait for a confirmation. Null if none is pending. */
   #stopWaiting: (() => void) | null = null
-  /** Null after the first response. */
+  /** The timeout for the server's first confirmation. Null once that has arrived. */
   #firstResponse: NodeJS.Timeout | null
   #nextId = FIRST_ID
   /**
-   * etcd's gRPC proxy ignores the client's ids, and confirms concurrent requests in any order. Such
-   * a server gets one at a time. Null until the first watch is created.
+   * Whether the server confirms create requests in order. etcd's gRPC proxy does not, and ignores
+   * the client's ids, so it gets one request at a time. Null until the first watch is created.
    */
   #confirmsInOrder: boolean | null = null
-  /** Whether the server sends progress after all earlier events (not etcd 3.4). Null: unknown. */
+  /** Whether progress responses follow all earlier events (not in etcd 3.4). Null if unknown. */
   #ordersProgress: boolean | null = null
   #progressRequests = 0
-  /** The number of the oldest progress request without a response. */
+  /** The sequence number of the oldest progress request that has no response yet. */
   #awaitedProgress: number | null = null
-  /** The heartbeats since the last byte. */
+  /** The number of heartbeat intervals since the last byte was received. */
   #heartbeats = 0
   #isClosed = false
 
@@ -169,7 +173,7 @@ export class WatchStream {
     return this.#unconfirmed.some(({ watch }) => watch !== null)
   }
 
-  /** Creates a watch that is new or was paused. */
+  /** Adds a new watch to the stream, or resumes a paused one. */
   add(watch: Subscription): void {
     watch.stream = this
     this.#watches.set(watch, null)
@@ -187,7 +191,7 @@ export class WatchStream {
     if (entry.id !== null) this.#cancel(entry.id)
   }
 
-  /** The stream closes with its last watch. */
+  /** Removes a watch, and closes the stream if no other is left. */
   remove(watch: Subscription): void {
     this.pause(watch)
     this.#watches.delete(watch)
@@ -241,8 +245,9 @@ export class WatchStream {
       this.#calls.channels.outages.redial(this.#channel)
       return this.abort('no response to the heartbeat')
     }
-    // Quorate withholds progress while a watch is behind or starts in the future. A create request
-    // always gets a response, but it costs a PBFT gateway a read.
+    // Prefer a progress request as the heartbeat, since a create request costs a PBFT gateway a
+    // read. Fall back to a create request if progress is overdue: Quorate withholds it while a
+    // watch is behind or starts in the future.
     const isProgressEnough = this.#ordersProgress === true && this.#awaitedProgress === null
     if (this.#ordersProgress === true) this.#requestProgress()
     if (isProgressEnough || this.#unconfirmed.length > 0) return
@@ -296,14 +301,14 @@ export class WatchStream {
   }
 
   /**
-   * The queued watches start at the revision of the first one. Otherwise:
+   * Makes the queued watches start at the revision at which the first watch was created. Otherwise:
    * 1. An application calls `watch(a)`, `watch(b)` and `put(b)`.
    * 2. The request for b waits a round trip for the confirmation of a.
    * 3. The put overtakes it, and is never reported.
    */
   #onFirstCreation({ watchId, header }: WatchResponse): void {
     this.#confirmsInOrder = watchId === this.#nextId - 1
-    // etcd's gRPC proxy may report the requested revision, which can be in the future.
+    // Do not use the revision of etcd's gRPC proxy. It may be the requested, future revision.
     if (header === undefined || !this.#confirmsInOrder) return
     for (const watch of this.#unsent) watch.startAfter(header.revision)
   }
@@ -314,7 +319,10 @@ export class WatchStream {
     this.#events.onCancelled(this, watch, response.cancelReason)
   }
 
-  /** Advances the watches confirmed before the request. Later ones may still lack older events. */
+  /**
+   * Advances the watches that were confirmed before the progress request was sent. Watches
+   * confirmed later may still lack older events.
+   */
   #onProgress({ header, canceled }: WatchResponse): void {
     const request = this.#awaitedProgress
     if (request === null || header === undefined || canceled) return
@@ -329,7 +337,8 @@ export class WatchStream {
     const { outages } = this.#calls.channels
     const verdict = verdictOfError(error)
     outages.note(this.#channel, verdict)
-    // A member ends open streams only after it has had no leader for longer than an election takes.
+    // Redial at once: a member ends an open stream only after being leaderless for longer than an
+    // election takes.
     if (this.#firstResponse === null && isLeaderless(verdict)) outages.redial(this.#channel)
     this.#close(error)
   }

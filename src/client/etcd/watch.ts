@@ -28,7 +28,7 @@ import type { Subscription } from './watch-stream.js'
  */
 const UNREAD_BATCHES_MAX = 64
 const UNREAD_BYTES_MAX = 1024 * 1024
-/** Counted for the objects of each batch and event. */
+/** The estimated memory overhead of each batch and of each event. */
 const OVERHEAD_BYTES = 128
 
 /** Which changes `client.watch` reports. */
@@ -53,15 +53,15 @@ export interface WatchOptions {
 
 /** Internal options, for the watches that the client itself creates. */
 export interface OwnWatchOptions extends WatchOptions {
-  /** The watch does not keep the process alive. */
+  /** If true, the watch does not keep the process alive. */
   readonly isBackground?: boolean
 }
 
 /** One change of one key. */
 export interface WatchEvent {
-  /** `delete` also stands for a key whose lease has expired. */
+  /** The kind of change. The expiry of a key's lease is a `delete` too. */
   readonly type: 'put' | 'delete'
-  /** For a deletion: the key, and the revision that deleted it. */
+  /** The key after the change. For a deletion, it has only the key and the deleting revision. */
   readonly kv: KeyValue
   /**
    * The key before the change. Null without the option `prevKv`, for a new key, and if that version
@@ -70,7 +70,7 @@ export interface WatchEvent {
   readonly prevKv: KeyValue | null
 }
 
-/** One or more complete revisions, oldest first. */
+/** The events of one or more complete revisions, oldest first. */
 export interface WatchBatch {
   /**
    * All changes up to this revision are reported. A watch from the next revision on misses none.
@@ -83,9 +83,9 @@ export interface WatchBatch {
 type ResolveNext = (result: IteratorResult<WatchBatch, undefined>) => void
 
 /**
- * Read it with `for await`. It ends when it is closed or its signal is aborted. It throws
- * CompactedError if the next revision is compacted, and ClientError if the cluster rejects it.
- * After any other failure it continues without missing or repeating a change.
+ * A stream of changes to keys. Read it with `for await`. It ends when it is closed or its signal is
+ * aborted. It throws CompactedError if the next revision is compacted, and ClientError if the
+ * cluster rejects it. After any other failure it continues without missing or repeating a change.
  */
 export class Watch implements AsyncIterable<WatchBatch> {
   /** The store's revision at which the watch was created. */
@@ -96,7 +96,7 @@ export class Watch implements AsyncIterable<WatchBatch> {
   readonly #cleanUp: (() => void)[] = []
   #unreadBytes = 0
   #place: WatchPlace
-  /** The revision for `created`, if it was set before the server confirmed the watch. */
+  /** The revision for `created`, if the start was fixed before the server confirmed the watch. */
   #createdAt: number | null = null
   #header: ResponseHeader | undefined
   #waiting: { resolve: ResolveNext; reject: (error: Error) => void } | null = null
@@ -132,7 +132,7 @@ export class Watch implements AsyncIterable<WatchBatch> {
     this.created = new Promise((resolve, reject) => {
       this.#settleCreated = { resolve, reject }
     })
-    // Prevents an unhandled rejection if the caller does not use it.
+    // Prevents an unhandled rejection if the caller never awaits `created`.
     this.created.catch(() => {})
     const isOver = isAborted(signal) || calls.closed
     if (!isOver) calls.watches.add(this.#subscription)
@@ -141,7 +141,7 @@ export class Watch implements AsyncIterable<WatchBatch> {
     if (isOver) this.close()
   }
 
-  /** The header of the newest response, with the member that sent it. */
+  /** The header of the newest response, which names the member that sent it. */
   get header(): ResponseHeader | undefined {
     return this.#header
   }
@@ -161,7 +161,7 @@ export class Watch implements AsyncIterable<WatchBatch> {
     })
   }
 
-  /** `for await` yields its batches. */
+  /** Lets `for await` iterate over the batches. */
   [Symbol.asyncIterator](): AsyncIterator<WatchBatch, undefined> {
     return {
       next: () => this.next(),
@@ -177,12 +177,12 @@ export class Watch implements AsyncIterable<WatchBatch> {
     this.#finish(null)
   }
 
-  /** `using` closes it. */
+  /** Closes the watch at the end of a `using` block. */
   [Symbol.dispose](): void {
     this.close()
   }
 
-  /** `await using` closes it. */
+  /** Closes the watch at the end of an `await using` block. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.close()
   }
@@ -259,7 +259,7 @@ function sizeOf({ events }: WatchBatch): number {
   return bytes
 }
 
-/** Throws ClientError (InvalidRequest). */
+/** Builds a watch's create request. Throws ClientError (InvalidRequest). */
 function createRequest(given: kv.Bytes, options: WatchOptions): WatchCreateRequest {
   const { prefix, rangeEnd, prevKv, progressNotify, only } = options
   const span = rangeEnd === undefined ? { prefix: prefix ?? false } : { rangeEnd: kept(rangeEnd) }
@@ -275,7 +275,7 @@ function createRequest(given: kv.Bytes, options: WatchOptions): WatchCreateReque
     fragment: true,
   }
   try {
-    // The stream may send it later, when nobody could catch the error.
+    // Encode once to validate. The stream may send the request later, when nobody can catch errors.
     WATCH.request.encode({ requestUnion: { $case: 'createRequest', value } })
   } catch (error) {
     throw new ClientError('InvalidRequest', `not a request: ${String(error)}`)

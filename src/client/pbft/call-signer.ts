@@ -20,7 +20,7 @@ const CHALLENGE_TEXT = /^[!-~]{1,256}$/
 
 export type Caller = Pick<Channels, 'call'>
 
-/** Calls are signed only with both a cluster and a key. */
+/** Returns a wrapper that signs calls, or `channels` itself without a cluster file and a key. */
 export function callerOf(channels: Caller, { cluster, signer }: PbftTrust = {}): Caller {
   return cluster && signer ? new CallSigner(channels, cluster, signer) : channels
 }
@@ -45,7 +45,8 @@ class CallSigner implements Caller {
   }
 
   /**
-   * The replica's name comes from the cluster file, never from the endpoint. Otherwise:
+   * Makes a call that is signed for one replica. The replica's name comes from the cluster file,
+   * never from a response. Otherwise:
    * 1. An operator sends a fault injection request to the faulty n4.
    * 2. n4 responds with n1's name and challenge.
    * 3. n4 relays the signed call to n1, and now two replicas are faulty.

@@ -14,12 +14,15 @@ import type { Channel, ClientStream } from '../../rpc/types.js'
 import { STATUS, SUBMIT_COMMANDS } from '../methods.js'
 import { SignedReplyBatch } from './signed-reply-batch.js'
 
-/** A client has one session at a time, but requests of earlier ones may still get replies. */
+/**
+ * The sessions per client for which replies are routed. A client uses one session at a time, but
+ * requests of earlier sessions may still get replies.
+ */
 export const SESSIONS_MAX = 4
 
 export type RawCommandStream = ClientStream<SubmitCommandsResponse, SubmitCommandsRequest>
 
-/** No callback runs inside a call of `write` or `cancel`. */
+/** The events of a command stream. None of them fires inside a call of `write` or `cancel`. */
 export interface CommandEvents {
   answered(batch: SignedReplyBatch, answer: VouchedAnswer): void
   /** The replica rejected the request, or abandoned it. */
@@ -33,33 +36,30 @@ export interface CommandEvents {
 export interface CommandStream {
   /** Returns false if too much is queued: the message is accepted, but wait for `drained`. */
   write(message: SubmitCommandsRequest): boolean
-  /**
-   * Directs results of this session to this client. It may have SESSIONS_MAX sessions; older ones
-   * are dropped.
-   */
+  /** Routes this session's results to this client, which keeps at most SESSIONS_MAX sessions. */
   claim(session: number): void
-  /** No callback runs afterwards. */
+  /** Closes the stream for this client. No callback runs afterwards. */
   cancel(): void
 }
 
 /** A channel whose clients share a stream. */
 export interface SharedChannel extends Channel {
   /**
-   * Returns what the replica reports, requested once for all clients. A later caller waits at most
-   * the first one's `timeoutMs`.
+   * Returns the replica's name and epoch proofs, which are fetched once for all clients. A later
+   * caller waits at most for the first caller's `timeoutMs`.
    */
   replicaReport(timeoutMs: number): Promise<ReplicaReport>
   commands(events: CommandEvents): CommandStream
 }
 
 export interface ReplicaReport {
-  /** The replica's name for itself. */
+  /** The name that the replica reports for itself. */
   readonly name: NodeId
-  /** Encoded, since most clients need none of them. */
+  /** The proofs of membership changes. They stay encoded, since most clients need none of them. */
   readonly epochProofs: readonly Uint8Array[]
 }
 
-/** Throws RpcError. */
+/** Returns the replica's name and epoch proofs, cached on a shared connection. Throws RpcError. */
 export function replicaReport(channel: Channel, timeoutMs: number): Promise<ReplicaReport> {
   return isShared(channel) ? channel.replicaReport(timeoutMs) : freshReport(channel, timeoutMs)
 }
@@ -80,7 +80,10 @@ function isShared(channel: Channel): channel is SharedChannel {
   return 'commands' in channel
 }
 
-/** Omits each manifest that repeats the previous command's. Mutates the commands. */
+/**
+ * Omits a command's manifest (the signed bytes shared by a batch of requests) if the previous
+ * command has the same one. Mutates the commands.
+ */
 export function manifestsOnce(message: SubmitCommandsRequest): SubmitCommandsRequest {
   let before: Uint8Array | undefined
   for (const command of message.commands) {
@@ -120,7 +123,7 @@ function ownStream(stream: RawCommandStream, events: CommandEvents): CommandStre
   stream.onClose(close)
   return {
     write: (message) => stream.write(manifestsOnce(message)),
-    // All results on this stream are for this client.
+    // No routing is needed, because all results on this stream are for this client.
     claim: () => {},
     cancel: () => {
       over = true

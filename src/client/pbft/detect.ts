@@ -1,15 +1,15 @@
 /** Detects the protocol of a cluster: Raft if f+1 endpoints report it, PBFT if one does. */
 import type { CallTimeout } from '../client.js'
 
-/** The part of Client that is needed here. */
+/** The part of Client that protocol detection needs. */
 interface StatusClient {
   readonly endpoints: readonly string[]
   status(endpoint: string, options: CallTimeout): Promise<{ readonly protocol: string }>
 }
 
 /**
- * Returns null if too few endpoints respond. A faulty node can make a client choose PBFT, which
- * trusts no single node, but never Raft.
+ * Returns the cluster's protocol, or null if too few endpoints respond. A faulty node can make a
+ * client choose PBFT, which trusts no single node, but never Raft.
  */
 export function protocolOf(
   client: StatusClient,

@@ -73,7 +73,7 @@ export class PbftEngine {
   readonly #runner: Runner<PbftClientInput>
   readonly #calls = new Map<number, PendingCall>()
   readonly #unreachable = new Map<string, string>()
-  /** Endpoints that reject this client's key. More than f cannot all be faulty. */
+  /** Endpoints that reject this client's key. If more than f do, one of them is correct. */
   readonly #denied = new Set<string>()
   #connecting: Promise<void> | null = null
   /** Null until the cluster's keys are known. */
@@ -112,7 +112,6 @@ export class PbftEngine {
     return core === undefined ? null : { view: core.view, primary: believedPrimary(core) }
   }
 
-  /** Endpoints that do not respond, and why. */
   get unreachable(): ReadonlyMap<string, string> {
     return this.#unreachable
   }
@@ -193,12 +192,14 @@ export class PbftEngine {
     this.#runner.feed(input)
   }
 
-  /** f, the number of faulty replicas that the cluster tolerates. */
   get #faultyMax(): number {
     return this.#cluster?.core.faultyMax ?? 0
   }
 
-  /** The Q-th fastest replica's read latency, which f slow ones cannot raise, or 0. */
+  /**
+   * Returns the read latency of the slowest replica in the fastest quorum, or 0 if unknown. f slow
+   * replicas cannot raise it.
+   */
   #quorumLatencyMs(): number {
     if (this.#cluster === null) return 0
     const { links, core } = this.#cluster
@@ -214,7 +215,8 @@ export class PbftEngine {
   #perform(effect: PbftClientEffect): void {
     switch (effect.type) {
       case 'Send':
-        // Except to open a session, a request is broadcast only if f+1 did not reply in time.
+        // Subscribe to all replicas' replies, because this broadcast is a retry: f+1 replicas did
+        // not reply in time. Session opens and unordered queries are always broadcast.
         if (effect.to === null && effect.request.session !== 0 && effect.unordered !== true)
           this.#cluster?.subscriptions.subscribeAll()
         this.#inFlight?.send(effect)
@@ -275,7 +277,7 @@ export class PbftEngine {
   }
 
   /**
-   * A denial counts only until the next stream opens. Otherwise:
+   * Forgets a replica's denial of this client's key when a new stream to it opens. Otherwise:
    * 1. All replicas deny a key. Then three of four add it.
    * 2. The fourth denies each request before the others reply, and their old denials confirm it.
    */
@@ -296,7 +298,7 @@ export class PbftEngine {
     for (const { session, seq } of unsent) {
       const entry = this.#inFlight?.of({ session, seq })
       if (entry === undefined) continue
-      // Only this copy was not sent. An earlier one may have arrived.
+      // Subtract only the unsent copy of the request. An earlier copy may have reached the replica.
       const left = (entry.copies.get(link) ?? 0) - 1
       if (left > 0) entry.copies.set(link, left)
       else entry.copies.delete(link)
@@ -315,7 +317,10 @@ export class PbftEngine {
     return `too few endpoints: ${this.#faultyMax + 1} replicas have to agree, and the client knows only ${known}`
   }
 
-  /** Fails calls for lack of endpoints, but only after all have reported: they may name more. */
+  /**
+   * Fails all calls if there are too few endpoints. Waits until every known replica has reported
+   * its status, because a report may add endpoints.
+   */
   #failIfTooFew(): void {
     const why = this.#whyTooFew()
     if (why !== null && this.#cluster?.links.every(({ name }) => name !== null))
@@ -332,7 +337,8 @@ export class PbftEngine {
 
   /**
    * Fails a request that more than f replicas reject as invalid, since one of them is correct. A
-   * rejection by the state machine's check counts only once every copy is rejected. Otherwise:
+   * rejection by the state machine's check counts only once every copy of the request that was sent
+   * is rejected. Otherwise:
    * 1. The primary has applied the entry that raises the version, and accepts a new kind of
    *    command.
    * 2. Two backups have not applied it, and reject the command.
@@ -353,7 +359,7 @@ export class PbftEngine {
     const enables = signed.enables === true
     const kind = enables && isOpen ? 'Indeterminate' : 'InvalidRequest'
     const error = isDenied ? upgradeDenied() : new ClientError(kind, reasons[0] ?? 'refused')
-    // No other call can succeed without the session.
+    // The request to open the session was rejected, so no other call can succeed.
     if (signed.session === 0 && !enables) {
       this.#rejectAll(error)
       return
@@ -363,7 +369,7 @@ export class PbftEngine {
     if (operation === undefined || call === undefined) return
     this.#calls.delete(operation.id)
     call.reject(error)
-    // Otherwise it is sent again until its deadline, and may be accepted by then.
+    // Abort the operation, or it would be resent until its deadline and might still be accepted.
     this.#runner.feed({ type: 'Abort', id: operation.id })
   }
 
@@ -376,7 +382,7 @@ export class PbftEngine {
       const unknown = operation?.kind !== 'query' && operation?.told === true
       call.reject(unknown ? new ClientError('Indeterminate', error.message) : error)
     }
-    // Otherwise the requests would still be sent and executed.
+    // Make the core drop the operations, or their requests would still be sent and executed.
     this.#runner.feed({ type: 'GiveUp' })
   }
 
@@ -384,7 +390,8 @@ export class PbftEngine {
     const call = this.#calls.get(id)
     if (call === undefined) return
     this.#calls.delete(id)
-    // The operation may have been given up before the request went to all replicas.
+    // After a failure, subscribe to all replicas' replies. The operation may have failed before the
+    // retry to all replicas, which would have done so.
     if (outcome.type !== 'Answer') this.#cluster?.subscriptions.subscribeAll()
     if (outcome.type === 'Answer') call.resolve(outcome.bytes)
     else call.reject(this.#errorOf(outcome))

@@ -13,14 +13,14 @@ import type { ReplicaLink } from './link.js'
 import type { Signing, SigningClient } from './signing.js'
 
 /**
- * A replica responds to each copy within its request timeout, but drops replies if the client reads
- * too slowly. So a copy without a response counts as lost after this time.
+ * A sent request without a response counts as lost after this time. A replica responds to each copy
+ * within its request timeout, but drops replies if the client reads too slowly.
  */
 const OUTSTANDING_MS_MAX = 15_000
 
 type Numbered = Pick<Request, 'session' | 'seq'>
 
-/** `to` is null for all replicas. */
+/** A request to send. `to` is null for a broadcast to all replicas. */
 interface Send {
   readonly to: NodeId | null
   readonly request: Request
@@ -30,16 +30,15 @@ interface Send {
 export interface InFlightRequest {
   readonly digest: Uint8Array
   readonly signed: Request
-  /** Number of copies that were or may have been sent, by link. */
+  /** By link: how many times the request was or may have been sent. */
   readonly copies: Map<ReplicaLink, number>
-  /** The last copy on each link, until the replica responds. Null for a small request. */
+  /** By link: when a large request was last sent, until the replica responds. Otherwise null. */
   readonly outstanding: Map<
     ReplicaLink,
     { readonly generation: number; readonly sentAt: number }
   > | null
-  /** The replies so far. */
   readonly answers: { readonly link: ReplicaLink; readonly answer: Uint8Array }[]
-  /** Endpoints that reject it as invalid, why, and how many of its copies. */
+  /** By endpoint: why it rejected the request as invalid, and how many times. */
   readonly invalid: Map<string, { readonly reason: string; readonly copies: number }>
 }
 
@@ -50,7 +49,7 @@ export class InFlightRequests implements SigningClient {
   readonly #core: PbftClientState
   readonly #byNumber = new Map<string, InFlightRequest>()
   #toSend: Send[] = []
-  /** What is being signed now. */
+  /** The requests that are being signed now, and are sent next. */
   #beingSigned: Send[] = []
   /** The last request that was signed, if no other was in flight then. */
   #lone: InFlightRequest | null = null
@@ -77,7 +76,8 @@ export class InFlightRequests implements SigningClient {
 
   send(one: Send): void {
     if (this.#toSend.push(one) > 1) return
-    // Skip batching only after a reply. A loop of requests that fail at once would starve I/O.
+    // Sign without waiting for a batch only if the previous lone request got a reply. Otherwise a
+    // loop of requests that fail at once would starve I/O.
     const isAlone = this.#byNumber.size === 0 && (this.#lone?.answers.length ?? 0) > 0
     this.#lone = null
     this.#signing.ask(this, isAlone)
@@ -90,13 +90,12 @@ export class InFlightRequests implements SigningClient {
     for (const link of entry.copies.keys()) link.forget(entry.signed)
   }
 
-  /** Sends nothing from now on. */
   close(): void {
     this.#closed = true
   }
 
   unsigned(): Request[] {
-    // Removed from the queue first, so that a failure does not affect later requests.
+    // Empty the queue first, so that a failure to sign does not affect later requests.
     this.#beingSigned = this.#toSend
     this.#toSend = []
     if (this.#closed) return []
@@ -134,7 +133,7 @@ export class InFlightRequests implements SigningClient {
       for (const link of this.#links) link.claim(request.session)
       const deadline =
         request.session === 0 ? undefined : this.#core.byNumber.get(numberOf(request))?.deadline
-      // Copied fields come last, or Node 20 gives each copy a hidden class of its own.
+      // The spread comes last, or Node 20 gives each of these objects its own hidden class.
       const outgoing =
         unordered === true ? { unordered, ...entry.signed } : { deadline, ...entry.signed }
       const named =
@@ -150,14 +149,16 @@ export class InFlightRequests implements SigningClient {
     for (const link of this.#links) link.flush()
   }
 
-  /** Whether the last copy is still pending. Streams are reliable, so a resend would only queue. */
+  /**
+   * Whether the request was sent on this link and still awaits its response. Streams are reliable,
+   * so sending it again would only lengthen the queue.
+   */
   #isOutstanding({ outstanding }: InFlightRequest, link: ReplicaLink): boolean {
     const copy = outstanding?.get(link)
     if (copy === undefined || copy.generation !== link.generation) return false
     return this.#core.now - copy.sentAt < OUTSTANDING_MS_MAX
   }
 
-  /** Whether the request's operation is still pending. */
   #isOpen(request: Request): boolean {
     return this.#core.byNumber.has(numberOf(request))
   }

@@ -25,7 +25,10 @@ import type { SignedReplyBatch } from './signed-reply-batch.js'
 
 /** Time before a lost stream is opened again. */
 const REOPEN_MS_MIN = 100
-/** The minimum interval between epoch queries. A faulty replica can claim a new epoch per reply. */
+/**
+ * The minimum interval between fetches of epoch proofs, as a faulty replica can claim a new epoch
+ * in every reply.
+ */
 const ASK_MS_MIN = 250
 /** If the request sampled for latency gets no reply in this time, another one is sampled. */
 const SAMPLE_MS_MAX = 5_000
@@ -34,12 +37,11 @@ const LATENCY_DECAY = 0.75
 
 export interface LinkEvents {
   readonly liveness: Liveness
-  /** The client's public key. */
   readonly key: Uint8Array
   /** The replica's name in the cluster file; null if the file does not give it. */
   readonly expected: NodeId | null
   /**
-   * Returns a proof, valid at one replica only, that this client may receive replies for its key.
+   * Returns a signed subscription to the replies for this client's key, valid at one replica only.
    * If it were valid elsewhere, a faulty replica could use it to exhaust the key's subscriptions at
    * other replicas.
    */
@@ -50,7 +52,6 @@ export interface LinkEvents {
   /** The replica rejected a request or abandoned it. */
   refused(link: ReplicaLink, result: Result): void
   lost(link: ReplicaLink, loss: Loss): void
-  /** Called when the stream to the replica opens. */
   up(link: ReplicaLink): void
 }
 
@@ -72,9 +73,9 @@ export class ReplicaLink {
   name: NodeId | null = null
   /** The recent latency of queries that are not ordered. Null: unknown. */
   readLatencyMs: number | null = null
-  /** Grows whenever replies to the requests sent so far may have been lost. */
+  /** Incremented whenever replies to the requests sent so far may have been lost. */
   generation = 0
-  /** One request at a time is timed. Its reply counts even if the operation has ended. */
+  /** The request whose latency is being measured. Its reply counts even after its operation. */
   #timed: (RequestId & { readonly sentAt: number }) | null = null
   readonly #channel: Channel
   readonly #dialTimeoutMs: number
@@ -104,7 +105,7 @@ export class ReplicaLink {
     if (this.#stream === null) this.open(performance.now())
   }
 
-  /** While the replica is silent, requests stay queued until it responds to a probe. */
+  /** Whether the replica is unresponsive. Requests then stay queued until a probe succeeds. */
   get isSilent(): boolean {
     return this.#events.liveness.avoids(this.#channel)
   }
@@ -120,8 +121,8 @@ export class ReplicaLink {
   }
 
   /**
-   * Drops a request that nobody waits for. A replica that never reads could otherwise make the
-   * client keep all of them.
+   * Removes a finished request from the send queue. A replica that never reads could otherwise make
+   * the queue grow without limit.
    */
   forget({ session, seq }: Request): void {
     if (!this.#held && !this.isSilent) return
@@ -162,7 +163,10 @@ export class ReplicaLink {
       })
   }
 
-  /** On: the replica replies to all requests under this key. Off: only to those sent to it. */
+  /**
+   * Subscribes to the replica's replies to all requests under this client's key. Without a
+   * subscription, the replica replies only to the requests that were sent to it.
+   */
   subscribe(on: boolean): void {
     if (on === this.#subscribed) return
     this.#subscribed = on
@@ -172,7 +176,7 @@ export class ReplicaLink {
     this.#stream?.write({ commands: [], listen: [wish] })
   }
 
-  /** Receives replies for this session, whichever replica a request was sent to. */
+  /** Routes this session's replies to this client, whichever replica a request was sent to. */
   claim(session: number): void {
     if (session === 0 || this.#sessions.includes(session)) return
     if (this.#sessions.push(session) > SESSIONS_MAX) this.#sessions.shift()
@@ -257,7 +261,7 @@ export class ReplicaLink {
     const reason = this.#reason
     const unsent = this.#outgoing
     this.#outgoing = []
-    // Reported after the call that caused it has returned.
+    // Report the loss asynchronously, after the call that caused it has returned.
     queueMicrotask(() => this.#events.lost(this, { ...reason, unsent }))
   }
 }
@@ -275,7 +279,7 @@ function toCommand(request: Outgoing): Command {
     seq,
     ackedThrough,
     command,
-    // A busy replica would otherwise admit a late copy, and commit it when nobody waits any more.
+    // Send the remaining time, or a busy replica would commit a request that nobody waits for.
     timeoutMs:
       deadline === undefined
         ? 0

@@ -2,8 +2,8 @@
  * Decides which replicas send replies to a client. A result counts once f+1 replicas have sent it,
  * so the replies of the others are wasted work. After a number of successful operations only f+1
  * remain subscribed: the primary, and those that agreed first. At the first missing reply all
- * replicas are subscribed again, and the next reduction takes twice as many operations. So a
- * replica gains little by behaving well until it is one of the f+1.
+ * replicas are subscribed again, and the next reduction takes twice as many operations. So a faulty
+ * replica gains little by behaving correctly only until it is one of the f+1.
  */
 export interface ReplySource {
   /** Starts or stops replies from this replica. */
@@ -32,10 +32,10 @@ export class ReplySubscriptions<L extends ReplySource> {
     return this.#subscribed !== null
   }
 
-  /** An operation succeeded. `by`: the links that brought the accepted reply. */
+  /** Records a successful operation. `by` has the links that delivered the accepted reply. */
   agreed(by: ReadonlySet<L>, primary?: L): void {
     if (this.#subscribed !== null || ++this.#successes < this.#needed) return
-    // A link may relay other replicas' replies, so there can be fewer than f+1 links.
+    // Keep all subscriptions if fewer than f+1 links agreed: one may relay other replicas' replies.
     if (by.size <= this.#faultyMax) return
     // The primary replies to the requests sent to it anyway, so prefer it until the first failure.
     const first = primary !== undefined && this.#needed === SUCCESSES_MIN ? [primary] : []
@@ -45,9 +45,10 @@ export class ReplySubscriptions<L extends ReplySource> {
   }
 
   /**
-   * Records a success after the reduction. A new primary is subscribed, and replaces the oldest
-   * subscription once requests to the old primary no longer need it. After an earlier failure, the
-   * new primary must first have sent a matching reply to this operation (`hasAgreed`).
+   * Records a successful operation while only f+1 replicas are subscribed. A new primary is
+   * subscribed, and replaces the oldest subscription once requests to the old primary no longer
+   * need it. After an earlier failure, the new primary must first have sent a matching reply to
+   * this operation (`hasAgreed`).
    */
   ledBy(primary: L, hasAgreed: boolean): void {
     const chosen = this.#subscribed
@@ -64,7 +65,7 @@ export class ReplySubscriptions<L extends ReplySource> {
     }
   }
 
-  /** Called when a reply did not come in time. */
+  /** Subscribes to all replicas again. Called when a reply did not arrive in time. */
   subscribeAll(): void {
     this.#successes = 0
     if (this.#subscribed === null) return
@@ -73,13 +74,12 @@ export class ReplySubscriptions<L extends ReplySource> {
     this.#needed = Math.min(2 * this.#needed, SUCCESSES_MAX)
   }
 
-  /** Called before a membership change updates the links. */
+  /** Subscribes to all replicas and sets f. Call it before a membership change updates links. */
   follow(faultyMax: number): void {
     this.subscribeAll()
     this.#faultyMax = faultyMax
   }
 
-  /** Called when the stream to a replica is lost. */
   lost(link: L): void {
     if (this.#subscribed === null || this.#subscribed.has(link)) this.subscribeAll()
   }

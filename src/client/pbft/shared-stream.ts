@@ -54,7 +54,6 @@ export class SharedStream {
     this.#events = events
   }
 
-  /** Adds a client. */
   share(events: CommandEvents): CommandStream {
     this.#stream ??= this.#opened()
     const share = new Share(this, events)
@@ -74,7 +73,7 @@ export class SharedStream {
     this.#bySession.set(session, share)
   }
 
-  /** Removes a client. The stream ends with the last one. */
+  /** Removes a client, and closes the stream if it was the last. */
   leave(share: Share): void {
     if (!this.#shares.delete(share)) return
     for (const session of share.sessions) this.#bySession.delete(session)
@@ -159,7 +158,7 @@ export class SharedStream {
         this.#tell(answer.session, (share) => share.answered(batch, answer))
   }
 
-  /** Calls the client that claimed the session. Session 0, an open request, goes to all clients. */
+  /** Calls the session's client. Session 0 (a request to open a session) goes to all clients. */
   #tell(session: number, tell: (share: Share) => void): void {
     if (session === 0) for (const share of [...this.#shares]) tell(share)
     else {
@@ -187,11 +186,11 @@ export class SharedStream {
 }
 
 class Share implements CommandStream {
-  /** Claimed sessions, newest last. */
+  /** The sessions whose replies go to this client, newest last. */
   readonly sessions: number[] = []
   /**
-   * Messages that wait while the stream is full. They are dropped with the client, as a faulty
-   * replica may never read.
+   * Messages that wait while the stream is full. They are kept per client, so that closing the
+   * client frees them even if a faulty replica never reads.
    */
   readonly unsent: SubmitCommandsRequest[] = []
   readonly #of: SharedStream

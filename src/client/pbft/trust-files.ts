@@ -6,8 +6,8 @@ export interface PbftTrustFiles {
   /** `cluster.json`: the public keys of the replicas. */
   readonly clusterFile: string
   /**
-   * This client's private key. Absent: a new key, which only clusters that allow anonymous clients
-   * accept.
+   * The file with this client's private key. If absent, a new key is generated, which only clusters
+   * that allow anonymous clients accept.
    */
   readonly keyFile?: string
 }
@@ -20,7 +20,7 @@ export interface PbftTrustFiles {
  *     const client = new Client({ endpoints, pbft })
  */
 export async function readPbftTrust({ clusterFile, keyFile }: PbftTrustFiles): Promise<PbftTrust> {
-  // Imported lazily, because Raft clients need no key code.
+  // Imported lazily, because Raft clients do not need the signature code.
   const { readClusterFile } = await import('../../crypto/cluster-file.js')
   const cluster = readClusterFile(clusterFile)
   if (keyFile === undefined) return { cluster }

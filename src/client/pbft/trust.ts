@@ -1,6 +1,4 @@
-/**
- * Determines which replicas a client trusts: from a cluster file, or from the agreement of Q nodes.
- */
+/** Determines which replicas a client trusts: from a cluster file, or from a quorum of nodes. */
 
 import { toHex } from '../../base/bytes.js'
 import type { NamedKey } from '../../consensus/authentication/keyring.js'
@@ -52,8 +50,8 @@ export async function trustOnFirstUse(endpoints: readonly string[], ask: Ask): P
             const key = fingerprint(trust)
             const group = said.get(key) ?? { trust, by: new Set() }
             said.set(key, group)
-            // The reported number of replicas alone is not enough: a faulty replica may report a
-            // cluster with only itself.
+            // Size the quorum by the endpoints too: a faulty replica may report a cluster that
+            // consists only of itself.
             const n = Math.max(endpoints.length, trust.replicas.length)
             if (group.by.add(endpoint).size >= quorumOf(n)) resolve(group.trust)
           }
@@ -87,7 +85,7 @@ export function fingerprint({ clusterId, replicas, changes = [] }: Trust): strin
   return JSON.stringify([clusterId, keys, former])
 }
 
-/** Any two quorums of n replicas share a correct one. */
+/** Returns the smallest size at which any two quorums of n replicas share a correct replica. */
 function quorumOf(n: number): number {
   const f = Math.floor((n - 1) / 3)
   return Math.floor((n + f + 2) / 2)

@@ -36,7 +36,10 @@ import {
   type PeerTraffic,
 } from './types.js'
 
-/** Bounds `#newcomers`. Far fewer members are added while one node is down. */
+/**
+ * The maximum number of peers that are accepted before our log lists them as members. Far fewer
+ * members are added while one node is down.
+ */
 const NEWCOMERS_MAX = 16
 
 export class Communicator implements CommunicatorPort {
@@ -46,10 +49,13 @@ export class Communicator implements CommunicatorPort {
   readonly #receiver: SnapshotReceiver
   readonly #asker: StateAsker
   readonly #stateServer: StateServer
-  /** At most one transfer per peer, including one that ended while the peer is blocked. */
+  /** At most one snapshot transfer per peer. A finished one stays while the peer is blocked. */
   readonly #senders = new Map<NodeId, SnapshotSender>()
   readonly #opening = new Set<NodeId>()
-  /** Defers failing a second send until the first ends, or a leader would retry per heartbeat. */
+  /**
+   * By peer: the callback of a snapshot that was requested during another transfer. It is failed
+   * only when that transfer ends, or the leader would retry at every heartbeat.
+   */
   readonly #nextInLine = new Map<NodeId, (end: SnapshotDelivery) => void>()
   /** Peers that have introduced themselves but are not in the membership yet, oldest first. */
   readonly #newcomers = new Map<NodeId, Introduction>()
@@ -104,12 +110,10 @@ export class Communicator implements CommunicatorPort {
     this.#stateServer = new StateServer(this.#host)
   }
 
-  /** Returns the routes to serve on the peer port. */
   routes(): Route[] {
     return [this.#incoming.route(), this.#receiver.route(), this.#stateServer.route()]
   }
 
-  /** Connects to every peer. */
   start(): void {
     for (const link of this.#links.values()) link.start()
   }
@@ -150,7 +154,7 @@ export class Communicator implements CommunicatorPort {
     this.#host.onDropped = onDropped
   }
 
-  /** Sends one snapshot at a time to each peer; a second one fails when the first has ended. */
+  /** Sends a snapshot to a peer. During another transfer to it, fails once that one has ended. */
   sendSnapshot(to: NodeId, snapshot: SnapshotMeta, done: (end: SnapshotDelivery) => void): void {
     const { linkFaults, options } = this.#host
     const endpoint = this.#links.get(to)?.endpoint
@@ -188,7 +192,7 @@ export class Communicator implements CommunicatorPort {
     if (!this.#closed && this.#host.formed) this.#asker.ask(from, endpoint, { snapshot, part })
   }
 
-  /** No more parts are needed from this peer for now. */
+  /** Closes the stream for snapshot parts to this peer, because no more are needed for now. */
   leaveParts(from: NodeId): void {
     this.#asker.leave(from)
   }
@@ -199,7 +203,7 @@ export class Communicator implements CommunicatorPort {
     this.announce()
   }
 
-  /** Sends our Hello to every peer, since it has changed. */
+  /** Sends our Hello to every peer again. Call it when the Hello's content has changed. */
   announce(): void {
     for (const link of this.#links.values()) link.announce()
   }
@@ -226,7 +230,8 @@ export class Communicator implements CommunicatorPort {
    * messages are exchanged, and only with these members.
    */
   setFormed(members: readonly Member[]): void {
-    // An initial member that started late may be leader before our log records its directory.
+    // Accept any directory for an initial member whose directory is not recorded yet. Such a member
+    // may have started late, and may be leader before our log has the record.
     const known = members.filter(({ id, uid }) => uid !== '' || addedAt(id) > 1)
     this.#uids = new Map(known.map((member) => [member.id, member.uid]))
     this.#host.formed = true
@@ -234,7 +239,7 @@ export class Communicator implements CommunicatorPort {
     for (const link of this.#links.values()) link.recheck()
   }
 
-  /** The cluster has enabled these features: members that cannot read them are disconnected. */
+  /** Records the features that the cluster has enabled, and disconnects members that lack them. */
   setFeatures(features: Features): void {
     this.#features = features
     this.#incoming.recheck()
@@ -249,9 +254,7 @@ export class Communicator implements CommunicatorPort {
     return this.#host.readable.get(id) ?? null
   }
 
-  /**
-   * Blocks sending to these peers, until the next call or for `ttlMs` (0: unlimited). Not stored.
-   */
+  /** Blocks sending to these peers until the next call, a restart, or `ttlMs` (0: unlimited). */
   setPartition(blocked: readonly NodeId[], ttlMs = 0): void {
     this.#host.linkFaults.setPartition(blocked, ttlMs)
   }
@@ -273,7 +276,6 @@ export class Communicator implements CommunicatorPort {
     return this.#host.linkFaults.plan.blocked
   }
 
-  /** Whether our outgoing stream to the peer is open. */
   connected(id: NodeId): boolean {
     return this.#links.get(id)?.connected === true
   }
@@ -298,7 +300,7 @@ export class Communicator implements CommunicatorPort {
     return this.#incoming.conditionOf(id)?.isDiskFull === true
   }
 
-  /** The peer's summary of its client list. Undefined if it has no stream or reports none. */
+  /** The peer's summary of its permitted client keys. Undefined without a stream or a summary. */
   clientListOf(id: NodeId): ClientListSummary | undefined {
     return this.#incoming.conditionOf(id)?.clientList
   }
@@ -312,7 +314,6 @@ export class Communicator implements CommunicatorPort {
     return this.#senders.has(id)
   }
 
-  /** Each peer's traffic counters since startup. */
   traffic(): PeerTraffic[] {
     return [...this.#links].map(([id, link]) => ({
       id,

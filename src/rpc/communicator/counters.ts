@@ -6,24 +6,24 @@ export class Counters {
   framesSent = 0
   messagesReceived = 0
   bytesReceived = 0
-  /** The target was blocked when the message was about to be written. */
+  /** Messages dropped because an injected partition blocked their target. */
   droppedBlocked = 0
-  /** Lost because of an injected fault. */
+  /** Messages dropped by injected packet loss. */
   droppedLost = 0
-  /** Too many messages were delayed by injected faults already. */
+  /** Messages dropped because injected faults were already delaying too many. */
   droppedDelayed = 0
-  /** Delayed by an injected fault, including copies. */
+  /** Messages delayed by an injected fault, including duplicates. */
   delayed = 0
-  /** Duplicated by an injected fault. */
+  /** Messages duplicated by an injected fault. */
   duplicated = 0
-  /** The queue to the peer was full. */
+  /** Messages dropped because the queue to the peer was full. */
   droppedFull = 0
-  /** There was no stream to the peer, or it ended while messages waited. */
+  /** Messages dropped because there was no stream to the peer, or it ended while they waited. */
   droppedDisconnected = 0
-  /** The cluster has not formed yet. */
+  /** Messages dropped because the cluster had not bootstrapped yet. */
   droppedUnformed = 0
   droppedOversize = 0
-  /** To or from an unknown node. */
+  /** Messages dropped because their target or consensus group was unknown. */
   droppedUnknown = 0
   corruptFrames = 0
   dials = 0

@@ -15,7 +15,7 @@ export class Frames {
     this.#groupId = groupId
   }
 
-  /** Returns a frame for the messages, which must not change later. Sealed frames skip the CRC. */
+  /** Returns a frame for the messages, which must not change later. A MAC replaces the CRC. */
   of(messages: Uint8Array[], isSealed = false): PeerFrame {
     const last = isSealed === this.#isLastSealed ? this.#last : null
     if (last !== null && areSame(last.messages, messages)) return last

@@ -22,7 +22,7 @@ import type { BootstrapFor, Identity, MachineHandshake, ShownEpochs } from './ty
 const PROTOCOL_VERSION = 1
 
 const NONCE_BYTES = 12
-/** Limits what a peer can make this node remember. */
+/** The maximum sizes of the handshake fields that this node stores for a peer. */
 const BOOTSTRAP_BYTES_MAX = 64 * 1024
 const UID_CHARS_MAX = 128
 
@@ -36,14 +36,13 @@ export interface Members {
   has(id: NodeId): boolean
   /** The member's data directory uid. Undefined if unknown, in which case any is accepted. */
   uidOf(id: NodeId): string | undefined
-  /** Whether this member was permanently removed from the cluster. */
   wasRemoved(id: NodeId): boolean
   /** The features that the cluster has enabled. A member that cannot read them is rejected. */
   features(): Features
   readonly machines?: MachineHandshake | undefined
 }
 
-/** Builds a Hello. `proves`: this node can respond to a challenge. */
+/** Builds a Hello. `proves` tells the peer that this node can respond to a challenge. */
 export function makeHello(
   self: Identity,
   target: NodeId,
@@ -71,7 +70,7 @@ export function makeHello(
   }
 }
 
-/** Returns the features of the sender that this release knows. */
+/** Returns the features that the sender of a Hello or reply supports, ignoring unknown ones. */
 export function readableBy({ features }: Pick<Hello, 'features'>): Features {
   return featureSet(features.filter(isFeature))
 }
@@ -135,7 +134,10 @@ export function makeReply(
   }
 }
 
-/** Builds a challenge. It reveals only this node's identity, and which keys were replaced. */
+/**
+ * Builds a reply with an authentication challenge. It reveals only this node's identity, and which
+ * keys were replaced.
+ */
 export function makeChallenge(
   self: Identity,
   hello: Hello,
@@ -157,7 +159,7 @@ export function concernsDirectory({ code }: Refusal): boolean {
 }
 
 export type ReplyVerdict =
-  /** The reply to an earlier Hello. */
+  /** The reply belongs to an earlier Hello, and is ignored. */
   | { readonly type: 'stale' }
   | { readonly type: 'refused'; readonly refusal: Refusal }
   | { readonly type: 'welcome' }
@@ -165,9 +167,10 @@ export type ReplyVerdict =
 export function judgeReply(members: Members, hello: Hello, reply: HelloReply): ReplyVerdict {
   if (!equalBytes(hello.nonce, reply.nonce)) return { type: 'stale' }
   const { refusal } = reply
-  // Even a rejection must have sane fields. 1. A Byzantine replica rejects us and signs an
-  // incarnation with a uid of 65,000 characters. 2. We store it and repeat it in every Hello. 3.
-  // Our Hellos exceed the size limit, and every correct peer rejects us.
+  // Validate the identity in a rejection too. Otherwise:
+  // 1. A Byzantine replica rejects us, and signs an incarnation with a uid of 65,000 characters.
+  // 2. We store the uid and repeat it in every Hello.
+  // 3. Our Hellos exceed the size limit, and every correct peer rejects us.
   if (refusal !== undefined && (!concernsDirectory(refusal) || isSaneIdentity(reply)))
     return { type: 'refused', refusal }
   if (reply.nodeId !== hello.targetNodeId)
@@ -191,7 +194,7 @@ export function judgeReply(members: Members, hello: Hello, reply: HelloReply): R
   return { type: 'welcome' }
 }
 
-/** Returns null if the member can read all enabled features, and has the right state machine. */
+/** Returns a rejection if the member lacks an enabled feature or our state machine, or null. */
 function tooOld(
   members: Members,
   said: Pick<Hello, 'features' | 'machine'>,

@@ -42,13 +42,13 @@ export interface Host {
   ) => Channel
   /** Treats a caller as a peer until the log shows whether it is a member. */
   readonly admit: (id: NodeId, introduction: Introduction) => void
-  /** As `PeerLink.residentFor`. */
+  /** Returns whether the caller, or another process, runs at the address of the caller's member. */
   readonly residentFor: (caller: Hello) => Resident
-  /** The features that each peer reported last. */
+  /** The features that each peer supports, according to its latest handshake. */
   readonly readable: Map<NodeId, Features>
-  /** `bootstrap` and `formed` can change while the communicator runs. */
+  /** Returns the bootstrap payload for a Hello. Both it and `formed` can change at run time. */
   bootstrap: BootstrapFor
   formed: boolean
-  /** Present while this node offers to lead. */
+  /** This node's leader priority. Set only while it offers to lead. */
   leaderPriority?: number | undefined
 }

@@ -34,9 +34,9 @@ import { PEER_CHANNEL } from './link.js'
 import { CallerProof } from './proof.js'
 import { type Objection, STOPPING } from './types.js'
 
-/** Messages are copied out of a frame with more padding than this. See `isPadded`. */
+/** If a frame has more unused bytes than this, its messages are copied out. See `isPadded`. */
 const FRAME_REST_BYTES = 64 * 1024
-/** A peer with more unread replies is disconnected, as all peers share the budget for them. */
+/** A peer with more bytes of unread replies is disconnected, as all peers share one byte budget. */
 const UNREAD_BYTES_MAX = 1024 * 1024
 
 const ENDPOINT = /^(?:https:\/\/)?[\w.:%[\]-]{1,255}:([0-9]{1,5})$/
@@ -86,7 +86,8 @@ export function answerHello(host: Host, proof: CallerProof, hello: Hello): Answe
   const isNew = isNewMember(host, hello)
   const found = refusalOf(identity, isNew ? { ...members, has: () => true } : members, hello)
   const isForeign = host.options.secondCluster?.met(hello) === true
-  // Two clusters may share an id. A member of the other would exit if told that it was removed.
+  // Tell a member of a second cluster with the same id that it is in another cluster. If it were
+  // told that it was removed, it would exit.
   const isUnlisted = found?.code === RefusalCode.REMOVED || found?.code === RefusalCode.MEMBER
   const judged = isForeign && isUnlisted ? OF_SECOND_CLUSTER : found
   // Reject a caller that is looking for another cluster or node right away, because it could not
@@ -126,10 +127,11 @@ export function answerHello(host: Host, proof: CallerProof, hello: Hello): Answe
   // Every restarted peer is rejected until it is verified, so do not count or log this.
   if (isUnconfirmed) return { reply, outcome: 'refused' }
   counters.refusals++
-  // The entry that adds the caller may be in flight. The caller logs a persistent rejection.
+  // Do not log a caller that was added later: the entry that adds it may still be in flight. If the
+  // rejection persists, the caller logs it.
   if (refusal.code === RefusalCode.MEMBER && addedAt(hello.nodeId) > 1)
     return { reply, outcome: 'refused' }
-  // A stranger could vary its text to fill the log.
+  // Log a fixed text for an unknown caller, which could otherwise vary it to flood the log.
   const text = peer === '?' ? 'by a stranger to this cluster' : refusal.text
   log.tell({ type: 'peer-refused', peer, code: refusalName(refusal), text })
   return { reply, outcome: 'refused' }
@@ -171,7 +173,6 @@ export class Incoming {
     this.#greeted = greeted
   }
 
-  /** The message bytes received from the peer since startup. */
   bytesFrom(id: NodeId): number {
     return this.#bytesFrom.get(id) ?? 0
   }
@@ -182,7 +183,7 @@ export class Incoming {
     return (stream && this.#calls.get(stream)?.connectionBytes) ?? 0
   }
 
-  /** As in `CommunicatorPort`. */
+  /** Returns the peers whose partly received message has grown, each with the message's start. */
   arriving(): { readonly from: NodeId; readonly head: Uint8Array }[] {
     const arriving = []
     for (const [from, welcomed] of this.#current) {
@@ -290,7 +291,7 @@ export class Incoming {
     return setInterval(confirm, PEER_CHANNEL.keepaliveMs).unref()
   }
 
-  /** Returns the accepted caller. Null if it was challenged, or rejected and the stream ended. */
+  /** Handles a Hello. Returns the caller if accepted, or null if it is challenged or rejected. */
   #onHello(
     stream: ExchangeStream,
     proof: CallerProof,
@@ -340,7 +341,7 @@ export class Incoming {
     return { id: nodeId, incarnation, uid }
   }
 
-  /** Checks the checksum. A sealed frame needs none. */
+  /** Verifies a frame's CRC, and fails the stream on a mismatch. Authenticated frames skip this. */
   #isIntact(stream: ExchangeStream, frame: PeerFrame): boolean {
     let checksum = 0
     for (const bytes of frame.messages) checksum = crc32c(bytes, checksum)
@@ -372,8 +373,8 @@ export class Incoming {
 }
 
 /**
- * Messages are views of their frame. A waiting message would keep the rest of the frame in memory,
- * which the limits of the inbox do not count.
+ * Whether a frame's buffer is mostly unused. Messages are views of that buffer, so a queued message
+ * would keep all of it in memory, which the limits of the inbox do not count.
  */
 function isPadded(messages: readonly Uint8Array[]): boolean {
   let bytes = 0

@@ -25,11 +25,11 @@ import { type ClockOffset, type LinkFailure, type Resident, STOPPING } from './t
 export const PEER_CHANNEL = {
   receiveBytesMax: 128 * 1024,
   connectMsMax: 2_000,
-  // Further handshakes would only delay a member that is slow while it starts.
+  // Do not hedge dials to one address: more handshakes would only delay a slowly starting member.
   expectsBalancer: false,
   keepaliveMs: 2_000,
   keepaliveTimeoutMs: 4_000,
-  // One frame at a time. Messages wait in the outbox, where a new partition can still drop them.
+  // Write one frame at a time, so messages wait in the outbox, where a partition can drop them.
   streamHighWaterBytes: 1,
 } as const
 
@@ -38,24 +38,26 @@ export const PEER_CHANNEL = {
  * detect that, because a proxy responds to them itself.
  */
 const SILENCE_MS_MAX = PEER_CHANNEL.keepaliveMs + PEER_CHANNEL.keepaliveTimeoutMs
-/** A stream that stays open this long has acknowledged a ping sent after its first data. */
+/**
+ * A stream counts as healthy once it has stayed open this long, because by then the peer has
+ * acknowledged a ping that was sent after the first data.
+ */
 const PROVEN_MS = 2 * SILENCE_MS_MAX
 
-/** One connection, from the first attempt to its end. */
 interface Connection extends OutgoingHandshake {
   readonly channel: Channel
   readonly stream: ClientStream<ExchangeResponse, ExchangeRequest>
   /** When `hello` was sent (ms), or null once its reply has arrived. */
   helloAt: number | null
   readonly dialedAt: number
-  /** The peer's wall clock minus our monotonic clock, which survives changes of our wall clock. */
+  /** The peer's wall clock minus our monotonic clock, which setting our clock does not affect. */
   clock: ClockOffset | null
   up: boolean
   /** When the stream was opened (ms). */
   upAt: number
   peerUid: string
   returnsProbes: boolean
-  /** A frame is being written to the socket. */
+  /** True while a frame is being written to the socket. */
   writing: boolean
   /** The deadline of an outstanding Hello. */
   timer: NodeJS.Timeout | undefined
@@ -67,11 +69,10 @@ export class PeerLink {
   readonly endpoint: string
   readonly #outbox: Outbox
   readonly #verifier: PeerVerifier
-  /** Counters since startup. */
   readonly traffic = { bytesSent: 0, sendsFailed: 0, disconnects: 0 }
   /** Probes the peer's machine. Null without an open stream, and for a Unix socket. */
   machine: MachineProbe | null = null
-  /** Several if the dial was hedged. Only the one in use stays open. */
+  /** The current connection's sockets: several if the dial was hedged. Only one stays open. */
   #sockets: ByteStream[] = []
   #connection: Connection | null = null
   #probe: NodeJS.Timeout | null = null
@@ -79,7 +80,7 @@ export class PeerLink {
   #failures = 0
   #failure: LinkFailure | null = null
   #flushing = false
-  /** Our Hello changed while the peer was blocked or had not replied to the first one. */
+  /** True if our Hello has changed but could not be sent yet, as the link was blocked or not up. */
   #stale = false
   #closed = false
 
@@ -105,7 +106,10 @@ export class PeerLink {
     return this.#connection?.returnsProbes === true
   }
 
-  /** A reopened stream does not clear the failure at once: a link may drop only large packets. */
+  /**
+   * Why the link is failing, or null. After a broken stream, a new one must first stay open for a
+   * while, because the network may drop only large packets.
+   */
   get failure(): LinkFailure | null {
     const connection = this.#connection
     if (connection?.up !== true || this.#failure === null) return this.#failure
@@ -126,7 +130,7 @@ export class PeerLink {
   residentFor(caller: Hello): Resident {
     const resident = this.#verifier.residentFor(caller)
     if (resident !== 'unknown') return resident
-    // Another Hello would invalidate the reply to the outstanding one.
+    // Send a Hello only if none is outstanding, because a new one would invalidate the reply.
     if (this.connected && this.#connection?.helloAt === null) this.announce()
     this.greeted()
     return 'unknown'
@@ -144,7 +148,7 @@ export class PeerLink {
     }
     if (this.#connection?.up !== true) {
       counters.droppedDisconnected++
-      // A blocked link is not dialed.
+      // Report a partition as the cause if there is one, since a blocked peer is never dialled.
       const isBlocked = this.#host.linkFaults.isBlocked(this.#id)
       this.#host.onDropped?.(this.#id, message, isBlocked ? 'blocked' : 'disconnected')
     } else if (message.length > limits.messageBytesMax) counters.droppedOversize++
@@ -172,7 +176,7 @@ export class PeerLink {
     connection.stream.write({ content: { $case: 'hello', value: connection.hello } })
   }
 
-  /** The peer is no longer blocked. */
+  /** Reconnects, or sends a pending Hello, once an injected partition no longer blocks the peer. */
   healed(): void {
     if (this.#stale) this.announce()
     if (this.#connection === null && this.#retry === null) this.#dial()
@@ -244,7 +248,8 @@ export class PeerLink {
 
   #onReply(connection: Connection, response: ExchangeResponse): void {
     if (this.#connection !== connection) return
-    // On a slow link the Hello waits behind frames, whose progress the peer confirms.
+    // Any response extends the Hello's deadline: on a slow link the Hello waits behind frames, and
+    // the peer acknowledges their progress.
     if (connection.helloAt !== null) this.#awaitReply(connection, SILENCE_MS_MAX)
     const reply = response.hello
     if (reply === undefined) return
@@ -284,7 +289,7 @@ export class PeerLink {
     options.onHello({ nodeId: this.#id, uid: reply.uid, bootstrap: reply.bootstrap })
   }
 
-  /** The peer has read its clock at some time between our Hello and now. */
+  /** Estimates the peer's clock offset. The peer read its clock between our Hello and now. */
   #readClock(connection: Connection, { wallMs }: HelloReply): void {
     if (wallMs === undefined || !Number.isFinite(wallMs)) return
     const askedAt = connection.helloAt ?? connection.dialedAt
@@ -292,10 +297,7 @@ export class PeerLink {
     connection.clock = { ms: wallMs - askedAt - errorMs, errorMs }
   }
 
-  /**
-   * Measures the round trip only for a Hello on an open stream: the first one includes the time to
-   * connect.
-   */
+  /** Records the round trip of a Hello. The first Hello is skipped, as it includes connecting. */
   #answered(connection: Connection): void {
     if (connection.helloAt === null) return
     const ms = performance.now() - connection.helloAt
@@ -309,7 +311,7 @@ export class PeerLink {
     const judge = (): void => {
       if (connection.timer === timer) this.#failed(connection, 'no answer to the handshake')
     }
-    // A reply that arrived while this process stalled is handled first.
+    // `setImmediate` lets a reply that arrived during a process pause be handled first.
     const timer = setTimeout(() => setImmediate(judge), ms)
     connection.timer = timer
   }
@@ -345,7 +347,7 @@ export class PeerLink {
     connection.channel.close()
     this.traffic.sendsFailed += this.#outbox.clear()
     if (connection.up) this.traffic.disconnects++
-    // A peer that accepts us and disconnects at once is treated like one that does not respond.
+    // Reset the backoff only if the connection lasted, not if the peer disconnected at once.
     const lasted =
       connection.up && performance.now() - connection.upAt >= this.#host.limits.backoffMsMax
     if (lasted) this.#failures = 0
@@ -360,7 +362,7 @@ export class PeerLink {
     this.#retry = setTimeout(() => this.#dial(), jittered).unref()
   }
 
-  /** Flushes at the end of the turn, so that the messages of one turn leave in few frames. */
+  /** Flushes on the next tick, so that messages that are sent together share frames. */
   #flushSoon(): void {
     if (this.#flushing) return
     this.#flushing = true

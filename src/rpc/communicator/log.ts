@@ -29,7 +29,7 @@ export class ChangeLog {
     if (event.type === 'snapshot-failed' || this.#isNews(event)) this.#sink(event)
   }
 
-  /** The peer was accepted, so its next rejection is logged again. */
+  /** Records that the peer was accepted, so that a later rejection is logged again. */
   welcomed(peer: string): void {
     const refused = this.#refused.get(peer)
     if (refused !== undefined && performance.now() - refused.at >= REFUSALS_AGAIN_MS_MIN)
@@ -46,7 +46,10 @@ export class ChangeLog {
     return true
   }
 
-  /** Each distinct reason is logged: a peer may restart with an expired certificate. */
+  /**
+   * Whether this failure reason has not been logged yet. Each is logged, because the cause can
+   * change, e.g. if the peer restarts with an expired certificate.
+   */
   #isNewReason({ peer, reason }: { readonly peer: string; readonly reason: string }): boolean {
     const reasons = this.#unreachable.get(peer) ?? new Set()
     this.#unreachable.set(peer, reasons)

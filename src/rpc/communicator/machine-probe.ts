@@ -1,7 +1,7 @@
 /**
  * Distinguishes a lost machine from a paused process (PROTOCOL 14). A probe opens TCP connections
  * to the address of a peer's open stream, and closes them without a byte. The peer's kernel accepts
- * them even while the process is blocked. A port does not log or count a connection that sends
+ * them even while the process is blocked. The peer does not log or count a connection that sends
  * nothing.
  */
 import { systemCode } from '../../base/error-code.js'
@@ -11,13 +11,19 @@ import type { Host } from './host.js'
 
 /** A probe runs for this many steps, each at least one round trip long. */
 const STEPS = 4
-/** The first steps each open a connection, as the kernel resends a lost SYN only after 1 s. */
+/**
+ * The number of steps that open a new connection. One is not enough, because the kernel resends a
+ * lost SYN only after 1 s.
+ */
 const ATTEMPTS = 3
-/** The window in which the minimum round trip is taken. Longer ones include process delays. */
+/** Probes use the minimum round trip of this period, as longer samples include process delays. */
 const ROUND_TRIPS_MS = 12_000
-/** The maximum number of samples. Dropping the oldest can only make a probe wait longer. */
+/** The maximum number of round-trip samples. Dropping the oldest can only lengthen a probe. */
 const ROUND_TRIPS_MAX = 8
-/** Any other error proves the machine alive (ECONNREFUSED) or is a local problem (EMFILE). */
+/**
+ * The errors that suggest a lost machine. Any other proves it alive (ECONNREFUSED) or is local
+ * (EMFILE).
+ */
 const NO_ROUTE = /^E(HOSTUNREACH|HOSTDOWN|NETUNREACH|NETDOWN|TIMEDOUT)$/
 
 interface Probe {
@@ -32,7 +38,7 @@ interface Probe {
 export class MachineProbe {
   readonly #host: Pick<Host, 'dial' | 'counters'>
   readonly #authority: string
-  /** The oldest first. Each is shorter than the later ones. */
+  /** Recent round-trip samples, oldest first. Each is shorter than all later ones. */
   #roundTrips: { readonly ms: number; readonly at: number }[] = []
   #running: Probe | null = null
   /** When the next probe may begin (monotonic ms). */
@@ -52,7 +58,10 @@ export class MachineProbe {
     this.#roundTrips = [...kept, { ms: roundTripMs, at: now }].slice(-ROUND_TRIPS_MAX)
   }
 
-  /** Does nothing during a probe and the pause after it. `heard` counts the bytes from the peer. */
+  /**
+   * Starts a probe, unless one is running or has just ended. `heard` returns the number of bytes
+   * received from the peer. `onLost` is called if the machine does not respond.
+   */
   probe({ waitMsMin, pauseMs }: ProbeTimes, heard: () => number, onLost: () => void): void {
     if (this.#running !== null || performance.now() < this.#nextAt) return
     this.#host.counters.probes++
@@ -67,7 +76,7 @@ export class MachineProbe {
   }
 
   #step(probe: Probe, step: number): void {
-    // Any byte ends the probe: a large message on a slow link also delays the probe's responses.
+    // Any byte from the peer ends the probe, whose own responses a large message may be delaying.
     if (probe.isHeard()) return this.#end(probe, probe.pauseMs)
     if (step === STEPS) {
       this.#end(probe, probe.pauseMs)
@@ -78,7 +87,7 @@ export class MachineProbe {
     const since = performance.now()
     const next = (): void => {
       if (this.#running !== probe) return
-      // This process was paused, and perhaps its whole machine. Discard the probe.
+      // Discard the probe if the timer fired late: this process, or its whole machine, was paused.
       if (performance.now() - since > 3 * probe.stepMs) this.#end(probe, 0)
       else this.#step(probe, step + 1)
     }

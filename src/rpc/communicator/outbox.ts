@@ -17,7 +17,7 @@ const COPIES_MAX = 2
 
 interface QueuedMessage {
   readonly bytes: Uint8Array
-  /** Faults were already applied; only a partition can still drop it. */
+  /** True if injected faults were already applied, so that only a partition can still drop it. */
   readonly decided: boolean
 }
 
@@ -37,7 +37,7 @@ export class Outbox {
   readonly #onDropped: OnDropped | undefined
   readonly #clock: LinkClock = { lastDueMs: 0 }
   #queue: QueuedMessage[] = []
-  /** By due time, then in the order of arrival. */
+  /** The messages that injected faults delay, sorted by due time and then by arrival. */
   #held: DelayedMessage[] = []
   #timer: NodeJS.Timeout | null = null
   #bytes = 0
@@ -79,10 +79,7 @@ export class Outbox {
     return true
   }
 
-  /**
-   * Returns the messages of one frame, which must be written in this turn. Empty if nothing may be
-   * sent now.
-   */
+  /** Takes one frame's messages, which must be written at once. Empty if none may be sent now. */
   takeFrame(): Uint8Array[] {
     const frame: Uint8Array[] = []
     let bytes = 0
@@ -117,8 +114,8 @@ export class Outbox {
   }
 
   /**
-   * Removes a message from the queue and returns how many copies to send now. Others may be
-   * delayed.
+   * Applies injected faults to a dequeued message, and returns how many copies to send now. Other
+   * copies may be delayed.
    */
   #copiesNow(waiting: QueuedMessage, now: number): number {
     this.#bytes -= waiting.bytes.length
@@ -184,7 +181,7 @@ export class Outbox {
   }
 }
 
-/** Whole milliseconds, so that sums are exact and messages due together stay in order. */
+/** Monotonic time in whole ms, so that sums are exact and messages due together stay in order. */
 function nowMs(): number {
   return Math.floor(performance.now())
 }

@@ -23,7 +23,7 @@ import type { Resident } from './types.js'
 const QUIET_REFUSALS_MAX = 5
 /** The maximum number of unverified processes that are tracked per member. */
 const UNCONFIRMED_MAX = 8
-/** A rejected caller retries within this time, as long as it is running. */
+/** A rejected process calls again within this time, unless it has exited. */
 const RECALL_MS_MAX = 5_000
 
 /** A process that claims to be the peer, and is not verified yet. */
@@ -38,7 +38,6 @@ interface Unconfirmed {
 /** The handshake state of one outgoing stream. */
 export interface OutgoingHandshake {
   readonly proof: ListenerProof
-  /** The Hello sent last. */
   hello: Hello
 }
 
@@ -134,9 +133,10 @@ export class PeerVerifier {
     if (reply.refusal === undefined || !concernsDirectory(refusal) || reply.nodeId !== this.#id)
       return
     this.#recordResident(reply)
-    // A wiped member or a stale copy detects its condition only from this rejection's data.
+    // Pass on the rejection's data, from which a wiped member or a stale copy detects its state.
     options.onHello(heard)
-    // Retract the data again, because bootstrap may count only what members report on open streams.
+    // Then report the peer as disconnected, because bootstrap may count only what members report on
+    // open streams.
     if (refusal.code === RefusalCode.UNCONFIRMED) options.onGone(this.#id)
   }
 

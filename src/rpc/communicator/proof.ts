@@ -1,8 +1,8 @@
 /**
  * Authenticates the other end of a peer stream. Its certificate must not be that of another member.
  * If the members share a secret, the listener replies to the first Hello with a challenge. The
- * caller repeats its Hello, sealed with keys that only these two members can derive, and everything
- * that follows is sealed as well (consensus/authentication/peer-session.ts).
+ * caller repeats its Hello, sealed (given a MAC) with keys that only these two members can derive.
+ * Everything that follows is sealed as well (consensus/authentication/peer-session.ts).
  */
 import { randomBytes, type X509Certificate } from 'node:crypto'
 import { equalBytes } from '../../base/bytes.js'
@@ -23,12 +23,12 @@ import type { CommunicatorOptions } from './types.js'
 
 const CHALLENGE_BYTES = 16
 
-/** A stream whose messages can be sealed. */
+/** A stream that can add a MAC to each message, and verify the MACs that it receives. */
 interface Sealable {
   sealWith?(sealing: Sealing): void
 }
 
-/** Returns the first Hello for a stream to this member. */
+/** Builds a Hello for this member, with the node's current state. */
 export function helloTo(host: Host, id: NodeId): Hello {
   const { proof } = host.options
   const proves = (proof?.secretWith(id) ?? null) !== null
@@ -44,7 +44,7 @@ export function helloTo(host: Host, id: NodeId): Hello {
   }
 }
 
-/** The listener's side: authenticates the caller. */
+/** The listener's side of peer authentication: verifies the caller. */
 export class CallerProof {
   readonly #host: Host
   readonly #stream: Sealable
@@ -97,7 +97,7 @@ export class CallerProof {
     return { challenge, gmac: ends.gmac }
   }
 
-  /** Called when the challenge is written: everything is sealed from now on. */
+  /** Starts to authenticate every message with a MAC. Call it once the challenge is written. */
   begin(): void {
     const session = this.#session
     if (session === null) return
@@ -121,7 +121,7 @@ export class CallerProof {
   }
 }
 
-/** The caller's side: authenticates the listener. */
+/** The caller's side of peer authentication: verifies the listener. */
 export class ListenerProof {
   readonly #host: Host
   readonly #stream: Sealable
@@ -132,7 +132,7 @@ export class ListenerProof {
     this.#stream = stream
   }
 
-  /** Whether every message is sealed. */
+  /** Whether session keys were agreed, so that every message carries a MAC. */
   get isGiven(): boolean {
     return this.#isGiven
   }
@@ -143,7 +143,7 @@ export class ListenerProof {
     return this.#isGiven || options.proof?.isRequired(members.features()) !== true
   }
 
-  /** Validates a reply. `challenged` means that the Hello must be sent again, now sealed. */
+  /** Validates a reply. `challenged` means that the Hello must be sent again, now with a MAC. */
   judge(hello: Hello, reply: HelloReply): ReplyVerdict | { readonly type: 'challenged' } {
     const { identity, members, options } = this.#host
     const { targetNodeId: id, nonce, incarnation } = hello
@@ -161,8 +161,8 @@ export class ListenerProof {
       seal(this.#stream, new PeerSession(options.proof.hashing, secret, ends, 'dialler'))
       return { type: 'challenged' }
     }
-    // A rejection about data directories can stop this node permanently, so it needs proof. Others
-    // are only logged.
+    // Accept a rejection about data directories only from an authenticated peer, because it can
+    // stop this node permanently. Other rejections are only logged.
     const isHarmless = reply.refusal !== undefined && !concernsDirectory(reply.refusal)
     if (!this.isEnough && !isHarmless) return { type: 'refused', refusal: refuse(missing(id)) }
     return judgeReply(members, hello, reply)
@@ -171,8 +171,8 @@ export class ListenerProof {
 
 /**
  * Returns why a peer with this certificate is not the member, or null if it may be. A certificate
- * of `quorate pki` names one member. With any other, the authority only confirms that its holder is
- * a member, not which one.
+ * of `quorate pki` names one member. With any other certificate, the authority only confirms that
+ * its holder is a member, not which one.
  */
 export function certificateProblem(
   { clusterToken = '', labelOf }: Pick<CommunicatorOptions, 'clusterToken' | 'labelOf'>,

@@ -21,7 +21,7 @@ import { CallerProof } from './proof.js'
 
 type SnapshotStream = ServerStream<SnapshotRequest, SnapshotResponse>
 
-/** A multiple of the sender's stall timeout, so that the sender gives up first. */
+/** The receiver's timeout, in stall timeouts of the sender, so that the sender gives up first. */
 const STALLS_MAX = 3
 /** Progress reports per stall timeout, which keep the sender waiting while files are verified. */
 const REPORTS_PER_STALL = 4
@@ -39,7 +39,8 @@ export class SnapshotReceiver {
     return streaming(peer.snapshot, (stream, call) => {
       const proof = new CallerProof(this.#host, stream, call.certificate)
       const transfer = new Transfer(this.#host, stream, proof, (from) => {
-        // PBFT accepts no chunks, and a faulty replica's large message can take a second to decode.
+        // Keep the small message limit under PBFT. It accepts no chunks, and decoding a faulty
+        // replica's large message can take a second.
         if (this.#host.identity.protocol !== 'pbft') call.admit?.()
         this.#current.get(from)?.abort('replaced by a newer snapshot')
         this.#current.set(from, transfer)
@@ -67,7 +68,7 @@ class Transfer {
   #sink: SnapshotSink | null = null
   #bytesTotal = 0
   #acceptedBytes = 0
-  /** The sink is processing a chunk. The stream is paused, and what still arrives waits here. */
+  /** True while the sink processes a chunk. The stream is paused, and late messages are queued. */
   #busy = false
   #waiting: SnapshotRequest[] = []
   #over = false
@@ -98,7 +99,7 @@ class Transfer {
     this.#stream.fail(new RpcError(Code.ABORTED, reason))
   }
 
-  /** The stream has ended. Before the last chunk that means the sender has failed. */
+  /** Called when the stream closes. Aborts the transfer if it is incomplete. */
   closed(): void {
     if (this.#over) return
     this.#finish()
@@ -246,7 +247,7 @@ class Transfer {
     this.#over = true
     this.#waiting = []
     if (this.#stall !== null) clearTimeout(this.#stall)
-    // A paused stream would never report its end.
+    // Resume the stream, because a paused one would never report its end.
     this.#stream.resume()
   }
 }

@@ -1,8 +1,8 @@
 /**
- * Sends one snapshot to one peer, on a separate connection so that it delays no message: Hello,
- * header, chunks within a window and a rate, finish. The peer reports how much it has accepted, and
- * which files it has already. If the peer becomes blocked, the transfer ends without notice, and
- * its stream stays open until the block is lifted.
+ * Sends one snapshot to one peer, on a separate connection so that it delays no other message. It
+ * sends a Hello, a header, the chunks (limited by a window and a rate), and a finish message. The
+ * peer reports how much it has accepted, and which files it has already. If the peer becomes
+ * blocked, the transfer ends without notice, and its stream stays open until the block is lifted.
  */
 import { crc32c } from '../../base/crc32c.js'
 import type { SnapshotDelivery } from '../../consensus/contract.js'
@@ -21,9 +21,9 @@ import type { Host } from './host.js'
 import { PEER_CHANNEL } from './link.js'
 import { helloTo, ListenerProof } from './proof.js'
 
-/** Stall timeouts allowed at the end, where the receiver verifies and syncs the whole file. */
+/** The timeout for the receiver to verify and sync the whole file, in stall timeouts. */
 const FINISH_STALLS_MAX = 6
-/** Exceeds the number of files that a checkpoint can list. */
+/** The maximum number of files that a peer may report as present. A checkpoint lists fewer. */
 const PRESENT_RANGES_MAX = 65_536
 
 export class SnapshotSender {
@@ -43,13 +43,13 @@ export class SnapshotSender {
   #finishSent = false
   #reading = false
   #writing = true
-  /** When the rate permits the next chunk. */
+  /** When the rate limit permits the next chunk (monotonic ms). */
   #nextMs = 0
   #pause: NodeJS.Timeout | null = null
   #stall: NodeJS.Timeout | null = null
   #over = false
 
-  /** The target must not be blocked. `done` is called once, later. */
+  /** Starts the transfer. The peer must not be blocked. `done` is called once, asynchronously. */
   constructor(
     host: Host,
     to: { readonly id: NodeId; readonly endpoint: string },
@@ -74,7 +74,7 @@ export class SnapshotSender {
     this.#progress()
   }
 
-  /** True once delivered or failed. The stream may still be open if the peer is blocked. */
+  /** True once the transfer has ended. The stream stays open while the peer is blocked. */
   get over(): boolean {
     return this.#over
   }
@@ -128,7 +128,7 @@ export class SnapshotSender {
     this.#sentBytes = this.#present.skip(this.#sentBytes)
   }
 
-  /** Whether the list of files is sent, and the peer has not accepted it yet. */
+  /** Whether we have sent the snapshot's file list, and wait to hear which files the peer has. */
   get #awaitsPresent(): boolean {
     const { filesAt = 0 } = this.#source
     return this.#sentBytes >= filesAt && this.#acceptedBytes < filesAt
@@ -208,7 +208,7 @@ export class SnapshotSender {
     if (this.#stall !== null) clearTimeout(this.#stall)
     if (this.#pause !== null) clearTimeout(this.#pause)
     this.#source.close()
-    // Closing would reach the peer, which is not allowed while it is blocked.
+    // Leave the connection open during an injected partition, as the peer would notice a close.
     if (!this.#host.linkFaults.isBlocked(this.#to)) this.#channel.close()
     if (end === 'delivered') this.#host.counters.snapshotsSent++
     if (reason !== null) this.#host.log.tell({ type: 'snapshot-failed', peer: this.#to, reason })

@@ -13,7 +13,7 @@ import { PEER_CHANNEL } from './link.js'
 import { Outbox } from './outbox.js'
 import { helloTo, ListenerProof } from './proof.js'
 
-/** Large enough for the largest part. */
+/** The limits of the connection, which accept the largest snapshot part. */
 const CHANNEL = { ...PEER_CHANNEL, receiveBytesMax: 512 * 1024 }
 
 export class StateAsker {
@@ -24,7 +24,7 @@ export class StateAsker {
     this.#host = host
   }
 
-  /** `endpoint`: undefined if the peer is not a member. */
+  /** Requests a snapshot part from a peer. `endpoint` is undefined if the peer is not a member. */
   ask(from: NodeId, endpoint: string | undefined, request: PartRequest): void {
     if (endpoint === undefined) {
       this.#host.counters.droppedUnknown++
@@ -43,8 +43,8 @@ export class StateAsker {
   }
 
   /**
-   * No more parts are needed from this peer for now. The stream is not closed while the peer is
-   * blocked, as closing would reach it.
+   * Closes the stream to a peer from which no more parts are needed. During an injected partition
+   * the close is deferred, because the peer would notice it.
    */
   leave(from: NodeId): void {
     const stream = this.#streams.get(from)

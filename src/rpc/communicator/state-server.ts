@@ -163,8 +163,8 @@ class Serving {
 }
 
 /**
- * Limits the rate of several senders together. The one that has waited longest is next, so that one
- * with much to send cannot block the others.
+ * Limits the combined rate of several senders. They take turns in arrival order, so that a sender
+ * with much data cannot block the others.
  */
 export class Pace {
   readonly #bytesPerSecond: number
@@ -177,10 +177,7 @@ export class Pace {
     this.#bytesPerSecond = bytesPerSecond
   }
 
-  /**
-   * Runs `send` once when it is its turn, perhaps at once. Waiting twice with the same function
-   * counts as one.
-   */
+  /** Calls `send` when the rate limit permits, perhaps at once. Queues a function only once. */
   wait(send: () => void): void {
     this.#waiting.add(send)
     this.#serve()

@@ -22,7 +22,7 @@ export type Resident = 'caller' | 'another' | 'unknown'
 /** How this node identifies itself to its peers. */
 export interface Identity {
   readonly clusterId: string
-  /** The previous cluster, if this node has started a new one with its data. */
+  /** The id of the previous cluster, if this node has bootstrapped a new one from its data. */
   readonly formerClusterId?: string
   /** PBFT: the state before the first entry, as `genesisText` returns it. */
   readonly genesis?: string
@@ -31,11 +31,11 @@ export interface Identity {
   readonly uid: string
   readonly incarnation: number
   readonly protocol: 'raft' | 'pbft'
-  /** Always 0. */
+  /** The id of the consensus group. Always 0. */
   readonly groupId: number
 }
 
-/** A successful handshake, in either direction. */
+/** What a peer has reported in a handshake, in either direction. */
 export interface HelloHeard {
   readonly nodeId: NodeId
   readonly uid: string
@@ -44,27 +44,27 @@ export interface HelloHeard {
 }
 
 export interface Introduction {
-  /** `host:port` or `https://host:port`. */
+  /** The node's peer address: `host:port` or `https://host:port`. */
   readonly endpoint: string
-  /** The name in its certificate. */
+  /** The member name in the node's certificate. */
   readonly label: string
 }
 
 /** Why a caller with a valid identity is still rejected. */
 export interface Objection {
   /**
-   * `signature`: its statements are not signed with its key. `start`: its data is a stale copy.
-   * `malformed`: no correct member sends this. `cluster`: it has bootstrapped another cluster.
-   * `unconfirmed`: it is not verified at its address. `copy`: the original is running there.
+   * - `signature`: the caller's bootstrap data is not signed with its key.
+   * - `start`: the caller's data directory is a stale copy.
+   * - `malformed`: the caller sent something that no correct member sends.
+   * - `cluster`: the caller has bootstrapped another cluster.
+   * - `unconfirmed`: the caller is not verified at its member's address yet.
+   * - `copy`: the caller is a copy, and the original runs at the member's address.
    */
   readonly code: 'signature' | 'start' | 'malformed' | 'cluster' | 'unconfirmed' | 'copy'
   readonly text: string
 }
 
-/**
- * Snapshots in parts, for PBFT replicas that have fallen behind. Parts are identified by their
- * hashes.
- */
+/** Transfers snapshots in parts, each identified by its hash, to PBFT replicas that are behind. */
 export interface PartsHost {
   /**
    * Called when a peer requests a part of our snapshot. Call `done` with null to send no response,
@@ -82,9 +82,9 @@ export interface PartsHost {
 /** Exchanges and checks state machine identities during the handshake. */
 export interface MachineHandshake {
   own(): PeerMachine
-  /** Returns why a member with this machine cannot work with this node, or null. */
+  /** Returns why a member with this state machine cannot work with this node, or null. */
   problem(id: NodeId, machine: PeerMachine): string | null
-  /** Called with a member's machine, which is undefined for releases up to 0.3.0. */
+  /** Called with a member's state machine identity, which releases up to 0.3.0 do not send. */
   heard(id: NodeId, machine: PeerMachine | undefined): void
 }
 
@@ -95,11 +95,11 @@ export interface MemberProof {
   secretWith(id: NodeId): Uint8Array | null
   /** Whether unauthenticated members are rejected once the cluster has enabled these features. */
   isRequired(features: Features): boolean
-  /** Absent with Raft. */
+  /** Exchanges PBFT membership epochs. Absent with Raft. */
   readonly epochs?: HandshakeEpochs
 }
 
-/** Encoded changes of PBFT's replicas, and the proofs that they were made. */
+/** Encoded PBFT membership changes, and the proofs that they were committed. */
 export interface ShownEpochs {
   readonly keyChanges: Uint8Array[]
   readonly epochProofs: Uint8Array[]
@@ -107,7 +107,7 @@ export interface ShownEpochs {
 
 /** Exchanges PBFT membership epochs during the handshake, before either end is authenticated. */
 export interface HandshakeEpochs {
-  /** The newest epoch that is proven to this node. */
+  /** The newest epoch for which this node has a proof. */
   readonly known: number
   /** Returns the changes after this epoch, for a caller whose key may have been replaced. */
   after(epoch: number): ShownEpochs
@@ -121,25 +121,28 @@ export type BootstrapFor = (peer: NodeId) => Uint8Array
 
 export interface CommunicatorOptions {
   readonly machines?: MachineHandshake
-  /** Exchanges the state of disks, backups and clients. Only accepted callers reach `heard`. */
+  /**
+   * Exchanges the health of disks and backups, and client key lists. `heard` is called only for
+   * accepted callers.
+   */
   readonly condition?: { own(): PeerCondition; heard(condition: PeerCondition): void }
   readonly identity: Identity
   /** The endpoints of all other members: `host:port` or `https://host:port`. */
   readonly peers: ReadonlyMap<NodeId, string>
   /** A certificate of `quorate pki` is valid only for members of the cluster with this token. */
   readonly clusterToken?: string
-  /** For peers with an `https://` endpoint. */
+  /** TLS options for peers with an `https://` endpoint. */
   readonly tls?: ClientTls
-  /** Default: sockets. */
+  /** Opens the connections. Default: real sockets. */
   readonly network?: Network
   /** Seeds jitter and injected faults. It differs at each startup. */
   readonly seed: number
-  /** Sent in every handshake; replaced by `setBootstrap`. */
+  /** Returns the payload that every handshake carries. `setBootstrap` replaces it. */
   readonly bootstrap: BootstrapFor
-  /** Until the cluster has formed, only handshakes are exchanged. */
+  /** Whether the cluster has bootstrapped. Until then, only handshakes are exchanged. */
   readonly formed: boolean
   readonly limits?: Partial<CommunicatorLimits>
-  /** If absent, the peer port trusts every caller. */
+  /** Authenticates peers. If absent, the peer port trusts every caller. */
   readonly proof?: MemberProof
   /** Receives a peer's messages in the order in which they were written. The bytes may be kept. */
   readonly onMessage: (from: NodeId, message: Uint8Array) => void
@@ -150,7 +153,7 @@ export interface CommunicatorOptions {
   readonly wasRemoved?: (id: NodeId) => boolean
   /** Returns this node's address and name, for peers that may not know it yet. */
   readonly introduction?: () => Introduction | null
-  /** Whether this id may have been added or have joined without our log knowing. Default: no. */
+  /** Whether this member may have been added or joined in entries that our log lacks. */
   readonly mayBeNew?: (id: NodeId) => boolean
   readonly secondCluster?: {
     /** Called for each Hello and each rejection. True if the peer is in a second cluster. */
@@ -162,7 +165,8 @@ export interface CommunicatorOptions {
   readonly onRemoved?: (by: NodeId, bootstrap: Uint8Array) => void
   /**
    * Called before a caller is accepted. Returns why it must be rejected, or null. `isProven`: the
-   * caller is authenticated. `resident` contacts the member's address if it does not know yet.
+   * caller is authenticated. `resident` returns which process runs at the member's address, and
+   * contacts it if that is unknown.
    */
   readonly objection: (
     heard: HelloHeard,
@@ -171,7 +175,10 @@ export interface CommunicatorOptions {
   ) => Objection | null
   /** Called when a peer finds another process with our data directory at our address. */
   readonly onCopy?: (by: NodeId) => void
-  /** Exchanges member addresses. `heard` is not called for an outdated caller. */
+  /**
+   * Exchanges member addresses. `heard` is not called for a rejected caller, unless it only awaits
+   * verification.
+   */
   readonly address?:
     | {
         own(to: NodeId): PeerAddress | undefined
@@ -179,11 +186,14 @@ export interface CommunicatorOptions {
       }
     | undefined
   /**
-   * A stream to or from this peer has ended, so its earlier statements may be outdated. It repeats
-   * them when it reconnects.
+   * Called when a stream to or from this peer has ended, so the data of its last Hello may be
+   * outdated. The peer sends that data again when it reconnects.
    */
   readonly onGone: (nodeId: NodeId) => void
-  /** The stream from this peer has ended after its last message, and no other has replaced it. */
+  /**
+   * Called when the stream from this peer has ended, all of its messages were delivered, and no
+   * other stream has replaced it.
+   */
   readonly onDisconnected?: (nodeId: NodeId) => void
   /** Opens a snapshot to be sent; null if it does not exist. */
   readonly openSnapshot: (
@@ -197,7 +207,7 @@ export interface CommunicatorOptions {
     bytesTotal: number,
     sender?: SkippingSender,
   ) => SnapshotSink | string
-  /** Absent: peers get no parts. */
+  /** Serves and receives snapshot parts. If absent, peers' requests for parts are ignored. */
   readonly parts?: PartsHost
   /** Called with the round-trip time of each Hello. */
   readonly onRoundTrip?: (peer: NodeId, seconds: number) => void
@@ -222,7 +232,7 @@ export type CommunicatorEvent =
       readonly code: string
       readonly text: string
     }
-  /** `peer` is the name that it claims if a member has it, otherwise `?`. */
+  /** We have rejected a caller. `peer` is its claimed name, or `?` if no member has that name. */
   | {
       readonly type: 'peer-refused'
       readonly peer: NodeId
@@ -233,9 +243,8 @@ export type CommunicatorEvent =
 
 /** Why the stream to a peer does not stay open. */
 export interface LinkFailure {
-  /** When it first failed (monotonic ms). */
+  /** When the stream first failed (monotonic ms). */
   readonly since: number
-  /** Why it failed last. */
   readonly reason: string
   /** Whether the peer has rejected the handshake. */
   readonly isRefused: boolean
@@ -248,9 +257,8 @@ export interface LinkFailure {
 /** Counters of one peer, for metrics. */
 export interface PeerTraffic {
   readonly id: NodeId
-  /** Our stream to it is open. */
   readonly connected: boolean
-  /** Message bytes since startup. */
+  /** The message bytes sent and received since startup. */
   readonly bytesSent: number
   readonly bytesReceived: number
   /** Messages dropped because there was no stream, its queue was full, or they were too large. */
@@ -260,13 +268,14 @@ export interface PeerTraffic {
 
 export interface CommunicatorLimits {
   /**
-   * Limits the messages and bytes that wait for one peer. New ones beyond them are dropped, and the
-   * core sends them again.
+   * Limits the messages and bytes that are queued for one peer. Further messages are dropped, and
+   * the consensus core sends them again.
    */
   readonly queuedMessagesMax: number
   readonly queuedBytesMax: number
   /**
-   * Limits the messages and bytes that faults delay for one peer. New ones beyond them are dropped.
+   * Limits the messages and bytes that injected faults delay for one peer. Further ones are
+   * dropped.
    */
   readonly delayedMessagesMax: number
   readonly delayedBytesMax: number
@@ -284,7 +293,7 @@ export interface CommunicatorLimits {
   readonly backoffMsMin: number
   readonly backoffMsMax: number
   readonly snapshotChunkBytes: number
-  /** Bytes sent and not accepted yet. */
+  /** The maximum snapshot bytes that are sent but not yet acknowledged. */
   readonly snapshotWindowBytes: number
   readonly snapshotBytesPerSecond: number
   /** Either side gives up a snapshot after this time without progress. */

@@ -16,7 +16,7 @@ import { ETCD_DESCRIPTORS } from '../../gen/etcd/descriptors.js'
 import { type JsonCodec, jsonCodec } from './json-codec.js'
 
 export interface Binding {
-  /** `/package.Service/Method` */
+  /** The gRPC path: `/package.Service/Method`. */
   readonly method: string
   readonly paths: readonly string[]
   readonly codec: JsonCodec

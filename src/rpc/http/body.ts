@@ -9,8 +9,9 @@ import type { ByteBudget } from '../byte-budget.js'
 const DROPPED_BYTES_MAX = 64 * 1024 * 1024
 
 /**
- * Rejects if the client disconnects. The body's bytes stay reserved until the client's `turn`. The
- * rest of a rejected body is read and dropped, so that the connection can be used again.
+ * Returns the body, or why it is rejected. The promise rejects if the client disconnects. The
+ * body's bytes stay reserved in `budget` until `turn` resolves. The rest of a rejected body is read
+ * and dropped, so that the connection can be reused.
  */
 export async function readBody(
   request: IncomingMessage,

@@ -1,7 +1,7 @@
 /**
  * Protects the HTTP/1.1 port from web pages. A page in a browser can send requests to any address,
  * and its own host name can be made to point to this node (DNS rebinding). So the Host header must
- * contain a name of this node, and Origin a permitted one.
+ * contain a name of this node, and the Origin header a permitted origin.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { isIP } from 'node:net'
@@ -9,9 +9,9 @@ import { Code } from '../status.js'
 import { sendError } from './status.js'
 
 export interface CallersAllowed {
-  /** Names of this node in lower case. Addresses and `localhost` are always permitted. `*`: any. */
+  /** This node's host names in lower case, or `*`. IP addresses and `localhost` always pass. */
   readonly hosts: ReadonlySet<string>
-  /** `scheme://host[:port]` of permitted pages. `*`: any. */
+  /** The permitted web origins as `scheme://host[:port]`, or `*` for any. */
   readonly origins: ReadonlySet<string>
 }
 
@@ -22,7 +22,7 @@ export function letIn(
   { hosts, origins }: CallersAllowed,
 ): boolean {
   const { host, origin } = request.headers
-  // With TLS the browser checks the name in the certificate.
+  // Skip the Host check over TLS, where the browser verifies the name against the certificate.
   const isChecked = !('encrypted' in request.socket) && !hosts.has('*')
   if (host !== undefined && isChecked && !isOurs(host, hosts)) {
     const hint = `use the node's address, or allow the name with --host-whitelist`
@@ -49,7 +49,7 @@ function forbid(response: ServerResponse, message: string): void {
   sendError(response, { status: 403, code: Code.PERMISSION_DENIED, message })
 }
 
-/** `name`, `name:port`, `1.2.3.4:port` or `[::1]:port`. */
+/** Whether a Host header (`name`, `name:port`, `1.2.3.4:port`, `[::1]:port`) may mean this node. */
 function isOurs(host: string, hosts: ReadonlySet<string>): boolean {
   const bracketed = /^\[([^\]]*)\](?::\d*)?$/.exec(host)?.[1]
   if (bracketed !== undefined) return isIP(bracketed) === 6

@@ -66,7 +66,7 @@ export class HttpContext implements CallContext {
     this.#reservation = reservation
   }
 
-  /** As over gRPC, a client that reads nothing loses its response if others wait for the memory. */
+  /** Drops the response if the client stops reading it while other calls wait for its memory. */
   #watchReader(): void {
     const response = this.#response
     let stalledTicks = 0
@@ -132,8 +132,9 @@ export class HttpContext implements CallContext {
 }
 
 /**
- * Calls back if the client half-closes before it has a response. It may have disconnected, or only
- * finished sending, as `nc -N` does. A quick response is still sent, but long waits end.
+ * Calls back if the client half-closes before it has a response. The client may have disconnected,
+ * or only finished sending, as `nc -N` does. So a response that is ready soon is still sent, but a
+ * call that waits is cancelled.
  */
 export function onHalfClosed(
   { socket }: IncomingMessage,
@@ -151,7 +152,7 @@ export function onHalfClosed(
   response.once('close', () => socket.off('end', onEnd))
 }
 
-/** Returns null if the header is invalid. Zero means no timeout, as in etcd's gateway. */
+/** Parses a `grpc-timeout` header. Null if it is invalid. Zero means no timeout, as in etcd. */
 export function readTimeoutMs(header: string | string[] | undefined): number | null {
   if (header === undefined) return Number.POSITIVE_INFINITY
   const ms = timeoutMsOf(String(header))

@@ -1,6 +1,7 @@
 /**
  * etcd's JSON gateway: calls the gRPC handlers with JSON sent by POST. The body is converted into
- * the encoded message and passed to the method's codec, so handlers need not distinguish the two.
+ * the encoded message and passed to the method's codec, so handlers need not distinguish JSON from
+ * gRPC.
  */
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http'
 import { ByteBudget } from '../byte-budget.js'
@@ -22,16 +23,16 @@ import { HttpStream } from './stream.js'
 
 export interface GatewayOptions extends Partial<JsonLimits> {
   readonly routes: readonly Route[]
-  /** Maximum size of a message. Its JSON may be a third longer. */
+  /** Maximum size of an encoded request message. Its JSON may be a third longer. */
   readonly receiveBytesMax: number
   readonly streamHighWaterBytes: number
   readonly streamQueuedBytesMax: number
   readonly onError: (error: unknown, path: string) => void
   /** Called with the size of each body and response that is held (byte-budget.ts). */
   readonly onReserved?: (bytes: number) => void
-  /** Counts these calls like those over gRPC. */
+  /** Counts JSON calls in the same metrics as gRPC calls. */
   readonly tally?: CallTally
-  /** Converts long responses to JSON. Default: a queue of its own. */
+  /** The queue in which long responses are converted to JSON. Default: a new queue. */
   readonly jsonQueue?: WorkQueue
 }
 
@@ -48,16 +49,16 @@ interface Page {
   readonly json: JsonCodec
 }
 
-/** Space for names, quotes and numbers besides the base64 text. */
+/** The allowance in a request body for field names, quotes and numbers, besides the base64 text. */
 const JSON_OVERHEAD_BYTES = 64 * 1024
 
-/** The assumed length of a response's JSON, relative to its encoding, until the text is built. */
+/** The estimated ratio of a response's JSON size to its protobuf size, until the JSON is built. */
 const JSON_GROWTH = 2
 
-/** Maximum number of a stream's requests in one body. */
+/** Maximum number of request messages in the body of one streaming call. */
 const STREAM_MESSAGES_MAX = 1_024
 
-/** Returns null for a path that the gateway does not serve. */
+/** Returns the handler for a URL path, or null if the gateway does not serve the path. */
 export type Gateway = (path: string) => RequestListener | null
 
 export function createGateway(options: GatewayOptions): Gateway {
@@ -83,7 +84,7 @@ export function createGateway(options: GatewayOptions): Gateway {
   }
 }
 
-/** Rejects if the client disconnects before the request is complete. */
+/** Serves one JSON call. Rejects if the client disconnects before the request is complete. */
 async function serve(
   page: Page,
   options: GatewayOptions & Budgets,
@@ -99,7 +100,7 @@ async function serve(
     parse: (body) => json.read(body, messagesMax),
     known: (error) => known(error, route, options),
   })
-  // The client has disconnected. Without this check, a watch would never end.
+  // Stop if the client has already disconnected, or a watch would start and never end.
   if (response.closed) return
   if ('status' in asked) {
     for (const [name, value] of Object.entries(asked.headers ?? {})) response.setHeader(name, value)

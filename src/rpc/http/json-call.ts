@@ -20,7 +20,7 @@ export interface Refusal extends HttpError {
   readonly headers?: Readonly<Record<string, string>>
 }
 
-/** Rejects if the client disconnects before the request is complete. */
+/** Reads and parses a JSON call. Rejects if the client disconnects before its request ends. */
 export async function readJsonCall(
   request: IncomingMessage,
   of: {
@@ -28,7 +28,7 @@ export async function readJsonCall(
     readonly bodies: ByteBudget
     readonly scheduler: FairScheduler
     readonly parse: (body: string) => readonly Uint8Array[]
-    /** Converts exceptions of `parse` other than JsonProblem. */
+    /** Converts an exception of `parse`, other than JsonProblem, into the error for the client. */
     readonly known: (error: unknown) => RpcError
   },
 ): Promise<JsonCall | Refusal> {

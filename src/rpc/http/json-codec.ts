@@ -20,11 +20,11 @@ import { Code, RpcError } from '../status.js'
 import { writeInPieces } from './json-pieces.js'
 import { JsonProblem, splitJson } from './json-text.js'
 
-/** Digits of a 64-bit integer with its sign. */
+/** The maximum length of a 64-bit integer in decimal, including its sign. */
 const INTEGER_CHARS_MAX = 20
-/** Strings must contain plain decimal numbers: no hex, no plus sign, no leading zeros. */
+/** The form of an integer in a JSON string: plain decimal, without a plus sign or leading zeros. */
 const INTEGER = /^\s*-?(0|[1-9]\d*)\s*$/
-/** Maximum length of a list: more than any request may have, and still quick to read. */
+/** Maximum length of a JSON array. No valid request has more items, and this many parse quickly. */
 const ITEMS_MAX = 10_000
 const INTEGERS_64: ReadonlySet<ScalarType> = new Set([
   ScalarType.INT64,
@@ -36,11 +36,11 @@ const INTEGERS_64: ReadonlySet<ScalarType> = new Set([
 
 export interface JsonCodec {
   /**
-   * Reads up to this many messages from a body and encodes them. Throws JsonProblem, which names
-   * the field.
+   * Parses up to `messagesMax` messages from a JSON body, and returns them in protobuf encoding.
+   * Throws JsonProblem, which names the invalid field.
    */
   read(body: string, messagesMax: number): Uint8Array[]
-  /** Returns one line. Throws RpcError if it would be too long. */
+  /** Converts an encoded response to one line of JSON. Throws RpcError if it is too large. */
   write(message: Uint8Array): string
   /**
    * Like `write`, but lets other calls run between the parts of a long message. `beforePart` may
@@ -96,8 +96,8 @@ function readMessage(schema: DescMessage, text: string): Uint8Array {
 }
 
 /**
- * Removes unknown names. The library can only ignore them together with unknown enum values, which
- * are errors.
+ * Removes unknown field names. The protobuf library could ignore them, but would then also ignore
+ * unknown enum values, which must be errors.
  */
 function known(schema: DescMessage, json: JsonValue): JsonValue {
   if (!isObject(json)) return json
@@ -132,7 +132,7 @@ function knownIn(field: DescField, value: JsonValue): JsonValue {
   return Array.isArray(value) ? value.map((one) => known(schema, one)) : known(schema, value)
 }
 
-/** Whether the field is a 64-bit integer. Parsing its digits takes superlinear time. */
+/** Whether the field is a 64-bit integer, whose length is checked as parsing is superlinear. */
 function isInteger64({ scalar }: DescField): boolean {
   return scalar !== undefined && INTEGERS_64.has(scalar)
 }

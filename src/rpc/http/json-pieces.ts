@@ -7,12 +7,13 @@ import { setImmediate as turn } from 'node:timers/promises'
 import type { JsonObject } from '@bufbuild/protobuf'
 import { BinaryReader } from '@bufbuild/protobuf/wire'
 
-/** About 10 ms of work for small items. */
+/** How many bytes are converted to JSON at a time: about 10 ms of work for small items. */
 export const PIECE_BYTES: number = 64 * 1024
 
 /**
- * `toJson` converts a message of this type. The items of a list are adjacent, as every encoder
- * writes them. The text is returned in parts, because joining them would need twice the memory.
+ * Converts a message to JSON, with one call of `toJson` per chunk. The items of a repeated field
+ * must be adjacent, as every encoder writes them. The text is returned in parts, because joining
+ * them would need twice the memory.
  */
 export async function writeInPieces(
   message: Uint8Array,
@@ -21,7 +22,7 @@ export async function writeInPieces(
   const parts: Buffer[] = []
   let text = '{'
   let hasFields = false
-  /** The list at the end of the text so far, which is not closed yet. */
+  /** The name of the JSON array that is still open at the end of the text, or null. */
   let list: string | null = null
   for (const piece of pieces(message)) {
     if (parts.length > 0) await turn()
@@ -43,7 +44,7 @@ export async function writeInPieces(
   return [...parts, Buffer.from(`${text}${list === null ? '' : ']'}}`)]
 }
 
-/** Yields groups of whole fields, as many as fit. */
+/** Splits an encoded message at field boundaries, into chunks that just reach the chunk size. */
 function* pieces(message: Uint8Array): Iterable<Uint8Array> {
   const reader = new BinaryReader(message)
   let from = 0

@@ -4,9 +4,9 @@
  * parsers are recursive.
  */
 
-/** A nested Txn needs three levels, and etcd limits them as well. */
+/** The maximum JSON nesting. Each nested Txn takes three levels, and etcd limits nesting too. */
 const DEPTH_MAX = 256
-/** 2^53 has 16 digits. */
+/** Integers with up to this many digits are exact in a double. 2^53 has 16 digits. */
 const SAFE_DIGITS = 15
 const INTEGER = /^\d+$/
 const OF_NUMBERS = '0123456789.eE+-'
@@ -16,8 +16,8 @@ export class JsonProblem extends Error {
 }
 
 /**
- * Returns each value as text for JSON.parse, which reports invalid JSON. Throws JsonProblem if
- * there are more than `valuesMax`.
+ * Splits a body into its top-level values, and leaves their validation to JSON.parse. Throws
+ * JsonProblem if there are more than `valuesMax`.
  */
 export function splitJson(text: string, valuesMax: number): string[] {
   const values: string[] = []

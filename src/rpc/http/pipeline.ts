@@ -33,7 +33,7 @@ export class Pipeline {
     else socket.destroy()
   }
 
-  /** Whether the connection has no request, or a client that does not read its response. */
+  /** Whether the connection has no request in progress, or has unsent response data. */
   isStalled(socket: Socket): boolean {
     const turn = this.#turns.get(socket)
     return turn === undefined || turn.response.writableLength > 0 || socket.writableLength > 0
@@ -43,7 +43,7 @@ export class Pipeline {
     this.#turns.set(socket, turn)
     turn.response.once('close', () => {
       const next = turn.waiting.shift()
-      // After a response that closes the connection, no request is served.
+      // Stop if no request waits, or the last response has closed the connection.
       if (next === undefined || socket.destroyed || socket.writableEnded) {
         this.#turns.delete(socket)
         if (socket.writable) this.#onIdle(socket)

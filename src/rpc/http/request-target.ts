@@ -3,7 +3,7 @@ import type { IncomingMessage } from 'node:http'
 
 /**
  * Whether there are several Host headers. Such a request is rejected, because a proxy may have used
- * a different one than we would. Node itself rejects requests without any.
+ * a different one than we would. Node itself rejects a request without a Host header.
  */
 export function hasSeveralHosts({ rawHeaders }: IncomingMessage): boolean {
   const names = rawHeaders.filter((_, i) => i % 2 === 0)
@@ -11,8 +11,8 @@ export function hasSeveralHosts({ rawHeaders }: IncomingMessage): boolean {
 }
 
 /**
- * Handles requests with a whole URL as their target, as sent to a proxy. Its authority then
- * replaces the Host header.
+ * Rewrites a request whose target is a whole URL, as sent to a proxy, into a path. The URL's
+ * authority replaces the Host header.
  */
 export function useOriginForm(request: IncomingMessage): void {
   const [, authority, rest = ''] = /^https?:\/\/([^/?#]*)(.*)$/i.exec(request.url ?? '') ?? []

@@ -43,9 +43,9 @@ export function toHttpError({ code, message }: RpcError): HttpError {
   return { status: httpStatus(code), code, message }
 }
 
-/** `error` repeats `message`: older clients read it. */
+/** Sends an error as JSON. The field `error` repeats `message`, because older clients read it. */
 export function sendError(response: ServerResponse, error: HttpError): void {
-  // The text may quote the whole request.
+  // Truncate the message, which may quote the whole request.
   const message = error.message.slice(0, MESSAGE_CHARS_MAX)
   const { status, code } = error
   sendJson(response, status, JSON.stringify({ error: message, message, code }))
@@ -66,7 +66,7 @@ export function byteLengthOf(body: JsonBody): number {
   return body.reduce((sum, { length }) => sum + length, 0)
 }
 
-/** Each write ends with a `drain` event, which shows that the client still reads. */
+/** The size of each write of a large body. Each `drain` event then shows that the client reads. */
 const CHUNK_BYTES = 64 * 1024
 
 function* chunksOf(parts: readonly Buffer[]): Iterable<Buffer> {

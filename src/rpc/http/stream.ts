@@ -1,6 +1,6 @@
 /**
  * A streaming call over HTTP/1.1. The body contains all requests, and each response is a line of
- * `{"result":...}`. An error is the last line, or the whole body if it comes first.
+ * `{"result":...}`. An error is the last line, or the only one if no response precedes it.
  */
 import { type ServerResponse, STATUS_CODES } from 'node:http'
 import type { ByteBudget } from '../byte-budget.js'
@@ -14,9 +14,9 @@ export interface HttpStreamOptions {
   readonly outgoing: Codec<unknown>
   readonly json: JsonCodec
   readonly highWaterBytes: number
-  /** Limits what `write` queues although it returned false. Beyond it the call fails. */
+  /** The call fails if more bytes are queued, which happens if the writer ignores backpressure. */
   readonly queuedBytesMax: number
-  /** Limits all queues together. */
+  /** A byte budget that the send queues of all streams share. */
   readonly budget: ByteBudget
   /** Called once with the status code. */
   readonly ended: (code: Code) => void
@@ -27,7 +27,7 @@ export interface HttpStreamOptions {
 export class HttpStream implements ServerStream<unknown, unknown> {
   readonly #response: ServerResponse
   readonly #options: HttpStreamOptions
-  /** Bytes reserved in the budget. */
+  /** The bytes that this stream has reserved in the shared budget. */
   #held = 0
   #full = false
   #ending = false
@@ -90,7 +90,7 @@ export class HttpStream implements ServerStream<unknown, unknown> {
     this.#held += line.length
     this.#begin(200)
     const taken = this.#response.write(line, () => this.#left(line.length))
-    // `drain` is emitted only for data that the socket did not accept at once.
+    // Signal backpressure only if the socket did, because otherwise no `drain` event follows.
     if (!taken && this.queuedBytes >= this.#options.highWaterBytes) this.#full = true
     return !this.#full
   }
@@ -102,7 +102,7 @@ export class HttpStream implements ServerStream<unknown, unknown> {
     this.#options.budget.release(bytes)
   }
 
-  /** Returns null if the stream has failed because of the message. */
+  /** Returns a response as a line of JSON, or fails the stream and returns null. */
   #lineOf(message: unknown): string | null {
     try {
       return `{"result":${this.#options.json.write(this.#options.outgoing.encode(message))}}\n`
@@ -145,7 +145,7 @@ export class HttpStream implements ServerStream<unknown, unknown> {
     this.#ending = true
     const status = httpStatus(error.code)
     const { code, message } = error
-    // The gateway of etcd 3.4 sends all of these fields, that of 3.6 only the code.
+    // Send all error fields that etcd 3.4's gateway sends. etcd 3.6 sends only the code.
     const told = {
       grpc_code: code,
       http_code: status,
@@ -170,7 +170,7 @@ export class HttpStream implements ServerStream<unknown, unknown> {
     this.#guarded(() => this.#onClose(error))
   }
 
-  /** An exception in a callback fails only this stream. */
+  /** Runs a callback of the handler, so that an exception fails only this stream. */
   #guarded(callback: () => void): void {
     try {
       callback()

@@ -16,12 +16,10 @@ export const Errors = {
   HTTP_1_1_REQUIRED: 13,
 } as const
 
-/** May be a code that is not in this table, as a newer peer can send one. */
+/** An HTTP/2 error code. It may be missing from `Errors`, because a newer peer can send any. */
 export type ErrorCode = number
 
-/**
- * The other side violated the protocol. Ends the stream if there is one, otherwise the connection.
- */
+/** A protocol violation by the peer. It ends the stream if it names one, or else the connection. */
 export class Http2Error extends Error {
   override readonly name = 'Http2Error'
   readonly code: ErrorCode

@@ -1,6 +1,6 @@
 /** Header fields, and the rules for a valid request or response (RFC 9113, 8.2 and 8.3). */
 
-/** Each character is one byte, so a value may contain text in any encoding. */
+/** A header field. Each character stands for one byte, so a value may be text in any encoding. */
 export interface Field {
   readonly name: string
   readonly value: string
@@ -16,7 +16,7 @@ export function fieldBytes({ name, value }: Field): number {
 /** The received fields of one HEADERS frame. Equal frames may share one object. */
 export class HeaderList {
   readonly fields: Fields
-  /** Whether fields are missing because the limit was exceeded. */
+  /** Whether fields were dropped because the list exceeded the size limit. */
   readonly isTruncated: boolean
   // Validation results are cached, because one object represents many equal lists.
   #isRequest: boolean | null = null
@@ -35,7 +35,7 @@ export class HeaderList {
     return undefined
   }
 
-  /** NaN without that header. */
+  /** The value of the `content-length` header, or NaN if there is none. */
   get contentLength(): number {
     this.#contentLength ??= Number(this.get('content-length') ?? Number.NaN)
     return this.#contentLength
@@ -77,12 +77,15 @@ const OF_A_CONNECTION = new Set([
 /** Fields that must not repeat, because different parsers would pick different values. */
 const ONCE = new Set(['content-length', 'host'])
 const NAME = /^:?[!-9;-@[-~]+$/
-/** No line breaks or zero bytes, and no white space at either end. */
+/** A valid field value has no line breaks or zero bytes, and no white space at either end. */
 const VALUE = /^(?![\t ])[^\0\r\n]*(?<![\t ])$/
 
-/** `pseudo`: the permitted pseudo-header fields. Each occurs at most once and before all others. */
+/**
+ * Whether all fields are valid. `pseudo` lists the permitted pseudo-header fields, each of which
+ * may occur once, before all regular fields.
+ */
 function isWellFormed({ fields }: HeaderList, pseudo: readonly string[]): boolean {
-  /** One bit for each field of `pseudo`. */
+  /** A bit set of the pseudo-header fields seen so far. */
   let seen = 0
   let isRegular = false
   for (const field of fields) {

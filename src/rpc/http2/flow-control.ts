@@ -6,12 +6,12 @@ import { Errors, Http2Error } from './errors.js'
 
 export const WINDOW_BYTES_MAX: number = 2 ** 31 - 1
 
-/** How much the other side may send. */
+/** A receive window: how much DATA the peer may send on a stream or connection. */
 export interface ReceiveWindow {
   readonly windowBytes: number
-  /** Bytes that may still be sent. */
+  /** Bytes that the peer may still send. */
   receivable: number
-  /** Bytes that were consumed and not announced yet. */
+  /** Bytes that were consumed, but not yet returned to the peer with a WINDOW_UPDATE. */
   consumed: number
 }
 
@@ -26,8 +26,8 @@ export function receive(window: ReceiveWindow, bytes: number, stream = 0): void 
 }
 
 /**
- * Counts consumed bytes. Returns the increment to announce now, or 0 while half of the window is
- * open and no announcement is due.
+ * Counts consumed bytes, and returns the increment for a WINDOW_UPDATE. Returns 0 until half of the
+ * window is consumed, unless `isDue` is set.
  */
 export function consume(window: ReceiveWindow, bytes: number, isDue = false): number {
   window.consumed += bytes
@@ -39,8 +39,8 @@ export function consume(window: ReceiveWindow, bytes: number, isDue = false): nu
 }
 
 /**
- * Returns how much may be sent after a WINDOW_UPDATE or a change of SETTINGS. The latter can make
- * it negative. Throws Http2Error if it becomes too large.
+ * Returns how much may be sent after a WINDOW_UPDATE or a change of SETTINGS. SETTINGS can make the
+ * window negative. Throws Http2Error if the window becomes too large.
  */
 export function widen(sendable: number, increment: number, stream = 0): number {
   const widened = sendable + increment

@@ -3,11 +3,11 @@
  * invalid streams, PING, SETTINGS and empty frames. Normal peers stay far below the limit.
  */
 
-/** Points that a peer may spend per period. */
+/** The total cost of dataless frames that a peer may incur per period (see `Cost`). */
 const POINTS = 20_000
 const PERIOD_MS = 1_000
 
-/** Points per frame. The limit is 1,000 resets or 20,000 pings a second. */
+/** The cost of each kind of frame. It limits a peer to 1,000 resets or 20,000 pings a second. */
 export const Cost = { RESET: 20, SETTINGS: 10, EMPTY: 1 } as const
 
 export class FrameBudget {
@@ -15,18 +15,17 @@ export class FrameBudget {
   #left = POINTS
   #since: number
 
-  /** `now`: monotonic ms. */
+  /** `now` returns the monotonic time in ms. */
   constructor(now: () => number) {
     this.#now = now
     this.#since = now()
   }
 
-  /** Returns false if the peer has exceeded the points of this period. */
+  /** Charges a frame's cost. Returns false if the peer has exceeded its budget for this period. */
   spend(points: number): boolean {
     this.#left -= points
     if (this.#left >= 0) return true
-    // The clock is read only when the points are used up, as reading it costs more than most
-    // frames.
+    // Read the clock only when the budget is used up, as that costs more than handling most frames.
     const now = this.#now()
     if (now - this.#since < PERIOD_MS) return false
     this.#since = now

@@ -9,7 +9,7 @@ import { type ErrorCode, Errors, Http2Error } from './errors.js'
 /** The first bytes that a client sends (RFC 9113, 3.4). */
 export const PREFACE: Buffer = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
 export const HEAD_BYTES = 9
-/** Maximum payload, unless the other side permits more. We never do. */
+/** The maximum frame payload. We neither send nor permit larger frames, even if the peer does. */
 export const PAYLOAD_BYTES_MAX = 16_384
 
 export const FrameType = {
@@ -25,7 +25,7 @@ export const FrameType = {
   CONTINUATION: 9,
 } as const
 
-/** The meaning of a bit depends on the frame type. */
+/** The frame flags. The meaning of a bit depends on the frame type. */
 export const Flag = { END_STREAM: 1, ACK: 1, END_HEADERS: 4, PADDED: 8, PRIORITY: 32 } as const
 
 /**
@@ -36,9 +36,8 @@ export interface Frame {
   type: number
   flags: number
   stream: number
-  /** Length of the payload. */
   length: number
-  /** Start of the content, which ends at `to`: the payload without padding and priority. */
+  /** The offsets of the content: the payload without padding and priority fields. */
   from: number
   to: number
   /** Offset of the next frame. */
@@ -49,9 +48,7 @@ export function emptyFrame(): Frame {
   return { type: 0, flags: 0, stream: 0, length: 0, from: 0, to: 0, end: 0 }
 }
 
-/**
- * Reads the frame at `at`. Returns false if it is incomplete. Throws Http2Error if it is malformed.
- */
+/** Reads the frame at `at`. Returns false if incomplete, and throws Http2Error if malformed. */
 export function readFrame(bytes: Buffer, at: number, frame: Frame): boolean {
   if (bytes.length - at < HEAD_BYTES) return false
   const length = int32At(bytes, at) >>> 8
@@ -77,7 +74,8 @@ export function bytesMissing(begun: Buffer): number {
 }
 
 /**
- * Checks the stream and the length that a type requires (RFC 9113, 6). Unknown types may have any.
+ * Checks the stream id and length that the frame's type requires (RFC 9113, 6). Returns an error
+ * code, or null. Unknown types always pass.
  */
 function problemOf({ type, flags, stream, length }: Frame): ErrorCode | null {
   const { PROTOCOL_ERROR, FRAME_SIZE_ERROR } = Errors
@@ -88,7 +86,7 @@ function problemOf({ type, flags, stream, length }: Frame): ErrorCode | null {
     case FrameType.CONTINUATION:
       return stream === 0 ? PROTOCOL_ERROR : null
     case FrameType.PRIORITY:
-      // A wrong length is an error of the stream alone, so the connection checks it.
+      // connection.ts checks PRIORITY's length, because a wrong one fails only the stream.
       return stream === 0 ? PROTOCOL_ERROR : null
     case FrameType.RST_STREAM:
       if (stream === 0) return PROTOCOL_ERROR
@@ -110,7 +108,10 @@ function problemOf({ type, flags, stream, length }: Frame): ErrorCode | null {
   }
 }
 
-/** Excludes the padding, and the priority in HEADERS, which RFC 9113 no longer uses. */
+/**
+ * Narrows the frame's content to exclude padding, and the priority fields of HEADERS, which RFC
+ * 9113 no longer uses.
+ */
 function strip(bytes: Buffer, frame: Frame): void {
   if ((frame.flags & Flag.PADDED) !== 0) {
     if (frame.from === frame.to) throw new Http2Error(Errors.FRAME_SIZE_ERROR, 'no padding length')
@@ -152,7 +153,7 @@ export function numbersFrame(type: number, stream: number, ...numbers: number[])
   return frame
 }
 
-/** Returns a frame of the whole connection: PING or SETTINGS. */
+/** Returns a frame that applies to the whole connection: PING or SETTINGS. */
 export function connectionFrame(type: number, flags: number, payload: Uint8Array): Buffer {
   const frame = Buffer.allocUnsafe(HEAD_BYTES + payload.length)
   frame.set(payload, writeHead(frame, 0, payload.length, type, flags, 0))

@@ -11,7 +11,7 @@ export class HeldBytes {
   length = 0
   readonly #full: Buffer[] = []
   #last = NO_BYTES
-  /** Used bytes of the last block. */
+  /** The number of used bytes in the last block. */
   #filled = 0
 
   add(bytes: Buffer): void {
@@ -38,7 +38,7 @@ export class HeldBytes {
     return block
   }
 
-  /** The first block doubles until it has the full size. */
+  /** Grows the buffer. The first block doubles up to the full size; later ones start at it. */
   #grow(wanted: number): void {
     if (this.#filled === BLOCK_BYTES) this.#full.push(this.#takeLast())
     const doubled = Math.max(this.#filled + wanted, 2 * this.#filled)

@@ -7,7 +7,7 @@ import { Errors, Http2Error } from './errors.js'
 import { type Field, type Fields, fieldBytes, HeaderList } from './fields.js'
 import { decodeHuffman, encodeHuffman, huffmanLength } from './huffman.js'
 
-/** RFC 7541, appendix A. */
+/** HPACK's static table (RFC 7541, appendix A). */
 const STATIC_TABLE: Fields = `
 :authority | :method=GET | :method=POST | :path=/ | :path=/index.html | :scheme=http | :scheme=https |
 :status=200 | :status=204 | :status=206 | :status=304 | :status=400 | :status=404 | :status=500 |
@@ -26,9 +26,9 @@ strict-transport-security | transfer-encoding | user-agent | vary | via | www-au
   })
 const DYNAMIC = STATIC_TABLE.length + 1
 
-/** Default size of a dynamic table. We never request another one. */
+/** The default size of an HPACK dynamic table. We never request another size. */
 export const TABLE_BYTES = 4_096
-/** Maximum number of blocks in the cache, and maximum length of each. */
+/** Maximum number of header blocks in a cache, and maximum length of each. */
 const KNOWN_BLOCKS_MAX = 64
 const KNOWN_BYTES_MAX = 256
 
@@ -40,7 +40,7 @@ class DynamicTable {
    * unchanged.
    */
   moves = 0
-  /** Oldest first. */
+  /** The table's entries, oldest first. */
   readonly #fields: Field[] = []
   #evicted = 0
   #bytes = 0
@@ -59,7 +59,7 @@ class DynamicTable {
     return index < this.length ? this.#fields[this.#fields.length - 1 - index] : undefined
   }
 
-  /** A field larger than the table leaves it empty (4.4). */
+  /** Adds an entry, evicting old ones. One larger than the table empties it (RFC 7541, 4.4). */
   add(field: Field): void {
     this.moves++
     this.#fields.push(field)
@@ -89,7 +89,7 @@ export class Decoder {
   readonly #table: DynamicTable
   readonly #tableBytesMax: number
   readonly #listBytesMax: number
-  /** Caches decoded blocks until the table changes, because clients repeat the same few. */
+  /** Caches decoded header blocks until the dynamic table changes. Clients repeat the same few. */
   readonly #known = new Map<string, HeaderList>()
   /** The most recent cache entry. Comparing against it allocates no string. */
   #lastKey = ''
@@ -141,7 +141,7 @@ export class Decoder {
     return new HeaderList(fields, bytes > this.#listBytesMax)
   }
 
-  /** The first bits determine the representation of a field (6). */
+  /** Reads one field, whose first bits determine its representation (RFC 7541, 6). */
   #readField(): Field {
     const first = this.#peek()
     if (first >= 0x80) return this.#field(this.#readInteger(7))
@@ -176,7 +176,7 @@ export class Decoder {
     return this.#bytes[this.#at] ?? 0
   }
 
-  /** Reads an integer that begins within a byte, after other bits (5.1). */
+  /** Reads an integer that starts in the low `prefix` bits of a byte (RFC 7541, 5.1). */
   #readInteger(prefix: number): number {
     const most = 2 ** prefix - 1
     let value = this.#peek() & most
@@ -216,10 +216,10 @@ const NONE: Fields = []
 /** Encodes frequent fields as one index each, and all others as text. */
 export class Encoder {
   readonly #table = new DynamicTable(TABLE_BYTES)
-  /** Caches encoded lists until the table changes, because the same ones are sent repeatedly. */
+  /** Caches encoded header lists until the dynamic table changes. The same few recur. */
   readonly #known = new Map<Fields, string>()
   #tableBytes = TABLE_BYTES
-  /** The smallest size since the last block; null if unchanged. */
+  /** The smallest table size that the peer has set since the last block, or null if unchanged. */
   #resizedTo: number | null = null
 
   /**
@@ -274,7 +274,7 @@ export class Encoder {
     return at
   }
 
-  /** Returns the index of the field, or of one with the same name; 0 if there is none. */
+  /** Returns the index of the field, or of its name unless `whole` is set. 0 if it is absent. */
   #find({ name, value }: Field, whole: boolean): number {
     const isIt = (field: Field | undefined) =>
       field?.name === name && (!whole || field.value === value)

@@ -4,8 +4,8 @@
  */
 
 /**
- * Length of each byte's code in bits, in base 36. The last one is EOS, which fills up the last
- * byte.
+ * Length of each byte's code in bits, in base 36. The final entry is for EOS, whose prefix pads a
+ * text.
  */
 const LENGTHS: readonly number[] = [
   ...'dnsssssssoussussssssssusssssssss6aacd68baa8b8666555666666678f6ca',
@@ -53,7 +53,7 @@ function add(symbol: number, code: number, length: number): void {
  * EOS.
  */
 export function decodeHuffman(bytes: Buffer, from: number, to: number): string | null {
-  // The shortest code has five bits.
+  // The output fits, because the shortest code has five bits.
   const out = Buffer.allocUnsafe(Math.ceil(((to - from) * 8) / 5))
   let length = 0
   let bits = 0
@@ -64,7 +64,7 @@ export function decodeHuffman(bytes: Buffer, from: number, to: number): string |
       bits = ((bits << 8) | (bytes[at++] ?? 0)) & 0xffff
       count += 8
     }
-    // The last byte is followed by ones.
+    // At the end of the input, pad the remaining bits with ones.
     const byte = count >= 8 ? bits >>> (count - 8) : (bits << (8 - count)) | (0xff >>> count)
     const entry = table[byte & 0xff] ?? 0
     if (entry < 0) {
@@ -85,7 +85,6 @@ export function decodeHuffman(bytes: Buffer, from: number, to: number): string |
   return isPadded ? out.toString('latin1', 0, length) : null
 }
 
-/** Returns the encoded length of the text in bytes. */
 export function huffmanLength(text: string): number {
   let bits = 0
   for (let i = 0; i < text.length; i++) bits += LENGTHS[text.charCodeAt(i)] ?? 0
@@ -100,7 +99,7 @@ export function encodeHuffman(text: string, out: Buffer, from: number): number {
   for (let i = 0; i < text.length; i++) {
     const symbol = text.charCodeAt(i)
     const length = LENGTHS[symbol] ?? 0
-    // Up to 37 bits: too many for JavaScript's shifts.
+    // Multiply instead of shifting: `bits` can have 37 bits, and JavaScript shifts only 32.
     bits = bits * 2 ** length + (CODES[symbol] ?? 0)
     for (count += length; count >= 8; bits %= 2 ** count) {
       count -= 8

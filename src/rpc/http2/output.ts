@@ -1,7 +1,7 @@
 /**
  * The output of a connection. Each stream with something to send gets one frame in turn, so that a
  * large response does not delay the others. Header blocks are encoded when they are written, so
- * that the other side's table changes in the same order.
+ * that the peer's HPACK table changes in the same order as ours.
  */
 import { setBytes } from '../../base/bytes.js'
 import { widen } from './flow-control.js'
@@ -9,11 +9,11 @@ import { Flag, FrameType, HEAD_BYTES, PAYLOAD_BYTES_MAX, writeHead } from './fra
 import { Encoder } from './hpack.js'
 import type { Block, Stream } from './stream.js'
 
-/** Size of the buffer for `fill`. */
+/** The size of the buffer that `Output.fill` writes into. */
 export const OUTPUT_BYTES: number = 256 * 1024
-/** Maximum size of the fields in one block. */
+/** Maximum size of the fields in one header block. */
 export const BLOCK_BYTES_MAX: number = 32 * 1024
-/** Maximum output of a stream in one turn: headers, a frame of DATA and trailers. */
+/** The most that a stream writes in one round: headers, one DATA frame and trailers. */
 const STEP_BYTES_MAX = 2 * BLOCK_BYTES_MAX + 2 * PAYLOAD_BYTES_MAX
 
 export class Output {
@@ -25,11 +25,13 @@ export class Output {
   #last: Stream | null = null
   /** Streams with DATA that wait for the connection's window. */
   readonly #starved = new Set<Stream>()
-  /** The first control frame. There is rarely a second, and refilling an empty array allocates. */
+  /**
+   * The first queued control frame. It is kept apart from the array of further ones, because there
+   * rarely is a second, and refilling an empty array allocates.
+   */
   #control: Buffer | null = null
   readonly #moreControl: Buffer[] = []
   #controlBytes = 0
-  /** Size of all DATA that was sent. */
   dataBytes = 0
 
   /** `onSentAll` is called when a stream has sent everything. */
@@ -37,7 +39,7 @@ export class Output {
     this.#onSentAll = onSentAll
   }
 
-  /** Size of the waiting control frames, which need no window. */
+  /** The total size of the queued control frames, which are exempt from flow control. */
   get controlBytes(): number {
     return this.#controlBytes
   }
@@ -67,7 +69,6 @@ export class Output {
     return true
   }
 
-  /** Called when a stream is closed. */
   forget(stream: Stream): void {
     if (this.#starved.size > 0) this.#starved.delete(stream)
   }
@@ -119,7 +120,8 @@ export class Output {
     const left = data.length - stream.sent
     const length = Math.min(left, stream.sendable, this.#sendable, PAYLOAD_BYTES_MAX)
     if (length <= 0 && left > 0) {
-      // If the stream's own window is closed, a WINDOW_UPDATE enqueues it again.
+      // Wait for the connection's window. If it is the stream's own window that is closed, a
+      // WINDOW_UPDATE for the stream enqueues it again.
       if (stream.sendable > 0) this.#starved.add(stream)
       return from
     }

@@ -2,15 +2,14 @@
 import { Errors, Http2Error } from './errors.js'
 
 /**
- * Maximum size of an encoded header block. Each of its frames adds a fixed amount, which limits
- * empty frames.
+ * Maximum size of an encoded header block. Each frame counts BLOCK_FRAME_BYTES extra, which limits
+ * the number of empty frames.
  */
 const BLOCK_BYTES_MAX = 64 * 1024
 const BLOCK_FRAME_BYTES = 64
 
 export class PartialBlock {
   readonly stream: number
-  /** The flags of the HEADERS frame. */
   readonly flags: number
   readonly #parts: Buffer[] = []
   #bytes = 0
@@ -20,7 +19,7 @@ export class PartialBlock {
     this.flags = flags
   }
 
-  /** Throws Http2Error if the block is too large. */
+  /** Appends a frame's payload. Throws Http2Error if the block becomes too large. */
   add(part: Buffer): void {
     this.#bytes += part.length + BLOCK_FRAME_BYTES
     if (this.#bytes > BLOCK_BYTES_MAX)

@@ -10,8 +10,9 @@ import type { Stream } from './stream.js'
 const MEASUREMENT: Buffer = Buffer.from([2, 4, 16, 16, 9, 14, 7, 7])
 const MEASURED: Buffer = connectionFrame(FrameType.PING, Flag.ACK, MEASUREMENT)
 /**
- * grpc-go averages its first samples, so one late ACK would skew it for long. Later, only the last
- * two or three matter. None matters until more than MEASURED_BYTES_MIN were sent.
+ * The number of initial BDP pings whose ACK is not deferred, once more than MEASURED_BYTES_MIN were
+ * sent. grpc-go averages its first samples, so one late ACK would skew its estimate for a long
+ * time. Later, only the last two or three samples matter.
  */
 const FIRST_MEASUREMENTS = 10
 const MEASURED_BYTES_MIN = 8 * 1024
@@ -20,25 +21,25 @@ export class Pings {
   readonly #control: (frame: Buffer) => void
   readonly #onHeld: (() => void) | undefined
   readonly #sent: { readonly payload: Buffer; readonly onAnswer: () => void }[] = []
-  /** Whether the ACK of a BDP ping is deferred to the next output. */
+  /** Whether the ACK of a grpc-go bandwidth (BDP) ping is deferred to the next output. */
   #isHeld = false
   /** Whether `onHeld` has yet to be called for the deferred ACK. */
   #isNew = false
   #measurements = 0
 
-  /** `control` sends a frame. `onHeld`: see ConnectionOptions. */
+  /** `control` sends a frame. `onHeld` is called when an ACK is deferred; without it, none is. */
   constructor(control: (frame: Buffer) => void, onHeld: (() => void) | undefined) {
     this.#control = control
     this.#onHeld = onHeld
   }
 
-  /** `onAnswer` is called when the other side has returned the same 8 bytes. */
+  /** Sends a PING. `onAnswer` is called when the peer has acknowledged the same 8 bytes. */
   send(payload: Buffer, onAnswer: () => void): void {
     this.#sent.push({ payload, onAnswer })
     this.#control(connectionFrame(FrameType.PING, 0, payload))
   }
 
-  /** `at`: where its payload begins. */
+  /** Handles a PING frame whose payload starts at `at`. */
   receive(bytes: Buffer, at: number, flags: number): void {
     const isAnswer = (flags & Flag.ACK) !== 0
     if (isAnswer || this.#onHeld === undefined || !isMeasurement(bytes, at)) {
@@ -60,9 +61,10 @@ export class Pings {
   }
 
   /**
-   * Decides whether to keep deferring the ACK, once all input is read, since a request usually
-   * follows the ping. It waits only for a response that is due. While data is being sent, the
-   * client needs it at once to size its window. `dataBytes`: the total sent on this connection.
+   * Decides whether to keep deferring a ping's ACK. It is called once all input is read, since a
+   * request usually follows the ping. The ACK waits only if a response is due. While data is being
+   * sent, the client needs the ACK at once to size its window. `dataBytes` is the total DATA sent
+   * on this connection.
    */
   settle(streams: PassingMap<Stream>, dataBytes: number): void {
     if (!this.#isHeld) return

@@ -20,7 +20,7 @@ export class OutputBuffers {
     if (this.#free.length < FREE_BUFFERS_MAX) this.#free.push(buffer)
   }
 }
-/** Time for the other side to read why the connection was ended. */
+/** How long a closing connection stays open, so that the peer can read why it was ended. */
 const FAREWELL_MS = 1_000
 /** The longest that a PING's ACK is deferred while it waits for other output. */
 const PING_HELD_MS = 1_000
@@ -69,8 +69,8 @@ export class Session {
   }
 
   /**
-   * Server: sends nothing until `release`, not even SETTINGS. To be called at once. gRPC's clients
-   * send no request before they have received SETTINGS.
+   * Server: sends nothing until `release`, not even SETTINGS, so gRPC clients send no request. Call
+   * it right after the constructor.
    */
   hold(): void {
     this.#isHeld = true
@@ -97,7 +97,10 @@ export class Session {
     this.connection.close(null)
   }
 
-  /** One timer, restarted for each PING. It usually fires only after the last, and does nothing. */
+  /**
+   * Sends a deferred PING ACK after PING_HELD_MS. One timer is restarted for each PING. It usually
+   * fires only after the last, whose ACK has already been sent.
+   */
   readonly #answerPingSoon = (): void => {
     this.#pingTimer ??= this.stream.clock.after(PING_HELD_MS, () => this.connection.pings.release())
     this.#pingTimer.refresh()

@@ -62,7 +62,7 @@ function invalid(name: string, code: number = Errors.PROTOCOL_ERROR): Http2Error
   return new Http2Error(code, `invalid value of ${name}`)
 }
 
-/** Returns the first frame of each side. A client disables pushes. */
+/** Returns the SETTINGS frame that each side sends first. A client disables server push. */
 export function settingsFrame(settings: Omit<Settings, 'tableBytes'>, isClient: boolean): Buffer {
   const values: [number, number][] = [
     isClient ? [Setting.ENABLE_PUSH, 0] : [Setting.MAX_CONCURRENT_STREAMS, settings.streamsMax],

@@ -5,22 +5,22 @@ import type { ReceiveWindow } from './flow-control.js'
 import { HeldBytes } from './held-bytes.js'
 
 /**
- * A header block to be sent. `common`: fields that are sent repeatedly, ideally in the same array.
+ * A header block to send. `common` has fields that many blocks repeat, ideally as the same array.
+ * `own` has the fields of this block only.
  */
 export interface Block {
   readonly common: Fields
   readonly own?: Fields
 }
 
-/** Receives the events of a stream. */
 export interface StreamUser {
-  /** Client: the response has begun. */
+  /** Client: called with the response headers. */
   onHeaders(headers: HeaderList): void
-  /** The bytes are valid until it returns. */
+  /** Called with received DATA. The bytes are valid only until the call returns. */
   onData(bytes: Buffer): void
-  /** The other side has sent everything. */
+  /** Called when the peer has ended its side of the stream. */
   onEnd(trailers: HeaderList | null): void
-  /** The other side has ended while the stream is paused. `onEnd` follows after the last data. */
+  /** Called if the peer ends its side while the stream is paused. `onEnd` follows the last data. */
   onEarlyEnd?(trailers: HeaderList | null): void
   /**
    * This many written bytes were passed to the socket. After the last of them, `write` may be
@@ -30,40 +30,35 @@ export interface StreamUser {
   /** Client: the server has consumed DATA that was sent no later than this stream's last frame. */
   onAcknowledged?(): void
   /**
-   * The last event, called once. NO_ERROR: both sides have sent everything, or the server needs no
-   * more. Null: the connection is lost.
+   * The last event, called once. NO_ERROR means that both sides have sent everything, or the server
+   * needs no more. Null means that the connection is lost.
    */
   onClosed(code: ErrorCode | null): void
 }
 
-/** The part of the connection that a stream uses. */
 export interface StreamLink {
-  /** The stream has something to send. */
   enqueue(stream: Stream): void
-  /** The user has consumed this many bytes. */
+  /** Called when the stream's user has consumed this many bytes. */
   onConsumed(stream: Stream, bytes: number): void
-  /** The user has consumed everything, including the end. */
+  /** Called when the stream's user has consumed everything, including the end of the stream. */
   onRead(stream: Stream): void
   reset(stream: Stream, code: ErrorCode): void
 }
 
 export class Stream implements ReceiveWindow {
-  /** 0 while a client's request waits for the server to accept another stream. */
+  /** The stream id, or 0 while a client's request waits for the server's stream limit. */
   id: number
-  /** Null: received data is dropped. */
+  /** The receiver of the stream's events. While it is null, received data is dropped. */
   user: StreamUser | null = null
   readonly #link: StreamLink
 
   readonly windowBytes: number
   receivable: number
   consumed = 0
-  /**
-   * Bytes of `content-length` that have not arrived; NaN without that header, so that no comparison
-   * fails.
-   */
+  /** Bytes of `content-length` that have not arrived. NaN without it, so that no check fails. */
   bodyBytesLeft = Number.NaN
   hasResponse = false
-  /** The other side has sent everything. */
+  /** Whether the peer has ended its side of the stream. */
   isRemoteDone = false
   isRead = false
 
@@ -72,18 +67,17 @@ export class Stream implements ReceiveWindow {
   hasHeaders = false
   headers: Block | null = null
   data: Uint8Array | null = null
-  /** Sent after `data`, without being copied into it. */
+  /** Further buffers to send after `data`. They are kept apart to avoid a copy. */
   rest: Uint8Array[] | null = null
   /** Bytes of `data` that were sent. */
   sent = 0
-  /** The connection's total DATA bytes sent, up to this stream's last frame. */
+  /** The connection's total of DATA bytes sent, as of this stream's last frame. */
   sentThrough = 0
   trailers: Block | null = null
   isEnding = false
   isLocalDone = false
 
   isClosed = false
-  /** Whether it is in the output queue. */
   isQueued = false
   next: Stream | null = null
 
@@ -92,7 +86,7 @@ export class Stream implements ReceiveWindow {
   #held: HeldBytes | null = null
   #heldEnd: { readonly trailers: HeaderList | null } | null = null
 
-  /** `windowBytes`: DATA that the other side may send before it is consumed. */
+  /** `windowBytes` is the stream's receive window. */
   constructor(link: StreamLink, id: number, windowBytes: number) {
     this.#link = link
     this.id = id
@@ -105,12 +99,11 @@ export class Stream implements ReceiveWindow {
     return this.headers !== null || this.data !== null || (this.isEnding && !this.isLocalDone)
   }
 
-  /** Whether the other side may have received the headers. */
+  /** Whether our headers were written, so that the peer may have received them. */
   get isSent(): boolean {
     return this.hasHeaders && this.headers === null
   }
 
-  /** Sends the headers of a request or response. */
   send(headers: Block): void {
     this.headers = headers
     this.hasHeaders = true
@@ -124,7 +117,8 @@ export class Stream implements ReceiveWindow {
   }
 
   /**
-   * Sends data. The previous data must have been sent. The bytes must not change until they are.
+   * Sends data. Earlier data must have been sent, and the bytes must not change until they are
+   * sent.
    */
   write(bytes: Uint8Array, rest: Uint8Array[] | null = null): void {
     this.data = bytes
@@ -140,12 +134,12 @@ export class Stream implements ReceiveWindow {
     this.#link.enqueue(this)
   }
 
-  /** Drops unsent data. Calls `onClosed` before it returns. */
+  /** Resets the stream and drops unsent data. Calls `onClosed` before it returns. */
   reset(code: ErrorCode): void {
     if (!this.isClosed) this.#link.reset(this, code)
   }
 
-  /** Delays `onData` and `onEnd`. The other side has to stop when the window is full. */
+  /** Delays `onData` and `onEnd`. The peer stops sending once the receive window is full. */
   pause(): void {
     this.#isPaused = true
   }
@@ -171,7 +165,7 @@ export class Stream implements ReceiveWindow {
     this.onEnd(end.trailers)
   }
 
-  // Called by the connection.
+  // The methods below are called by the connection.
 
   onHeaders(headers: HeaderList): void {
     this.hasResponse = true
@@ -201,7 +195,7 @@ export class Stream implements ReceiveWindow {
     this.#link.onRead(this)
   }
 
-  /** The other side does not need the rest. */
+  /** Drops everything that is not sent yet, because the peer no longer needs it. */
   dropUnsent(): void {
     this.headers = null
     this.data = null
@@ -213,7 +207,7 @@ export class Stream implements ReceiveWindow {
 
   onClosed(code: ErrorCode | null): void {
     this.isClosed = true
-    // This data will not be read, so it counts as consumed in the connection's window.
+    // Return buffered data to the connection's window, since it will never be read.
     if (this.#held !== null) this.#link.onConsumed(this, this.#held.length)
     if (!this.isLocalDone) this.dropUnsent()
     this.#held = null

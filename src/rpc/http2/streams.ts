@@ -18,7 +18,7 @@ export class Streams {
   readonly ignored: Set<number> = new Set()
   /** Id of the last stream that the client opened. */
   last: number
-  /** Later streams are not served. The client learns this by GOAWAY. */
+  /** The highest stream id that is served, which GOAWAY announces to the client. */
   lastServed: number = STREAM_ID_MAX
 
   constructor(role: 'client' | 'server') {
@@ -30,12 +30,12 @@ export class Streams {
     return this.open.size + this.waiting.size
   }
 
-  /** Client: a further request would get no id. */
+  /** Client: whether the stream ids are used up, so further requests need a new connection. */
   get isExhausted(): boolean {
     return this.last + 2 * (this.waiting.size + 1) >= STREAM_ID_MAX
   }
 
-  /** The last GOAWAY was sent or received, and all streams that are still served have ended. */
+  /** Whether the final GOAWAY was sent or received, and all remaining streams have ended. */
   get isDone(): boolean {
     return this.lastServed !== STREAM_ID_MAX && this.size === 0
   }
@@ -54,7 +54,6 @@ export class Streams {
     return true
   }
 
-  /** Removes and returns all. */
   takeAll(): Stream[] {
     const all = [...this.open.values(), ...this.waiting]
     this.open.clear()

@@ -72,9 +72,9 @@ export class TlsAcceptor {
   }
 
   /**
-   * Starts the handshake when it is the turn of the client's host. Each takes about a millisecond, so
-   * a thousand in one turn would cost the leadership. `socket` is paused, and the bytes read from it
-   * are back in its buffer.
+   * Queues a TLS handshake, which is scheduled fairly between client hosts. Each takes about a
+   * millisecond, so a thousand in one event loop turn would make a leader lose its leadership.
+   * `socket` must be paused, with the bytes that were read from it back in its buffer.
    */
   accept(socket: Socket): void {
     const address = addressOf(socket)
@@ -83,7 +83,7 @@ export class TlsAcceptor {
     socket.once('close', () => this.#endHandshake(address))
     this.#scheduler.run(socket.remoteAddress ?? socket, () => {
       if (socket.destroyed) return
-      // Otherwise an overload would start each handshake just before its timeout.
+      // Restart the timeout, or under overload each handshake would start just before it expires.
       timer.refresh()
       this.#begin(socket)
     })
@@ -98,7 +98,6 @@ export class TlsAcceptor {
     this.#server.emit('connection', socket)
   }
 
-  /** Ends every handshake. */
   stop(): void {
     for (const { socket } of this.#handshakes.values()) socket.destroy()
   }
@@ -147,18 +146,18 @@ export function certificateOf(socket: Socket): X509Certificate | null {
   return socket.getPeerX509Certificate() ?? null
 }
 
-/** Clients of a Unix socket have no address, so the accepted socket stands for it. */
+/** Returns a key for a connection: its remote address, or for a Unix socket the socket itself. */
 function addressOf(socket: Socket): string | Socket {
   const { remoteAddress, remotePort } = socket
   return remoteAddress === undefined ? acceptedOf(socket) : `${remoteAddress} ${remotePort}`
 }
 
-/** Returns the socket below a TLS socket. Node's types lack it. */
+/** Returns the TCP or Unix socket that a TLS socket wraps. Node's types lack this property. */
 function acceptedOf(socket: Socket): Socket {
   return '_parent' in socket && socket._parent instanceof Socket ? socket._parent : socket
 }
 
-/** Once the client has closed the connection, only the accepted socket still has the address. */
+/** Returns the client's address. After a close, only the underlying socket still has it. */
 function remoteAddressOf(socket: TLSSocket): string {
   return socket.remoteAddress ?? acceptedOf(socket).remoteAddress ?? 'unknown'
 }

@@ -2,7 +2,7 @@
 
 const NOT_WANTED = 'it does not accept our certificate'
 
-/** By the alert's name in OpenSSL. */
+/** Error texts by the TLS alert's name in OpenSSL. */
 const REASONS: ReadonlyMap<string, string> = new Map([
   ['BAD_CERTIFICATE', NOT_WANTED],
   ['UNSUPPORTED_CERTIFICATE', NOT_WANTED],
@@ -15,7 +15,7 @@ const REASONS: ReadonlyMap<string, string> = new Map([
   ['PROTOCOL_VERSION', 'no version of TLS in common'],
 ])
 
-/** Returns the reason, or null if the code of Node's error does not stand for an alert. */
+/** Returns the text for the TLS alert that Node's error code names, or null for other codes. */
 export function alertOf(code: string): string | null {
   // The OpenSSL of Node 22 and later says SSL/TLS where that of Node 20 says SSLV3.
   const [, name] = /^ERR_SSL_(?:SSLV3|SSL\/TLS|TLSV13?)_ALERT_(\w+)$/.exec(code) ?? []

@@ -18,7 +18,7 @@ import {
 } from './pem.js'
 
 export interface CredentialsOptions {
-  /** Our certificate, followed by the intermediate ones. */
+  /** Our certificate, followed by its intermediate certificates. */
   readonly cert?: Pem
   readonly key?: Pem
   /** Trusted authorities. Default: Node's. */
@@ -27,17 +27,17 @@ export interface CredentialsOptions {
   readonly crl?: Pem
   readonly minVersion?: SecureVersion
   readonly maxVersion?: SecureVersion
-  /** In OpenSSL's syntax. */
+  /** The permitted cipher suites, in OpenSSL's syntax. */
   readonly ciphers?: string
 }
 
 export interface CredentialsEvents {
-  /** The changed files cannot be used. Called once per change. */
+  /** Called once per change if the changed files cannot be used. */
   readonly damaged: (reason: string) => void
   readonly renewed: () => void
 }
 
-/** The expiry of a certificate. `name`: its file. */
+/** The validity period of a certificate. `name` is the certificate's file. */
 export interface Expiry {
   readonly name: string
   readonly subject: string
@@ -46,7 +46,7 @@ export interface Expiry {
 }
 
 interface Material {
-  /** Our certificate, then the intermediate ones. */
+  /** Our certificate, followed by its intermediate certificates. */
   readonly own: readonly X509Certificate[]
   readonly authorities: readonly X509Certificate[]
   readonly context: SecureContextOptions
@@ -62,7 +62,7 @@ export class Credentials {
   /** The files' inodes, sizes and times when they were last read. */
   #seen: string
 
-  /** Throws TlsError. */
+  /** Reads the certificates and keys. Throws TlsError if they are invalid. */
   constructor(options: CredentialsOptions, events: CredentialsEvents | null = null) {
     this.#options = options
     this.#events = events
@@ -71,7 +71,7 @@ export class Credentials {
       pem !== undefined && 'file' in pem ? [pem.file] : [],
     )
     this.#files = [...new Set(files)]
-    // Recorded before reading, so that a change in between is noticed next time.
+    // Record the files' metadata before reading them, so that a change in between is noticed later.
     this.#seen = lookOf(this.#files)
     this.#material = materialOf(options)
   }
@@ -88,9 +88,7 @@ export class Credentials {
     return found === undefined ? null : fingerprintOf(found)
   }
 
-  /**
-   * Returns the same credentials with a single trusted authority, or null if it is not among them.
-   */
+  /** Returns a copy that trusts only the authority with this fingerprint, or null if absent. */
   trustingOnly(fingerprint: Uint8Array): Credentials | null {
     const { authorities } = this.#current()
     const only = authorities.find((one) => equalBytes(fingerprintOf(one), fingerprint))
@@ -109,7 +107,7 @@ export class Credentials {
 
   /**
    * Whether this certificate or one of its presented issuers is revoked. A resumed session presents
-   * no issuers, but a session from before a file changed cannot be resumed.
+   * no issuers, but that is safe: no TLS session can be resumed after a file has changed.
    */
   isRevoked(certificate: X509Certificate): boolean {
     const { revoked } = this.#current()
@@ -142,14 +140,14 @@ function lookOf(files: readonly string[]): string {
       const { dev, ino, size, ctimeNs } = statSync(file, { bigint: true })
       look += `${dev}:${ino}:${size}:${ctimeNs} `
     } catch {
-      // The error is reported when the file is read.
+      // Ignore the error here. It is reported when the file is read.
       look += 'none '
     }
   }
   return look
 }
 
-/** Throws TlsError. */
+/** Reads and validates the certificates, key and revocation list. Throws TlsError. */
 function materialOf(options: CredentialsOptions): Material {
   const { cert, key, ca, crl, ...rules } = options
   const own = cert === undefined ? [] : readCertificates(cert)
@@ -166,7 +164,7 @@ function materialOf(options: CredentialsOptions): Material {
   }
   const context: SecureContextOptions = {
     ...rules,
-    // HTTP/2 forbids it (RFC 9113, 9.2.1), and Go's servers never do it.
+    // HTTP/2 forbids renegotiation (RFC 9113, 9.2.1), and Go's servers never renegotiate.
     secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
     ...(leaf === undefined ? {} : { cert: own.map(String).join('') }),
     ...(privateKey === null ? {} : { key: privateKey }),

@@ -20,7 +20,7 @@ export function defaultTls(): ClientTls {
   return { credentials: new Credentials({}) }
 }
 
-/** A port of the host, or the path of a Unix socket. */
+/** Where to connect: a TCP port of the host, or the path of a Unix socket. */
 interface Way {
   readonly port?: number
   readonly path?: string
@@ -60,7 +60,7 @@ export const NO_TLS = 'it does not speak TLS'
  */
 export const CLOSED_HANDSHAKE = 'before secure TLS connection'
 
-/** Reasons by the code of Node's error. */
+/** Error texts by the code of Node's error. */
 const REASONS: ReadonlyMap<string, string> = new Map([
   ['DEPTH_ZERO_SELF_SIGNED_CERT', NOT_TRUSTED],
   ['SELF_SIGNED_CERT_IN_CHAIN', NOT_TRUSTED],
@@ -78,5 +78,5 @@ export function reasonOf(code: string): string | null {
   return REASONS.get(code) ?? alertOf(code)
 }
 
-/** The TLS handshake succeeded, but the server closed the connection before it sent anything. */
+/** The error text if the server closes the connection after the TLS handshake, without any data. */
 export const CLOSED_AT_ONCE = 'it closed the connection: does it accept our certificate?'

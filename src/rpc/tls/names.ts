@@ -32,16 +32,17 @@ const fromSystem = async (name: string) => (await SYSTEM_RESOLVER.find(name)).ad
 const RESOLVER: Resolver = {
   addressesOf: fromSystem,
   namesOf: [
-    // One name, from the system, which also knows /etc/hosts.
+    // The system resolver returns only one name, but also knows /etc/hosts.
     fromSystem,
-    // All names in DNS.
+    // A DNS query returns all names.
     reverse,
   ],
 }
 
 /**
- * Checks a connecting peer as etcd does: its address must be in the certificate, or belong to one
- * of its names. Returns the problem, or null if there is none or the certificate has neither.
+ * Checks a connecting peer as etcd does: its IP address must be in the certificate, or belong to
+ * one of the certificate's host names. Returns the problem, or null. A certificate without
+ * addresses and host names passes.
  */
 export async function addressProblem(
   certificate: X509Certificate,
@@ -77,7 +78,7 @@ function isAny(answers: readonly Promise<boolean>[]): Promise<boolean> {
   return Promise.any(found).catch(() => false)
 }
 
-/** `*.` stands for any number of labels, as in etcd. */
+/** Whether a name matches a certificate's name. `*.` matches any number of labels, as in etcd. */
 function isNamed(found: string, host: string): boolean {
   const name = found.toLowerCase().replace(/\.$/, '')
   const own = host.toLowerCase()

@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs'
 import { messageOf, systemCode } from '../../base/error-code.js'
 import { pemOrDer } from '../../crypto/text-file.js'
 
-/** A file is missing, malformed, or does not match the others. The message names it. */
+/** A TLS file is missing, malformed, or does not match the others. The message names the file. */
 export class TlsError extends Error {
   override readonly name = 'TlsError'
 }
@@ -15,12 +15,12 @@ export type Pem = { readonly file: string } | { readonly text: string | Uint8Arr
 
 const FILE_BYTES_MAX = 4 * 1024 * 1024
 
-/** Returns the file's name for messages, or `what` if there is none. */
+/** Returns the PEM file's name for messages, or `what` if the PEM was given as text. */
 export function nameOf(pem: Pem, what: string): string {
   return 'file' in pem ? pem.file : what
 }
 
-/** Throws TlsError. */
+/** Returns the content of a PEM text or file. Throws TlsError. */
 function read(pem: Pem): string {
   let bytes: Buffer
   if ('text' in pem) bytes = Buffer.from(pem.text)
@@ -36,9 +36,9 @@ function read(pem: Pem): string {
   return pemOrDer(bytes).toString('latin1')
 }
 
-/** Returns the blocks with this label. Other text is ignored. */
+/** Returns the PEM blocks with this label. Other text is ignored. */
 function blocks(text: string, label: string): readonly string[] {
-  // A key with a passphrase has dashes in the lines before its content.
+  // Allow single dashes in the content, because an encrypted key has them in its header lines.
   const content = '(?:(?!-----)[^])*'
   const pattern = new RegExp(`-----BEGIN ${label}-----${content}-----END ${label}-----`, 'g')
   return text.match(pattern) ?? []
@@ -80,7 +80,7 @@ function otherContent(text: string): string {
   return label === undefined ? 'none' : `a ${label.toLowerCase()}`
 }
 
-/** As in etcd, the label does not have to name the right one of the three formats. */
+/** Parses a private key. As in etcd, all three formats are tried, whatever the PEM label says. */
 function parsedKey(block: string): KeyObject {
   try {
     return createPrivateKey(block)
@@ -98,7 +98,7 @@ function derOf(block: string): Buffer {
   return Buffer.from(block.replace(/-----[^-]*-----/g, ''), 'base64')
 }
 
-/** Returns the serial numbers in all lists of a file, in PEM or DER. Throws TlsError. */
+/** Returns the serial numbers in all revocation lists of a PEM or DER file. Throws TlsError. */
 export function readRevoked(pem: Pem): ReadonlySet<string> {
   const text = read(pem)
   const found = blocks(text, 'X509 CRL')
@@ -118,7 +118,7 @@ export function plainSerial(serial: string): string {
 
 function reasonOf(error: unknown): string {
   const text = messageOf(error)
-  // OpenSSL's messages begin with the code, the library and the routine.
+  // Drop the error code, library and routine with which OpenSSL's messages begin.
   return text.split(':').at(-1)?.trim() || text
 }
 
@@ -134,7 +134,7 @@ interface Element {
 
 /**
  * Returns the serial numbers of a revocation list in DER (RFC 5280, section 5.1), in hex. Throws an
- * Error if the bytes are no such list.
+ * Error if the bytes are not a revocation list.
  */
 export function serialsIn(der: Buffer): string[] {
   const [list] = elementsOf(der)
@@ -149,7 +149,7 @@ export function serialsIn(der: Buffer): string[] {
     throw new Error('there is no date of issue')
   skip(UTC_TIME, GENERALIZED_TIME)
   const [revoked] = fields
-  // Without revoked certificates the field is missing.
+  // The field is absent if no certificate is revoked.
   if (revoked?.tag !== SEQUENCE) return []
   return elementsOf(revoked.content).map((entry) => {
     const [serial] = elementsOf(contentOf(entry))
@@ -167,7 +167,7 @@ function elementsOf(bytes: Buffer): Element[] {
   const elements: Element[] = []
   for (let at = 0; at < bytes.length; ) {
     const [tag = 0, short = 0] = bytes.subarray(at, at + 2)
-    // From 0x81 on, this is the number of bytes of the length.
+    // In DER, a length byte above 0x80 gives the number of bytes that hold the actual length.
     const more = short > 0x80 ? short - 0x80 : 0
     const start = at + 2 + more
     if (short === 0x80 || more > 4 || start > bytes.length) throw new Error('a length is wrong')

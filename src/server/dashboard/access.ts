@@ -10,24 +10,24 @@ import { certificateOf } from '../../rpc/tls/acceptor.js'
 export type DashboardMode = 'off' | 'read' | 'write'
 
 /**
- * A header that the page sends with every request for data. A page of another site cannot, unless
- * this node allows it.
+ * A header that the dashboard sends with every data request. A page of another site cannot set it,
+ * unless this node allows that through CORS.
  */
 export const PAGE_HEADER = 'x-quorate-dashboard'
 
-/** Headers of proxies. A request with one of them does not come from this machine. */
+/** Headers that proxies add. A request with any of them does not count as local. */
 const FORWARDED = ['forwarded', 'x-forwarded-for', 'x-real-ip', 'via'] as const
 
 export type DashboardRequest = Pick<IncomingMessage, 'headers' | 'socket'>
 
 export interface AccessRules {
-  /** Names of this node in lower case. */
+  /** This node's host names, in lower case. */
   readonly names: ReadonlySet<string>
-  /** Whether each request is checked against the permissions of its user. */
+  /** Whether authentication is enabled, so that each request is checked against its user. */
   hasUsers(): boolean
 }
 
-/** Returns why the request is rejected, or null. `isData`: it asks for data, not a file. */
+/** Returns why a dashboard request is rejected, or null. `isData` is false for static files. */
 export function rejection(
   request: DashboardRequest,
   rules: AccessRules,
@@ -36,7 +36,7 @@ export function rejection(
   const { headers, socket } = request
   const host = headers.host ?? ''
   const isSecure = 'encrypted' in socket
-  // Over TLS the browser has compared the name with the certificate.
+  // Skip the Host check over TLS, where the browser verifies the name against the certificate.
   if (!isSecure && !isOwnName(host, rules.names))
     return `Host ${JSON.stringify(host)} is not a name of this node: use its address instead`
   if (isData && !isOwnPage(headers, `${isSecure ? 'https' : 'http'}://${host}`))
@@ -56,12 +56,12 @@ function isOwnPage(headers: IncomingMessage['headers'], own: string): boolean {
 function isLocal({ headers, socket }: DashboardRequest): boolean {
   if (FORWARDED.some((name) => headers[name] !== undefined)) return false
   const { remoteAddress, localAddress } = socket
-  // A Unix socket has no address.
+  // A client without an address uses a Unix socket, and so is local.
   if (remoteAddress === undefined || remoteAddress === localAddress) return true
   return /^(::ffff:)?127\.|^::1$/.test(remoteAddress)
 }
 
-/** `name`, `name:port`, `1.2.3.4:port` or `[::1]:port`. */
+/** Whether a Host header (`name`, `name:port`, `1.2.3.4:port`, `[::1]:port`) may mean this node. */
 function isOwnName(host: string, names: ReadonlySet<string>): boolean {
   const name = host.replace(/:\d*$/, '').toLowerCase()
   return name === 'localhost' || isIP(name.replace(/^\[|\]$/g, '')) !== 0 || names.has(name)

@@ -7,23 +7,23 @@ const CHANGES_MAX = 50
 /** Maximum number of revisions and changes that are searched for one response. */
 const REVISIONS_MAX = 2_000
 const EVENTS_MAX = 10_000
-/** Length of the part of a value that is listed. */
+/** The maximum number of bytes that are listed of each value. */
 const VALUE_BYTES_MAX = 80
 
 export interface ChangeLog {
   readonly revision: number
-  /** Earlier changes are compacted. */
+  /** The revision below which changes are compacted. */
   readonly compactRevision: number
   /** Returns changes, oldest first, or null if they are compacted. */
   eventsSince(revision: number, eventsMax: number): readonly Version[] | null
 }
 
-/** `since`: the revision of the previous response, or 0. */
+/** Lists the newest changes under a prefix. `since` is the previous response's revision, or 0. */
 export function listChanges(log: ChangeLog, prefix: string, since: number): ChangesAnswer {
   const { revision, compactRevision } = log
   let from = Math.max(since + 1, revision - REVISIONS_MAX + 1, compactRevision, 1)
   let events = eventsFrom(log, from)
-  // The limit cuts off the newest events, which are the ones wanted, so narrow the range.
+  // Start at a later revision if the limit was reached, because the limit drops the newest events.
   while (events.length >= EVENTS_MAX && from < revision) {
     from = Math.ceil((from + revision) / 2)
     events = eventsFrom(log, from)

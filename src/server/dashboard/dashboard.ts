@@ -1,6 +1,4 @@
-/**
- * Serves the dashboard's files and data on the client port over HTTP/1.1, after checking access.
- */
+/** Serves the dashboard's files and data over HTTP/1.1 on the client port, with access checks. */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { join } from 'node:path'
 import { toHex } from '../../base/bytes.js'
@@ -21,7 +19,7 @@ const BODY_BYTES_MAX = 64 * 1024
 const BODIES_BYTES_MAX = 4 * 1024 * 1024
 const TIMEOUT_MS = 5_000
 
-/** The paths of etcd's JSON gateway that the page uses, and whether they write. */
+/** The paths of etcd's JSON gateway that the dashboard uses, and whether each one writes. */
 const GATEWAY: ReadonlyMap<string, boolean> = new Map([
   ['/v3/kv/range', false],
   ['/v3/auth/authenticate', false],
@@ -42,7 +40,7 @@ export interface PageParts {
 /** Serves a path of etcd's JSON gateway. */
 type Serve = (path: string, request: IncomingMessage, response: ServerResponse) => void
 
-/** Returns false if the path does not belong to the dashboard. */
+/** Serves a dashboard request. Returns false if the path does not belong to the dashboard. */
 export type Dashboard = (
   path: string,
   request: IncomingMessage,
@@ -54,7 +52,7 @@ export function createDashboard(parts: PageParts & RequestParts): Dashboard {
   return servePage(parts, pageRequests(parts), 'start the node with --dashboard=write')
 }
 
-/** `advice` tells the user how to enable writes. */
+/** Creates the dashboard's handler. `advice` tells the user how to enable writes. */
 export function servePage(
   parts: PageParts,
   requests: ReadonlyMap<HttpPath, PageRequest>,
@@ -77,7 +75,7 @@ export function servePage(
       if (body === 'overloaded')
         throw new RpcError(Code.RESOURCE_EXHAUSTED, 'too many requests at once: try again')
       await parts.admit(path, context)
-      // A list may take milliseconds, so hundreds of them must not run in one turn.
+      // Yield first. A listing may take milliseconds, so hundreds must not run without a break.
       await context.yieldTurn()
       const result = await run(fieldsOf(body.toString('utf8')), context)
       if (!response.closed) sendJson(response, 200, JSON.stringify(result, withHex))
@@ -134,7 +132,7 @@ export function servePage(
   }
 }
 
-/** Returns the page of a path and the file in its folder, or null. */
+/** Maps a URL path to an app (dashboard or playground) and a file in its directory, or to null. */
 function fileOf(path: string): readonly [page: string, name: string] | null {
   if (path === '/' || path.startsWith('/assets/'))
     return ['dashboard', path.slice(1) || 'index.html']
@@ -146,7 +144,7 @@ function noSuchPage(response: ServerResponse): void {
   sendError(response, { status: 404, code: Code.NOT_FOUND, message: 'no such page' })
 }
 
-/** Throws RpcError. */
+/** Parses a request body as a JSON object. Throws RpcError if it is not one. */
 function fieldsOf(text: string): Readonly<Record<string, unknown>> {
   try {
     const value: unknown = JSON.parse(text || '{}')

@@ -1,4 +1,4 @@
-/** Sends the files of a page that `scripts/web.mjs` has built. */
+/** Serves the static files of the dashboard and playground, which `scripts/web.mjs` builds. */
 import { readFile } from 'node:fs/promises'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { extname, join } from 'node:path'
@@ -12,7 +12,7 @@ const TYPES: Readonly<Record<string, string>> = {
   '.svg': 'image/svg+xml',
 }
 
-/** Permits no inline scripts and no other sites, neither as a source nor as a frame. */
+/** Security headers that forbid inline scripts, content from other sites, and being framed. */
 export const PAGE_HEADERS = {
   'Content-Security-Policy':
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; worker-src 'self'; " +
@@ -26,7 +26,7 @@ export const PAGE_HEADERS = {
 const FILE = /^(?:assets\/)?[A-Za-z0-9_-][A-Za-z0-9_.-]*$/
 const compress = promisify(gzip)
 
-/** `file`: its path below `folder`. Resolves to false if there is no such file. */
+/** Sends the file at the path `file` below `folder`. Resolves to false if it does not exist. */
 export async function sendFile(
   folder: string,
   file: string,
@@ -43,7 +43,7 @@ export async function sendFile(
     ...PAGE_HEADERS,
     'Content-Type': type,
     'Content-Length': body.length,
-    // The name of a file below assets/ changes with its content.
+    // Assets can be cached forever, because their names change with their content.
     'Cache-Control': file.startsWith('assets/') ? 'max-age=31536000, immutable' : 'no-cache',
     Vary: 'Accept-Encoding',
     ...(isZipped ? { 'Content-Encoding': 'gzip' } : {}),

@@ -1,6 +1,6 @@
 /**
- * Lists keys as folders. A folder's name ends with the next `/`. Its keys are skipped instead of
- * read, so that a store with millions of keys can be browsed.
+ * Lists keys as folders. A folder is a key prefix up to the next `/`. A folder's keys are skipped
+ * instead of read, so that a store with millions of keys can be browsed.
  */
 import type { Version } from '../../machine/kv/version.js'
 import type { KeyEntry, KeysAnswer } from '../../replica/dashboard-answers.js'
@@ -15,13 +15,13 @@ const ENTRIES_MAX = 200
 /** The maximum keys visited per response. Deleted keys count until they are compacted. */
 const VISITS_MAX = 20_000
 const SLASH = '/'
-/** Replaces the last slash of a folder's name to get a key after all keys of the folder. */
+/** The character after `/`. In place of a folder's last slash, it sorts after all of its keys. */
 const AFTER_SLASH = '0'
 
 export interface KeysRequest {
-  /** Latin1, like all keys here. */
+  /** The key prefix to list, in latin1 (one character per byte). */
   readonly prefix: string
-  /** `next` of the previous page. Absent for the first page. */
+  /** The key to continue from: `next` of the previous response. Absent for the first page. */
   readonly from?: string
   /** Lists every key below the prefix instead of folders. */
   readonly isFlat?: boolean
@@ -43,7 +43,7 @@ export function listKeys(keys: Keys, request: KeysRequest): KeysAnswer {
         return false
       }
       if (version === null) return true
-      // A leading slash belongs to the first folder's name.
+      // Skip the first character, so that a leading slash is part of the first folder's name.
       const slash = request.isFlat === true ? -1 : key.indexOf(SLASH, prefix.length + 1)
       if (slash < 0) {
         const { length: bytes, version: count, mod } = version
@@ -58,7 +58,7 @@ export function listKeys(keys: Keys, request: KeysRequest): KeysAnswer {
   return { revision: keys.revision, entries, next: from === null ? null : base64(from) }
 }
 
-/** `key` has one character for each byte. */
+/** Encodes a latin1 key, which has one character per byte, as base64. */
 export function base64(key: string): string {
   return Buffer.from(key, 'latin1').toString('base64')
 }

@@ -10,7 +10,7 @@ import { Inspector } from '../../tables/tools/inspector.js'
 import { answerTables, asRpcError, textOf } from './table-answers.js'
 import type { TablePath } from './table-requests.js'
 
-/** Delays closing the client, since a write that took a turn releases it after responding. */
+/** The delay before the client is closed: a write may release its queue ticket after responding. */
 const LINGER_MS = 1_000
 
 interface Served {
@@ -38,7 +38,7 @@ export async function answerOwnTables(
   let tables: Inspector | undefined
   try {
     tables = new Inspector(client, { prefix })
-    // Stale reads of this node's state work even without a quorum.
+    // Use stale reads of this node's state, which work even without a quorum.
     return await answerTables(path, { tables, fields, context }, { consistency: 'stale' })
   } catch (error) {
     throw asRpcError(error)

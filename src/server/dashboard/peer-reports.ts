@@ -1,16 +1,15 @@
-/** Caches the status of the other members. It polls them at a limited rate while a page is open. */
+/** Caches the other members' status, and polls it at a limited rate while a dashboard is open. */
 import type { StatusResponse } from '../../gen/quorate/v1/quorate.js'
 import { quorate } from '../../rpc/services.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import type { Channel } from '../../rpc/types.js'
 
-/** Minimum interval of the requests, however many pages are open. */
+/** The minimum interval between polls of the members, however many dashboards are open. */
 const ASK_EVERY_MS = 400
-/** Timeout of a request to a member. */
 const ANSWER_MS_MAX = 1_500
-/** Maximum time for which a page waits for new reports. */
+/** The longest that a dashboard request waits for fresh status reports. */
 const WAIT_MS_MAX = 150
-/** Connections are closed after this time without a request from a page. */
+/** Connections to the members are closed after this time without a dashboard request. */
 const IDLE_MS_MAX = 10_000
 
 export interface PeerEndpoint {
@@ -37,7 +36,7 @@ interface Peer {
 
 export interface PeerReportsParts {
   connect(endpoint: string): Channel
-  /** Monotonic ms. */
+  /** Returns the monotonic time in ms. */
   now(): number
 }
 
@@ -55,8 +54,8 @@ export class PeerReports {
   }
 
   /**
-   * Resolves when all members have reported, or after a short time. `metadata` has the token of a
-   * user that may request the status.
+   * Polls the members, and resolves when all have reported or after a short time. `metadata` has
+   * the token of a user that may request the status.
    */
   async refresh(
     members: readonly PeerEndpoint[],
@@ -74,7 +73,7 @@ export class PeerReports {
     await Promise.race([this.#answers, after(WAIT_MS_MAX)])
   }
 
-  /** To be called after a change, so that the next page gets newer reports. */
+  /** Makes the next dashboard request poll the members again. Call it after changing a member. */
   expire(): void {
     this.#askedAt = Number.NEGATIVE_INFINITY
   }
@@ -119,7 +118,7 @@ export class PeerReports {
     }
   }
 
-  /** Sends one request at a time. */
+  /** Requests a member's status, unless a request to it is already in flight. */
   #ask(peer: Peer, metadata: Readonly<Record<string, string>>): Promise<void> {
     peer.asking ??= peer.channel
       .unary(quorate.status, {}, { timeoutMs: ANSWER_MS_MAX, metadata })

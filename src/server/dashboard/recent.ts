@@ -1,7 +1,7 @@
 /** Records the recent activity of this node for the dashboard's charts. */
 import type { Sample } from '../../replica/dashboard-answers.js'
 
-/** Interval of the samples. They cover ten minutes. */
+/** The interval between samples. SAMPLES_MAX of them cover ten minutes. */
 const SAMPLE_MS = 2_000
 const SAMPLES_MAX = 300
 /** Maximum number of measured requests per sample. */
@@ -32,16 +32,16 @@ export class Recent {
   }
 
   /**
-   * Returns the estimated agreed time (ms), by which leases expire. In the log it advances only
-   * with entries.
+   * Estimates the cluster's time (ms), by which leases expire. It extrapolates from the last entry,
+   * because the log's time advances only with entries.
    */
   agreedTimeMs(now: number): number {
     return this.#agreed.timeMs + now - this.#agreed.seenAt
   }
 
   /**
-   * To be called at each tick. `now`: monotonic ms. `executed`: the total number of executed
-   * requests. `timeMs`: agreed time of the last entry.
+   * Takes a sample if one is due. `now` is monotonic ms, `executed` is the total number of executed
+   * requests, and `timeMs` is the cluster's time in the last entry.
    */
   tick(now: number, { executed, timeMs }: { readonly executed: number; readonly timeMs: number }) {
     if (timeMs !== this.#agreed.timeMs) this.#agreed = { timeMs, seenAt: now }
@@ -53,7 +53,7 @@ export class Recent {
     this.#times = []
     this.samples.push({
       atMs: Date.now(),
-      // Installing a snapshot may have lowered the count.
+      // Clamp at 0, because installing a snapshot may have lowered the count.
       requestsPerSecond: Math.max(0, ((executed - last.executed) * 1_000) / (now - last.at)),
       medianMs: times[times.length >> 1] ?? null,
       slowestMs: times.at(-1) ?? null,

@@ -31,13 +31,13 @@ const TIMEOUT_MS = 5_000
 /** Timeouts of a traced write: for each call to a member, and in total. */
 const TRACE_MS = { call: 2_000, total: 30_000 }
 
-/** The state of a node's own report, which is always current. */
+/** The freshness fields of this node's own status report, which is always current. */
 const HEARD = { ageMs: 0, problem: '', isLate: false } as const
 
 export interface Member {
   readonly id: string
   readonly name: string
-  /** Empty if it is unknown. */
+  /** The member's client endpoint, or empty if it is unknown. */
   readonly endpoint: string
 }
 
@@ -45,29 +45,27 @@ export interface RequestParts {
   readonly mayWrite: boolean
   readonly self: string
   readonly routes: readonly Route[]
-  /** Null for an embedder's state machine. */
+  /** The key-value store. Null if the node runs a custom state machine. */
   readonly store: (Keys & LeaseStore & ChangeLog) | null
   /** Observers of the requests that the node's own client sends. */
   readonly watchers: Set<RequestWatcher>
   members(): readonly Member[]
-  /** The gauges of all table prefixes, without a permission check. */
+  /** Returns the gauges of the tables under every prefix, without checking permissions. */
   gauges(): Promise<readonly Gauges[]>
   samples(): readonly Sample[]
-  /** Agreed time, by which leases expire (ms). */
+  /** Returns the cluster's time (ms), by which leases expire. */
   agreedTimeMs(): number
   connect(endpoint: string): Channel
   /** Throws RpcError unless the caller may read these keys. */
   requireRead(context: CallContext, range: KeyRange): void
   /** Rejects with RpcError unless the caller may do everything. */
   requireRoot(context: CallContext): Promise<void>
-  /**
-   * Returns metadata that identifies the caller at another node. Throws RpcError if there is none.
-   */
+  /** Returns metadata that identifies the caller at another node, or throws RpcError. */
   passedOn(context: CallContext, advice: string): Readonly<Record<string, string>>
   onError(error: unknown, path: string): void
 }
 
-/** Fields of the page's JSON, not checked. */
+/** The fields of a dashboard request's JSON body, not validated yet. */
 type Fields = {
   readonly [name in
     | 'prefix'
@@ -87,11 +85,9 @@ type Fields = {
 
 export interface PageRequest {
   readonly isWrite: boolean
-  /** The maximum body size, if it differs from the default. */
   readonly bytesMax?: number
-  /** The timeout, if it differs from the default. */
   readonly timeoutMs?: number
-  /** Throws RpcError. */
+  /** Handles the request, and returns the response. Throws RpcError. */
   answer(fields: Fields, context: CallContext): unknown
 }
 
@@ -101,7 +97,7 @@ export function pageRequests(parts: RequestParts): ReadonlyMap<HttpPath, PageReq
   const peers = new PeerReports({ connect: parts.connect, now: () => performance.now() })
   const routes = new Map(parts.routes.map((route) => [route.method.path, route]))
 
-  /** Runs a method on this node through its handler, and on another one with the caller's token. */
+  /** Calls a method on a member: on this node directly, and on another with the caller's token. */
   const callAt = async <Req, Res>(
     id: string,
     method: UnaryMethod<Req, Res>,
@@ -115,7 +111,7 @@ export function pageRequests(parts: RequestParts): ReadonlyMap<HttpPath, PageReq
         throw new RpcError(Code.UNIMPLEMENTED, 'not enabled on this node')
       return (await route.handler(request, context)) as Res
     }
-    // The other node may see this node's certificate instead of the caller's.
+    // Authorize here, because the other node may see this node's certificate and not the caller's.
     await parts.requireRoot(context)
     const endpoint = parts.members().find((one) => one.id === id)?.endpoint ?? ''
     if (endpoint === '') throw new RpcError(Code.NOT_FOUND, 'the address of this node is not known')
@@ -138,7 +134,7 @@ export function pageRequests(parts: RequestParts): ReadonlyMap<HttpPath, PageReq
     )
     const nodes = members.map(({ id, name, endpoint }): NodeReport => {
       const report = id === self ? { ...HEARD, status: own } : explained(peers.of(id))
-      // The cast holds because its bytes are converted to hex when it is sent.
+      // The cast is safe, because the status's bytes are converted to hex when it is sent.
       return { id, name, endpoint, ...report, status: report.status as NodeStatus | null }
     })
     const { mayWrite } = parts
@@ -257,9 +253,7 @@ function noticeOf({ prefix, queues }: Gauges): TablesNotice {
   return { prefix, queues: all.filter(({ dead, waitedMs }) => dead + waitedMs > 0) }
 }
 
-/**
- * Explains a rejection: a caller without a token has presented its certificate to this node only.
- */
+/** Rewords a member's "no user" error: the caller's certificate is known only to this node. */
 function explained(report: PeerReport): PeerReport {
   if (report.problem !== AUTH_ERRORS.userEmpty.message) return report
   return { ...report, problem: 'it cannot see your certificate; open its own dashboard' }
@@ -304,7 +298,7 @@ function namesOf(fields: Fields, name: keyof Fields): string[] {
   throw new RpcError(Code.INVALID_ARGUMENT, `${name}: expected a list of strings`)
 }
 
-/** The values are validated when the faults are set. */
+/** Reads the fault targets of a request. Their values are validated when the faults are set. */
 function targetsOf({ targets }: Fields): TargetFaults[] {
   if (!Array.isArray(targets)) throw new RpcError(Code.INVALID_ARGUMENT, 'targets: expected a list')
   return targets.map((target: Partial<Record<keyof TargetFaults, unknown>> | null) => ({

@@ -3,7 +3,7 @@ import type { CallContext } from '../../rpc/types.js'
 import type { HttpPath } from '../methods.js'
 import type { PageRequest } from './requests.js'
 
-/** A row has up to 1.4 MB, and its JSON is escaped once more in the request. */
+/** The body limit for saving a row. A row has up to 1.4 MB, and its JSON is escaped once more. */
 const ROW_BYTES_MAX = 3 * 1024 * 1024
 /** The timeout for retrying or cancelling all jobs in one state. */
 const BATCHES_MS_MAX = 3_600_000

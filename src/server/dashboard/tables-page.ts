@@ -17,7 +17,10 @@ import { tableRequests } from './table-requests.js'
 const HOST = '127.0.0.1'
 const KEY_BYTES = 16
 const CONNECTIONS_MAX = 100
-/** Kept short, because the page shows that tables are unreachable only after this response. */
+/**
+ * The timeout for reading the tables' overview. It is short, because the dashboard shows that the
+ * tables are unreachable only after it.
+ */
 const NOTICE_TIMEOUT_MS = 2_000
 
 export interface TablesPageParts extends Pick<PageParts, 'mayWrite' | 'folder' | 'onError'> {
@@ -25,16 +28,16 @@ export interface TablesPageParts extends Pick<PageParts, 'mayWrite' | 'folder' |
   readonly prefix: string
   /** Describes where the tables are stored, for display. */
   readonly place: string
-  /** 0 picks a free port. */
+  /** The port to listen on. 0 picks a free port. */
   readonly port: number
 }
 
-/** Rejects with the system's error if it cannot listen. */
+/** Starts the server. Rejects with the system's error if it cannot listen. */
 export async function serveTablesPage(
   parts: TablesPageParts,
 ): Promise<{ readonly url: string; close(): void }> {
   const { tables, prefix, place, mayWrite } = parts
-  // The page has the CLI command's permissions. This key keeps other local users out.
+  // The dashboard has the CLI command's permissions, so a secret key keeps other local users out.
   const key = randomBytes(KEY_BYTES).toString('hex')
   const admit: PageParts['admit'] = async (_path, context) => {
     if (timingSafeEqual(digestOf(context.metadata(PAGE_HEADER) ?? ''), digestOf(key))) return

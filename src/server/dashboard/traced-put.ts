@@ -17,7 +17,7 @@ interface TracedPutParts {
   put(request: Uint8Array): Promise<unknown>
 }
 
-/** Rejects with RpcError only if the caller may not trace. A write error is in the trace. */
+/** Puts a key and traces it. Rejects only if the caller may not trace, not for a failed write. */
 export async function tracedPut(
   parts: TracedPutParts,
   key: string,
@@ -29,7 +29,8 @@ export async function tracedPut(
   const requests: RequestId[] = []
   let own: Uint8Array | undefined
   const watcher: RequestWatcher = (command, id) => {
-    // Match the suffix, after the tag and the user. An equal later command is another object.
+    // Recognize our command by its suffix, since a tag and a user precede the request. Then compare
+    // by identity, which excludes a later command with equal bytes.
     if (equalBytes(command.subarray(-request.length), request)) own ??= command
     if (command === own) requests.push(id)
   }

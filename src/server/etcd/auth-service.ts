@@ -1,7 +1,7 @@
 /**
  * etcdserverpb.Auth. Passwords are hashed and compared here, so that no plaintext reaches the log.
- * The first user or role enables the feature in the whole cluster. Until then no auth command is
- * ordered, so a member can be downgraded to a release without users.
+ * Adding the first user or role enables the feature `users` in the whole cluster. Until then no
+ * auth command enters the log, so a member can be downgraded to a release without users.
  */
 
 import type { Features } from '../../consensus/features.js'
@@ -36,15 +36,15 @@ export interface AuthParts extends CommandParts {
 export interface UsersParts {
   readonly identity: Identity
   readonly auth: KvMachine['auth']
-  /** Sends commands that need no user: a member's own, and those whose callers were checked. */
+  /** Submits commands without a user: the member's own, and those that were already authorized. */
   readonly ownBackend: EtcdBackend
-  /** Null over PBFT, where a user is the key of a client. */
+  /** Hashes and compares passwords. Null over PBFT, where a client's key identifies its user. */
   readonly passwords: Passwords | null
-  /** Absent: tokens are simple ones. */
+  /** Signs and verifies JWTs. If absent, etcd's simple tokens are used. */
   readonly jwts?: Jwts
   /**
-   * Checks the one-time `root` password in this member's data directory, and consumes it. Absent:
-   * there is no such password.
+   * Checks the one-time `root` password in this member's data directory, and consumes it. Absent if
+   * such a password is not supported.
    */
   readonly isFromDisk?: (password: string) => Promise<boolean>
 }
@@ -54,14 +54,14 @@ const USERS: Features = new Set(['users'])
 /** The maximum attempts of a login, which restarts if users change during the password check. */
 const LOGINS_MAX = 10
 
-/** `users`: null at a gateway. */
+/** Returns the routes of etcd's Auth service. `parts.users` is null at a PBFT gateway. */
 export function authRoutes(parts: AuthParts): Route[] {
   const without = noUsersRoutes(parts)
   const { users } = parts
   return users === null ? gatewayRoutes(parts, without) : usersRoutes({ ...parts, users }, without)
 }
 
-/** The replicas check the permissions of the gateway's key. No password is sent to them. */
+/** A gateway's Auth routes. The replicas authorize the gateway's key, and never get a password. */
 function gatewayRoutes(parts: AuthParts, without: readonly Route[]): Route[] {
   function route<Req, Res>(
     method: UnaryMethod<Req, Res>,
@@ -76,7 +76,7 @@ function gatewayRoutes(parts: AuthParts, without: readonly Route[]): Route[] {
       try {
         return await run()
       } catch (error) {
-        // The store rejects these commands as unknown until the feature is enabled.
+        // Continue only if the command is unknown, because the feature `users` is not enabled yet.
         if (!(error instanceof RpcError) || error.message !== KV_ERRORS.unknownCommand.message)
           throw error
       }
@@ -102,7 +102,7 @@ function gatewayRoutes(parts: AuthParts, without: readonly Route[]): Route[] {
   ]
 }
 
-/** The methods whose request is the command. */
+/** Returns the routes of the Auth methods whose request becomes the command unchanged. */
 function plainRoutes(
   route: <Req, Res>(method: UnaryMethod<Req, Res>, tag: CommandTag) => Route,
 ): Route[] {
@@ -140,7 +140,7 @@ function usersRoutes(parts: Parts, without: readonly Route[]): Route[] {
     const none = without.find((one) => one.method.path === method.path)
     return unary(method, async (request, context) => {
       if (!parts.backend.serving()) throw notServing()
-      // Another member may have created the first user or role.
+      // If no user or role is known, catch up first: another member may just have created one.
       if (auth.untouched) await readAll(parts, context)
       if (auth.untouched && !creates && none?.kind === 'unary')
         return (await none.handler(request, context)) as Res
@@ -164,13 +164,13 @@ function usersRoutes(parts: Parts, without: readonly Route[]): Route[] {
     return { ...request, password: '', hashedPassword }
   }
   const changePassword = async (request: AuthUserChangePasswordRequest, context: CallContext) => {
-    // As in etcd, nobody can log in with an empty password.
+    // Store no hash for an empty password, so that nobody can log in with it, as in etcd.
     const hashedPassword = request.password === '' ? '' : await hashed(request.password, context)
     return { ...request, password: '', hashedPassword }
   }
 
   return [
-    // As in etcd 3.7 and later, this needs no login, so a client can ask whether it needs one.
+    // As in etcd 3.7 and later, AuthStatus needs no login, so a client can ask if it needs one.
     unary(etcdAuth.authStatus, async (_, context) => {
       if (!parts.backend.serving() || !identity.serves) throw notServing()
       await readAll(parts, context)
@@ -185,8 +185,8 @@ function usersRoutes(parts: Parts, without: readonly Route[]): Route[] {
 }
 
 /**
- * Compares the password with this member's state, then orders the login with the revision of that
- * state. If users have changed meanwhile, the login is rejected and retried.
+ * Compares the password with this member's state, then submits the login with the auth revision of
+ * that state. If users have changed meanwhile, the login is rejected and retried.
  */
 async function authenticate(
   parts: Parts,
@@ -195,7 +195,7 @@ async function authenticate(
 ): Promise<AuthenticateResponse> {
   const { auth, passwords, jwts, identity, isFromDisk } = parts.users
   const header = () => parts.headers.of(parts.revision())
-  // A new cluster may have no users yet.
+  // Reject logins until the member serves and a new cluster has created its first users.
   if (!parts.backend.serving() || !identity.serves) throw notServing()
   let isOwner = false
   const ownsDisk = async () => name === ROOT && (await isFromDisk?.(password)) === true
@@ -216,8 +216,7 @@ async function authenticate(
       if (!isOwner) throw authError(AUTH_ERRORS.loginFailed)
     }
     if (jwts !== undefined) return { header: header(), token: await jwts.sign({ name, revision }) }
-    // A member forgets the logins that it applies while it catches up, so it would reject this
-    // token.
+    // Issue no token while catching up: the member would ignore the login and reject the token.
     if (!parts.backend.caughtUp()) throw notServing()
     const secret = newSecret()
     const login = AuthenticateRequest.encode({ name, password: digestOf(secret) }).finish()
@@ -236,13 +235,13 @@ async function authenticate(
   }
 }
 
-/** Resolves when this member has applied everything that was ordered before. Throws RpcError. */
+/** Resolves when this member has applied everything that was committed before. Throws RpcError. */
 async function readAll(parts: CommandParts, context: CallContext): Promise<void> {
   const { backend } = parts
   const outcome = await backend.read(timeoutOf(parts, context))
   if (outcome.type === 'Ready') return
   if (outcome.type !== 'Unsupported') throw etcdError(outcome)
-  // PBFT orders reads. Whatever this one returns, all earlier entries have been applied.
+  // Over PBFT, submit any read through the log. Once it returns, all earlier entries are applied.
   const ordered = await backend.submit(ANY_READ, timeoutOf(parts, context), true)
   if (ordered.type !== 'Result') throw etcdError(ordered)
 }
@@ -256,10 +255,10 @@ function timeoutOf({ backend }: CommandParts, context: CallContext): number {
   return Math.min(context.remainingMs(), backend.commandTimeoutMs)
 }
 
-/** etcd's value before any change. */
+/** The auth revision that etcd reports before any change of users or roles. */
 const AUTH_REVISION = 1
 
-/** Responds as etcd does in a cluster that never had users or roles. No route adds one. */
+/** Routes that respond as etcd does if there never were users or roles. None of them adds any. */
 function noUsersRoutes({ headers, revision }: AuthParts): Route[] {
   const header = () => headers.of(revision())
   const refuse = (error: RpcError) => () => {

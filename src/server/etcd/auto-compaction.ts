@@ -12,14 +12,14 @@ export type Retention =
   | { readonly mode: 'revision'; readonly revisions: number }
 
 /**
- * Interval of compactions by revision. Periodic ones run each period, or each hour if that is
- * shorter.
+ * The interval of compactions in revision mode. In periodic mode, the interval is the retention
+ * period, but at most an hour.
  */
 const REVISION_MODE_MS = 5 * 60_000
 const PERIOD_MS_MAX = 3_600_000
-/** How often the revision is recorded in a period, which determines the accuracy. */
+/** How many times per retention period the revision is sampled, which determines the accuracy. */
 const NOTES_PER_PERIOD = 10
-/** Compact early once this many written bytes are older than the period. */
+/** Compact ahead of schedule once this many written bytes are older than the retention period. */
 export const EARLY_BYTES = 1024 * 1024
 
 interface Note {
@@ -36,32 +36,31 @@ export interface CompactionParts {
   /** Checked before each compaction; false skips it. */
   isWanted?(): boolean
   /**
-   * The total bytes written. If given, a busy store is compacted after each tenth of the period,
-   * and so holds little more than one period of history instead of up to two.
+   * The total bytes written. If given, a busy store is compacted after each tenth of the retention
+   * period, and so holds little more than one period of history instead of up to two.
    */
   writtenBytes?(): number
-  /** Called after each compaction. */
   compacted?(revision: number): void
 }
 
 export class AutoCompaction {
   readonly #parts: CompactionParts
   readonly #retention: Retention
-  /** Samples of the revision, oldest first. Only the first may be older than the period. */
+  /** Samples of the revision, oldest first. Only the first may predate the retention period. */
   #notes: Note[] = []
-  /** The `writtenBytes` up to the revision of the last compaction that was due. */
+  /** The total bytes that had been written at the revision of the last compaction that was due. */
   #compactedBytes = 0
   #last: number
   #asking = false
 
-  /** `now`: monotonic ms, as for `tick`. */
+  /** `now` is the monotonic time in ms, as for `tick`. */
   constructor(parts: CompactionParts, retention: Retention, now: number) {
     this.#parts = parts
     this.#retention = retention
     this.#last = now
   }
 
-  /** To be called regularly. */
+  /** Samples the revision, and compacts if that is due. Call it regularly. */
   tick(now: number): void {
     if (this.#retention.mode === 'revision') {
       if (now - this.#last >= REVISION_MODE_MS)
@@ -72,7 +71,7 @@ export class AutoCompaction {
     const notes = this.#notes
     const writtenBytes = this.#parts.writtenBytes?.() ?? 0
     const newest = notes[notes.length - 1]
-    // Recorded by every member, as any may lead next.
+    // Every member samples the revision, because any of them may be the next leader.
     if (newest === undefined || now - newest.at >= Math.min(ms, PERIOD_MS_MAX) / NOTES_PER_PERIOD)
       notes.push({ at: now, revision: this.#parts.store.revision, writtenBytes })
     while (notes[1] !== undefined && now - notes[1].at >= ms) notes.shift()
@@ -91,7 +90,7 @@ export class AutoCompaction {
     this.#last = now
     if (revision <= Math.max(1, store.compactRevision) || this.#parts.isWanted?.() === false) return
     this.#asking = true
-    // If it fails, the next compaction covers it.
+    // A failed compaction is not retried, because the next one covers its revisions.
     void this.#ask(revision).finally(() => {
       this.#asking = false
     })

@@ -10,14 +10,14 @@ import type { MemberView } from '../../replica/etcd/requests.js'
 import type { Requester } from '../../rpc/work-queue.js'
 
 export type CommandOutcome =
-  /** Executed once. */
+  /** The command was executed exactly once. */
   | { readonly type: 'Result'; readonly result: Uint8Array }
   | Exclude<SubmitOutcome, { readonly type: 'Answer' }>
 
 export interface EtcdBackend extends MemberView {
   /**
-   * Orders a command through the leader, wherever that is, and executes it at most once.
-   * `readOnly`: it is a query, which may be skipped once its `requester` has left.
+   * Orders a command through the leader, wherever that is, and executes it at most once. If
+   * `readOnly` is set, it is a query, which may be skipped once its `requester` has disconnected.
    */
   submit(
     command: Uint8Array,
@@ -26,13 +26,13 @@ export interface EtcdBackend extends MemberView {
     requester?: Requester,
   ): Promise<CommandOutcome>
   /**
-   * Resolves when these features are enabled, so that later commands may use them. Overloaded if a
-   * member cannot read one.
+   * Resolves when these features are enabled, so that later commands may use them. The outcome is
+   * Overloaded if a member does not support one of them.
    */
   enable(features: Features, timeoutMs: number): Promise<CommandOutcome>
   /**
-   * Resolves when this node's store has everything that a linearizable read must see.
-   * `Unsupported`: reads are ordered instead.
+   * Resolves when this node's store has everything that a linearizable read must see. The outcome
+   * `Unsupported` means that reads must go through the log instead (PBFT).
    */
   read(timeoutMs: number): Promise<ReadOutcome>
   /** Queries this node's store as it is now. Returns a promise if that takes long. */
@@ -42,9 +42,12 @@ export interface EtcdBackend extends MemberView {
   readonly commandTimeoutMs: number
 }
 
-/** PBFT: replicas vote for maintenance. Each promise resolves when the attempt has ended. */
+/**
+ * PBFT: casts this replica's votes for alarms and compactions. Each promise resolves when the
+ * attempt has ended.
+ */
 export interface Votes {
-  /** False over Raft, and until the upgrade to 0.6.0 is finished. A member then acts alone. */
+  /** Whether replicas vote. If not (Raft, or before the 0.6.0 upgrade), each member acts alone. */
   readonly areEnabled: boolean
   /** Whether this replica currently votes for the NOSPACE alarm. */
   readonly asksForAlarm: boolean

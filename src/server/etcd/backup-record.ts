@@ -1,14 +1,14 @@
 /**
- * The outcomes of the cluster's latest backups. Any member may serve the next one, so members
- * gossip this in their handshakes. It is not stored, and lasts while any member runs.
+ * The outcomes of the cluster's latest backups. Any member may serve a backup, so members gossip
+ * the outcomes in their handshakes. They are not stored on disk, and are lost if all members stop.
  */
 
-/** Truncates the error text, which a client chooses and every handshake carries. */
+/** The maximum length of the error text, which a client chooses and every handshake carries. */
 const ERROR_CHARS_MAX = 300
-/** Times further ahead are ignored: a wrong clock would otherwise mask all later backups. */
+/** Backup times further in the future are ignored, or they would mask all later backups. */
 const CLOCK_SKEW_MS_MAX = 3_600_000
 
-/** Times are ms since 1970, and 0 if none is known. */
+/** The latest successful and failed backups. Times are ms since 1970, or 0 if none is known. */
 export interface LastBackups {
   readonly savedAtMs: number
   readonly failedAtMs: number
@@ -17,13 +17,13 @@ export interface LastBackups {
 
 export class BackupRecord {
   last: LastBackups = { savedAtMs: 0, failedAtMs: 0, error: '' }
-  /** Called when a backup has ended here. */
+  /** Called when this member has recorded the outcome of a backup. */
   onEnd: () => void = () => {}
 
-  /** `error`: null if it was saved. */
+  /** Records the outcome of a backup. `error` is null if the backup was saved. */
   ended(error: string | null): void {
     const { savedAtMs, failedAtMs } = this.last
-    // Newer than every known outcome, even if another member's clock is ahead.
+    // Date this outcome after all known ones, even if another member's clock is ahead.
     const atMs = Math.max(Date.now(), savedAtMs + 1, failedAtMs + 1)
     this.last =
       error === null

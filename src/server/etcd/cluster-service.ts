@@ -21,10 +21,10 @@ const COMMIT_PAUSE_MS = 5
 
 export interface ListedMember {
   readonly name: NodeId
-  /** Address of the peer port: `host:port` or `https://host:port`. */
+  /** The address of the member's peer port: `host:port` or `https://host:port`. */
   readonly address: string
   readonly others?: readonly string[]
-  /** The name shown to people. Default: the name in the cluster's log. */
+  /** The member's display name. Default: its name in the cluster's log. */
   readonly label?: string
   readonly isLearner?: boolean
 }
@@ -34,15 +34,15 @@ export interface ClusterParts {
   readonly headers: Headers
   readonly ids: EtcdIds
   readonly members: () => readonly ListedMember[]
-  /** Absent if the members cannot change. */
+  /** Changes the membership. Absent if it cannot be changed through this API. */
   readonly changes?: MemberChanges
-  /** Returns `host:port` or a URL for each endpoint; empty while they are unknown. */
+  /** Returns a member's client endpoints, each as `host:port` or a URL. Empty while unknown. */
   clientEndpointsOf(name: NodeId): readonly string[]
 }
 
 export function clusterRoutes(parts: ClusterParts): Route[] {
   const { ids } = parts
-  /** Rejects a change and names the PBFT command instead. "Member not found" takes precedence. */
+  /** Rejects a member change with advice on the PBFT command to use, or with "member not found". */
   const refuse = (request: { readonly ID: string }) => {
     if (ids.nameOf(request.ID) === null)
       throw new RpcError(Code.NOT_FOUND, 'etcdserver: member not found')
@@ -79,12 +79,12 @@ export function ownListRoute(parts: Omit<ClusterParts, 'backend' | 'changes'>): 
   }))
 }
 
-/** Resolves when this node's list is current, and has no change that may still be truncated. */
+/** Resolves when this node's member list is current, and contains no uncommitted change. */
 async function confirm({ backend, changes }: ClusterParts, context: CallContext): Promise<void> {
   if (!backend.serving()) throw notServing()
   const until = performance.now() + Math.min(context.remainingMs(), backend.commandTimeoutMs)
   const outcome = await backend.read(until - performance.now())
-  // If reads are ordered, the members never change, so this node's list is correct.
+  // `Unsupported` means PBFT, where no read is needed and this node's list is used as it is.
   if (outcome.type !== 'Ready' && outcome.type !== 'Unsupported') throw etcdError(outcome)
   while (changes?.isChanging() === true) {
     if (performance.now() >= until) throw changeError({ type: 'Refused', refusal: 'busy' })

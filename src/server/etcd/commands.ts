@@ -28,15 +28,15 @@ export interface CommandParts {
   readonly backend: EtcdBackend
   readonly headers: Headers
   readonly space: SpaceGuard
-  /** Absent without a local store. Both resolve when the space is freed, or throw RpcError. */
+  /** Frees compacted space. Absent without a local store. Both methods may throw RpcError. */
   readonly defragmenter?:
     | { defragment(): Promise<void>; finishCompaction(): Promise<void> }
     | undefined
-  /** Absent if there is no local store. */
+  /** Decodes and validates commands for the local store. Absent if there is none. */
   readonly checked?: CheckedCommands | undefined
-  /** Limits the memory of large responses. Absent: only the port does, after they are built. */
+  /** Limits the memory of large responses. If absent, the port limits them after they are built. */
   readonly responses?: WorkQueue | undefined
-  /** Absent if the cluster cannot have users. */
+  /** Identifies and authorizes callers. Absent if the cluster cannot have users. */
   readonly identity?: Identity
 }
 
@@ -72,7 +72,8 @@ export function runWrite(
 
 /**
  * Whether an in-process command was rejected because a change of users was applied first. Other
- * clients log in again and retry. The in-process client has no login, so it is retried here.
+ * clients log in again and retry. The in-process client has no login, so its command is retried
+ * here.
  */
 function isOvertaken(
   { identity }: CommandParts,
@@ -86,7 +87,7 @@ function isOvertaken(
   return message === userEmpty.message || message === oldRevision.message
 }
 
-/** Takes and returns encoded messages. */
+/** Runs an etcd request as a command. Both the request and the response are encoded messages. */
 export function runCommand(
   parts: CommandParts,
   tag: CommandTag,
@@ -107,18 +108,18 @@ async function run(
   if (decoded.type === 'Refused')
     throw new RpcError(codeOf(decoded.error.code), decoded.error.message)
   if (parts.identity?.enabled === true) await parts.identity.admit(caller, decoded)
-  // The client may have disarmed the alarm through a member that is ahead of this one.
+  // Catch up before enforcing the alarm: the client may have cleared it through another member.
   if (space.enforcesAlarm && needsSpace(decoded))
     await backend.read(Math.min(caller.remainingMs(), backend.commandTimeoutMs))
   if (space.needsCompaction(decoded, command.length)) await space.makeSpace(decoded, command.length)
   space.admit(decoded, command.length)
   const timeoutMs = Math.min(caller.remainingMs(), backend.commandTimeoutMs)
-  // Evaluated late: authentication may be enabled while a read is being confirmed.
+  // Add the caller at the last moment: authentication may be enabled while a read is confirmed.
   const sent = () => parts.identity?.withCaller(caller, command) ?? command
   let step = firstStep(decoded, backend)
   if (step.type === 'Query') {
-    // Yield, so that entries received before this request are applied first. One may be the same
-    // client's write through another member.
+    // Yield, so that entries received before this request are applied first. One of them may be
+    // this client's own write through another member.
     await nextLoop()
     await caller.yieldTurn()
     step = firstStep(decoded, backend)
@@ -134,14 +135,14 @@ async function run(
       case 'Query': {
         if (backend.query === null) throw new Error('no store is asked where there is none')
         const result = await backend.query(sent(), caller)
-        // Users may have changed while the query waited.
+        // Retry an in-process query that was rejected because users changed while it waited.
         if (isOvertaken(parts, caller, { type: 'Result', result }))
           return run(parts, command, caller)
         return complete(parts, result, caller)
       }
       case 'Confirm': {
         const outcome = await backend.read(timeoutMs)
-        // Yields, since many reads are confirmed at once.
+        // Yield, since many reads are confirmed at once and must not all run without a break.
         if (outcome.type === 'Ready') await caller.yieldTurn()
         step = stepAfterRead(outcome, backend)
         break
@@ -162,7 +163,8 @@ function complete(
   const response = payload(result)
   const { length } = response
   if (length <= SMALL_RESPONSE_BYTES_MAX) return headers.complete(response)
-  // A query's result has a reservation already. A command's belongs to its session: copy it.
+  // A query's result already has a memory reservation, so complete its header in place. A command's
+  // result is kept by its session, and must be copied.
   const inPlace = headers.completeInPlace(result)
   if (inPlace !== null) return inPlace
   const copy = () => completeLater(headers, response)
@@ -179,15 +181,13 @@ async function completeLater(headers: Headers, response: Uint8Array): Promise<Ui
   }
 }
 
-/**
- * Returns the result of an ordered command without its status. Throws the error if it was rejected.
- */
+/** Returns a command's result without its status byte. Throws RpcError if the command failed. */
 export function answerOf(outcome: CommandOutcome): Uint8Array {
   if (outcome.type === 'Result') return payload(outcome.result)
   throw etcdError(outcome)
 }
 
-/** One byte of status, followed by the response or the text of the error. */
+/** Strips a result's status byte. If it is not OK, throws the error whose text follows it. */
 function payload(result: Uint8Array): Uint8Array {
   const code = result[0] ?? Code.UNKNOWN
   if (code !== Code.OK) throw machineError(code, result.subarray(1))

@@ -25,18 +25,18 @@ export function etcdError(outcome: Refused): RpcError {
   }
 }
 
-/** etcd also returns this error for writes that it has executed. */
+/** The error for a full store, marked as not executed. etcd sends it for executed writes too. */
 export function noSpace(): RpcError {
   return notExecuted(Code.RESOURCE_EXHAUSTED, KV_ERRORS.noSpace.message)
 }
 
-/** Returns the machine's error: a gRPC code and a text. */
+/** Converts the state machine's error, a gRPC code and a UTF-8 text, to an RpcError. */
 export function machineError(code: number, text: Uint8Array): RpcError {
   const message = utf8Decode(text) ?? ''
   return message === KV_ERRORS.noSpace.message ? noSpace() : new RpcError(codeOf(code), message)
 }
 
-/** Returns an error of users and roles. Nothing was executed. */
+/** Converts an authentication or permission error to an RpcError. The request was not executed. */
 export function authError({ code, message }: KvError): RpcError {
   return new RpcError(codeOf(code), message)
 }
@@ -45,7 +45,7 @@ export function codeOf(code: number): Code {
   return Object.values(Code).find((one) => one === code) ?? Code.UNKNOWN
 }
 
-/** Clients recognize this text by its prefix if a proxy has dropped the trailers. */
+/** If a proxy drops the trailers, clients know by this text's prefix that nothing was executed. */
 const NOT_SERVING = 'the node is starting or stopping, or has had no quorum since its start'
 
 /** The error of a node that is starting or stopping. `why` is a human-readable reason. */

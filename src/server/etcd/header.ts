@@ -9,7 +9,7 @@ import { replaceHead } from '../../base/margins.js'
 import { copyInto, type Steps } from '../../base/steps.js'
 import type { ResponseHeader } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 
-/** Tags of the response's field 1, and of the header's revision and term. */
+/** The protobuf tag of a response's header (field 1). */
 const HEADER_TAG = 0x0a
 /** The offset of the header's content, after its tag and length. */
 const HEADER_AT = 2
@@ -19,10 +19,10 @@ const TERM_TAG = 0x20
 export class Headers {
   readonly #cluster: string
   readonly #member: string
-  /** Fields 1 and 2, encoded. */
+  /** The header's cluster id and member id (fields 1 and 2), already encoded. */
   readonly #who: Uint8Array
   readonly #term: () => number
-  /** The term of the last response, and field 4 with it, encoded. */
+  /** The term of the last response, and its encoding as the header's field 4. */
   #lastTerm = 0
   #termField: Uint8Array = EMPTY
   #last: ResponseHeader | null = null
@@ -36,7 +36,7 @@ export class Headers {
     this.#term = term
   }
 
-  /** Returns the same object until revision or term change. It must not be changed. */
+  /** Returns the header for a revision. The object is cached, so the caller must not modify it. */
   of(revision: number): ResponseHeader {
     const raftTerm = this.#term()
     if (this.#last?.revision !== revision || this.#last.raftTerm !== raftTerm)
@@ -44,7 +44,7 @@ export class Headers {
     return this.#last
   }
 
-  /** Completes a response of the state machine, whose header has at most a revision. */
+  /** Adds the ids and the term to a state machine response, whose header has at most a revision. */
   complete(response: Uint8Array): Uint8Array {
     const term = this.#term()
     if (term !== this.#lastTerm) {
@@ -68,7 +68,7 @@ export class Headers {
 
   /**
    * Like `complete`, but overwrites the start of a machine result, status byte included, instead of
-   * copying it. Returns null if its buffer has no spare bytes in front.
+   * copying it. Returns null if the result's buffer has no spare bytes in front.
    */
   completeInPlace(result: Uint8Array): Uint8Array | null {
     const end = 1 + headerEnd(result.subarray(1))
@@ -95,7 +95,7 @@ export function revisionOf(response: Uint8Array): number {
   return revision
 }
 
-/** Returns the end of the header, whose length always fits into one byte. */
+/** Returns the offset after the response's header, whose length always fits into one byte. */
 function headerEnd(response: Uint8Array): number {
   return response[0] === HEADER_TAG ? HEADER_AT + (response[1] ?? 0) : 0
 }

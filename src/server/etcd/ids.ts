@@ -17,13 +17,11 @@ export function etcdMemberId(token: string, name: NodeId): string {
 export interface EtcdIds {
   readonly cluster: string
   memberOf(name: NodeId): string
-  /** Returns null if no member has this id. */
+  /** Returns the name of the member with this etcd id, or null if there is none. */
   nameOf(member: string): NodeId | null
 }
 
-/**
- * `members`: all names in any order, with their `addresses`. The result is the same on every node.
- */
+/** Derives the ids from the token and all members, in any order. Every node gets the same ids. */
 export function etcdIds(
   token: string,
   members: readonly { readonly name: NodeId; readonly address: string }[],

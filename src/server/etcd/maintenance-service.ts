@@ -25,11 +25,11 @@ export interface MaintenanceParts extends CommandParts {
   transferLeadership(to: NodeId): TransferRefusal | null
   store(): StoreView
   readonly times?: HashTimes
-  /** Null if there is no local store. */
+  /** Serves backups. Null if there is no local store. */
   readonly backups: Backups | null
 }
 
-/** Receives the duration of each hash (s). */
+/** Receives the duration in seconds of each Hash (`hashed`) and HashKV (`hashedAt`) call. */
 export interface HashTimes {
   hashed(seconds: number): void
   hashedAt(seconds: number): void
@@ -56,7 +56,7 @@ export interface StoreView {
   hashAt(revision: number): number
 }
 
-/** The dependencies of the calls that a member serves with any state machine. */
+/** The dependencies of the Maintenance calls that work with any state machine. */
 export interface MemberParts
   extends Pick<
     MaintenanceParts,
@@ -134,10 +134,10 @@ export function maintenanceRoutes(parts: MaintenanceParts): Route[] {
 /** The minimum reported size, that of a new etcd file, because etcdctl divides by the size. */
 const EMPTY_STORE_BYTES = 20_480
 
-/** Interval of checks for the new leader: a tick, as in etcd. */
+/** The interval of polling for the new leader during a transfer: one tick, as in etcd. */
 const TRANSFER_LOOK_MS = 20
 const TRANSFER_MS_MAX = 10_000
-/** Not the name of any node. */
+/** The transfer target for an unknown member id. No node has this name. */
 const NOBODY: NodeId = ''
 
 const NO_STORE =
@@ -145,7 +145,7 @@ const NO_STORE =
 
 /**
  * Throws RpcError after a restart until this member has the state that it served before. Clients
- * compact up to the revision that they are given, which must never be an older one.
+ * compact up to the revision that a member reports, so it must never go backwards.
  */
 function requireCaughtUp({ backend }: MemberParts): void {
   if (!backend.caughtUp()) throw notServing()
@@ -157,7 +157,7 @@ function alarmWords({ memberID, alarm }: Alarm): string {
   return `${member}alarm:${alarmName(alarm)} `
 }
 
-/** There is no version to downgrade to. Cancelling nothing succeeds, as in etcd 3.6. */
+/** Rejects a downgrade, since there is no older version. Cancelling succeeds, as in etcd 3.6. */
 function downgrade({ action, version }: DowngradeRequest) {
   if (action === CANCEL) return { version: ETCD_VERSION }
   if (!/^[0-9]+\.[0-9]+(\.[0-9]+)?$/.test(version))
@@ -165,7 +165,7 @@ function downgrade({ action, version }: DowngradeRequest) {
   throw new RpcError(Code.INVALID_ARGUMENT, 'etcdserver: invalid downgrade target version')
 }
 
-/** Available without a leader too, when this member's state matters most. */
+/** Streams a backup. This works without a leader, when this member's state matters most. */
 function sendSnapshot(
   { backups, backend }: MemberParts,
   stream: BackupStream,
@@ -176,7 +176,10 @@ function sendSnapshot(
   else stream.fail(notServing())
 }
 
-/** Never returns 0, an empty store's hash, because JSON would omit it and etcd's is never 0. */
+/**
+ * Returns the store's hash, but 1 in place of 0 (empty store): JSON omits 0, and etcd never sends
+ * it.
+ */
 function hashOf(view: StoreView, revision: number): number {
   return view.hashAt(revision) || 1
 }
@@ -207,7 +210,7 @@ async function moveLeader(
   context: Pick<CallContext, 'remainingMs'>,
 ): Promise<void> {
   const name = ids.nameOf(target)
-  // Checked for unknown members too, as etcd first reports that this member does not lead.
+  // Try the transfer even for an unknown member, because etcd reports "not leader" first.
   const refusal = transferLeadership(name ?? NOBODY)
   if (refusal?.type === 'NotLeader')
     throw new RpcError(Code.FAILED_PRECONDITION, 'etcdserver: not leader')

@@ -34,7 +34,7 @@ export interface MemberChanges {
   readonly passOn: PassOn | null
 }
 
-/** Rejects with RpcError. `call`: null for the node's own process. */
+/** Forwards a call to the leader, or rejects with RpcError. `call` is null in-process. */
 export type PassOn = <Req, Res>(
   method: UnaryMethod<Req, Res>,
   request: Req,
@@ -49,7 +49,7 @@ interface Parts {
   members(): Member[]
 }
 
-/** The message for a change that waits for an upgrade. */
+/** The error text for a member change that some member's release does not support yet. */
 export const UNREADABLE_CHANGE = 'quorate: not every member can read such a change yet'
 
 const REFUSALS: { readonly [K in ChangeRefusal]: readonly [Code, string] } = {
@@ -76,7 +76,7 @@ const REFUSALS: { readonly [K in ChangeRefusal]: readonly [Code, string] } = {
   'too-long': [Code.INVALID_ARGUMENT, 'quorate: names and URLs of all members are too long'],
 }
 
-/** Limit for calls without a deadline (ms). */
+/** The maximum duration of a member change, also for calls without a deadline. */
 const CHANGE_MS_MAX = 30_000
 /** The pause before retrying a change that no leader has accepted (ms). */
 const PAUSE_MS = 50
@@ -84,7 +84,7 @@ const PAUSE_MS = 50
 /** A call that runs here if this node is the leader, and is otherwise forwarded to the leader. */
 export interface LeaderCall<Req, Res> {
   readonly route: Route
-  /** Rejects with RpcError. `call`: null for the node's own process. */
+  /** Runs the call. `call` is null for an in-process caller. Rejects with RpcError. */
   run(request: Req, call: CallContext | null, timeoutMs: number): Promise<Res>
 }
 
@@ -191,7 +191,7 @@ function etcdCalls(parts: Parts): EtcdCalls {
 
 interface Changing<Req, Res> {
   readonly method: UnaryMethod<Req, Res>
-  /** Throws RpcError. */
+  /** Makes the change on the leader. Throws RpcError if the request is invalid. */
   readonly carryOut: (request: Req, timeoutMs: number) => Promise<ChangeOutcome>
   readonly answer: (id: NodeId, configuration: Configuration) => Res
 }
@@ -201,7 +201,7 @@ function changing<Req, Res>(
   { method, carryOut, answer }: Changing<Req, Res>,
 ): LeaderCall<Req, Res> {
   const once: LeaderCall<Req, Res>['run'] = async (request, call, timeoutMs) => {
-    // Only the leader knows for certain who is a member now.
+    // Forward before validating: only the leader knows the current membership for certain.
     if (!changes.isLeader()) {
       if (changes.passOn === null) throw noLeader()
       return await changes.passOn(method, request, call, timeoutMs)
@@ -224,7 +224,7 @@ function changing<Req, Res>(
   return { run, route: unary(method, (request, call) => run(request, call, call.remainingMs())) }
 }
 
-/** Whether no leader has accepted the change, as happens briefly after a leader is removed. */
+/** Whether the error shows that no leader accepted the change, as after a leader's removal. */
 function isUntouched(error: unknown): boolean {
   if (!(error instanceof RpcError)) return false
   return error.undelivered !== undefined || error.message === noLeader().message
@@ -252,7 +252,6 @@ export function changeError(
   }
 }
 
-/** Length of a SHA-256. */
 const HASH_BYTES = 32
 
 export function requireTokenHash({ length }: Uint8Array): void {
@@ -264,7 +263,7 @@ export function requirePeerUrls(urls: readonly string[]): void {
     throw new RpcError(Code.INVALID_ARGUMENT, 'etcdserver: given member URLs are invalid')
 }
 
-/** Whether it is a URL as etcd accepts it: a scheme, and a host with a port or a socket's path. */
+/** Whether etcd accepts this peer URL: a scheme, and then a host with a port or a socket's path. */
 function isPeerUrl(text: string): boolean {
   return /^(https?|unixs?):\/\/[^/]+:[0-9]+$/.test(text) || /^unixs?:\/\/\/./.test(text)
 }

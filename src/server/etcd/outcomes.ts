@@ -1,7 +1,7 @@
 /** Counts the outcomes of commands and reads in etcd's API, for metrics. */
 import type { ReadOutcome } from '../../replica/driver/outcomes.js'
 
-/** Reads that waited longer are slow (ms), as in etcd. */
+/** A read that waits longer than this counts as slow, as in etcd. */
 const SLOW_READ_MS = 500
 
 export class Outcomes {
@@ -11,10 +11,10 @@ export class Outcomes {
   readsFailed = 0
   readsSlow = 0
 
-  /** `waitedMs`: time until the read was confirmed or given up. */
+  /** Counts a linearizable read. `waitedMs` is the time until it was confirmed or failed. */
   countRead({ type }: ReadOutcome, waitedMs: number): void {
     if (waitedMs > SLOW_READ_MS) this.readsSlow++
-    // With PBFT no node is asked to confirm a read.
+    // `Unsupported` is not a failure: PBFT orders reads instead of confirming them.
     if (type !== 'Ready' && type !== 'Unsupported') this.readsFailed++
   }
 }

@@ -20,11 +20,11 @@ import { type CommandParts, runCommand } from './commands.js'
 import { codeOf, notServing } from './errors.js'
 
 export interface RangeParts extends CommandParts {
-  /** Absent in a gateway, which has no store. */
+  /** Reads the next chunk of a range from the local store. Absent in a gateway, which has none. */
   readonly readPart: KvMachine['readPart'] | undefined
 }
 
-/** A part also ends after this time, so that other work gets its turn. */
+/** The longest time spent on reading one part, before yielding to the event loop. */
 const SLICE_MS = 4
 const RANGE_RESPONSE_TAG = 0x0a
 const SORT_DESCEND = 2
@@ -86,7 +86,7 @@ async function* responsesTo(
     for await (const page of rangePages(request, ask)) yield [RangeResponse.encode(page).finish()]
     return
   }
-  // An ordinary read checks permissions and determines the revision.
+  // Start with an ordinary count-only read, which checks permissions and fixes the revision.
   const { header, count } = await ask({ ...request, countOnly: true })
   const revision = request.revision > 0 ? request.revision : (header?.revision ?? 0)
   const range = keyRange(request.key, request.rangeEnd)
@@ -102,7 +102,7 @@ async function* responsesTo(
     identity?.requireRead(context, range)
     fields = readSlice(readPart, rest)
   }
-  // Send the summary with the last key: Kubernetes' API server stops reading at a full page.
+  // Send the header and count with the last key: Kubernetes' API server stops at a full page.
   yield [...fields, RangeResponse.encode({ header, kvs: [], more, count }).finish()]
 }
 
@@ -125,7 +125,7 @@ function readSlice(
   return fields
 }
 
-/** Throws etcd's RpcError. */
+/** Validates a RangeStream request. Throws RpcError with etcd's text. */
 function check(request: RangeRequest): void {
   const problem = checkCommand({ type: 'Range', request })
   if (problem !== null) throw new RpcError(codeOf(problem.code), problem.message)

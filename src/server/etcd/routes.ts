@@ -32,17 +32,17 @@ export interface EtcdParts extends MemberView, Pick<WatchParts, 'refuses'> {
   readonly backend: EtcdBackend
   readonly headers: Headers
   readonly ids: EtcdIds
-  /** The store, as far as it is known here, and its changes. */
+  /** This member's view of the store, and the source of its changes. */
   readonly store: WatchSource & StoreView & Partial<Pick<KvMachine, 'readPart'>>
   readonly space: SpaceGuard
   readonly defragmenter?: CommandParts['defragmenter']
   readonly checked?: CommandParts['checked']
   readonly responses?: CommandParts['responses']
-  /** Receives changes of the store. */
+  /** Distributes the store's changes to watchers. */
   readonly hub: WatchHub
   readonly members: () => readonly ListedMember[]
   readonly trail?: AuditTrail
-  /** Absent if the members cannot change. */
+  /** Changes the membership. Absent if it cannot be changed through this API. */
   readonly changes?: MemberChanges
   /** Returns a member's client endpoints; empty while they are unknown. */
   clientEndpointsOf(name: NodeId): readonly string[]
@@ -50,14 +50,14 @@ export interface EtcdParts extends MemberView, Pick<WatchParts, 'refuses'> {
   transferLeadership(to: NodeId): TransferRefusal | null
   /** Interval of progress reports for watches that request them (ms). */
   readonly progressMs: number
-  /** Null if there is no local store. */
+  /** Serves backups. Null if there is no local store. */
   readonly backups: Backups | null
   /** Maximum number of watches of the node. Default 1,000,000. */
   readonly watchesMax?: number
   readonly times?: HashTimes & NonNullable<LeaseParts['times']>
-  /** Absent at a gateway, where only the replicas know the users. */
+  /** Manages users. Absent at a PBFT gateway, where only the replicas know the users. */
   readonly users?: UsersParts
-  /** Absent if the node has its own store, so that watches need not wait for its revision. */
+  /** Fetches the cluster's revision before a watch starts. Absent if the node has its own store. */
   readonly refresh?: () => Promise<void>
 }
 

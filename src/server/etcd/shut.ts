@@ -46,7 +46,7 @@ export function shutEtcdRoutes(open: readonly Route[] = [], why = WHY): Route[] 
 
 type Method = UnaryMethod<unknown, unknown> | StreamMethod<unknown, unknown>
 
-/** Returns a route that rejects every call with this reason. */
+/** Returns a function that creates a stub route, which rejects every call with this reason. */
 export function shutRoute(why: string): (method: Method) => Route {
   const refusal = () => new RpcError(Code.UNIMPLEMENTED, why)
   return (method) => {

@@ -1,4 +1,7 @@
-/** Compacts all history when a store runs out of space. Any member does that, or votes for it. */
+/**
+ * Compacts all history when a store runs out of space. Any member may request the compaction, or
+ * over PBFT vote for it.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { CompactionRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { CommandTag, encodeCommand } from '../../machine/kv/commands.js'
@@ -7,8 +10,8 @@ import type { KvMachine } from '../../machine/kv/kv-machine.js'
 import type { EtcdBackend, Votes } from './backend.js'
 
 /**
- * Each compaction restarts the transactions in flight. So the next one waits for a pause, or until
- * this fraction of the store's size has been written.
+ * Each compaction restarts the transactions in flight, so compactions are spaced by a pause. The
+ * pause ends early once this fraction of the store's size has been written.
  */
 const WRITTEN_SHARE = 1 / 16
 const PAUSE_MS = { writeWaits: 1_000, nothingWaits: 5_000 }
@@ -26,16 +29,15 @@ export interface SpaceCompactionParts {
   >
   /** Whether the history may be discarded. */
   isAllowed(): boolean
-  /** Called after each compaction. */
   compacted?(revision: number): void
 }
 
 export class SpaceCompaction {
   readonly #parts: SpaceCompactionParts
-  /** When any member's last compaction was noticed, or when this replica last voted. */
+  /** When the pause between compactions began: at any member's compaction, or our last vote. */
   #last = { compactRevision: -1, at: Number.NEGATIVE_INFINITY, putBytes: 0 }
   #deniedUntil = 0
-  /** The revision of this replica's last vote. */
+  /** The revision up to which this replica last voted to compact. */
   #voted = 0
   #asking = false
   /** One poll timer that all waiters share. */
@@ -50,7 +52,7 @@ export class SpaceCompaction {
     return mayAsk && this.#parts.isAllowed()
   }
 
-  /** Whether there is history or garbage that may be freed. */
+  /** Whether compacting is allowed and could free space, from history or uncollected garbage. */
   get helps(): boolean {
     return (this.#hasHistory || this.#parts.store.collectable) && this.isAllowed
   }
@@ -77,7 +79,7 @@ export class SpaceCompaction {
     return true
   }
 
-  /** To be called twice a second. */
+  /** The periodic check, which compacts a full store. Call it twice a second. */
   look(isFull: boolean): void {
     this.#noteLast()
     if (isFull && this.helps) this.#compact(PAUSE_MS.nothingWaits)
@@ -132,7 +134,7 @@ export class SpaceCompaction {
         if (code === 0) compacted?.(revision)
         else if (code !== undefined && code !== KV_ERRORS.compacted.code)
           this.#deniedUntil = performance.now() + DENIED_MS
-        // This member may not have applied it yet, or has no leader.
+        // Pause if the compaction is not visible here: this member may lag, or have no leader.
         if (store.compactRevision < revision) await sleep(10 * POLL_MS)
       })
       .finally(() => {

@@ -5,7 +5,7 @@
  * member clears the alarm once the rejected writes would have fitted for a while, whereas etcd
  * waits for an operator. During the alarm, tables can use a reserve to free space.
  *
- * A replica of PBFT only votes for the alarm, which is active while f+1 do.
+ * A PBFT replica only votes for the alarm, which is active while f+1 replicas vote for it.
  */
 import {
   AlarmRequest,
@@ -38,15 +38,15 @@ export interface SpaceParts {
   readonly votes?: Votes
   /** The member's id in decimal. */
   readonly member: string
-  /** Null if there is no quota. */
+  /** The storage quota, or null if there is none. */
   readonly quotaBytes: number | null
-  /** Whether no quota was configured. */
+  /** Whether `quotaBytes` is the default, because no quota was configured. */
   readonly isDefault?: boolean
   readonly memory?: MemoryView
   /** The memory limit of the store's pages, and the process's free memory. */
   readonly pages?: { readonly bytesMax: number; freeBytes(): number }
   readonly disk?: { isFull(): boolean; leads(): boolean; isAlone(): boolean }
-  /** Whether the cluster has enabled the reserve. */
+  /** Whether the cluster has enabled the reserve with which tables free space in a full store. */
   hasReserve?(): boolean
   readonly compaction?: SpaceCompaction
   /** Whether this member is the leader, and the given member is down or was removed. */
@@ -65,15 +65,15 @@ export interface MemoryView {
 
 const GROWTH_MIN = 1.1
 /**
- * Number of consecutive checks with space before the alarm is cleared, so that `alarm disarm` right
- * after `compact` still finds it.
+ * The number of consecutive checks that must find free space before the alarm is cleared. The delay
+ * lets `alarm disarm` right after `compact` still find the alarm.
  */
 const LOOKS_WITH_SPACE = 20
-/** A leader with a full disk at this many consecutive checks has found no successor. */
+/** A member that still leads with a full disk after this many checks has found no successor. */
 const LOOKS_LEADING = 2
 /** Deletions that need no more memory than this are always accepted. */
 const SMALL_DELETION_BYTES = 4 * 1024 * 1024
-/** The session keeps the result of a command, and its caller gets a copy with a header. */
+/** A response is in memory twice: the session keeps the result, and the caller gets a copy. */
 const RESPONSE_COPIES = 2
 /** Size limit of a client's request. */
 const REQUEST_BYTES_MAX = 1.5 * 1024 * 1024
@@ -83,7 +83,7 @@ export class SpaceGuard {
   readonly #reserve: SpaceReserve
   /** The store's smallest sizes since startup, or 0 if it was full at startup. */
   #least = { inUse: 0, emptying: 0 }
-  /** Whether `#least` is valid, which it is once the member has caught up. */
+  /** Whether the member has caught up since startup, so that the store's size can be trusted. */
   #isSettled = false
   /**
    * Whether this member may have raised the alarm, perhaps before a restart, and so may clear it.
@@ -98,7 +98,7 @@ export class SpaceGuard {
   #looksWithSpace = 0
   #looksLeading = 0
   #looksStandingIn = 0
-  /** Whether the alarm was last raised for the disk alone. */
+  /** Whether the alarm was last raised only because the disk was full. */
   #isForDisk = false
   #raises = 0
   #asking: Promise<unknown> | null = null
@@ -119,19 +119,19 @@ export class SpaceGuard {
   }
 
   /**
-   * Whether `admit` rejects writes for an alarm. The store would reject them too, but only after
-   * they have taken space in the log.
+   * Whether this member rejects writes before proposing them, because of an alarm and a full disk.
+   * The store would reject them too, but only after they have taken space in the log.
    */
   get enforcesAlarm(): boolean {
     return this.#parts.disk?.isFull() === true && this.#isAnyActive()
   }
 
-  /** Whether `makeSpace` must be called before `admit`. */
+  /** Whether the command needs a compaction to fit. If so, call `makeSpace` before `admit`. */
   needsCompaction(command: Command | null, bytes: number): boolean {
     return this.#isShort(command, bytes) && this.#parts.compaction?.helps === true
   }
 
-  /** Compacts to make space. A timeout throws, but does not raise the alarm. */
+  /** Compacts to make space for a command. Throws on a timeout, but does not raise the alarm. */
   async makeSpace(command: Command, bytes: number): Promise<void> {
     const isDone = await this.#parts.compaction?.makeSpace(() => this.#isShort(command, bytes))
     if (isDone === false)
@@ -147,7 +147,7 @@ export class SpaceGuard {
       this.#raise(bytes)
       throw this.#refusal()
     } else if (!this.#isSettled && this.#exceedsQuota(bytes)) {
-      // Whether it fits is known only once the member has caught up.
+      // Ask for a retry: whether the write fits is known only once the member has caught up.
       throw notServing()
     }
     if (this.enforcesAlarm) throw this.#refusal()
@@ -155,8 +155,9 @@ export class SpaceGuard {
   }
 
   /**
-   * For commands that bypass `admit`. Returns null unless the store is above its quota without an
-   * alarm. Otherwise it resolves when history was compacted, or the alarm was raised.
+   * Enforces the quota for commands that bypass `admit`. Returns null unless the store is above its
+   * quota without an alarm. Otherwise it resolves when history was compacted, or the alarm was
+   * raised.
    */
   enforceQuota(): Promise<void> | null {
     if (!this.#exceedsQuota(0) || !this.#isOver(0) || this.#isAnyActive()) return this.#enforcing
@@ -173,21 +174,24 @@ export class SpaceGuard {
 
   /**
    * Compacts if allowed, and returns whether the store is still full. Slow votes, as in a view
-   * change, are no reason for an alarm. `look` bounds the store's growth meanwhile.
+   * change, do not justify an alarm. The periodic check bounds the store's growth meanwhile.
    */
   async #staysOver(): Promise<boolean> {
     const isDone = await this.#parts.compaction?.makeSpace(() => this.#isShort(null, 0))
     return (isDone !== false || this.#votes === null) && this.#isOver(0)
   }
 
-  /** Returns why this member rejects writes, disk aside. `ended`: the cause has gone away. */
+  /**
+   * Returns why this member rejects writes, ignoring the disk. `ended` means that its alarm is
+   * still active although the cause has gone.
+   */
   lack(): 'quota' | 'memory' | 'ended' | null {
     if (this.#exceedsQuota(this.#rejectedBytes)) return 'quota'
     if (this.#lacksMemory(0)) return 'memory'
     return this.#raises > 0 && this.#wasOver && this.#isActive() ? 'ended' : null
   }
 
-  /** Returns what a member that does not call `look` yet would lack if it started now. */
+  /** Returns the resource that would run short if the periodic check started now, or null. */
   forecast(): 'quota' | 'memory' | 'disk' | null {
     const { isDefault, memory, disk } = this.#parts
     if (isDefault !== true && this.#exceedsQuota(0)) return 'quota'
@@ -207,7 +211,8 @@ export class SpaceGuard {
     this.#clearForAbsent()
     if (isOver) return void this.#raiseAfterCompaction()
     if (this.#asking || !this.#isSettled) return
-    // A vote is never an operator's, and one from before a restart may be ordered late.
+    // Treat our own vote as ours to clear: operators cannot vote, and a vote from before a restart
+    // may be ordered late.
     this.#wasOver ||= this.#votes?.asksForAlarm === true
     if (!this.#wasOver) return
     if (!this.#isActive()) void this.#confirmEnd()
@@ -217,8 +222,9 @@ export class SpaceGuard {
   }
 
   /**
-   * Forgets the alarm once the cluster confirms that there is none. This member's store may lag:
-   * 1. It raises the alarm, and loses power before its commit mark is on disk.
+   * Forgets that this member raised the alarm, once a linearizable read confirms that none is
+   * active. This member's store may lag:
+   * 1. It raises the alarm, and loses power before its commit index is on disk.
    * 2. It starts again, finds no leader, and serves the state before the alarm.
    * 3. It applies the alarm. If it assumed that an operator raised it, it would never clear it.
    */
@@ -235,7 +241,10 @@ export class SpaceGuard {
     this.#rejectedBytes = 0
   }
 
-  /** Writes that bypass `admit` continue during a compaction, so wait only near the quota. */
+  /**
+   * Tries a compaction before raising the alarm, but only if the store is barely above its quota:
+   * writes that bypass `admit` continue meanwhile.
+   */
   async #raiseAfterCompaction(): Promise<void> {
     const { store } = this.#parts
     const isNear = !this.#exceedsQuota(-reserveBytes(store.bytesInUse))
@@ -247,8 +256,9 @@ export class SpaceGuard {
   }
 
   /**
-   * Clears the alarm of a member that is down. In a store that compacts itself when full, the
-   * leader does this once it has space. A member that returns without space raises the alarm again.
+   * Clears the alarm of a member that is down. The leader does this once it has space, and only if
+   * the store compacts automatically when full. A member that returns without space raises the
+   * alarm again.
    */
   #clearForAbsent(): void {
     const { store, compaction, standsInFor } = this.#parts
@@ -272,7 +282,7 @@ export class SpaceGuard {
     return Math.min(REQUEST_BYTES_MAX, (this.#parts.quotaBytes ?? 0) / 2)
   }
 
-  /** Whether the command lacks space that a compaction may give it at once. */
+  /** Whether the command does not fit now, but a compaction could make it fit at once. */
   #isShort(command: Command | null, bytes: number): boolean {
     if (!this.#trySettle() || (command !== null && !needsSpace(command))) return false
     if (this.#usesReserve(command)) return !this.#isCovered(command, bytes)
@@ -291,7 +301,7 @@ export class SpaceGuard {
     return this.#reserve.covers(command, bytes)
   }
 
-  /** Checks the reserve for commands that bypass `admit`, which only an alarm stops. */
+  /** Whether a command that bypasses `admit` would overrun the space reserve during an alarm. */
   exceedsReserve(decode: () => Command, bytes: number): boolean {
     if (!this.#isAnyActive()) return false
     const command = decode()
@@ -319,15 +329,16 @@ export class SpaceGuard {
     return (this.#lacksMemory(more) || this.#lacksDisk()) && store.space?.needsWrite !== true
   }
 
-  /** Records the store's initial size, but only after catching up: before, it is too small. */
+  /** Records the store's startup size once the member has caught up. Returns whether it has. */
   #trySettle(): boolean {
     if (!this.#isSettled && this.#parts.backend.caughtUp()) this.#settle()
     return this.#isSettled
   }
 
   /**
-   * With votes, the write that crosses the quota is accepted. The other replicas would not learn of
-   * a rejection, and so would neither compact nor raise the alarm.
+   * Whether `more` bytes would exceed the quota. If replicas vote, the write that crosses the quota
+   * is accepted. The other replicas would not learn of a rejection, and so would neither compact
+   * nor raise the alarm.
    */
   #exceedsQuota(more: number): boolean {
     const { quotaBytes } = this
@@ -358,7 +369,8 @@ export class SpaceGuard {
   /**
    * Returns why a write may need more memory than is free, or null. A store may be too large to be
    * deleted at once if it was filled with more memory, or by 0.3.0. A response cannot be rejected
-   * once its command is in the log. The command is decoded only if memory is that scarce.
+   * once its command is in the log. The command is decoded only if memory is scarce enough for
+   * either to matter.
    */
   deletionRefusal(decode: () => Command): string | null {
     const { store, pages, memory } = this.#parts
@@ -412,13 +424,16 @@ export class SpaceGuard {
   #ask(action: typeof ACTIVATE | typeof DEACTIVATE, member = this.#parts.member): void {
     const { backend } = this.#parts
     if (this.#asking || !backend.serving()) return
-    // If it fails, the next check tries again.
+    // If the request fails, the next periodic check tries again.
     this.#asking = this.#submit(action, member).finally(() => {
       this.#asking = null
     })
   }
 
-  /** An alarm that a command raised, before votes were enabled, is also cleared by a command. */
+  /**
+   * Raises or clears an alarm, by vote if possible. An alarm that was raised by a command, before
+   * votes were enabled, is also cleared by a command.
+   */
   #submit(action: typeof ACTIVATE | typeof DEACTIVATE, memberID: string): Promise<unknown> {
     const { backend, member } = this.#parts
     const votes = memberID === member ? this.#votes : null

@@ -1,12 +1,12 @@
 /**
- * Bounds what marked commands (machine/kv/reserve.ts) may add to a full store. The reserve is
- * measured from the store's size when it became full, not from the quota. Writes in flight, a
- * lowered quota or a lack of memory can make the two differ.
+ * Bounds what commands that ask for the space reserve (machine/kv/reserve.ts) may add to a full
+ * store. The reserve is measured from the store's size when it became full, not from the quota.
+ * Writes in flight, a lowered quota or a lack of memory can make the two differ.
  */
 import type { Command } from '../../machine/kv/commands.js'
 import { storesValues } from '../../machine/kv/reserve.js'
 
-/** Half of the reserve must fit the largest request. */
+/** The minimum size of the reserve. The largest request must fit into half of it. */
 const RESERVE_BYTES_MIN = 4 * 1024 * 1024
 const RESERVE_SHARE = 1 / 16
 /** The assumed size of a lease. The store's size excludes leases, but they take memory too. */
@@ -23,7 +23,7 @@ export function reserveBytes(storeBytes: number): number {
 
 export class SpaceReserve {
   readonly #store: Sizes
-  /** Null while the store has space. */
+  /** The store's size when it became full. Null while the store has space. */
   #fullBytes: number | null = null
   #hadAlarm = false
 
@@ -31,7 +31,10 @@ export class SpaceReserve {
     this.#store = store
   }
 
-  /** Records the size when full, and again at the alarm, since writes continue until then. */
+  /**
+   * Records the store's size when it becomes full, and again at the alarm: writes continue until
+   * then.
+   */
   note(isOver: boolean, hasAlarm: boolean): void {
     if (!isOver && !hasAlarm) this.#fullBytes = null
     else if (this.#fullBytes === null || (hasAlarm && !this.#hadAlarm))
@@ -39,7 +42,10 @@ export class SpaceReserve {
     this.#hadAlarm = hasAlarm || (this.#hadAlarm && isOver)
   }
 
-  /** Whether the command fits. Completing a job may write rows; it gets half, so deletions fit. */
+  /**
+   * Whether the command fits into the reserve. A transaction that stores values, such as a job's
+   * completion, may use only half of it, so that deletions still fit.
+   */
   covers(command: Command, bytes: number): boolean {
     const full = this.#fullBytes ?? this.#bytes
     const share = command.type === 'Txn' && storesValues(command.request) ? 1 / 2 : 1

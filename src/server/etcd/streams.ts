@@ -96,7 +96,7 @@ export class LeaderStreams {
     this.#view = view
   }
 
-  /** Returns the `onClose` that the handler has to use instead of the stream's. */
+  /** Ends this stream if the leader is lost. Returns a replacement for the stream's `onClose`. */
   watch(stream: AnyStream): Pick<AnyStream, 'onClose'> {
     this.#open.add(stream)
     this.#timer ??= setInterval(() => this.#look(), this.#view.electionTimeoutMs).unref()

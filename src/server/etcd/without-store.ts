@@ -1,6 +1,6 @@
 /**
- * etcd's API of a member that runs a custom state machine. It has the calls of operators, which
- * need no keys: members, status, health and backups.
+ * etcd's API of a member that runs a custom state machine. It has only the operators' calls, which
+ * need no key-value store: members, status, health and backups.
  */
 import { latin1Decode } from '../../base/latin1.js'
 import {
@@ -26,11 +26,11 @@ const NO_BACKUP =
 
 interface Parts extends ClusterParts, MemberView, Omit<MemberParts, 'store' | 'space'> {
   readonly trail: AuditTrail
-  /** True for a PBFT node without a client key, which serves no backups, as with the store. */
+  /** True for a PBFT node without a client key, which serves no backups with any machine. */
   readonly isStateClosed: boolean
   /** Size of the data directory. */
   diskBytes(): number
-  /** Asks a quorum. Resolves with null if this member is healthy, or with the reason. */
+  /** Checks for a quorum. Resolves with null if this member is healthy, or else with the reason. */
   unhealthy(): Promise<string | null>
 }
 
@@ -41,7 +41,7 @@ export function routesWithoutStore(parts: Parts): Route[] {
     ...(parts.isStateClosed ? [shutRoute(NO_BACKUP)(etcdMaintenance.snapshot)] : []),
     ...clusterRoutes(parts),
     ...memberRoutes({ ...parts, store, space: { quotaBytes: null } }),
-    // etcd's tools check a member by reading this key, and by listing the alarms.
+    // etcd's tools check a member's health by reading the key `health` and listing the alarms.
     unary(etcdKv.range, async (request) => {
       requireThat(() => latin1Decode(RangeRequest.decode(request).key) === 'health')
       const why = await parts.unhealthy()
@@ -61,7 +61,7 @@ export function routesWithoutStore(parts: Parts): Route[] {
   return shutEtcdRoutes(admitted(routes, { member: parts, trail }), NO_STORE)
 }
 
-/** `isServed` throws for a malformed request. */
+/** Throws UNIMPLEMENTED unless `isServed` returns true. It may throw for a malformed request. */
 function requireThat(isServed: () => boolean): void {
   try {
     if (isServed()) return

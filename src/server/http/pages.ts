@@ -1,6 +1,6 @@
 /**
- * Pages on the client port for operators, probes and scripts, with etcd's formats: version, health,
- * probes and metrics.
+ * HTTP endpoints on the client port for operators and scripts, in etcd's formats: /version,
+ * /health, /livez, /readyz and /metrics.
  */
 import type { RequestListener, ServerResponse } from 'node:http'
 import { sendError } from '../../rpc/http/status.js'
@@ -25,21 +25,20 @@ export interface PageParts {
   probed?(healthy: boolean): void
   /** Called after each check of `/livez` or `/readyz`. */
   checked?(type: ProbeType, name: string, passed: boolean): void
-  /** In Prometheus's text format. */
   metrics(): Promise<{ readonly type: string; readonly text: string }>
 }
 
 export type ProbeType = 'livez' | 'readyz'
 
-/** Returns the problem, or null. */
+/** A health check. Returns the problem, or null if the check passes. */
 type Check = () => string | null | Promise<string | null>
 
 type Page = (response: ServerResponse, asked: URLSearchParams) => void | Promise<void>
 
-/** Pages authenticate no caller, so each path must be marked OPEN in HTTP_RULES. */
+/** The paths served here. They authenticate no caller, so each must be OPEN in HTTP_RULES. */
 type PagePath = OpenPath | `/${ProbeType}/${string}`
 
-/** Returns null for a path that is not a page. */
+/** Returns the handler for a health, version or metrics path, or null for any other path. */
 export type Pages = (path: string) => RequestListener | null
 
 export function createPages(parts: PageParts): Pages {
@@ -95,7 +94,7 @@ function probePages(parts: PageParts, linearizable: Check): [path: PagePath, pag
   const serving = () => parts.notServing()
   const probes: { readonly [type in ProbeType]: ReadonlyMap<string, Check> } = {
     livez: new Map([['serializable_read', () => (parts.alive() ? null : 'the node is stopping')]]),
-    // NOSPACE is no reason to send clients elsewhere, as a full store still serves reads.
+    // NOSPACE does not fail the readiness check, because a full store still serves reads.
     readyz: new Map<string, Check>([
       ['data_corruption', () => (parts.alarms().includes('CORRUPT') ? 'ALARM CORRUPT' : null)],
       ['serializable_read', serving],
@@ -123,8 +122,9 @@ function probePages(parts: PageParts, linearizable: Check): [path: PagePath, pag
 }
 
 /**
- * Each probe checks for a quorum, as in etcd, because a member notices a lost majority only after a
- * timeout. Probes need no login, so those that arrive during one check share the next.
+ * Returns the check for a quorum. As in etcd, every probe runs it, because a member notices a lost
+ * majority only after a timeout. Probes need no login, so to bound the load, all that arrive during
+ * one check share the next.
  */
 function linearizableCheck(parts: PageParts): Check {
   let current: Promise<unknown> = Promise.resolve()
@@ -147,13 +147,13 @@ function sendVersion(response: ServerResponse): void {
   send(response, 200, 'application/json', body)
 }
 
-/** `health` is a string, as clients compare it with "true". */
+/** Sends the /health response. `health` is a string, because clients compare it with "true". */
 function sendHealth(response: ServerResponse, problem: string | null): void {
   const body = JSON.stringify({ health: String(problem === null), reason: problem ?? '' })
   send(response, problem === null ? 200 : 503, 'application/json', body)
 }
 
-/** Lists the checks after a failure, or if `?verbose` is given. */
+/** Sends a /livez or /readyz response. It lists the checks after a failure, or with `?verbose`. */
 function sendProbe(
   response: ServerResponse,
   checks: readonly { readonly name: string; readonly problem: string | null }[],

@@ -20,8 +20,8 @@ import { Code } from '../../rpc/status.js'
 type Answer = ServerReflectionResponse['messageResponse']
 
 /**
- * Lists only the services of one port, but describes all. A tool can then call a method that the
- * port rejects, and shows the reason.
+ * Responds to reflection requests. It lists only the services of one port, but describes all of
+ * them. A tool can then call a method that the port rejects, and show the reason.
  */
 export class Schema {
   readonly #services: readonly string[]
@@ -38,7 +38,7 @@ export class Schema {
       this.#encoded.set(file, toBinary(FileDescriptorProtoSchema, file.proto))
   }
 
-  /** Takes and returns encoded messages. Returns null if the request is malformed. */
+  /** Returns the encoded response to an encoded request, or null if the request is malformed. */
   answer(bytes: Uint8Array): Uint8Array | null {
     let request: ServerReflectionRequest
     try {
@@ -82,7 +82,7 @@ export class Schema {
     }
   }
 
-  /** The registry knows types and services, but not their fields and methods. */
+  /** Finds a symbol's file. Fields and methods are not in the registry, so use their parent. */
   #fileOf(symbol: string): DescFile | undefined {
     const dot = symbol.lastIndexOf('.')
     const parent = this.#registry.get(symbol.slice(0, dot))

@@ -16,7 +16,7 @@ const METHODS = ['v1', 'v1alpha'].map((version) => ({
   joins: false,
 }))
 
-/** Returns the routes of a port together with those that describe them. */
+/** Returns the given routes, plus the reflection routes that describe them. */
 export function withReflection(routes: readonly Route[]): Route[] {
   let schema: Schema
   // Loaded lazily: the descriptors would slow down startup, and most nodes never need them.

@@ -1,9 +1,9 @@
-/** Follows the changes of some keys from a revision on. */
+/** Watches the store's keys from a revision on, for the lock and election services. */
 import type { Version } from '../../../machine/kv/version.js'
 import type { WatchHub } from '../../../machine/watch/hub.js'
 import type { Watcher, WatchRange, WatchSink } from '../../../machine/watch/watcher.js'
 
-/** Calls back until the returned function is called, or until a compaction has removed changes. */
+/** Passes a range's changes to `sink` until they are compacted. Returns a function that stops. */
 export function follow(
   hub: WatchHub,
   range: WatchRange,

@@ -55,7 +55,7 @@ async function campaign(
   const lease = await leaseOf(parts, asked, context)
   const place = await takePlace(keys, prefix, { lease, value })
   const leader = { name, key: place.key, rev: place.rev, lease }
-  // The lease is already a candidate. It keeps its position and gets the new value.
+  // If the lease was already a candidate, it keeps its position, and only its value is updated.
   if (place.found !== null && !equalBytes(place.found, value))
     await proclaim(parts, leader, value, context)
   await awaitTurn(parts, keys, prefix, place, signalOf(context))
@@ -85,7 +85,7 @@ async function leader(
   return { header: parts.headers.of(revision), kv }
 }
 
-/** Does nothing if that leader's term is already over. */
+/** Deletes the leader's key. Does nothing if that leadership has already ended. */
 async function resign(
   parts: LockParts,
   leader: LeaderKey | undefined,

@@ -25,7 +25,7 @@ export interface Found {
 export interface Done {
   readonly succeeded: boolean
   readonly revision: number
-  /** What the first operation read, if it was a read. */
+  /** The key that the transaction's first operation read, if it was a read. */
   readonly kv: KeyValue | null
 }
 
@@ -48,7 +48,10 @@ export function untilDone(call: CommandCall): CommandCall {
   }
 }
 
-/** A lock reads many times in one call, and must not hold a reservation while it waits. */
+/**
+ * Wraps a call so that its responses hold no memory reservation. A lock reads many times in one
+ * call, and must not hold memory while it waits.
+ */
 function withoutReservation(call: CommandCall): CommandCall {
   return {
     ...untilDone(call),
@@ -86,14 +89,14 @@ export class Keyspace {
     return this.#find(oneOf(prefix, ASCEND))
   }
 
-  /** Returns the last key with this prefix that was created up to a revision. */
+  /** Returns the newest key with this prefix that was created at or before the revision. */
   lastUpTo(prefix: Uint8Array, revision: number): Promise<Found> {
     return this.#find({ ...oneOf(prefix, DESCEND), maxCreateRevision: revision })
   }
 
   /**
-   * Executes one list if the key was created at that revision (0: if it does not exist), otherwise
-   * the other.
+   * Executes `then` if the key was created at this revision (0: if it does not exist), and
+   * `otherwise` if not.
    */
   async ifCreatedAt(
     key: Uint8Array,

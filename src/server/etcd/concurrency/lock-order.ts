@@ -1,7 +1,7 @@
 /**
- * The order of lock holders, as etcd's clients determine it. Each creates a key of its lease below
- * the lock's name, and the one whose key was created first holds the lock. A waiting client watches
- * the key just before its own.
+ * The order of lock holders, as etcd's clients determine it. Each client creates a key below the
+ * lock's name, attached to its lease. The client whose key was created first holds the lock. A
+ * waiting client watches the key just before its own.
  */
 import { concat } from '../../../base/bytes.js'
 import { latin1Decode } from '../../../base/latin1.js'
@@ -29,9 +29,9 @@ export interface LockPosition {
   /** Revision that created the key. */
   readonly rev: number
   readonly lease: string
-  /** The store's revision when the position was taken or found. */
+  /** The store's revision when the key was created, or was found to exist. */
   readonly revision: number
-  /** The existing value, if the lease already had a position. */
+  /** The key's existing value, or null if this request created the key. */
   readonly found: Uint8Array | null
 }
 
@@ -39,7 +39,7 @@ export function prefixOf(name: Uint8Array): Uint8Array {
   return concat([name, SLASH])
 }
 
-/** Returns the requested lease, or a new one. */
+/** Returns the lease id that the client has given, or grants a new lease if that is 0. */
 export async function leaseOf(
   parts: CommandParts,
   asked: string,
@@ -52,7 +52,7 @@ export async function leaseOf(
   return LeaseGrantResponse.decode(response).ID
 }
 
-/** Creates the lease's key, unless it exists. */
+/** Joins a lock's queue by creating a key for the lease, unless that key exists. */
 export async function takePlace(
   keys: Keyspace,
   prefix: Uint8Array,
@@ -66,8 +66,8 @@ export async function takePlace(
 }
 
 /**
- * Waits until no key with the prefix is older, and returns the revision at that point. Throws, and
- * gives up the position, if the key is deleted or expires or the signal is aborted.
+ * Waits until this key is the oldest under the prefix, and returns the revision at that point.
+ * Throws, and leaves the queue, if the key is deleted or expires or the signal is aborted.
  */
 export async function awaitTurn(
   parts: LockParts,
@@ -77,7 +77,7 @@ export async function awaitTurn(
   signal: AbortSignal,
 ): Promise<number> {
   // If an earlier request created the key, its client may hold the lock by now, so this request
-  // does not delete it.
+  // must not delete it on failure.
   let isOurs = place.found === null
   try {
     for (;;) {
@@ -93,7 +93,7 @@ export async function awaitTurn(
   } catch (error) {
     if (!isOurs) throw error
     const afterwards = keys.afterwards()
-    // If this fails as well, the key is deleted when the lease expires.
+    // Ignore a failed deletion: the key is then deleted when its lease expires.
     await afterwards.ifCreatedAt(place.key, place.rev, [deleteOp(place.key)]).catch(() => {})
     throw error
   }

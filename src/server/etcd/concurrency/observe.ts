@@ -18,7 +18,7 @@ import { follow } from './changes.js'
 import { Keyspace, untilDone } from './keyspace.js'
 import { type LockParts, prefixOf } from './lock-order.js'
 
-/** A slow reader gets the changes from the store's history, as a slow watcher does. */
+/** The stream's backpressure state. A slow reader catches up from history, as a watcher does. */
 interface Reader {
   writable: boolean
   /** Called when the stream accepts data again. */
@@ -62,7 +62,7 @@ async function run(parts: Parts, prefix: Uint8Array, closed: AbortSignal): Promi
   const { keys } = parts
   let told = 0
   const tell = (kv: KeyValue, revision: number) => {
-    // After a compaction the leader is read again, and may be unchanged.
+    // Skip a duplicate: after a compaction the leader is read again, and may be unchanged.
     if (kv.modRevision !== told) parts.tell(kv, revision)
     told = kv.modRevision
   }
@@ -70,7 +70,7 @@ async function run(parts: Parts, prefix: Uint8Array, closed: AbortSignal): Promi
     let { kv, revision } = await keys.first(prefix)
     const range = { key: latin1Decode(prefix), end: `${latin1Decode(prefix).slice(0, -1)}0` }
     if (kv === null) {
-      // Reports the first value. The leader may have changed it meanwhile, or may have resigned.
+      // Wait for the first candidate. Report its first value, even if that is outdated by now.
       await changes(parts, range, revision + 1, closed, (version) => {
         if (version.deleted) return false
         kv = keyValueOf(version)
@@ -95,7 +95,7 @@ async function run(parts: Parts, prefix: Uint8Array, closed: AbortSignal): Promi
   }
 }
 
-/** Follows changes until `isLast` returns true, changes are lost, or the stream is closed. */
+/** Watches a range until `isLast` returns true, history is compacted, or the stream closes. */
 function changes(
   { hub, reader }: Parts,
   range: { readonly key: string; readonly end: string },

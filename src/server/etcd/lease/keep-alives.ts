@@ -20,7 +20,7 @@ export type KeptAlive =
   /** `ttl`: seconds from now on; 0 if the lease does not exist. */
   { readonly ttl: number; readonly revision: number } | RpcError
 
-/** Maximum number of commands in progress. */
+/** Maximum number of keep-alive batches in flight. */
 const INFLIGHT_MAX = 4
 /** Maximum number of waiting keep-alives. More are rejected. */
 const WAITING_MAX = 200_000
@@ -42,7 +42,7 @@ export class KeepAlives {
     this.#soon = soon
   }
 
-  /** Calls `done` once, later. */
+  /** Queues a keep-alive for the lease. Calls `done` once, asynchronously. */
   ask(id: string, done: (outcome: KeptAlive) => void): void {
     if (this.#waiting.length >= WAITING_MAX) {
       const error = new RpcError(Code.RESOURCE_EXHAUSTED, 'etcdserver: too many requests')
@@ -91,8 +91,8 @@ const UNANSWERED_LOW = 512
 
 /**
  * Serves one keep-alive stream. `admit` rejects with RpcError if the client may not renew a lease,
- * and returns null if no check is needed. A missing lease gets TTL 0. If nothing can be ordered,
- * the stream fails, and the client opens another.
+ * and returns null if no check is needed. A missing lease gets TTL 0. If a keep-alive cannot be
+ * committed, the stream fails, and the client opens another.
  */
 export function serveKeepAlives(
   stream: ServerStream<LeaseKeepAliveRequest, LeaseKeepAliveResponse>,

@@ -49,13 +49,13 @@ export function leaseRoutes(parts: LeaseParts): Route[] {
   ]
 }
 
-/** Adds an id if the client has not chosen one. */
+/** Adds a random lease id to a LeaseGrant request if the client has not chosen one. */
 function withId(request: Uint8Array): Uint8Array {
   let decoded: LeaseGrantRequest
   try {
     decoded = LeaseGrantRequest.decode(request)
   } catch {
-    // Rejected when it is executed as a command.
+    // Pass a malformed request on. It is rejected when it is run as a command.
     return request
   }
   if (decoded.ID !== '0') return request

@@ -17,7 +17,7 @@ import type { KvMachine } from '../../../machine/kv/kv-machine.js'
 import { decodeResult } from '../../../machine/kv/replies.js'
 import { type AuditTrail, isRefusal, namesIn } from './trail.js'
 
-/** Where a command came from. */
+/** The client address and gRPC method through which a command came. */
 export interface Source {
   readonly address: string
   readonly method: string
@@ -44,7 +44,7 @@ export class CommandAudit {
     else this.queried(request, answer.subarray(1), source)
   }
 
-  /** To be called with the result of each query. */
+  /** Audits a query's result if it is a rejection. Call it for each query. */
   queried(request: Sent, result: Uint8Array, source: Source): void {
     if (result[0] === 0) return
     const decoded = decodeResult(result)
@@ -53,7 +53,7 @@ export class CommandAudit {
     this.refused(decoded.error, source, this.#machine.auth.user(userOf(request))?.name)
   }
 
-  /** To be called with the error of a command that was not submitted. */
+  /** Audits an error if it is an authentication or permission failure. */
   refused(error: KvError, source: Source, user = ''): void {
     if (isRefusal(error, user !== '' || !this.#machine.auth.enabled))
       this.#trail.refused({ ...source, user, reason: error.message })

@@ -1,6 +1,6 @@
 /**
- * Creates the user `root` and enables authentication before any client is served. It does so only
- * if authentication was never enabled, and so respects an operator who has disabled it. All members
+ * Creates the user `root` and enables authentication before any client is served. This happens only
+ * if authentication was never enabled, so that an operator can disable it permanently. All members
  * try this, so another member may already have done any step.
  */
 import type { Features } from '../../../consensus/features.js'
@@ -18,14 +18,13 @@ import type { EtcdBackend } from '../backend.js'
 import type { Passwords } from './passwords.js'
 
 const USERS: Features = new Set(['users'])
-/** Revision after the steps below, in a store that had no users or roles. */
+/** The auth revision once root, its role and its grant exist, in a store that had no users. */
 const REVISION = 4
 
 export interface FirstUsersParts {
   readonly backend: EtcdBackend
   readonly auth: KvMachine['auth']
   readonly passwords: Passwords
-  /** The password of `root`. */
   readonly password: string
   /**
    * Whether the password is known to have been configured after this release first ran. Otherwise
@@ -59,7 +58,7 @@ export class FirstUsers {
 
   /**
    * Hashes the password in advance. Called during bootstrap, because loading the library and
-   * hashing take longer than all other steps.
+   * hashing take longer than the rest of creating `root`.
    */
   prepare(): Promise<string> {
     const { passwords, password } = this.#parts
@@ -67,7 +66,7 @@ export class FirstUsers {
     return this.#hash
   }
 
-  /** Runs the steps. Returns false if it must be retried, e.g. because there is no leader yet. */
+  /** Creates `root` and enables authentication. Returns false to be retried, e.g. if leaderless. */
   async create(): Promise<boolean> {
     const { backend } = this.#parts
     const timeoutMs = backend.commandTimeoutMs
@@ -87,7 +86,7 @@ export class FirstUsers {
       ),
       encodeCommand(CommandTag.AUTH_ENABLE, AuthEnableRequest.encode({}).finish()),
     ]
-    // Creating something that exists returns an error and changes nothing.
+    // Repeating a step is harmless: creating something that exists fails and changes nothing.
     for (const command of commands)
       if ((await backend.submit(command, timeoutMs)).type !== 'Result') return false
     return this.isDone
@@ -95,16 +94,17 @@ export class FirstUsers {
 }
 
 /**
- * Infers from the auth revision, which each change raises by one, that authentication was never
- * enabled. Otherwise at least one change, disabling it, left no trace in the state, and more if
- * `root` or its role is missing.
+ * Whether authentication was never enabled. Each change raises the auth revision by one, so the
+ * revision reveals changes that left no trace in the state. Disabling authentication is such a
+ * change, and more are needed if `root` or its role has since been removed.
  */
 export function wereNeverOn({ revision, users, roles }: AuthState): boolean {
   const ofUsers = users.reduce((sum, user) => sum + 1 + user.roles.length, 0)
   const ofRoles = roles.reduce((sum, role) => sum + 1 + role.permissions.length, 0)
   const unexplained = revision - 1 - ofUsers - ofRoles
   const root = users.find(({ name }) => name === ROOT)
-  // Adding root, granting its role, and deleting it; or granting the role and revoking it.
+  // The changes that must be hidden besides, if authentication was ever on: 3 to add, grant and
+  // delete root, or 2 to grant and revoke its role.
   const undone = root === undefined ? 3 : root.roles.includes(ROOT) ? 0 : 2
   return unexplained <= undone
 }

@@ -26,10 +26,10 @@ export interface IdentityParts {
   readonly machine: Pick<KvMachine, 'auth' | 'permit' | 'permitWatch'>
   readonly backend: Pick<EtcdBackend, 'read' | 'commandTimeoutMs'>
   readonly tokens: SimpleTokens
-  /** Absent: tokens are simple ones. */
+  /** Verifies JWTs. If absent, etcd's simple tokens are used. */
   readonly jwts?: Jwts
   appliedIndex(): number
-  /** Features that the cluster has enabled. Absent: none. */
+  /** Returns the features that the cluster has enabled. If absent, none are. */
   features?(): Features
   /** Whether a client's certificate names its user (`--client-cert-auth`). */
   readonly certificatesNameUsers: boolean
@@ -37,7 +37,7 @@ export interface IdentityParts {
   serves?(): boolean
   /**
    * Over PBFT: the public key with which this node signs for its clients. All of them have the
-   * permissions of this key, and the node adds no callers.
+   * permissions of this key, so the node adds no user to their commands.
    */
   readonly ownKey?: Uint8Array
 }
@@ -47,10 +47,13 @@ const CERTIFICATE_OVER_JSON =
 
 const OWN_CALLER: KvError = { code: 3, message: 'quorate: a command cannot name its own caller' }
 
-/** A metadata key that is not a valid header name, so that no remote client can send it. */
+/**
+ * The metadata key that marks in-process calls. It is an invalid header name, so it cannot be
+ * forged.
+ */
 const PROCESS_KEY = 'Of This Process'
 
-/** A command that only root may send. */
+/** A sample command that only root may send, used to test whether a caller is root. */
 const FOR_ROOT: Command = { type: 'Auth', request: { type: 'Status' } }
 
 export class Identity {
@@ -68,7 +71,6 @@ export class Identity {
     return this.#parts.machine.auth.enabled
   }
 
-  /** Whether clients can be served. */
   get serves(): boolean {
     return this.#parts.serves?.() ?? true
   }
@@ -83,7 +85,7 @@ export class Identity {
     return this.#processSecret !== null && call.metadata(PROCESS_KEY) === this.#processSecret
   }
 
-  /** Returns null if the request names no user. Throws RpcError if its token is not valid. */
+  /** Returns the request's user, or null if it names none. Throws RpcError for a bad token. */
   callerOf(call: CallerProof): User | null {
     const { machine, tokens, jwts, certificatesNameUsers, ownKey } = this.#parts
     const { revision } = machine.auth
@@ -101,7 +103,8 @@ export class Identity {
     }
     const login = jwts.userOf(token)
     if (login === null) throw authError(AUTH_ERRORS.invalidToken)
-    // Any change of users invalidates a JWT. This member may lag, hence `mustBeCurrent` below.
+    // Any change of users invalidates a JWT. This member may lag, so `mustBeCurrent` makes the
+    // state machine check again.
     if (login.revision < revision) throw authError(AUTH_ERRORS.oldRevision)
     const caller: User = { type: 'User', name: login.name, revision: login.revision }
     return this.#parts.features?.().has('senders') ? { ...caller, mustBeCurrent: true } : caller
@@ -119,8 +122,8 @@ export class Identity {
   }
 
   /**
-   * Adds the caller, as it is known now, to a client's command or query. Throws RpcError if the
-   * client has added one itself, which could be anybody, or if the request names no user.
+   * Prefixes a client's command or query with its user. Throws RpcError if the request names no
+   * user, or if the client has added a user itself, which could be a forgery.
    */
   withCaller(
     call: CallerProof,
@@ -143,9 +146,9 @@ export class Identity {
   }
 
   /**
-   * Returns the metadata with which another member recognizes the caller. Throws RpcError if only
-   * its certificate names it, as that member would see this node's certificate instead. `advice`:
-   * what the caller can do.
+   * Returns the metadata with which another member recognizes the caller. Throws RpcError, with
+   * `advice` for the caller, if only a certificate identifies it. The other member would see this
+   * node's certificate instead.
    */
   passedOn(call: CallerProof, advice: string): Readonly<Record<string, string>> {
     const token = tokenOf(call)
@@ -176,7 +179,7 @@ export class Identity {
     return index === null || index <= this.#parts.appliedIndex() ? null : this.#catchUp()
   }
 
-  /** Returns the caller, who may send the command. Throws RpcError otherwise. */
+  /** Authorizes a command and returns its caller. Throws RpcError if the caller may not send it. */
   async admit(call: CallerProof, command: Command): Promise<Caller | null> {
     if (needsRoot(command)) await this.confirmToken(call)
     const caller = await this.#admitAs(call, command)
@@ -185,8 +188,9 @@ export class Identity {
   }
 
   /**
-   * Returns the user that an auth request was admitted as, or null for other requests. A lagging
-   * member may not know the token before the change, and the change may invalidate it.
+   * Returns the user that an auth request was admitted as, or null for other requests. It is
+   * recorded because a lagging member may not know the token before admission, and the request may
+   * invalidate the token.
    */
   admittedAs(call: CallerProof): string | null {
     return this.#admitted.get(call) ?? null
@@ -214,8 +218,8 @@ export class Identity {
   }
 
   /**
-   * Over PBFT: returns a token for what this member does alone, such as a backup. Commands still
-   * have the permissions of the key that signs them.
+   * Over PBFT: returns a root token for calls that this member serves alone, such as a backup.
+   * Commands still have only the permissions of the key that signs them.
    */
   ownersToken(): string {
     const secret = newSecret()
@@ -227,7 +231,7 @@ export class Identity {
   async admitRoot(call: CallerProof): Promise<void> {
     const { ownKey, tokens } = this.#parts
     if (ownKey !== undefined && tokens.userOf(tokenOf(call) ?? '') === ROOT) return
-    // No log entry checks the token again, and another member may have invalidated it.
+    // Catch up first: a change of users may have invalidated the JWT, and no entry checks it again.
     if (this.#parts.jwts !== undefined) await this.#catchUp()
     await this.#admitAs(call, FOR_ROOT)
   }
@@ -269,19 +273,19 @@ export class Identity {
     return again
   }
 
-  /** If the read fails, this member's state decides. */
+  /** Waits for a linearizable read. If that fails, this member's own state is used anyway. */
   #catchUp(): Promise<unknown> {
     const { backend } = this.#parts
     return backend.read(backend.commandTimeoutMs)
   }
 }
 
-/** Returns a member's own command or query, which needs no user. */
+/** Marks a command or query as the cluster's own, so that it needs no user. */
 export function ownCommand(command: Uint8Array, auth: KvMachine['auth']): Uint8Array {
   return auth.enabled ? encodeCall({ type: 'Cluster', revision: auth.revision }, command) : command
 }
 
-/** Sends a member's own commands. */
+/** Wraps a backend so that its commands run as the cluster itself, without a user. */
 export function asCluster(backend: EtcdBackend, auth: KvMachine['auth']): EtcdBackend {
   const own = (command: Uint8Array): Uint8Array => ownCommand(command, auth)
   return {

@@ -7,7 +7,7 @@ import type { KeyObject } from 'node:crypto'
 import { Code, RpcError } from '../../../rpc/status.js'
 
 export interface JwtConfig {
-  /** As in the header of a token: `RS256`, ... */
+  /** The signing algorithm as a token's header names it, such as `RS256`. */
   readonly algorithm: string
   /** Null if this member only verifies tokens and cannot log in users. */
   readonly signingKey: KeyObject | null
@@ -17,12 +17,12 @@ export interface JwtConfig {
 
 export interface JwtUser {
   readonly name: string
-  /** Revision of the users at the login. */
+  /** The auth revision at the time of the login. */
   readonly revision: number
 }
 
 interface Verified extends JwtUser {
-  /** ms since 1970. */
+  /** When the token expires (ms since 1970). */
   readonly until: number
 }
 
@@ -34,16 +34,16 @@ type Outside = <T>(work: () => Promise<T>) => Promise<T>
 export class Jwts {
   readonly #outside: Outside
   readonly #config: JwtConfig
-  /** The oldest first. */
+  /** The cache of verified tokens, oldest first. */
   readonly #verified = new Map<string, Verified>()
 
-  /** `outside` runs the library, which computes on other threads. */
+  /** `outside` wraps calls of the JWT library, whose threads the simulator cannot control. */
   constructor(config: JwtConfig, outside: Outside = (work) => work()) {
     this.#outside = outside
     this.#config = config
   }
 
-  /** Rejects with RpcError if this member has no private key. */
+  /** Issues a token for a user. Rejects with RpcError if this member has no private key. */
   async sign({ name, revision }: JwtUser): Promise<string> {
     const { algorithm, signingKey, ttlMs } = this.#config
     if (signingKey === null)
@@ -57,7 +57,7 @@ export class Jwts {
     })
   }
 
-  /** Returns null if the token is not valid, or was not verified yet. */
+  /** Returns a token's user from the cache. Null if it is invalid, expired or not verified yet. */
   userOf(token: string): JwtUser | null {
     const found = this.#verified.get(token)
     return found === undefined || found.until <= Date.now() ? null : found
@@ -76,7 +76,7 @@ export class Jwts {
       if (typeof username !== 'string' || typeof revision !== 'number') return
       this.#keep(token, { name: username, revision, until: exp * 1_000 })
     } catch {
-      // Not valid.
+      // The token is invalid, so it is not cached.
     }
   }
 

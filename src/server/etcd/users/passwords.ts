@@ -1,25 +1,25 @@
 /**
- * Hashes and compares passwords. One bcrypt hash takes some 60 ms of a thread, of the same few
- * threads that write the log to disk. So only a few run at once, however many clients log in.
+ * Hashes and compares passwords. One bcrypt hash takes about 60 ms in Node's small thread pool,
+ * which also writes the log to disk. So only a few run at once, however many clients log in.
  */
 import { Code, RpcError } from '../../../rpc/status.js'
 import { type Requester, THIS_NODE, type WorkLimits, WorkQueue } from '../../../rpc/work-queue.js'
 
-/** A library's functions, which must not block the event loop. */
+/** The functions of a bcrypt library. They must not block the event loop. */
 export interface Bcrypt {
   hash(password: string, cost: number): Promise<string>
   compare(password: string, hash: string): Promise<boolean>
 }
 
 const LIMITS: WorkLimits = {
-  // By default Node has four threads for file I/O, hashing and DNS lookups.
+  // Use only two of Node's default four threads, which also do file I/O and DNS lookups.
   width: 2,
   // The last waiter in a full queue waits about 30 s.
   waitersMax: 1_000,
   responseBytesMax: 0,
   heldBytesMax: 4 * 1024 * 1024,
 }
-/** bcrypt ignores all later bytes, so two different long passwords could match. */
+/** bcrypt ignores bytes beyond this length, so two different longer passwords could match. */
 export const PASSWORD_BYTES_MAX = 72
 
 export class Passwords {
@@ -32,7 +32,7 @@ export class Passwords {
     this.#cost = cost
   }
 
-  /** Throws RpcError. */
+  /** Hashes a password with bcrypt. Throws RpcError if it is too long or the queue is full. */
   hash(password: string, requester: Requester = THIS_NODE): Promise<string> {
     if (isTooLong(password))
       throw new RpcError(Code.UNKNOWN, 'bcrypt: password length exceeds 72 bytes')
@@ -40,8 +40,9 @@ export class Passwords {
   }
 
   /**
-   * Compares a password. `hash` is null or empty if the user is missing or has no password. That
-   * takes as long as a wrong password for the hash `like`, to reveal nothing. Throws RpcError.
+   * Compares a password with `hash`, which is null or empty if the user is missing or has no
+   * password. That case takes as long as a comparison with the hash `like`, so that timing reveals
+   * nothing. Throws RpcError.
    */
   async matches(
     password: string,

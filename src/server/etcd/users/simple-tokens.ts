@@ -17,12 +17,12 @@ const TOKEN = /^([A-Za-z]{16})\.([0-9]{1,16})$/
 interface Login {
   readonly user: string
   readonly index: number
-  /** Monotonic ms. */
+  /** When the token expires (monotonic ms). */
   readonly until: number
 }
 
 export interface SimpleTokensOptions {
-  /** Monotonic ms. */
+  /** Returns the monotonic time in ms. */
   now(): number
   /**
    * False while the member replays its log after startup. Replayed logins are ignored, because they

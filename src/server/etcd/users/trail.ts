@@ -14,7 +14,7 @@ export interface Change {
   readonly user: string
   readonly address: string
   readonly method: string
-  /** What a command changed, if the method alone does not say it. */
+  /** The kind of change, if the method alone does not show it. */
   readonly change?: string
   readonly subject: Readonly<Record<string, unknown>>
 }
@@ -33,7 +33,7 @@ export class AuditTrail {
     })
   }
 
-  /** Numbers of refusals, under the names that `status` and metrics show. */
+  /** The numbers of rejected logins and requests, under their names in `status` and metrics. */
   get counters(): ReadonlyMap<string, number> {
     return new Map([
       ['logins_refused', this.#logins],
@@ -86,7 +86,8 @@ const REFUSALS: ReadonlySet<string> = new Set([
 
 /**
  * Whether the error means that the caller lacks a permission or is unknown. `isUser` is false if
- * authentication is enabled and the caller is no user; only then is "user not found" about it.
+ * authentication is enabled and the caller is no user; only then does "user not found" refer to the
+ * caller.
  */
 export function isRefusal({ code, message }: KvError, isUser: boolean): boolean {
   if (message === AUTH_ERRORS.userNotFound.message) return !isUser
@@ -94,9 +95,9 @@ export function isRefusal({ code, message }: KvError, isUser: boolean): boolean 
 }
 
 export interface Refusal {
-  /** Empty if the request named no user that exists. */
+  /** The caller's user name. Empty if the request named no existing user. */
   readonly user: string
-  /** Without the port, which changes with each connection. */
+  /** The client's address without the port, which changes with each connection. */
   readonly address: string
   readonly method: string
   readonly reason: string
@@ -112,14 +113,14 @@ const WINDOW_MS = 1_000
 const SOURCES_MAX = 1_000
 
 interface Source {
-  /** The last refusal that was not reported, and how many there are. */
+  /** The latest rejection that is not logged yet, and the number of such rejections. */
   last: Refusal | null
   count: number
 }
 
 /**
- * Limits reports of refused requests: at most one a second for each user and address, with the
- * number of refusals since the last one.
+ * Rate-limits the logging of rejected requests to one line a second per user and address. Each line
+ * has the number of rejections since the previous one.
  */
 export class Refusals {
   readonly #options: RefusalsOptions
@@ -143,7 +144,7 @@ export class Refusals {
     this.#options.later(WINDOW_MS, () => this.#endWindow(key))
   }
 
-  /** Reports the rejections of the past window, and starts the next one. */
+  /** Logs the rejections of the past second, and starts the next one-second window. */
   #endWindow(key: string): void {
     const { last = null, count = 0 } = this.#sources.get(key) ?? {}
     if (last === null) {

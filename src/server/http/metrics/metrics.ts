@@ -31,7 +31,7 @@ export interface MetricsView extends About {
   /** Whether process metrics are included. Default true. */
   readonly hasProcess?: boolean
   readonly diskBytes?: () => { readonly log: number; readonly snapshots: number }
-  /** Infinite while it is not known. */
+  /** The free space on the data directory's disk. Infinity while it is unknown. */
   readonly diskFreeBytes?: () => number
   readonly problems?: () => readonly { readonly kind: string }[]
   /** The active alarms by etcd's names. */
@@ -39,9 +39,9 @@ export interface MetricsView extends About {
   readonly quotaBytes: () => number | null
   readonly tally: CallTally
   server(): ServerView
-  /** Null for an embedder's state machine. */
+  /** The key-value store's statistics. Null if the node runs a custom state machine. */
   readonly store: StoreNumbers | null
-  /** Null if etcd's API is not served. */
+  /** Statistics of etcd's API. Null if it is not served. */
   readonly etcd: {
     readonly watch: () => WatchNumbers
     readonly outcomes: Readonly<Outcomes>
@@ -52,7 +52,7 @@ export interface MetricsView extends About {
   certificates(): readonly { readonly file: string; readonly daysLeft: number }[]
   /** Counters of log, peers and signatures, by their names in `status`. */
   counters(): ReadonlyMap<string, number>
-  /** Undefined while the node starts or stops. */
+  /** Returns the background verifiers of the node's files. Undefined while it starts or stops. */
   readonly scrubbers?: () => Scrubbers | undefined
   readonly queues?: WorkQueues
 }
@@ -68,7 +68,7 @@ const SLOW_APPLY_S = 0.1
 /** Weight of the newest sync in the moving average. */
 const NEWEST_SYNC = 0.1
 
-/** Syncs are recorded in batches: one at a time, the histogram code would miss the CPU cache. */
+/** Sync durations enter the histograms in batches of this size, to avoid CPU cache misses. */
 const SYNCS_AT_ONCE = 256
 
 export class Metrics {
@@ -82,7 +82,7 @@ export class Metrics {
     collect: () => this.#countSyncs(),
     registers: [this.#registry],
   })
-  /** For etcd's alert about slow commits. Here a commit waits only for the sync of the log. */
+  /** Exists for etcd's alert about slow commits. Here a commit waits only for the log's sync. */
   readonly #commit = new Histogram({
     name: 'etcd_disk_backend_commit_duration_seconds',
     help: 'Duration of each fdatasync of the log, as there is no other store on disk.',
@@ -111,14 +111,12 @@ export class Metrics {
 
   /** Moving average of the duration of a sync (ms); null before the first. */
   syncMs: number | null = null
-  /** Durations that are not in the histograms yet. */
+  /** Sync durations that are not in the histograms yet. */
   readonly #syncs: number[] = []
   #counters: () => ReadonlyMap<string, number> = () => new Map()
   #process: Registry | null = null
-  /** Names of the registered counters. */
   readonly #counted = new Set<string>()
 
-  /** Records the duration of a log sync. */
   readonly synced = (seconds: number): void => {
     const ms = seconds * 1_000
     const mean = this.syncMs ?? ms
@@ -138,7 +136,6 @@ export class Metrics {
     this.#roundTrip.observe({ To: hex(memberId) }, seconds)
   }
 
-  /** Records how long applying an entry took. */
   applied(seconds: number): void {
     if (seconds > SLOW_APPLY_S) this.#slowApplies.inc()
   }
@@ -149,7 +146,7 @@ export class Metrics {
     return () => counter.inc()
   }
 
-  /** Registers all other metrics. To be called once. */
+  /** Registers the metrics that are read from `view` at scrape time. Call it once. */
   read(view: MetricsView): void {
     const to = this.#register
     if (view.hasProcess !== false) this.#process = processMetrics()
@@ -199,7 +196,7 @@ export class Metrics {
     )
   }
 
-  /** `more`: further metrics as text. */
+  /** Renders all metrics in Prometheus's text format, with the text `more` included. */
   async text(more = ''): Promise<{ type: string; text: string }> {
     const text = `${await this.ofNode()}${more}${(await this.#process?.metrics()) ?? ''}`
     return { type: this.#registry.contentType, text }
@@ -207,8 +204,8 @@ export class Metrics {
 
   /** Returns the node's metrics, without the process metrics. */
   ofNode(): Promise<string> {
-    // Registered here instead of in `read`, since the client port opens before the log, whose
-    // counters are added later.
+    // Register new counters at each scrape, because the client port opens before the log, whose
+    // counters appear later.
     for (const name of this.#counters().keys()) {
       if (this.#counted.has(name)) continue
       this.#counted.add(name)

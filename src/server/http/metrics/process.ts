@@ -2,17 +2,20 @@
 import { collectDefaultMetrics, Gauge, Registry } from 'prom-client'
 
 /**
- * Interval at which the delay of the event loop is measured (ms). prom-client's default of 10 ms is
- * half of an idle node's work.
+ * Interval at which the delay of the event loop is measured (ms). prom-client's default of 10 ms
+ * would be half of an idle node's work.
  */
 const LOOK_MS = 100
 const LAGS = ['min', 'max', 'mean', 'p50', 'p90', 'p99']
-/** Larger values are dropped: without samples, the reported minimum is 2^63 ns. */
+/** Larger event loop delays are dropped: without samples, the reported minimum is 2^63 ns. */
 const SECONDS_MAX = 1e9
 
 let shared: Registry | undefined
 
-/** Shared by all nodes of a process: the observers never stop, and would retain a closed node. */
+/**
+ * Returns the process metrics. All nodes of a process share them, because their observers never
+ * stop and would keep a closed node in memory.
+ */
 export function processMetrics(): Registry {
   if (shared === undefined) {
     shared = new Registry()
@@ -26,7 +29,7 @@ export function readProcess(registry: Registry): void {
   for (const name of LAGS) {
     const gauge = registry.getSingleMetric(`nodejs_eventloop_lag_${name}_seconds`)
     if (!(gauge instanceof Gauge)) continue
-    // The value is the time between two measurements. Its excess over the interval is the delay.
+    // Subtract the interval: prom-client reports the whole time between two measurements as delay.
     const set = gauge.set.bind(gauge)
     gauge.set = (labels: object | number, seconds?: number) => {
       if (typeof labels === 'number' || seconds === undefined || !(seconds < SECONDS_MAX)) return

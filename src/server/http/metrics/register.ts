@@ -12,9 +12,7 @@ export interface Sample {
   readonly value: number
 }
 
-/**
- * One labelled histogram: the count of each bucket, the last of which has no limit, and the sum.
- */
+/** One labelled histogram: the count of each bucket (the last is unbounded), and the sum. */
 export interface Buckets {
   readonly labels: Labels
   readonly counts: readonly number[]
@@ -51,7 +49,7 @@ export class Register {
     })
   }
 
-  /** Registers constant facts as labels. */
+  /** Registers an info metric: a constant gauge of 1 whose labels carry the information. */
   fact(name: string, help: string, labels: Labels): void {
     const labelNames = Object.keys(labels)
     new Gauge({ name, help, labelNames, registers: [this.registry] }).set(labels, 1)
@@ -65,7 +63,7 @@ export class Register {
       registers: [this.registry],
       collect() {
         this.reset()
-        // After a reset, a gauge without labels would be 0 instead of absent.
+        // Remove the unlabelled value, which `reset` sets to 0, so that the gauge can be absent.
         this.remove({})
         for (const { labels, value } of read()) this.set(labels, value)
       },
@@ -85,13 +83,13 @@ export class Register {
     })
   }
 
-  /** `bounds`: upper limits of all buckets but the last. */
+  /** Registers histograms. `bounds` has the upper limits of all buckets but the last. */
   histograms(
     about: { readonly name: string; readonly help: string; readonly bounds: readonly number[] },
     read: () => Iterable<Buckets>,
   ): void {
     const { name, help, bounds } = about
-    // The library's histogram only accepts single values, not existing counts.
+    // Build the metric by hand: prom-client's histogram accepts single values, not existing counts.
     const metric = {
       name,
       get: () => ({

@@ -7,7 +7,7 @@ type Numbers = Pick<LogScrubber, 'counts' | 'damagedFiles'>
 
 export interface Scrubbers {
   readonly scrubber: Pick<Scrubber, 'counts' | 'damagedFiles'>
-  /** The scrubbers of the log and of the small files. */
+  /** The scrubber of the log, and the detector of files deleted under the running node. */
   readonly others: readonly Numbers[]
 }
 

@@ -6,7 +6,7 @@ import type { Register } from './register.js'
 
 export interface ServerView {
   readonly leader: string | null
-  /** Needed because a learner keeps the name of a leader that was lost long ago. */
+  /** Whether the known leader is unresponsive. A learner never forgets a lost leader. */
   readonly isLeaderSilent?: boolean
   readonly isLeader: boolean
   readonly isLearner: boolean
@@ -16,7 +16,7 @@ export interface ServerView {
   readonly applied: number
   /** Committed entries that are not applied yet. */
   readonly behind: number
-  /** Estimated time to catch up; null if the node has, or if there is no estimate. */
+  /** The estimated time to catch up. Null if the node has caught up, or there is no estimate. */
   readonly catchUpMs: number | null
   readonly pending: number
   readonly unsyncedBatches: number

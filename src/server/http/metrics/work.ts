@@ -1,8 +1,8 @@
-/** Metrics of the costly work that waits for its turn, or was stopped. */
+/** Metrics of the queues in which expensive requests wait (rpc/work-queue.ts). */
 import type { WorkQueue } from '../../../rpc/work-queue.js'
 import type { Register } from './register.js'
 
-/** By the value of the label `queue`. */
+/** The work queues, by the value of their metrics' `queue` label. */
 export type WorkQueues = Readonly<Record<string, WorkQueue>>
 
 export function readWork(to: Register, queues: WorkQueues): void {
