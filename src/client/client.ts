@@ -311,7 +311,7 @@ export class Client {
       const { part, next } = await this.#ask(endpoint, READ_INCIDENT, { name, position }, options)
       bytes += part.length
       if (bytes > INCIDENT_BYTES_MAX || (next !== 0 && part.length === 0))
-        throw new ClientError('Unavailable', `${endpoint} sends a recording without an end`)
+        throw new ClientError('Unavailable', `${endpoint} sent an oversized or endless recording`)
       parts.push(part)
       position = next
     } while (position !== 0)

@@ -12,7 +12,7 @@ import { publish } from './diagnostics.js'
 import { ResponseHistory } from './response-history.js'
 
 /** The reason given for an unresponsive endpoint, in errors and in the `failure` event. */
-export const SILENT = 'it is silent, while another endpoint answers'
+export const SILENT = 'no response, although another endpoint responds'
 
 const IGNORED = { encode: () => EMPTY, decode: () => null }
 /**

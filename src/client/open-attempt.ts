@@ -4,7 +4,7 @@ import type { Channels } from './channels.js'
 import type { Waiter } from './liveness.js'
 
 /** The reason in the `failure` event for an attempt that has had no response in time. */
-export const NO_ANSWER_YET = 'no answer yet'
+export const NO_ANSWER_YET = 'no response yet'
 
 /**
  * The maximum pending attempts per request. At the limit the second oldest is cancelled, because on

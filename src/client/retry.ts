@@ -277,6 +277,6 @@ export function failureOf(error: RpcError, endpoint: string): Failure {
         ),
       }
     case 'Answer':
-      throw new Error('an error is no answer')
+      throw new Error('an error cannot be a result')
   }
 }

@@ -114,7 +114,8 @@ class LinkedChannel implements Channel {
       let answers = 0
       const call = this.#call(method.path, options, bytes.length, (error) => {
         if (error !== null) return reject(error)
-        if (answer === null || answers > 1) return reject(new RpcError(Code.INTERNAL, 'no answer'))
+        if (answer === null || answers > 1)
+          return reject(new RpcError(Code.INTERNAL, 'expected one response'))
         try {
           resolve(method.response.decode(answer))
         } catch {

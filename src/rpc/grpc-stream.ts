@@ -95,7 +95,7 @@ export class GrpcStream<In, Out> implements ServerStream<In, Out>, ClientStream<
       return true
     }
     if (this.#options.budget?.reserveResponse(size, this.#queuedBytes) === false) {
-      const text = 'too many answers are waiting to be read'
+      const text = 'too many responses are waiting to be read'
       this.fail(new RpcError(Code.RESOURCE_EXHAUSTED, text))
       return true
     }

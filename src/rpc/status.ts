@@ -65,7 +65,7 @@ export const WITH_NOT_EXECUTED: Trailers = { [NOT_EXECUTED]: 'yes' }
 
 /** The error text if a server may have executed the request, but cannot buffer the response. */
 export const ANSWER_NOT_BUFFERED =
-  'quorate: the request may have been executed, but too many answers are waiting to be read'
+  'quorate: the request may have been executed, but too many responses are waiting to be read'
 
 /** Whether the client uses gRPC's Go library, as etcd's does. */
 export function isGoClient(userAgent = ''): boolean {

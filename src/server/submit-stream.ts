@@ -385,7 +385,7 @@ function bytesOfVouched({ answers }: Vouched): number {
  */
 export function displaced(outcome: SubmitOutcome): Exclude<SubmitOutcome, { type: 'Answer' }> {
   if (outcome.type !== 'Answer') return outcome
-  return { type: 'Indeterminate', reason: 'another request took its number' }
+  return { type: 'Indeterminate', reason: 'another request used the same session and seq' }
 }
 
 function toResult(outcome: SubmitOutcome, node: ServedNode): Result['outcome'] {

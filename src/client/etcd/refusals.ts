@@ -37,7 +37,7 @@ export class LastingRefusals {
     this.#hasWarned = this.#endpoints().every((one) => now - sinceOf(one) >= LASTING_MS)
     if (this.#hasWarned)
       process.emitWarning(
-        `all endpoints keep refusing this client. ${shownEndpoint(endpoint)} ${CAUSES[cause]}`,
+        `all endpoints keep rejecting this client. ${shownEndpoint(endpoint)} ${CAUSES[cause]}`,
         'QuorateWarning',
       )
   }

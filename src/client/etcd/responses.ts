@@ -35,7 +35,7 @@ export class Responses<Res> {
   async next(timeoutMs: number): Promise<Res | null> {
     if (this.#received.length === 0 && this.#ended === null) {
       const silence = setTimeout(() => {
-        this.#ended = { error: new RpcError(Code.DEADLINE_EXCEEDED, 'the member sends nothing') }
+        this.#ended = { error: new RpcError(Code.DEADLINE_EXCEEDED, 'the member did not respond') }
         this.cancel()
         this.#wake()
       }, timeoutMs)

@@ -215,7 +215,7 @@ export class ReplicaLink {
     const { name } = report
     const { expected } = this.#events
     if (expected !== null && name !== expected) {
-      this.#onLost(new RpcError(Code.UNAVAILABLE, `it calls itself ${name}, and is ${expected}`))
+      this.#onLost(new RpcError(Code.UNAVAILABLE, `it reports the name ${name}, not ${expected}`))
       return
     }
     this.#opening = false

@@ -83,7 +83,7 @@ export function refusalOf(self: Identity, members: Members, hello: Hello): Refus
   if (hello.clusterId === self.formerClusterId)
     return refuse(
       RefusalCode.CLUSTER,
-      `${self.nodeId} has begun a new cluster: move the data directory of ${shown(hello.nodeId)} away, and add it with \`quorate member add\``,
+      `${self.nodeId} has bootstrapped a new cluster: move the data directory of ${shown(hello.nodeId)} away, and add it with \`quorate member add\``,
     )
   if (hello.clusterId !== self.clusterId)
     return refuse(RefusalCode.CLUSTER, 'another cluster: token or initial members differ')
@@ -176,10 +176,10 @@ export function judgeReply(members: Members, hello: Hello, reply: HelloReply): R
   if (reply.nodeId !== hello.targetNodeId)
     return {
       type: 'refused',
-      refusal: refuse(RefusalCode.TARGET, `${shown(reply.nodeId)} answers at this address`),
+      refusal: refuse(RefusalCode.TARGET, `${shown(reply.nodeId)} responds at this address`),
     }
   if (!isSaneIdentity(reply))
-    return { type: 'refused', refusal: refuse(RefusalCode.MALFORMED, 'malformed answer to Hello') }
+    return { type: 'refused', refusal: refuse(RefusalCode.MALFORMED, 'malformed reply to Hello') }
   const old = tooOld(members, reply, hello.targetNodeId)
   if (old !== null) return { type: 'refused', refusal: old }
   const uid = members.uidOf(hello.targetNodeId)

@@ -313,7 +313,7 @@ export class Incoming {
         before.incarnation === hello.incarnation &&
         before.uid === hello.uid)
     if (!sameAsBefore) {
-      stream.fail(new RpcError(Code.FAILED_PRECONDITION, 'a second Hello of somebody else'))
+      stream.fail(new RpcError(Code.FAILED_PRECONDITION, 'the identity of the peer changed'))
       return null
     }
     stream.write({ hello: reply })

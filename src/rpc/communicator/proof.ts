@@ -195,7 +195,7 @@ export function tlsTo(options: CommunicatorOptions, tls: ClientTls, id: NodeId):
 }
 
 function seal(stream: Sealable, sealing: Sealing): void {
-  if (stream.sealWith === undefined) throw new Error('members speak gRPC')
+  if (stream.sealWith === undefined) throw new Error('peer streams must use gRPC')
   stream.sealWith(sealing)
 }
 

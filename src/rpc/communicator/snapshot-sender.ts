@@ -113,7 +113,7 @@ export class SnapshotSender {
         return this.#onPresent(content.value)
       case 'done':
         if (this.#finishSent) this.#end('delivered', null)
-        else this.#fail('the peer has it before it was sent')
+        else this.#fail('the peer acknowledged an unfinished snapshot')
         return
       case 'refused':
         this.#fail(content.value.reason.slice(0, 256))

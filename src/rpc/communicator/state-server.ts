@@ -124,7 +124,7 @@ class Serving {
   #onQuestion({ snapshot, part }: PartRequest, outbox: Outbox): void {
     const { options, formed } = this.#host
     if (snapshot.length !== HASH_BYTES || part.length !== HASH_BYTES)
-      return this.end('not the name of a part')
+      return this.end('malformed part request')
     const name = Buffer.from(part).toString('hex')
     if (!formed || options.parts === undefined || this.#questions.has(name)) return
     if (this.#questions.size >= QUESTIONS_MAX) return
@@ -158,7 +158,7 @@ class Serving {
   /** Disconnects a peer that sends nothing for this time. */
   #awaits(ms: number): void {
     if (this.#silent !== null) clearTimeout(this.#silent)
-    this.#silent = setTimeout(() => this.end('no question'), ms)
+    this.#silent = setTimeout(() => this.end('idle timeout'), ms)
   }
 }
 

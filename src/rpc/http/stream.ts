@@ -83,7 +83,7 @@ export class HttpStream implements ServerStream<unknown, unknown> {
       return true
     }
     if (!this.#options.budget.reserveResponse(line.length, this.#held)) {
-      const text = 'too many answers are waiting to be read'
+      const text = 'too many responses are waiting to be read'
       this.fail(new RpcError(Code.RESOURCE_EXHAUSTED, text))
       return true
     }

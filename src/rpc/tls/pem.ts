@@ -52,7 +52,7 @@ export function readCertificates(pem: Pem): readonly X509Certificate[] {
   try {
     return found.map((block) => new X509Certificate(block))
   } catch (error) {
-    throw new TlsError(`${name}: the certificate is damaged: ${reasonOf(error)}`)
+    throw new TlsError(`${name}: the certificate is malformed: ${reasonOf(error)}`)
   }
 }
 
@@ -70,7 +70,7 @@ export function readPrivateKey(pem: Pem): string {
   try {
     return String(parsedKey(key).export({ type: 'pkcs8', format: 'pem' }))
   } catch (error) {
-    throw new TlsError(`${name}: the key is damaged: ${reasonOf(error)}`)
+    throw new TlsError(`${name}: the key is malformed: ${reasonOf(error)}`)
   }
 }
 

@@ -133,7 +133,7 @@ async function run(
         return complete(parts, outcome.result, caller)
       }
       case 'Query': {
-        if (backend.query === null) throw new Error('no store is asked where there is none')
+        if (backend.query === null) throw new Error('a query needs a local store')
         const result = await backend.query(sent(), caller)
         // Retry an in-process query that was rejected because users changed while it waited.
         if (isOvertaken(parts, caller, { type: 'Result', result }))

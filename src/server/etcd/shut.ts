@@ -24,7 +24,7 @@ import {
 const WHY =
   'etcdserver: this PBFT node has no etcd API: start it with --client-signing-key-file, or use ' +
   "quorate's own client or gateway, which need not trust a single node. Its commands for the " +
-  'store take --cluster-file and --signing-key. In a program, the option is pbft.clientKeyFile'
+  'store take --cluster-file and --signing-key. With createNode, the option is pbft.clientKeyFile'
 
 const SERVICES = [
   etcdKv,

@@ -135,7 +135,7 @@ export class SpaceGuard {
   async makeSpace(command: Command, bytes: number): Promise<void> {
     const isDone = await this.#parts.compaction?.makeSpace(() => this.#isShort(command, bytes))
     if (isDone === false)
-      throw etcdError({ type: 'Overloaded', reason: 'the history is compacted', timedOut: true })
+      throw etcdError({ type: 'Overloaded', reason: 'a compaction timed out', timedOut: true })
   }
 
   /** Throws if the command needs space and there is none. `command` is null for Puts. */

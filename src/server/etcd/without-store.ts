@@ -20,7 +20,7 @@ import { type MemberParts, memberRoutes } from './maintenance-service.js'
 import { shutEtcdRoutes, shutRoute } from './shut.js'
 import type { AuditTrail } from './users/trail.js'
 
-const NO_STORE = "quorate: this node runs a program's own state machine, and has no key-value store"
+const NO_STORE = 'quorate: this node runs a custom state machine, and has no key-value store'
 const NO_BACKUP =
   'quorate: this node serves no backups without pbft.clientKeyFile: use node.backup()'
 

@@ -191,7 +191,7 @@ describe('a stream for parts', () => {
 
   test('ends at an invalid name of a part', async () => {
     const part = { $case: 'part' as const, value: { snapshot: SNAPSHOT, part: new Uint8Array(31) } }
-    expect(await endOf(hello(), part)).toContain('not the name of a part')
+    expect(await endOf(hello(), part)).toContain('malformed part request')
     expect(asked.all).toEqual([])
   })
 })
