@@ -6,7 +6,6 @@
 import { principalOf } from '../consensus/auth.js'
 import type { DiskNeeds, HandOverReason, Note, Request } from '../consensus/contract.js'
 import type { Index, NodeId } from '../consensus/ids.js'
-import { voteResult } from '../consensus/quorum.js'
 import { UNORDERED_ANSWER_BYTES_MAX, UNORDERED_QUERY_BYTES_MAX } from '../consensus/request-size.js'
 import { encodeOk } from '../machine/answers.js'
 import type { SessionMachine } from '../machine/machine.js'
@@ -18,22 +17,24 @@ import { closedGate } from './driver/serving.js'
 import type { Trace } from './driver/trace.js'
 import { dataRefused } from './errors.js'
 import { Recorder, type RecorderSetup } from './incident/recorder.js'
+import { createLeaderProbe } from './leader-probe.js'
+import { LeaderTransfers } from './leader-transfers.js'
 import { LogScrubber } from './log-scrubber.js'
 import { MachineQueue } from './machine-queue.js'
 import type { Recovered } from './recovery.js'
 import { Scrubber, type ScrubLimits } from './scrubber.js'
+import { SnapshotRetention } from './snapshots/retention.js'
 import type { SnapshotLimits } from './snapshots/setup.js'
 import { Snapshots } from './snapshots.js'
 import { FETCHER_LIMITS, type FetcherLimits } from './state-transfer/fetcher.js'
 import { StateTransfer } from './state-transfer.js'
 import type { Storage } from './storage.js'
-import { Succession } from './succession.js'
 import type { Consensus, Peers, Surroundings } from './surroundings.js'
 
 /** After this time without a write, the log gets a record that marks its end. */
 const QUIET_MS = 200
-/** Poll interval during shutdown, while waiting for a new leader or for file verification. */
-const LOOK_MS = 5
+/** How often a node that is shutting down checks whether its files have been verified. */
+const POLL_INTERVAL_MS = 5
 
 /** Overrides of the default limits. */
 export interface ReplicaLimits {
@@ -89,18 +90,12 @@ export class Replica<M extends { readonly type: string }, R> {
   readonly transfer: StateTransfer | null
   readonly recorder: Recorder<M, R> | null
   readonly delays = new Delays()
-  /** The log on disk needs no snapshot before this one. */
-  neededSnapshot: Index
   readonly #setup: ReplicaSetup<M, R>
-  /** The core's snapshot at the last release of the log. */
-  #previousSnapshot: Index
+  readonly #retention: SnapshotRetention
+  readonly #leaderTransfers: LeaderTransfers
   #appendedAt = 0
   /** The generation of the current tick timer. Timers of earlier generations do nothing. */
   #timer = 0
-  readonly #succession: Succession
-  /** When the current period of `#succession` ends, and the commit index at its start. */
-  #period = { endsAt: 0, commitIndex: 0 }
-  #isLeaving = false
   #stopped = false
 
   /** The replica does no work until the constructor has returned. */
@@ -111,8 +106,6 @@ export class Replica<M extends { readonly type: string }, R> {
     // Free the replayed records. The core has kept what it needs.
     storage.records.length = 0
     this.#setup = setup
-    // The log refers to this snapshot, and was synced when it was opened.
-    this.#previousSnapshot = snapshotIndex
     this.machine = setup.machine
     const owner = {
       status: () => this.driver.coreStatus,
@@ -121,7 +114,6 @@ export class Replica<M extends { readonly type: string }, R> {
     }
     const { snapshots: store, trees } = storage
     const { parts } = consensus
-    this.neededSnapshot = parts === undefined ? snapshotIndex : 0
     // Not with PBFT: replicas certify a snapshot's digest, but their page layouts differ.
     const mayHavePages = parts === undefined && this.machine.hasPages
     const files = { store, owner, loaded, mayHavePages, limits: limits.snapshots }
@@ -147,8 +139,14 @@ export class Replica<M extends { readonly type: string }, R> {
         ? null
         : new StateTransfer({ ...setup, snapshots, owner, trees, limits: fetcher })
     this.queue = new MachineQueue(this.machine, snapshots, setup)
+    this.#retention = new SnapshotRetention({
+      files: snapshots.files,
+      queue: this.queue,
+      status: owner.status,
+      isRaft: parts === undefined,
+      snapshotIndex,
+    })
     const { tickMs, heartbeatMs, electionTimeoutMs } = timing
-    this.#succession = new Succession(setup.leaderPriority ?? 0, electionTimeoutMs)
     const quietTicks = Math.min(DEFAULT_LIMITS.catchUpTicksMax, Math.floor(heartbeatMs / tickMs))
     // PBFT's primary forms its batches itself.
     const busyRequests = parts === undefined ? DEFAULT_LIMITS.busyRequests : Number.MAX_SAFE_INTEGER
@@ -176,7 +174,13 @@ export class Replica<M extends { readonly type: string }, R> {
       serving: closedGate(appliedIndex, storage.commitFile.found),
       readClocks: () => this.#readClocks(),
       wallClock: this.#setup.consensus.wallClock,
-      onSilence: (leader, ticks) => this.#probe(leader, ticks * tickMs),
+      onSilence: createLeaderProbe({
+        peers: setup.peers,
+        timing,
+        log: setup.log,
+        isFollowing: (leader) => !this.#stopped && this.driver.coreStatus.leader === leader,
+        onUnreachable: (leader) => this.disconnected(leader),
+      }),
       diskNeeds: setup.diskNeeds,
       isReceivingSnapshot: () => snapshots.incoming.isReceiving,
       holding: () => ({
@@ -186,7 +190,24 @@ export class Replica<M extends { readonly type: string }, R> {
       limits: { tickMs, electionTimeoutMs, quietTicks, busyRequests, ...limits.driver },
       ...(trace === undefined ? {} : { trace }),
     })
+    this.#leaderTransfers = new LeaderTransfers({
+      self: self.id,
+      priority: setup.leaderPriority ?? 0,
+      electionTimeoutMs,
+      driver: this.driver,
+      peers: setup.peers,
+      clock,
+      delays: this.delays,
+      machine: this.machine,
+      successors: () => core.successors?.(),
+      mayLead: setup.mayLead,
+    })
     this.#tickLater()
+  }
+
+  /** The log on disk needs no snapshot below this index. */
+  get neededSnapshot(): Index {
+    return this.#retention.neededIndex
   }
 
   /** Reports that the peer's inbound connection has closed. */
@@ -215,17 +236,8 @@ export class Replica<M extends { readonly type: string }, R> {
    * returns it. Null if this node does not lead or no fit voter is connected. With PBFT the next
    * view determines the primary.
    */
-  handOver(reason?: HandOverReason, isFit: (id: NodeId) => boolean = () => true): NodeId | null {
-    const { role, leader, matchIndex, configuration } = this.driver.coreStatus
-    if (role !== 'leader' && role !== 'primary') return null
-    const { peers } = this.#setup
-    const connected = configuration.voters.filter(
-      (id) => id !== leader && peers.connected(id) && isFit(id),
-    )
-    const matchOf = (id: NodeId) => matchIndex.get(id) ?? 0
-    const [successor = null] = connected.sort((a, b) => matchOf(b) - matchOf(a))
-    if (successor !== null) this.driver.transferLeadership(successor, reason)
-    return successor
+  handOver(reason?: HandOverReason, isFit?: (id: NodeId) => boolean): NodeId | null {
+    return this.#leaderTransfers.handOver(reason, isFit)
   }
 
   /**
@@ -233,16 +245,7 @@ export class Replica<M extends { readonly type: string }, R> {
    * leads, no candidate is left, or `msMax` has passed.
    */
   leave(msMax: number, done: () => void): void {
-    const { clock, peers, recovered } = this.#setup
-    this.#isLeaving = true
-    const until = clock.now() + msMax
-    const look = (successor: NodeId | null): void => {
-      const { leader } = this.driver.coreStatus
-      const isLed = leader !== null && leader !== recovered.self.id
-      if (successor === null || isLed || this.#stopped || clock.now() >= until) return done()
-      clock.after(LOOK_MS, () => look(peers.connected(successor) ? successor : this.handOver()))
-    }
-    look(this.handOver())
+    this.#leaderTransfers.leave(msMax, done)
   }
 
   /**
@@ -254,20 +257,20 @@ export class Replica<M extends { readonly type: string }, R> {
     const { clock, log } = this.#setup
     const { scrubber, logScrubber } = this
     const until = clock.now() + msMax
-    const look = (): void => {
+    const poll = (): void => {
       if (this.#stopped) return done(false)
       this.#advanceScrubbers()
       const isDamaged = scrubber.damagedFiles + logScrubber.damagedFiles > 0
       const isVerifying = scrubber.isHurrying || logScrubber.isVerifying
       const hasTime = clock.now() < until + (isDamaged ? repairMsMax : 0)
-      if ((isDamaged || isVerifying) && hasTime) return clock.after(LOOK_MS, look)
+      if ((isDamaged || isVerifying) && hasTime) return clock.after(POLL_INTERVAL_MS, poll)
       if (isDamaged) log.error({}, 'the node stops before its damaged files are replaced')
       else if (isVerifying) log.warn({}, 'the node stops before it has verified its files')
       done(isDamaged)
     }
     scrubber.hurry()
     logScrubber.hurry()
-    look()
+    poll()
   }
 
   #advanceScrubbers(): void {
@@ -281,13 +284,13 @@ export class Replica<M extends { readonly type: string }, R> {
 
   /** Deletes the older snapshot that is kept in case the newest one is corrupted. */
   removeOlderSnapshots(done: () => void): void {
-    const { neededSnapshot } = this
-    this.queue.inOrder(() => this.snapshots.files.removeBelow(neededSnapshot, done))
+    this.#retention.removeFallback(done)
   }
 
   /** Stops the replica. It sends nothing afterwards. */
   stop(): void {
     this.#stopped = true
+    this.#leaderTransfers.stop()
     this.driver.stop()
     this.queue.stop()
     this.scrubber.stop()
@@ -305,52 +308,7 @@ export class Replica<M extends { readonly type: string }, R> {
     this.#advanceScrubbers()
     events.ticked?.(now)
     this.#tickLater()
-    if (now >= this.#period.endsAt) this.#endPeriod(now)
-  }
-
-  #endPeriod(now: number): void {
-    const { peers, recovered, timing } = this.#setup
-    const { term, commitIndex } = this.driver.coreStatus
-    const isFit = this.#isFitToLead()
-    this.#period = { endsAt: now + timing.electionTimeoutMs, commitIndex }
-    const delay = this.delays.takeLongest(now)
-    const successors = recovered.core.successors?.()
-    // Delays during startup say nothing about the node's health.
-    if (successors === undefined || this.driver.whyNotServing() !== null) return
-    const offers = new Map<NodeId, number>()
-    for (const id of successors) {
-      const priority = peers.offerOf?.(id) ?? null
-      if (priority !== null) offers.set(id, priority)
-    }
-    const handOver = this.#succession.step({ delay, isFit, term, offers })
-    peers.offerToLead?.(this.#succession.offer)
-    if (handOver !== null) this.driver.transferLeadership(handOver.to, handOver.reason)
-  }
-
-  #isFitToLead(): boolean {
-    const { peers, recovered, mayLead } = this.#setup
-    const { configuration, missing } = this.driver.coreStatus
-    if (this.#isLeaving || missing > 0 || mayLead?.() === false) return false
-    if (this.machine.appliedIndex < this.#period.commitIndex) return false
-    const isReached = (id: NodeId) => id === recovered.self.id || peers.connected(id)
-    return voteResult(configuration, isReached) === 'won'
-  }
-
-  /**
-   * Probes a silent leader's machine (PROTOCOL 14). A dead machine does not close its connections,
-   * and silence alone may only mean that the process is paused.
-   */
-  #probe(leader: NodeId, silentMs: number): void {
-    const { peers, timing, log } = this.#setup
-    const { electionTimeoutMs, heartbeatMs, tickMs } = timing
-    const quarterMs = tickMs * Math.floor(electionTimeoutMs / 4 / tickMs)
-    const pauseMs = Math.max(quarterMs, 2 * heartbeatMs + tickMs)
-    if (silentMs < pauseMs) return
-    peers.probe?.(leader, { waitMsMin: electionTimeoutMs / 10, pauseMs }, () => {
-      if (this.#stopped || this.driver.coreStatus.leader !== leader) return
-      log.info({ peer: leader }, "the leader's machine does not answer")
-      this.disconnected(leader)
-    })
+    this.#leaderTransfers.tick(now)
   }
 
   #readClocks(): [now: number, time: number] {
@@ -387,26 +345,10 @@ export class Replica<M extends { readonly type: string }, R> {
       },
       release: (through, snapshotIndex) => {
         wal.release(through)
-        this.#removeSnapshots(snapshotIndex)
+        this.#retention.logReleased(snapshotIndex)
         this.scrubber.advance()
       },
     }
-  }
-
-  /**
-   * Deletes old snapshots, keeping the one that the log on disk refers to and the one before it.
-   * PBFT also keeps those from the stable checkpoint on. Log retained for peers pins no snapshot.
-   */
-  #removeSnapshots(named: Index): void {
-    const isRaft = this.transfer === null
-    if (isRaft && named === this.#previousSnapshot) return
-    const stable = this.driver.coreStatus.firstIndex - 1
-    const needed = isRaft ? named : Math.min(named, stable)
-    this.neededSnapshot = needed
-    const keepFrom = Math.min(this.#previousSnapshot, needed)
-    this.#previousSnapshot = named
-    // Queue behind the state machine's work, because a pending Restore still needs its file.
-    this.queue.inOrder(() => this.snapshots.files.removeBelow(keepFrom))
   }
 
   #communicatorPort(): CommunicatorPort {

@@ -189,9 +189,9 @@ export const BUGS: Bugs = {
     },
   },
   'snapshot-deleted-before-it-is-restored': {
-    file: 'replica/replica.ts',
-    find: 'this.queue.inOrder(() => this.snapshots.files.removeBelow(keepFrom))',
-    replace: 'this.snapshots.files.removeBelow(keepFrom)',
+    file: 'replica/snapshots/retention.ts',
+    find: 'queue.inOrder(() => files.removeBelow(keepFrom))',
+    replace: 'files.removeBelow(keepFrom)',
     why: 'A node deletes a snapshot that its machine has not restored yet, and stops.',
     caughtBy: {
       test: {
@@ -201,9 +201,9 @@ export const BUGS: Bugs = {
     },
   },
   'snapshot-deleted-before-its-successor-is-recorded': {
-    file: 'replica/replica.ts',
+    file: 'replica/snapshots/retention.ts',
     find: 'Math.min(this.#previousSnapshot, needed)',
-    replace: 'this.driver.coreStatus.snapshotIndex + 0 * needed',
+    replace: 'status().snapshotIndex + 0 * needed',
     why: 'A node deletes the snapshot that the log on its disk names, so it cannot start after a power loss.',
     caughtBy: {
       test: { file: 'replica/replica.test.ts', title: 'stay while the log on disk may name them' },
