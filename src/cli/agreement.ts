@@ -20,7 +20,10 @@ export function tooFewAnswers(answers: number, needed: number, why: string): Cli
   )
 }
 
-/** Keeps a replica from reporting under another's name, and from inventing or renaming members. */
+/**
+ * Checks statuses against the cluster file, so that a faulty replica cannot report under another's
+ * name, or invent or rename members.
+ */
 export function withTrueNames(seen: readonly Seen[], cluster: Trust): Seen[] {
   const lists = seen.map((one) => ('status' in one ? one.status.peers.map(({ name }) => name) : []))
   const added = agreed(lists, weakQuorum(cluster.replicas.length))

@@ -20,7 +20,7 @@ const METHODS: ReadonlyMap<string, { readonly type: string; readonly curve?: str
 export const JWT_OPTIONS = ['sign-method', 'priv-key', 'pub-key', 'ttl']
 const TTL = '5m'
 
-/** Returns null for simple tokens. Throws CliError. */
+/** Parses `--auth-token` and loads its keys. Returns null for simple tokens. Throws CliError. */
 export function readAuthToken(text: string, where: string, warnings: string[]): JwtConfig | null {
   const [kind, ...pairs] = text.split(',').map((part) => part.trim())
   if (kind === 'simple' && pairs.length === 0) return null
@@ -42,7 +42,7 @@ export function readAuthToken(text: string, where: string, warnings: string[]): 
   const read = (file: string, make: (bytes: Buffer) => KeyObject): KeyObject => {
     try {
       const bytes = readFileSync(file)
-      // As in etcd, the secret is the file's entire content.
+      // As in etcd, an HMAC secret is the key file's entire content.
       return checked(make(method.type === 'secret' ? bytes : pemOrDer(bytes)), method)
     } catch (error) {
       throw usageError(`${where}: ${file} has no key for ${algorithm}: ${messageOf(error)}`)

@@ -25,7 +25,10 @@ import { encodeAdminCommands, joinWords, splitWords, type Words } from './parse/
 
 const FILE_MODE = 0o644
 
-/** Strict, so that no file is both an administrative change and a change of the replicas. */
+/**
+ * The schema of a file that changes users or roles. It is strict, so that no file is also valid as
+ * a change of the replicas.
+ */
 const AdminJson = z.strictObject({
   cluster: z.string(),
   epoch: z.int().min(0),
@@ -44,7 +47,7 @@ export interface PendingAdmin extends Omit<Pending, 'change'> {
 
 export type ChangeFile = Pending | PendingAdmin
 
-/** Returns the part of a new file that says who can sign it. */
+/** Returns the cluster id and replica keys, which tell signers of a change file who may sign. */
 export function signersOf({ clusterId, replicas }: ClusterKeys): Omit<Pending, 'change'> {
   const keys = replicas.map(({ name, publicKey }) => [name, toHex(publicKey)])
   return { clusterId, replicas: Object.fromEntries(keys) }

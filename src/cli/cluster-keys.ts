@@ -8,7 +8,7 @@ import { KeyFileError } from '../crypto/private-file.js'
 import { readTextFile } from '../crypto/text-file.js'
 import { usageError } from './errors.js'
 
-/** Throws CliError. */
+/** Reads the file of a PBFT cluster. Throws CliError if it is invalid, or of a Raft cluster. */
 export function clusterOf(file: string): ClusterKeys {
   if (isOfRaft(file))
     throw usageError(
@@ -17,7 +17,7 @@ export function clusterOf(file: string): ClusterKeys {
   return orUsage('--cluster-file', () => readClusterFile(file))
 }
 
-/** For commands that serve both protocols. Returns null for the file of a Raft cluster. Throws CliError. */
+/** Reads a PBFT cluster file, or returns null for a Raft cluster's file. Throws CliError. */
 export function pbftClusterOf(file: string): ClusterKeys | null {
   return isOfRaft(file) ? null : clusterOf(file)
 }
@@ -36,7 +36,7 @@ function isOfRaft(file: string): boolean {
   }
 }
 
-/** Returns the endpoints for `--endpoints`, or null if the file has none. Throws CliError. */
+/** Returns a cluster file's endpoints in the form of `--endpoints`, or null. Throws CliError. */
 export function endpointsIn(file: string): string | null {
   return [...clusterOf(file).endpoints.values()].join(',') || null
 }
@@ -49,18 +49,18 @@ export interface KeyFlag {
 
 export interface SigningFlags {
   readonly signingKey?: string
-  /** Older name of `signingKey`, if there is no `cert`. */
+  /** The older name of `signingKey`. Together with `cert` it is the TLS key instead. */
   readonly key?: string
   readonly cert?: string
 }
 
-/** Returns null if no key is given. */
+/** Returns the signing key's file and the flag that names it, or null if none is given. */
 export function signingKeyOf({ signingKey, key, cert }: SigningFlags): KeyFlag | null {
   if (signingKey !== undefined) return { flag: '--signing-key', file: signingKey }
   return key === undefined || cert !== undefined ? null : { flag: '--key', file: key }
 }
 
-/** Throws CliError. */
+/** Loads a private signing key. Throws CliError if the file is unreadable or invalid. */
 export function signerOf({ flag, file }: KeyFlag): Signer {
   return orUsage(flag, () => readKeyFile(file))
 }
@@ -80,7 +80,7 @@ export function keysOf(flags: SigningFlags & { readonly clusterFile?: string }):
   return { cluster, ...own }
 }
 
-/** The clients that a cluster file permits. */
+/** A cluster file's content, which lists the permitted clients, and its path. */
 interface Listed {
   readonly cluster: ClusterKeys
   readonly clusterFile: string

@@ -9,7 +9,7 @@ import { type ClientFlags, comparedCluster, endpointsOf } from './session.js'
 
 export type Seen =
   | { readonly endpoint: string; readonly status: StatusResponse }
-  /** `diagnosed`: the problems that the node reports without authentication, if requested. */
+  /** An endpoint without a status. `diagnosed` has the problems that it reports without a login. */
   | { readonly endpoint: string; readonly error: string; readonly diagnosed?: DiagnoseResponse }
 
 export interface Answered {
@@ -19,7 +19,7 @@ export interface Answered {
 
 /** Returns each endpoint's status, or its error if it fails or times out, in endpoint order. */
 export async function lookAround(client: Client, flags: ClientFlags): Promise<Seen[]> {
-  // Running nodes respond quickly, so a longer timeout would only delay the command.
+  // Use the shorter timeout. Running nodes respond quickly, so a longer one would only add delay.
   const timeoutMs = Math.min(flags.commandTimeout, flags.dialTimeout)
   const cluster = await comparedCluster(flags)
   const seen = await Promise.all(
@@ -38,7 +38,7 @@ export function answered(seen: readonly Seen[]): Answered[] {
   return seen.filter((one): one is Answered => 'status' in one)
 }
 
-/** The error for when no node has responded. It lists each endpoint's reason. */
+/** Returns the error for a cluster in which no node responds, with each endpoint's reason. */
 export function silence(seen: readonly Seen[]): CliError {
   const { cause, next } = whySilent(seen)
   const isRunning = seen.some((one) => 'error' in one && (one.diagnosed?.problems ?? []).length > 0)

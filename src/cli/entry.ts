@@ -5,11 +5,11 @@
 import { extname } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
-/** `.js`, or `.cjs` in the bundle. */
+/** The extension of the program's files: `.js`, or `.cjs` in the bundle. */
 const kind = extname(import.meta.url)
 
 export const MAIN = fileURLToPath(new URL(`./main${kind}`, import.meta.url))
-/** Runs seeds of the simulator. */
+/** The entry point of the child processes that run simulator seeds. */
 export const WORKER = fileURLToPath(
   new URL(kind === '.cjs' ? './worker.cjs' : './sim/worker.js', import.meta.url),
 )

@@ -18,7 +18,7 @@ export const EXIT = {
   interrupted: 130,
 } as const
 
-/** States in one line what happened, where, the likely cause and what to do next. */
+/** A command's error. Its one line says what happened, where, the likely cause and what to do. */
 export class CliError extends Error {
   override readonly name = 'CliError'
   readonly exitCode: number
@@ -58,7 +58,6 @@ const CLIENT_NEXT: { readonly [K in ClientErrorKind]: string } = {
   Closed: '',
 }
 
-/** gRPC's code DEADLINE_EXCEEDED. */
 const DEADLINE_EXCEEDED = 4
 
 /**
@@ -91,11 +90,11 @@ const LOGIN_FAILED =
 /** etcd's error for a request without a user while authentication is enabled. */
 const WITHOUT_USER = /etcdserver: user name is empty/
 const NAME_USER = 'authentication is enabled: log in with --user'
-/** The error from a port that serves something else, or from an earlier release. */
+/** The error for an RPC that is sent to a peer port, or to a release that lacks the RPC. */
 const NOT_SERVED = /^unknown method$/
 const NAME_CLIENT_PORT =
   'check --endpoints: this is a peer port, or the node runs an earlier release'
-/** The responses of a node that has not joined its cluster. They may quote the errors of its peers. */
+/** Matches errors of a node that has not joined its cluster. They may quote its peers' errors. */
 const NOT_JOINED = /waiting to join|waits at an address|data directory of \S+ is a copy/
 
 function nextOf(kind: ClientErrorKind, message: string): string {
@@ -110,12 +109,12 @@ export function whenUnreachable(reasons: string): string {
   if (/has not formed yet/.test(reasons)) return 'the first start needs all initial members'
   if (/node is (starting|stopping)/.test(reasons)) return 'try again in a moment'
   if (/too few endpoints/.test(reasons)) return 'list all replicas in --endpoints'
-  // All nodes have responded, and the message already contains advice.
+  // Add no advice: all nodes have responded, and the message already contains some.
   if (/too few were asked/.test(reasons)) return ''
   if (/replicas agreed/.test(reasons))
     return 'check with quorate status how many replicas respond, and try again'
   if (LOGIN_FAILED.test(reasons)) return 'check --user and its password'
-  // Only `quorate dev` puts a node on that port, and the default endpoints have it.
+  // Suggest `quorate dev`: port 2399 is in the default endpoints, and only `dev` listens on it.
   if (/127\.0\.0\.1:2399: connection refused/.test(reasons))
     return 'is the cluster running? start one with quorate dev, or set --endpoints'
   if (/connection refused/.test(reasons))

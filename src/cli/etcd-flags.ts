@@ -1,7 +1,7 @@
 /**
  * Flags of etcd 3.4 to 3.6 that `serve` does not have. Most are accepted with a warning that says
- * what the node does instead. Those that promise safety or select another cluster (discovery) are
- * refused.
+ * what the node does instead. Flags that would select another cluster (v2 discovery) or start a
+ * proxy are refused.
  */
 import { usageError } from './errors.js'
 import type { Written } from './serve-written.js'
@@ -14,7 +14,7 @@ const PROXY = 'there is no proxy'
 const COMPARED = 'members compare their states every --corrupt-check-time'
 const BOUND = 'the limit is fixed'
 
-/** Flags that are ignored, each with what the node does instead. */
+/** The etcd flags that are ignored, each with what the node does instead. */
 const IGNORED: Readonly<Record<string, string>> = {
   'wal-dir': 'the log is in --data-dir',
   'initial-election-tick-advance': 'the first election is always fast',
@@ -98,7 +98,7 @@ const RENAMED: Readonly<Record<string, string>> = {
   ),
 }
 
-/** Refused unless switched off or empty. */
+/** The etcd flags that are rejected unless they are off or empty, each with the reason. */
 const REFUSED: Readonly<Record<string, string>> = {
   discovery: V2_DISCOVERY,
   'discovery-config':
@@ -106,7 +106,7 @@ const REFUSED: Readonly<Record<string, string>> = {
   proxy: PROXY,
 }
 
-/** All flags by their names in etcd. */
+/** The names of all flags that `serve` ignores, rejects or treats as aliases. */
 export const ETCD_FLAGS: readonly string[] = [
   ...Object.keys(IGNORED),
   ...Object.keys(REFUSED),
@@ -120,12 +120,15 @@ export function isEtcdFlag(name: string): boolean {
   return KNOWN.has(name)
 }
 
-/** Returns the flag's name in `serve`. */
+/** Returns the current name of a flag that may be given by an older name. */
 export function plainName(name: string): string {
   return RENAMED[name] ?? name
 }
 
-/** Returns a warning, or null if the flag is off or empty. Throws CliError if it is refused. */
+/**
+ * Returns the warning for an ignored etcd flag, or null if it is off or empty. Throws CliError for
+ * a flag that is rejected.
+ */
 export function judge(name: string, { value, from }: Written): string | null {
   if (isOff(value) || (name === 'logger' && value === 'zap')) return null
   const refusal = REFUSED[name]
@@ -134,7 +137,7 @@ export function judge(name: string, { value, from }: Written): string | null {
   return `${from} has no effect: ${IGNORED[plain] ?? ''}`
 }
 
-/** Also true for a group in the configuration file without values. */
+/** Whether a flag's value is false or empty, or is a YAML group with only such values. */
 function isOff(value: unknown): boolean {
   if (typeof value === 'object' && value !== null) return Object.values(value).every(isOff)
   return value === null || value === undefined || value === '' || readSwitch(value) === false

@@ -8,7 +8,7 @@ import { buildProgram } from './program/program.js'
 import { outliveTerminal } from './signals.js'
 import { ignoreEmptyVariables } from './variables.js'
 
-/** The proxies in etcd's binary, which work with any server of its API. */
+/** The proxy subcommands of etcd's binary. Quorate lacks them, as etcd's own work with it. */
 const PROXIES = ['gateway', 'grpc-proxy']
 
 ignoreEmptyVariables()
@@ -35,7 +35,7 @@ async function serve(): Promise<void> {
   const [first = ''] = args
   if (PROXIES.includes(first))
     throw usageError(`'${first}' is not part of Quorate: use etcd's own, which is compatible`)
-  // Like etcd it listens on any address that it is given. A warning says who can connect.
+  // Pass --insecure to listen on any address, as etcd does. A warning says who can connect.
   const words = ['serve', '--insecure', '--etcd-defaults', ...args]
   const program = buildProgram(() => {}, words)
   await program.parseAsync(plainArguments(program, words), { from: 'user' })

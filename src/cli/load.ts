@@ -12,19 +12,20 @@ import { crc32 } from 'node:zlib'
 
 const require = createRequire(import.meta.url)
 
-/** The checksums of a file's text and of its code, since V8 checks neither. */
+/** A cache file starts with checksums of the source and of the code, since V8 checks neither. */
 const HEADER_BYTES = 8
 
-/** Safe to reset: V8 reads these flags only when it creates the heap. Their default is 0. */
+/** Heap flags that are safe to reset to their default of 0, as V8 reads them only at startup. */
 const HEAP_FLAG = /^--(min|max)[-_]semi[-_]space[-_]size(?==)/
 
-/** Runs a bundle, and those that it requires. */
+/** Runs a bundle and the bundles that it requires, with their code caches if those exist. */
 export function start(file: string): void {
   if (!existsSync(cacheOf(file))) {
     require(file)
     return
   }
-  // V8 accepts code only under the flags under which it was compiled, and the build sets none.
+  // Reset the heap flags. V8 accepts cached code only under the flags that it was compiled with,
+  // and the build sets none.
   const flags = [...process.execArgv, ...(process.env['NODE_OPTIONS'] ?? '').split(' ')]
   for (const flag of flags) {
     const [name] = HEAP_FLAG.exec(flag) ?? []
@@ -39,7 +40,7 @@ interface Module {
   exports: unknown
 }
 
-/** Loads CommonJS files as Node does, with the cached code beside them. */
+/** Loads CommonJS files as Node does, but with the V8 code cache that is stored beside each. */
 export class Loader {
   readonly #modules = new Map<string, Module>()
   readonly #scripts = new Map<string, Script>()
@@ -82,7 +83,7 @@ function cacheOf(file: string): string {
   return `${file}.${process.version}-${process.arch}.cache`
 }
 
-/** Returns null if the cache is missing or corrupted, or the file has changed since the build. */
+/** Returns a file's cached code, or null if the cache is missing, corrupted or out of date. */
 function readCode(cache: string, text: Buffer): Buffer | null {
   if (!existsSync(cache)) return null
   const bytes = readFileSync(cache)

@@ -11,8 +11,8 @@ if (SERVERS.has(process.argv[2])) outliveTerminal()
 // Exit immediately on Ctrl-C. `serve` and `dev` replace this handler.
 process.once('SIGINT', () => process.exit(130))
 let exitCode = 0
-// A closed reader (`quorate get ... | head`, a closed terminal) is not an error, but a full disk
-// is.
+// Exit normally if stdout's reader has left, as in `quorate get ... | head` or with a closed
+// terminal. Report other write errors, such as a full disk.
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   const isLeft = error.code === 'EPIPE' || (error.code === 'EIO' && process.stdout.isTTY)
   process.exit(isLeft ? exitCode : report(error))
@@ -21,8 +21,8 @@ process.stdout.on('error', (error: NodeJS.ErrnoException) => {
 ignoreEmptyVariables()
 if (!SERVERS.has(process.argv[2])) for (const one of takeEtcdctlVariables()) complain(one)
 run().then(() => {
-  // The command is finished, and its open sockets and timers must not keep the process alive. First
-  // its output is written. If that fails, the listener above is called next.
+  // Exit once stdout is flushed, so that open sockets and timers do not keep the process alive. If
+  // the flush fails, stdout's error listener exits instead.
   process.stdout.write('', (error) => {
     if (!error) process.exit(exitCode)
   })

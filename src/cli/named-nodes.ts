@@ -28,7 +28,10 @@ export function namesIn(texts: readonly string[]): string[] {
   return [...new Set(names.filter((name) => name !== ''))]
 }
 
-/** An empty `names` means all. Throws CliError if no node responds or a name is unknown. */
+/**
+ * Finds the named nodes, or all if `names` is empty. Throws CliError if no node responds or a name
+ * is unknown.
+ */
 export async function findNodes(
   client: Client,
   names: readonly string[],
@@ -43,13 +46,13 @@ export async function findNodes(
   return { here, known, left: all.filter((id) => !reached.has(id)).map((id) => known.of(id)) }
 }
 
-/** Queries the endpoints and, if members are still missing, the addresses in the member list. */
+/** Gets the status of the endpoints and, if members are missing, of their listed client URLs. */
 export async function findAll(client: Client, flags: ClientFlags): Promise<Seen[]> {
   const seen = await lookAround(client, flags)
   const found = new Set(answered(seen).map(({ status }) => status.name))
   if (membersOf(seen).every((id) => found.has(id))) return seen
   const brief = { ...flags, commandTimeout: Math.min(flags.commandTimeout, flags.dialTimeout) }
-  // A PBFT replica without a client key has no such list.
+  // Ignore a failure, because a PBFT replica without a client key serves no member list.
   const list = await withMember(brief, (etcd) => etcd.memberList({ linearizable: false })).catch(
     () => null,
   )
@@ -99,7 +102,7 @@ export async function tellAll(
   )
 }
 
-/** A node serves the fault injection RPCs only with --enable-fault-injection. */
+/** Explains a failed fault injection call. Its RPCs exist only with --enable-fault-injection. */
 function whyRefused(error: unknown): string {
   const isOff = error instanceof Error && 'code' in error && error.code === Code.UNIMPLEMENTED
   return isOff

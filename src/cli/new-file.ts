@@ -8,13 +8,13 @@ const KEY_FILE_MODE = 0o600
 
 /**
  * Writes a new file that only its owner can read, and that is on disk when this returns. Throws
- * KeyFileError if the file exists or cannot be written. Then no incomplete file is left.
+ * KeyFileError if the file exists or cannot be written. A failure leaves no incomplete file.
  */
 export function writeKeyFile(path: string, pem: string): void {
   writeNewFile(path, pem, KEY_FILE_MODE)
 }
 
-/** Like writeKeyFile, for files without a secret. */
+/** Writes and syncs a new file. Throws KeyFileError if it exists or cannot be written. */
 export function writeNewFile(path: string, text: string, mode = 0o644): void {
   try {
     createFileSync(path, text, mode)
@@ -28,8 +28,8 @@ export function writeNewFile(path: string, text: string, mode = 0o644): void {
 }
 
 /**
- * Lets `readPrivateFile` accept this development key, if its mount cannot keep any file private. A
- * key that is copied to another file system is checked again.
+ * Writes a marker that lets `readPrivateFile` accept a development key on a mount that ignores file
+ * modes. A key that is copied to another file system is checked again.
  */
 export function markAsDevelopmentKey(path: string): void {
   const marker = path + MARKER_SUFFIX

@@ -1,4 +1,4 @@
-/** Runs a gateway inside a command. It has no port, so no other process can use the command's key. */
+/** Runs a PBFT gateway inside a command. It has no port, so no other process can use its key. */
 import { randomBytes } from 'node:crypto'
 import { present } from '../base/assert.js'
 import { messageOf } from '../base/error-code.js'
@@ -13,7 +13,9 @@ import { type ClientFlags, endpointsOf, tlsOf } from './session.js'
 
 const WATCH_MS = 100
 
-/** The flags have a cluster file. Throws CliError and ClientError. */
+/**
+ * Runs `work` through an in-process gateway. Needs a cluster file. Throws CliError, ClientError.
+ */
 export async function withGateway<T>(
   flags: ClientFlags,
   work: (client: EtcdClient) => Promise<T>,
@@ -43,7 +45,7 @@ export async function withGateway<T>(
   const client = new EtcdClient({
     endpoints: [OWN_GATEWAY],
     requestTimeoutMs: flags.commandTimeout,
-    // The gateway does its own retries.
+    // Disable the client's hedged attempts, because the gateway does its own retries.
     attemptTimeoutMs: Number.POSITIVE_INFINITY,
     dial: (endpoint) => new LocalChannel(endpoint, server),
   })

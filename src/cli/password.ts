@@ -3,7 +3,7 @@ import { createInterface } from 'node:readline/promises'
 import { Writable } from 'node:stream'
 import { usageError } from './errors.js'
 
-/** Throws CliError if there is no terminal. */
+/** Prompts for a password. Without a terminal, throws CliError with the advice `instead`. */
 export async function askPassword(prompt: string, instead: string): Promise<string> {
   if (!process.stdin.isTTY) throw usageError(`a password is needed: ${instead}`)
   process.stderr.write(prompt)

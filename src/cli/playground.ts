@@ -8,10 +8,10 @@ import { print } from './output.js'
 
 export const PLAYGROUND = join(pagesFolder(), 'playground')
 
-/** Guards against DNS rebinding: another site cannot use these host names. */
+/** The loopback host names. Accepting only these in the Host header prevents DNS rebinding. */
 const OWN_HOST = /^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/
 
-/** Serves until the process is stopped. `data` has further files by their path. */
+/** Serves the playground until the process is stopped. `data` has further files, by URL path. */
 export async function servePlayground(
   link: string,
   data: ReadonlyMap<string, Uint8Array> = new Map(),

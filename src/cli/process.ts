@@ -9,8 +9,8 @@ const SIGNALS_ARE_ONE_MS = 500
 const STOP_MS_MAX = 10_000
 
 /**
- * Installs the handlers for uncaught errors and stop signals. A signal runs the action that is
- * passed to `whenAsked`.
+ * Installs the handlers for uncaught errors and stop signals. A stop signal runs the action that
+ * was passed to the result's `whenAsked`.
  */
 export function stopper(log: ProcessLog) {
   const die = (error: unknown): never => {
@@ -45,7 +45,7 @@ export function stopper(log: ProcessLog) {
     begin()
   }
   takeSignals(STOP_SIGNALS, (name) => ask(name, true))
-  // The parent process has ended or closed the channel, perhaps before this point.
+  // Stop when the parent process exits or closes the IPC channel, which may already have happened.
   if (process.connected)
     process.once('disconnect', () => ask('the process that started this node has ended', false))
   else if (process.send !== undefined) ask('the process that started this node has ended', false)

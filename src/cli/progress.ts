@@ -1,7 +1,7 @@
 /** Shows progress on stderr. */
 import cliProgress, { type SingleBar } from 'cli-progress'
 
-/** Returns null if stderr is not a terminal. */
+/** Starts a progress bar, or returns null if stderr is not a terminal. */
 export function progressBar(what: string, total: number): SingleBar | null {
   if (process.stderr.isTTY !== true) return null
   const bar = new cliProgress.SingleBar({
@@ -10,7 +10,7 @@ export function progressBar(what: string, total: number): SingleBar | null {
     clearOnComplete: true,
     hideCursor: true,
   })
-  // Ctrl-C ends the process at once, which would leave the terminal without a cursor.
+  // Stop the bar at exit, or Ctrl-C would leave the terminal without a cursor.
   const restore = () => bar.stop()
   process.once('exit', restore)
   bar.once('stop', () => process.removeListener('exit', restore))
@@ -25,7 +25,7 @@ export interface Progress {
   stop(): void
 }
 
-/** A bar on a terminal, otherwise lines. */
+/** Shows how many seeds have run: as a bar on a terminal, and otherwise as periodic lines. */
 export function simProgress(total: number): Progress {
   const bar = progressBar('seeds', total)
   if (bar !== null) return { ended: () => bar.increment(), stop: () => bar.stop() }
@@ -62,7 +62,7 @@ export function workProgress(
     const of = total === undefined ? '' : ` of ${Math.max(total, done ?? 0).toLocaleString('en')}`
     const count = done === undefined ? '' : `${done.toLocaleString('en')}${of} `
     const line = `${count}${what}, ${Math.round(ms / 1_000)} s`
-    // The cursor stays at the beginning, so that a warning overwrites the line.
+    // Return the cursor to the start of the line, so that a warning overwrites the progress.
     stderr.write(stderr.isTTY ? `\x1b[K${line}\r` : `${line}\n`)
     isShown = stderr.isTTY
   }

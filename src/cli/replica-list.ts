@@ -12,7 +12,7 @@ import { agreed, tooFewAnswers } from './agreement.js'
 import { CliError, EXIT } from './errors.js'
 import { type ClientFlags, dialOf, endpointsOf, signingOf } from './session.js'
 
-/** The flags have a cluster file and a key. Throws CliError. */
+/** Lists the members that f+1 replicas report. Needs a cluster file and a key. Throws CliError. */
 export async function listReplicas(flags: ClientFlags): Promise<MemberListResponse> {
   const { pbft } = await signingOf(flags)
   const { length: replicas } = present(pbft?.cluster).replicas
@@ -41,8 +41,9 @@ export async function listReplicas(flags: ClientFlags): Promise<MemberListRespon
 }
 
 /**
- * The names have to agree as a whole, or a faulty replica could leave one out. Addresses are compared
- * one by one, since a replica learns them from its peers. Throws CliError.
+ * Returns the member list that `needed` replicas agree on. The set of names must agree as a whole,
+ * or a faulty replica could leave one out. Addresses are compared one by one, since a replica
+ * learns them from its peers. Throws CliError.
  */
 export function agreedList(
   lists: readonly MemberListResponse[],

@@ -4,7 +4,7 @@ import { ETCD_FLAGS, plainName } from './etcd-flags.js'
 import { SETTINGS, type Setting } from './settings.js'
 
 export interface ServeFlag extends Setting {
-  /** Also the key in the YAML file. */
+  /** The flag's name without dashes in front, which is also its key in the YAML file. */
   readonly name: string
 }
 
@@ -15,7 +15,7 @@ export const SERVE_FLAGS: readonly ServeFlag[] = Object.entries<Setting>(SETTING
 /** The flags that make a node discover its initial members. */
 export const DISCOVERY = ['discovery-srv', 'discovery-token', 'discovery-endpoints']
 
-/** Returns the default as a person would write it, or an empty string. */
+/** Returns a setting's default as a user would write it, or an empty string. */
 export function shownDefault({ shown, default: value, argument }: Setting): string {
   if (shown !== undefined || value === undefined) return shown ?? ''
   if (Array.isArray(value)) return value.map(({ host, port }) => `http://${host}:${port}`).join()
@@ -34,7 +34,7 @@ function etcdOption(name: string): Option {
   return option.hideHelp(today === name || name.startsWith('experimental-'))
 }
 
-/** `args` are those of the command line. */
+/** Adds the flags of `serve` to the command. Of etcd's ignored flags, adds only those in `args`. */
 export function addServeOptions(command: Command, args: readonly string[]): Command {
   for (const flag of SERVE_FLAGS) {
     const { name, argument, help, heading } = flag
@@ -44,9 +44,9 @@ export function addServeOptions(command: Command, args: readonly string[]): Comm
     const flags = argument === undefined ? `--${name}` : `--${name} <${argument}>`
     command.addOption(new Option(flags, text).env(envNameOf(name)))
   }
-  // etcd's flags are hidden from the help unless they are aliases, so add only those given.
+  // Define only the etcd flags that were given, and aliases. The help shows no others anyway.
   const given = new Set(args.map((word) => word.split('=', 1)[0]))
-  // etcd's switches accept a value only after `=`, so it is optional.
+  // The value of each etcd flag is optional, because etcd's boolean flags need none.
   for (const name of ETCD_FLAGS)
     if (plainName(name) !== name || given.has(`--${name}`)) command.addOption(etcdOption(name))
   command.addOption(new Option('--etcd-defaults', 'set by bin/etcd').hideHelp())

@@ -8,7 +8,7 @@ import { type Reader, text } from './parse/values.js'
 import type { Written } from './serve-written.js'
 import { SETTINGS, type Section, type Setting } from './settings.js'
 
-/** The token has no flag, since other users of the machine could read it. */
+/** All settings. The join token has no flag, since other users could see it in the process list. */
 const ALL = { ...SETTINGS, 'join-token': { read: text('a token'), help: '' } }
 const ROWS: Readonly<Record<string, Setting>> = ALL
 
@@ -24,12 +24,12 @@ export function settingOf<K extends WithDefault>(values: Values, name: K): NonNu
   return (values[name] ?? ROWS[name]?.default) as NonNullable<Value<K>>
 }
 
-/** Returns an absolute path. */
+/** Returns the absolute path of the data directory. */
 export function dataDirOf(values: Values): string {
   return resolve(values['data-dir'] ?? `${settingOf(values, 'name')}.quorate`)
 }
 
-/** Returns the values of the settings that have a key in this part of the configuration. */
+/** Returns the given settings that belong to one section of the node's configuration, by field. */
 export function sectionOf<S extends Section>(values: Values, section: S): RawSettings[S] {
   const given = Object.entries(values).flatMap(([name, value]) => {
     const [of, field] = ROWS[name]?.key?.split('.') ?? []
@@ -39,8 +39,8 @@ export function sectionOf<S extends Section>(values: Values, section: S): RawSet
 }
 
 /**
- * Throws CliError for the first invalid value. Returns warnings about flags of etcd that have no
- * effect.
+ * Parses the settings, and returns them with warnings about etcd flags that have no effect. Throws
+ * CliError for the first invalid value.
  */
 export function valuesOf(written: ReadonlyMap<string, Written>): {
   readonly values: Values

@@ -8,7 +8,7 @@ import { resolve } from 'node:path'
 import type { Log } from '../base/log.js'
 
 export interface ServiceManager {
-  /** The service has started. */
+  /** Reports that the service has started. */
   ready(): void
   stopping(): void
 }
@@ -26,7 +26,7 @@ export function serviceManager(log: Log, socket = process.env['NOTIFY_SOCKET']):
  */
 function notifierOf(socket: string, log: Log): Notify {
   const failed = (why: string): void => log.warn({ socket, why }, 'systemd was not notified')
-  // The package cannot send to abstract sockets, which start with `@`.
+  // Use systemd-notify for an abstract socket (`@...`), which the native package cannot reach.
   return (
     (socket.startsWith('@') ? null : ownNotifier(socket, failed)) ?? byCommand(socket, log, failed)
   )

@@ -20,15 +20,15 @@ import { readSwitch } from './switches.js'
 
 export interface ClientFlags extends UserFlags {
   readonly endpoints: string
-  /** ms */
+  /** The timeout of the whole command (ms). */
   readonly commandTimeout: number
-  /** ms */
+  /** The timeout for connecting to a node (ms). */
   readonly dialTimeout: number
-  /** PBFT: the replicas to trust. Absent: those that Q of the endpoints agree on. */
+  /** PBFT: the file with the replicas to trust. By default, a quorum of endpoints names them. */
   readonly clusterFile?: string
-  /** PBFT: a private key. Absent: a new one for this call. */
+  /** PBFT: the file with the client's private key. By default, a new key is generated. */
   readonly signingKey?: string
-  /** PBFT: the command fails rather than trust a single node. */
+  /** PBFT: if true, the command fails rather than trust a single node. */
   readonly mustConfirm?: boolean
   /** PBFT: QUORATE_CLUSTER_FILE is set, but is ignored because there is no signing key. */
   readonly ignoresClusterFile?: boolean
@@ -39,9 +39,9 @@ export interface ClientFlags extends UserFlags {
   readonly insecureSkipTlsVerify?: boolean
   readonly insecureTransport?: boolean | string
   readonly dataDir?: string
-  /** With `dataDir`: the archive of a node that this command runs. */
+  /** With `dataDir`: where changes are archived if this command has to run the node itself. */
   readonly archive?: string
-  /** With `dataDir`: the connection that directory.ts has made. It is the first of `endpoints`. */
+  /** With `dataDir`: the connection to the directory's node, which is the first of `endpoints`. */
   readonly directory?: {
     readonly endpoint: string
     readonly dial: Dial
@@ -49,7 +49,10 @@ export interface ClientFlags extends UserFlags {
   }
 }
 
-/** Absent: endpoints without a scheme use plaintext, as in etcdctl. Throws CliError. */
+/**
+ * Returns the TLS options. Without them, endpoints without a scheme use plaintext, as in etcdctl.
+ * Throws CliError.
+ */
 export function tlsOf(flags: ClientFlags): { readonly tls?: TlsOptions } {
   const { cacert, cert, key, insecureSkipTlsVerify, insecureTransport = true } = flags
   const isPlain = readSwitch(insecureTransport)
@@ -67,7 +70,7 @@ export function tlsOf(flags: ClientFlags): { readonly tls?: TlsOptions } {
   }
 }
 
-/** Returns the dial function: through `--data-dir` for its node, and over the network otherwise. */
+/** Returns a function that dials the node of `--data-dir` locally, and others over the network. */
 export function dialOf(flags: ClientFlags): Dial {
   const { directory } = flags
   const { tls } = tlsOf(flags)
@@ -84,7 +87,7 @@ export function endpointsOf(flags: ClientFlags): readonly string[] {
   if (parsed.endpoints.length === 0)
     throw usageError('--endpoints: expected at least one host:port, got none')
   if (!isSecure) return parsed.endpoints
-  // A client with certificates uses TLS unless the scheme says otherwise.
+  // Mark plaintext endpoints with http://, since a client with certificates defaults to TLS.
   return parsed.endpoints.map((one) => (one.includes('://') ? one : `http://${one}`))
 }
 
@@ -94,7 +97,7 @@ async function loginOf(flags: ClientFlags): Promise<{ readonly user?: User }> {
   return user === undefined ? {} : { user: { name: user, password } }
 }
 
-/** For commands with several clients, so that there is one prompt. Throws CliError. */
+/** Adds the password to the flags, so that several clients share one prompt. Throws CliError. */
 export async function withPassword<T extends ClientFlags>(flags: T): Promise<T> {
   const user = userOf(flags)
   if (user === null) return flags
@@ -104,7 +107,7 @@ export async function withPassword<T extends ClientFlags>(flags: T): Promise<T> 
   return { ...flags, user: user.name, password }
 }
 
-/** Closes the client at the end, also after an error. */
+/** Runs `work` with a new client, and closes the client afterwards, also after an error. */
 export async function withClient<T>(
   flags: ClientFlags,
   work: (client: Client) => Promise<T>,
@@ -146,7 +149,7 @@ export async function signingOf(flags: ClientFlags): Promise<{ readonly pbft?: P
   return key && cluster ? { pbft: { cluster, signer: signerOf(key) } } : {}
 }
 
-/** Like withClient, for calls to single nodes that need the role root. */
+/** Runs `work` with a client for operator calls to single nodes, which a PBFT key may sign. */
 export async function withOperator<T>(
   flags: ClientFlags,
   work: (client: Client) => Promise<T>,
@@ -160,7 +163,7 @@ export async function isConfirmed(flags: ClientFlags): Promise<boolean> {
   return 'pbft' in (await signingOf(flags)) && (await comparedCluster(flags)) !== null
 }
 
-/** Like withClient, with etcd's API. With a cluster file and a key it trusts no single replica. */
+/** Runs `work` with an etcd client. With a cluster file and a key it trusts no single replica. */
 export async function withEtcd<T>(
   flags: ClientFlags,
   work: (client: EtcdClient) => Promise<T>,
@@ -170,7 +173,7 @@ export async function withEtcd<T>(
   return withMember(flags, work)
 }
 
-/** Warns that a command trusts a single node, if a cluster file suggests otherwise. */
+/** Warns if a command has to trust a single node although a PBFT cluster file was given. */
 export async function noteSingleAnswer(flags: ClientFlags): Promise<void> {
   const { clusterFile, directory, ignoresClusterFile } = flags
   if (directory !== undefined) return
@@ -183,7 +186,7 @@ export async function noteSingleAnswer(flags: ClientFlags): Promise<void> {
     note('--endpoints names too few replicas to compare: one answer counts')
 }
 
-/** Like withEtcd, but always trusts the member that responds. */
+/** Runs `work` with an etcd client that trusts whichever member responds. */
 export async function withMember<T>(
   flags: ClientFlags,
   work: (client: EtcdClient) => Promise<T>,
@@ -205,8 +208,8 @@ export async function withMember<T>(
 }
 
 /**
- * Like withClient, for commands and queries. With PBFT the client accepts what f+1 replicas agree
- * on.
+ * Runs `work` with a client for commands and queries. With PBFT the client accepts only what f+1
+ * replicas agree on.
  */
 export async function withSubmitter<T>(
   flags: ClientFlags,
@@ -215,7 +218,7 @@ export async function withSubmitter<T>(
 ): Promise<T> {
   const { clusterFile, key, cert, signingKey } = flags
   const hasKey = signingKey !== undefined || (key !== undefined && cert === undefined)
-  // Loaded only if there are keys.
+  // Import the key code only if a key or cluster file is given.
   const pbft =
     clusterFile === undefined && !hasKey ? {} : (await import('./cluster-keys.js')).keysOf(flags)
   const withKey = (trust: PbftTrust): Promise<T> => {
@@ -235,7 +238,7 @@ export async function withSubmitter<T>(
 
 /** Reads stdin to its end. */
 export async function readStdin(): Promise<Uint8Array> {
-  // Node would return an empty input without an error.
+  // Reject a directory, which Node would read as empty input without an error.
   if (fstatSync(0).isDirectory()) throw usageError('stdin is a directory')
   const chunks: Buffer[] = []
   for await (const chunk of process.stdin) chunks.push(Buffer.from(chunk as Uint8Array))

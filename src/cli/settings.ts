@@ -45,20 +45,20 @@ export type Section = 'timing' | 'limits' | 'users' | 'slow'
 
 export interface Setting {
   readonly read: Reader<unknown>
-  /** Absent for a switch. */
+  /** The name of the flag's argument in the help. Absent for a boolean flag. */
   readonly argument?: string
   readonly help: string
-  /** As `read` would return it. */
+  /** The default value, in the form that `read` returns. */
   readonly default?: unknown
   /** The default in words, if it depends on something else. */
   readonly shown?: string
-  /** The field of the configuration that gets the value as it is. Others are set in serve-config.ts. */
+  /** The `NodeConfig` field that gets the value unchanged. If absent, serve-config.ts sets it. */
   readonly key?: { [S in Section]: `${S}.${keyof NonNullable<NodeConfig[S]> & string}` }[Section]
-  /** The option of `createNode`, unless that is `key`. It is read in node/node-options.ts. */
+  /** The matching `createNode` option (node/node-options.ts), if its name differs from `key`. */
   readonly option?: string
-  /** The page in `docs` that says more. */
+  /** The page in `docs` that explains the setting. */
   readonly page?: string
-  /** Heading of this row and the following ones. */
+  /** The heading in the help for this setting and the following ones. */
   readonly heading?: string
 }
 

@@ -3,8 +3,8 @@ import { closeSync } from 'node:fs'
 import { isatty } from 'node:tty'
 
 /**
- * From now on only `listener` receives these signals. It is added before the default handlers are
- * removed, because Node drops signals without a listener.
+ * Makes `listener` the handler of these signals, and removes the earlier SIGINT handlers. It adds
+ * `listener` first, because Node drops signals while they have no listener.
  */
 export function takeSignals(
   names: readonly NodeJS.Signals[],
@@ -18,22 +18,22 @@ export function takeSignals(
 const IS_WINDOWS = process.platform === 'win32'
 
 /**
- * The signals that stop a server. On Windows these are Ctrl-Break and a closed console, which ends
- * its processes after some seconds.
+ * The signals that stop a server. On Windows they include Ctrl-Break and the closing of the
+ * console, which kills its processes some seconds later.
  */
 export const STOP_SIGNALS: readonly NodeJS.Signals[] = IS_WINDOWS
   ? ['SIGINT', 'SIGTERM', 'SIGBREAK', 'SIGHUP']
   : ['SIGINT', 'SIGTERM']
 
 /**
- * A server continues when its terminal is closed. Node resets SIGHUP to its default, even if
- * `nohup` had it ignored.
+ * Keeps a server running when its terminal is closed. `nohup` does not suffice, because Node resets
+ * SIGHUP to its default action.
  */
 export function outliveTerminal(): void {
   if (IS_WINDOWS) return
   process.on('SIGHUP', () => {})
   const terminals = [0, 1, 2].filter((fd) => isatty(fd))
-  // At exit, Node resets the terminals that it started with, and aborts if one is gone.
+  // Close dead terminals at exit. Node would try to reset them, and abort.
   process.on('exit', () => {
     for (const fd of terminals) if (!isatty(fd)) closeSync(fd)
   })

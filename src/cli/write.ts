@@ -1,4 +1,4 @@
-/** Sends the command of `put`, `del`, `txn` or `submit`, and prints its result and, with `--trace`, its trace. */
+/** Sends the command of `put`, `del`, `txn` or `submit`, and prints its result and trace. */
 import type { Client } from '../client/client.js'
 import type { WriteOutFlag } from './format/etcd/write-out.js'
 import { print, printJson } from './output.js'
@@ -13,12 +13,12 @@ interface Write<T> {
   send(client: Client): Promise<T>
   /** Completes the result with further calls, which are not part of the trace. */
   complete?(result: T, client: Client): Promise<T>
-  /** For `--json`. */
+  /** Returns the result as `--json` prints it. */
   json(result: T): object
   print(result: T): void
 }
 
-/** A command that fails has its trace printed before its error is thrown. */
+/** Sends a write and prints its result. With `--trace`, prints the trace even after a failure. */
 export async function runWrite<T>(flags: WriteFlags, write: Write<T>): Promise<T> {
   const send = async (client: Client, onResult?: () => void): Promise<T> => {
     const result = await write.send(client)

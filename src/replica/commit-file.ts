@@ -1,7 +1,7 @@
 /**
  * Stores the commit mark (consensus/commit-mark.ts), which is read at startup and overwritten at
- * each commit. No request waits for its sync. After a process crash the file has the latest mark;
- * after a power loss the mark may be a second old.
+ * each commit. No request waits for the file's sync. After a process crash the file has the latest
+ * mark; after a power loss the mark may be a second old.
  */
 import {
   COMMIT_MARK_BYTES,
@@ -21,7 +21,7 @@ type Events = Pick<ReplicaEvents, 'failed'>
 
 interface Place {
   readonly path: string
-  /** The sequence numbers of the current run of the node, and of the previous run. */
+  /** The sequence numbers of the node's current run and of its previous run. */
   readonly start: number
   readonly lastStart?: number
 }
@@ -31,7 +31,7 @@ export class CommitFile implements CommitMarkPort {
   readonly found: FoundMark | null
   readonly #disk: FileSystem
   #file: File
-  /** What the file contains. */
+  /** The encoded commit mark that the file contains. */
   #bytes: Uint8Array
   readonly #start: number
   readonly #events: Events
@@ -91,7 +91,7 @@ export class CommitFile implements CommitMarkPort {
     if (error !== null) this.#events.failed(fileFailed(error))
   }
 
-  /** Creates the file again after it was deleted. One call at a time, and none after `close`. */
+  /** Recreates the file after it was deleted. Do not call this concurrently, or after `close`. */
   writeAgain(done: Done<void>): void {
     if (this.#isBusy) {
       this.#afterSync = () => this.writeAgain(done)
@@ -107,7 +107,7 @@ export class CommitFile implements CommitMarkPort {
     this.#disk.open(old.path, 'create', (unopened, file) => {
       if (file === null) return end(unopened, null)
       const error = file.writeNow(0, this.#bytes)
-      // Remove the empty file, which would be mistaken for a repaired one.
+      // Remove the empty file if the write failed, or it would look as if it had been recreated.
       if (error !== null)
         return file.close(() => this.#disk.unlink(old.path, () => end(error, null)))
       this.#file = file
@@ -115,14 +115,14 @@ export class CommitFile implements CommitMarkPort {
     })
   }
 
-  /** `now`: monotonic time in milliseconds. */
+  /** Syncs a changed commit mark at most once per SYNC_MS. `now` is monotonic time (ms). */
   tick(now: number): void {
     if (!this.#unsynced || now - this.#syncedAt < SYNC_MS) return
     this.#syncedAt = now
     this.#sync()
   }
 
-  /** Call this only once. The file is no longer used after `done`. */
+  /** Syncs and closes the file, then calls `done`. Call this only once. */
   close(done: () => void): void {
     this.#onClosed = done
     this.#sync()

@@ -2,7 +2,7 @@
 import type { StatusResponse } from '../gen/quorate/v1/quorate.js'
 import type { TablesNotice } from './dashboard-tables.js'
 
-/** A message as JSON: bytes are hex. */
+/** The JSON form of a protobuf message, in which bytes are hex strings. */
 export type AsJson<T> = T extends Uint8Array
   ? string
   : T extends readonly (infer Item)[]
@@ -15,17 +15,17 @@ export type NodeStatus = AsJson<StatusResponse>
 
 export interface NodeReport {
   readonly id: string
-  /** The name shown to people. */
+  /** The node's display name. */
   readonly name: string
-  /** The endpoint for clients; empty if this node does not know it. */
+  /** The node's client endpoint. Empty if the responding node does not know it. */
   readonly endpoint: string
-  /** The last report, or null if there was none. */
+  /** The last status that the node reported, or null if there was none. */
   readonly status: NodeStatus | null
-  /** Age of the report (ms). */
+  /** The age of `status` (ms). */
   readonly ageMs: number
-  /** Why the last request failed; empty if it did not. */
+  /** Why the last status request to the node failed. Empty if it succeeded. */
   readonly problem: string
-  /** Whether the last request timed out. */
+  /** Whether the last status request to the node timed out. */
   readonly isLate: boolean
 }
 
@@ -33,14 +33,14 @@ export interface ClusterAnswer {
   /** The node that sent this response. */
   readonly self: string
   readonly mayWrite: boolean
-  /** False for an embedder's state machine, which has no keys. */
+  /** False if the node runs a custom state machine, which has no keys. */
   readonly hasKeys: boolean
   readonly nodes: readonly NodeReport[]
   /** The samples that are newer than the request's `since`. */
   readonly samples: readonly Sample[]
   /** The key prefixes with tables that the node knows of and the caller may read. */
   readonly tables: readonly TablesNotice[]
-  /** Set only by `quorate tables dashboard`, which shows no nodes: its directory or endpoints. */
+  /** The directory or endpoints of the tables. Set only by `quorate tables dashboard`. */
   readonly place?: string
 }
 
@@ -55,7 +55,7 @@ export interface Sample {
   readonly slowestMs: number | null
 }
 
-/** Keys are base64. */
+/** One page of the dashboard's key listing. Keys are base64. */
 export interface KeysAnswer {
   readonly revision: number
   readonly entries: readonly KeyEntry[]
@@ -68,13 +68,13 @@ export type KeyEntry =
   | {
       readonly type: 'Key'
       readonly key: string
-      /** Length of the value. */
+      /** The size of the key's value. */
       readonly bytes: number
       readonly version: number
       readonly modRevision: number
     }
 
-/** Newest first. */
+/** The recent changes of keys, newest first. */
 export interface ChangesAnswer {
   readonly revision: number
   /** False if there were more changes than are listed. */
@@ -87,23 +87,23 @@ export interface Change {
   readonly key: string
   readonly modRevision: number
   readonly isDeleted: boolean
-  /** Length of the value. */
+  /** The size of the key's value. */
   readonly bytes: number
   /** The beginning of the value, in base64. */
   readonly value: string
 }
 
 export interface LeaseEntry {
-  /** In hex, as `quorate lease list` prints it. */
+  /** The lease id in hex, as `quorate lease list` prints it. */
   readonly id: string
   readonly ttlSeconds: number
   readonly leftSeconds: number
-  /** The first keys attached to it, base64. */
+  /** The first few keys attached to the lease, in base64. */
   readonly keys: readonly string[]
   readonly keysTotal: number
 }
 
-/** The holder of a lock or election: the client whose key under the name was created first. */
+/** The holder of a lock or election: the client with the oldest key under the lock's prefix. */
 export interface Claim {
   /** Base64. */
   readonly name: string
@@ -111,7 +111,7 @@ export interface Claim {
   readonly value: string
   readonly lease: string
   readonly leftSeconds: number
-  /** Number of clients that wait. */
+  /** Number of clients that wait for the lock or election. */
   readonly waiting: number
 }
 

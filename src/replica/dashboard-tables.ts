@@ -8,7 +8,7 @@ export type JobState = 'waiting' | 'delayed' | 'running' | 'dead'
 /** A summary of one key prefix, for the status line at the top of the page. */
 export interface TablesNotice {
   readonly prefix: string
-  /** Only those with dead or waiting jobs. */
+  /** The queues that have dead or waiting jobs. */
   readonly queues: readonly {
     readonly name: string
     readonly dead: number
@@ -20,7 +20,7 @@ export interface TablesAnswer {
   readonly now: number
   readonly tables: readonly TableEntry[]
   readonly queues: readonly QueueEntry[]
-  /** Names without data, for which the store does not record whether they are tables or queues. */
+  /** The names of empty tables or queues. The store does not record which of the two they are. */
   readonly empty: readonly string[]
   readonly crons: readonly CronEntry[]
 }
@@ -53,17 +53,17 @@ export interface CronEntry {
 
 export interface Failure {
   readonly error: string
-  /** Empty if there is none. */
+  /** The error's stack trace, or empty if there is none. */
   readonly stack: string
 }
 
 export interface RowsAnswer {
-  /** The first field names of these rows. Null is the column for rows that are not objects. */
+  /** The first field names found in the rows. Null is the column for rows that are not objects. */
   readonly columns: readonly (string | null)[]
   readonly hasMoreColumns: boolean
   readonly rows: readonly {
     readonly key: string
-    /** Null: the row lacks this field. */
+    /** One cell per column. A cell is null if the row lacks that field. */
     readonly cells: readonly (Cell | null)[]
     readonly expiresAt: number | null
   }[]
@@ -75,7 +75,7 @@ export interface RowsAnswer {
 export interface Cell {
   /** `foreign`: the key holds a value that another tool wrote, not a row. */
   readonly type: 'text' | 'number' | 'date' | 'boolean' | 'json' | 'foreign'
-  /** Truncated if long. */
+  /** The value as text, truncated if it is long. */
   readonly text: string
 }
 
@@ -83,17 +83,17 @@ export interface Cell {
 export type Steps = readonly (string | number)[]
 
 export interface RowAnswer {
-  /** 0: there is no such row. */
+  /** The row's revision, or 0 if the row does not exist. */
   readonly revision: number
-  /** JSON, unless another tool has stored something else. */
+  /** The row's value as JSON, unless another tool has stored a different format. */
   readonly text: string
   readonly dates: readonly Steps[]
-  /** An ISO string, or empty. */
+  /** When the row expires, as an ISO string. Empty if it does not expire. */
   readonly expires: string
 }
 
 export interface SavedAnswer {
-  /** False: the row no longer has the revision of the request, and nothing is changed. */
+  /** False if the row has changed since the request's revision. Nothing is written then. */
   readonly isSaved: boolean
 }
 
@@ -104,10 +104,10 @@ export interface JobsAnswer {
 
 export interface JobEntry {
   readonly id: string
-  /** JSON, truncated if long. */
+  /** The job's data as JSON, truncated if it is long. */
   readonly data: string
   readonly attempts: number
-  /** When the job is due, when its claim expires, or when it failed permanently. */
+  /** When the job is due, when its worker's claim on it expires, or when it failed permanently. */
   readonly at: number | null
   readonly failure: Failure | null
 }

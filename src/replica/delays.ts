@@ -1,7 +1,8 @@
 /**
  * Measures event loop delay and disk delay separately. The event loop is delayed while the tick
- * timer is overdue: the process is computing, starved of CPU, or suspended. It cannot observe the
- * end of a sync then, so that time does not count as disk delay. All times are monotonic ms.
+ * timer is overdue: the process is computing, starved of CPU, or suspended. The process cannot
+ * observe the end of a sync then, so that time does not count as disk delay. All times are
+ * monotonic ms.
  */
 
 export interface Delay {
@@ -10,7 +11,7 @@ export interface Delay {
 }
 
 export class Delays {
-  /** When the timer should fire. */
+  /** When the replica's tick timer should fire. */
   dueAt: number = Number.POSITIVE_INFINITY
   #loopMsTotal = 0
   /** When the running sync began, on a clock that stands still while the event loop is delayed. */
@@ -19,7 +20,7 @@ export class Delays {
   #loopMsMax = 0
   #diskMsMax = 0
 
-  /** Called when the timer has fired or is replaced. The next one should fire at `dueAt`. */
+  /** Records how late the tick timer was when it fired or was replaced, and its next due time. */
   timerSet(now: number, dueAt: number): void {
     const lateMs = Math.max(0, now - this.dueAt)
     this.#loopMsTotal += lateMs
@@ -29,8 +30,8 @@ export class Delays {
 
   /**
    * Returns the total event loop delay since startup, including a delay in progress. Subtract two
-   * results to get the delay in an interval. The part of each delay before the timer was due is not
-   * counted: up to one tick, or five on an idle node.
+   * results to get the delay in an interval. The part of each delay before the tick timer was due
+   * is not counted: up to one tick, or five on an idle node.
    */
   loopMsTotal(now: number): number {
     return this.#loopMsTotal + Math.max(0, now - this.dueAt)
@@ -51,7 +52,7 @@ export class Delays {
     this.#syncSince = Number.POSITIVE_INFINITY
   }
 
-  /** Returns the longest single delays since the last call. A running sync counts. */
+  /** Returns the longest event loop and disk delays since the last call. A running sync counts. */
   takeLongest(now: number): Delay {
     const diskMs = Math.max(this.#diskMsMax, this.runningSyncMs(now))
     const longest = { loopMs: this.#loopMsMax, diskMs }
@@ -60,7 +61,7 @@ export class Delays {
     return longest
   }
 
-  /** Negative if no sync is running. */
+  /** Returns the running sync's duration without event loop delays. Negative if none is running. */
   runningSyncMs(now: number): number {
     return now - this.loopMsTotal(now) - this.#syncSince
   }

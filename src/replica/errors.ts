@@ -20,7 +20,7 @@ export class NodeError extends Error implements QuorateError {
    */
   readonly exitCode: number
 
-  /** Creates the error, for example in a test double. `kind` defaults to that of `exitCode`. */
+  /** Creates the error, for example in a test double. By default `exitCode` determines `kind`. */
   constructor(exitCode: number, message: string, kind: ErrorKind = kindOf(exitCode)) {
     super(message)
     this.kind = kind
@@ -33,9 +33,9 @@ export class NodeError extends Error implements QuorateError {
  * later version.
  */
 export const DATA_REFUSED = 7
-/** The disk failed or is full. */
+/** Exit code for a disk that has failed or is full. */
 export const DISK_FAILED = 8
-/** The flags are wrong. */
+/** Exit code for invalid flags. */
 export const USAGE = 2
 /**
  * Error codes of a full disk or an exhausted quota. The node can continue when there is space
@@ -57,7 +57,6 @@ export function diskFailed(message: string): NodeError {
   return new NodeError(DISK_FAILED, message)
 }
 
-/** The error for a failed file operation. */
 export function fileFailed(error: FileError | null): NodeError {
   return diskFailed(`${error?.path}: ${error?.message}`)
 }

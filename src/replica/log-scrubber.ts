@@ -13,7 +13,7 @@ interface LogScrubberSetup extends Surroundings {
   readonly disk: FileSystem
   readonly limits?: ScrubLimits | undefined
   segments(): readonly WrittenSegment[]
-  /** Asks the core to rewrite the log. Called repeatedly until it has done so. */
+  /** Asks the core to rewrite the log. It is called repeatedly until the log is rewritten. */
   replace(): void
 }
 
@@ -21,7 +21,7 @@ interface LogScrubberSetup extends Surroundings {
 interface Queued {
   readonly segment: WrittenSegment
   readonly end: number
-  /** Offset of its next part. */
+  /** The offset at which verification of the segment continues. */
   at: number
   /** True if the last read failed. A second consecutive failure counts as corruption. */
   hasFailed: boolean
@@ -35,7 +35,7 @@ export class LogScrubber {
   readonly #damaged = new Set<WrittenSegment>()
   /** The segments still to verify in this pass. */
   #queue: Queued[] = []
-  /** When the next part, pass and request to the core are due. */
+  /** When the next read, the next pass over the log, and the next rewrite request are due. */
   readonly #dueAt = { part: 0, pass: 0, request: 0 }
   #hurries = false
   #isBusy = false
@@ -57,13 +57,13 @@ export class LogScrubber {
     return this.#queue.length > 0
   }
 
-  /** Starts a pass at full speed, without rate limiting. */
+  /** Starts to verify the whole log without rate limiting. */
   hurry(): void {
     this.#hurries = true
     this.#beginPass(this.#setup.clock.now())
   }
 
-  /** Given the directory's listing, moves any missing segments to the front of the queue. */
+  /** Verifies first any segments that are missing from `names`, the WAL directory's listing. */
   compareWith(names: readonly string[]): void {
     for (const segment of this.#setup.segments()) {
       if (names.includes(segmentName(segment.number)) || this.#damaged.has(segment)) continue
@@ -108,7 +108,7 @@ export class LogScrubber {
       next.hasFailed = error !== null
       next.at += bytes ?? 0
       this.counts.bytes += bytes ?? 0
-      // Another pass may have begun meanwhile.
+      // Remove the segment by identity, because a new pass may have replaced the queue meanwhile.
       if (isFinal || next.at >= next.end) this.#queue = this.#queue.filter((one) => one !== next)
       this.advance()
     })
@@ -117,7 +117,7 @@ export class LogScrubber {
   #failed(segment: WrittenSegment, { code, message }: FileError): void {
     const { log } = this.#setup
     const about = { code, file: segment.path }
-    // It may have been deleted while it was read.
+    // Ignore a segment that was deleted while it was read, or that is already reported.
     if (segment.isObsolete || this.#damaged.has(segment)) return
     if (code !== WAL_CORRUPT) return log.warn(about, `cannot verify a file: ${message}`)
     this.#damaged.add(segment)
@@ -141,7 +141,8 @@ export class LogScrubber {
       return
     this.#dueAt.request = now + this.#limits.partMs
     const [{ path } = { path: '' }] = this.#damaged
-    // If the directory is gone, a rewrite would fail and stop the node before a backup is saved.
+    // Request the rewrite only if the WAL directory still exists. Otherwise the rewrite would fail,
+    // and stop the node before an operator can save a backup.
     this.#setup.disk.list(path.slice(0, path.lastIndexOf('/')), (error) => {
       if (error === null && !this.#stopped) this.#setup.replace()
     })

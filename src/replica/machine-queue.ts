@@ -1,6 +1,6 @@
 /**
- * Runs the state machine's work strictly in request order, in time slices. Only snapshot writes and
- * long queries run concurrently with it.
+ * Runs the state machine's work strictly in the order of submission, in time slices. Only snapshot
+ * writes and long queries are interleaved with that work.
  */
 
 import type { Log } from '../base/log.js'
@@ -25,14 +25,14 @@ type Signer = Pick<ApplyContext, 'principal'>
 /** A query that is interleaved with applying entries. Exactly one of its callbacks is called. */
 export interface LongQuery {
   readonly steps: Steps<Uint8Array>
-  /** Checked before each step. */
+  /** Checked before each step of the query, which stops if this returns false. */
   mayContinue(): boolean
-  /** Null if `mayContinue` stopped the query. The owner must then resume or `return` the steps. */
+  /** Gets null if `mayContinue` stopped the query. The caller must then resume or close `steps`. */
   ended(result: Uint8Array | null): void
   failed(error: unknown): void
 }
 
-/** A `Steps` task may span many time slices, and blocks later tasks until it finishes. */
+/** A task that is a generator may span many time slices, and blocks later tasks until it ends. */
 type Task = (() => void) | Steps<void>
 
 /**
@@ -93,7 +93,7 @@ export class MachineQueue implements MachinePort {
   *#apply(entries: readonly Entry[], done: (results: Uint8Array[][]) => void): Steps<void> {
     const results: Uint8Array[][] = []
     for (const entry of entries) {
-      // A custom state machine never yields, so let the time slice end between entries.
+      // End the time slice between entries if needed, as a custom state machine never yields.
       if (this.#machine.isCustom && results.length > 0) yield
       const began = this.#clock.now()
       const answers = yield* this.#machine.applyInSteps(entry)
@@ -124,7 +124,7 @@ export class MachineQueue implements MachinePort {
         ended = advance(steps, () => meter.responseBytes > bytesMax || isOver())
         if (ended === null) this.#briefPauseEndsAt = this.#clock.now() + BRIEF_PAUSE_MS
       }
-      // Frees what the query holds.
+      // Close the unfinished query, to free its resources.
       if (ended === null) steps.return(query)
       return ended?.value ?? null
     } catch {
@@ -192,8 +192,8 @@ export class MachineQueue implements MachinePort {
     try {
       return this.#machine.nextDeadline()
     } catch (error) {
-      // Thrown later, because the driver calls this in the middle of its own work, which must
-      // not be interrupted.
+      // Rethrow from the task queue, because the driver calls this method in the middle of a turn,
+      // which must not be interrupted.
       this.inOrder(() => {
         throw error
       })
@@ -236,14 +236,14 @@ export class MachineQueue implements MachinePort {
     }
   }
 
-  /** Advances to the next task. Finished tasks are removed in bulk once they are half the array. */
+  /** Advances to the next task. Finished tasks are removed once they fill half the array. */
   #pass(): void {
     if (2 * ++this.#next < this.#tasks.length) return
     this.#tasks = this.#tasks.slice(this.#next)
     this.#next = 0
   }
 
-  /** Stops only this node. An uncaught error would kill the process and all else that it runs. */
+  /** Stops this node after an error. An uncaught error would also kill an embedding application. */
   #fail(error: unknown, index: number | null = null): void {
     this.#hasFailed = true
     this.stop()
@@ -252,8 +252,8 @@ export class MachineQueue implements MachinePort {
   }
 
   /**
-   * Wraps a snapshot's chunks to catch errors of the state machine. After an error the snapshot is
-   * truncated, and no log record may refer to its file.
+   * Wraps a snapshot's chunk iterator to catch errors of the state machine. After an error the
+   * snapshot is truncated, so no log record may refer to its file.
    */
   #pulled(chunks: Iterator<Uint8Array>): Iterator<Uint8Array> {
     const over = { done: true, value: undefined } as const
@@ -302,7 +302,7 @@ function advanceQuery(query: LongQuery, isOver: () => boolean): boolean {
   return true
 }
 
-/** Runs at least one step, until the time slice is over. Returns null if steps remain. */
+/** Runs a generator for at least one step, until `isOver`. Returns null if it is unfinished. */
 function advance<T>(steps: Steps<T>, isOver: () => boolean): { readonly value: T } | null {
   do {
     const step = steps.next()

@@ -1,5 +1,5 @@
 /**
- * The kinds of problem that a cluster can have. Each node detects its own
+ * The kinds of problem that a cluster can have. Each node detects its own problems
  * (node/status/problems.ts). The log, the metrics, `status` and the dashboard only display them,
  * and diagnose nothing more.
  */
@@ -8,7 +8,7 @@ import type { Problem, StatusResponse } from '../gen/quorate/v1/quorate.js'
 export type Severity = 'critical' | 'warning'
 
 /**
- * Each kind with its severity and its title in the dashboard. A kind is also a label of
+ * Each kind of problem with its severity and its title in the dashboard. A kind is also a label of
  * `quorate_problem`, and a section of docs/something-is-wrong.md.
  */
 export const PROBLEM_KINDS = {
@@ -49,10 +49,10 @@ export type ProblemKind = keyof typeof PROBLEM_KINDS
 
 export const UNKNOWN = 'unknown'
 
-/** Texts start in lower case and have no full stop. `what` must contain no changing numbers. */
+/** A problem's texts, in lower case without a full stop. `what` has no numbers that change. */
 export interface Finding {
   readonly what: string
-  /** Absent: it is not known. */
+  /** The problem's cause, if it is known. */
   readonly cause?: string | undefined
   readonly next: string
   readonly member?: string
@@ -68,9 +68,9 @@ export function isProblemKind(kind: string): kind is ProblemKind {
 }
 
 /**
- * True for problems that fail no check, because a healthy 0.5.0 PBFT cluster has them as soon as
- * one replica is upgraded. The status lists them separately, because 0.5.0's `status --check` fails
- * on anything in `diagnosis`.
+ * True for problems that must not fail a health check, because a healthy 0.5.0 PBFT cluster has
+ * them as soon as one replica is upgraded. The status lists them separately, because 0.5.0's
+ * `status --check` fails on anything in `diagnosis`.
  */
 export function isAdvisory({ kind }: Problem): boolean {
   return kind === 'upgrade-unfinished' || kind === 'open-to-reads'
@@ -81,7 +81,7 @@ export function warningOf({ what, cause, next }: Problem): string {
   return `${what}. Cause: ${cause}. Next: ${next}`
 }
 
-/** In the order of PROBLEM_KINDS. Kinds of a later release come last within their severity. */
+/** Compares problems by severity, then by PROBLEM_KINDS. Unknown kinds sort after known ones. */
 export function bySeverity(a: Problem, b: Problem): number {
   const kinds = Object.keys(PROBLEM_KINDS)
   const rank = ({ kind, severity }: Problem) =>
@@ -90,7 +90,7 @@ export function bySeverity(a: Problem, b: Problem): number {
   return rank(a) - rank(b)
 }
 
-/** Releases before 0.5.0 report only sentences. They become problems without a kind. */
+/** Returns a status's problems. The plain warnings of releases before 0.5.0 get an empty kind. */
 export function problemsIn(
   status: Pick<StatusResponse, 'diagnosis' | 'advisories' | 'warnings'>,
 ): Problem[] {
@@ -100,7 +100,7 @@ export function problemsIn(
 }
 
 export interface SharedProblem extends Problem {
-  /** The names of the nodes that report it. */
+  /** The names of the nodes that report the problem. */
   readonly seenBy: readonly string[]
 }
 

@@ -1,8 +1,9 @@
 /**
  * Recovers a core from disk: replays the log, then reads and verifies the snapshot that it refers
- * to. If that is corrupted, recovery falls back to an older snapshot and the log after it. Missing
- * data is fetched from other members (docs/internals/decisions/0004). The node refuses to start if
- * it has no other members, or the log does not show what is missing.
+ * to. If the snapshot is corrupted, recovery falls back to an older snapshot and the log after it.
+ * Missing data is fetched from other members (docs/internals/decisions/0004). The node refuses to
+ * start if data is missing and the cluster has no other members, or the log does not show what is
+ * missing.
  */
 import { AssertionError } from '../base/assert.js'
 import type { Log } from '../base/log.js'
@@ -14,10 +15,10 @@ import { damaged, diskFailed, endLost } from './errors.js'
 import type { Storage } from './storage.js'
 import type { Consensus, ReplicaEvents } from './surroundings.js'
 
-/** A snapshot up to this index may be a restored cluster's initial state, which no log rebuilds. */
+/** A snapshot up to this index may hold a restored backup, which the log cannot rebuild. */
 const INITIAL_INDEX = 1
 
-/** The remaining segments are intact in this case, so only the protocol can detect it. */
+/** The error for deleted segments. The others are intact, so only the protocol can detect this. */
 const BEGINNING_LOST = 'the log has lost its oldest segments'
 /** The start of the assertion message with which Raft reports lost oldest segments. */
 const GAP_AFTER_SNAPSHOT = 'the log is missing entries'
@@ -36,7 +37,7 @@ interface Replayed<M extends { readonly type: string }, R, C> {
 export interface Recovered<M extends { readonly type: string }, R, C = Core<M, R>>
   extends Replayed<M, R, C> {
   readonly self: Self
-  /** The snapshot that the first Restore refers to. */
+  /** The snapshot for the core's first Restore effect, already read and verified. */
   readonly loaded: Loaded | null
   /** Describes the corruption, for the error in case no other member has the missing data. */
   readonly damage: string | null
@@ -83,7 +84,7 @@ export function recover<M extends { readonly type: string }, R, C extends Core<M
   goOn([])
 }
 
-/** Yields each snapshot that it needs, and is resumed with its content or an error message. */
+/** A recovery step. It yields each snapshot it needs, and gets its content or an error message. */
 type Reading<T> = Generator<SnapshotMeta, T, Uint8Array[] | string>
 
 function* recovery<M extends { readonly type: string }, R, C extends Core<M, R>>(
@@ -101,10 +102,11 @@ function* recovery<M extends { readonly type: string }, R, C extends Core<M, R>>
   events.note({ rule: 'recovery', event: 'snapshot-lost' })
   const older = yield* recoverOlder(setup, newest)
   if (older !== null) return judged(setup, { ...older, self, damage })
-  // Index 0 is the initial state of a restored PBFT cluster. Without it this node would start with
-  // an empty state.
+  // A snapshot at index 0 is the initial state of a restored PBFT cluster. Refuse to start without
+  // it, because this node would have an empty state.
   if (newest.index === 0) throw damaged(read, storage.isAlone)
-  // Keep the old segments: new ones name no snapshot, so they do not show what is missing.
+  // Keep the old WAL segments. New segments will refer to no snapshot, so they would not show which
+  // data is missing.
   storage.wal.keepAll()
   const without = replay(
     setup,
@@ -114,7 +116,7 @@ function* recovery<M extends { readonly type: string }, R, C extends Core<M, R>>
   return judged(setup, { ...without, self, loaded: null, damage: damage ?? read })
 }
 
-/** Replays the records. A failure is a bug if the log is intact, and data loss if it is not. */
+/** Replays the log. A failed assertion is a bug if the log is intact, and data loss otherwise. */
 function replay<M extends { readonly type: string }, R, C extends Core<M, R>>(
   { self, consensus, storage }: RecoverySetup<M, R, C>,
   records: readonly R[],
@@ -198,8 +200,8 @@ function restoredBy<M extends { readonly type: string }, R>({
 }
 
 /**
- * Logs each corrupted part and how many entries are missing. Refuses to start a node that has no
- * other members to ask.
+ * Logs each corrupted part of the log, and how many entries are missing. Throws if entries are
+ * missing and there is no other member to fetch them from.
  */
 function judged<M extends { readonly type: string }, R, C extends Core<M, R>>(
   { storage, consensus, log }: RecoverySetup<M, R, C>,
@@ -211,7 +213,8 @@ function judged<M extends { readonly type: string }, R, C extends Core<M, R>>(
       `the log is damaged: ${file} at byte ${offset}: ${error.refusal.problem}`,
     )
   const { core, self, damage } = recovered
-  // A mute replica (see `isMute`) does not count missing entries, and is reported elsewhere.
+  // Skip a replica that has stopped voting after data loss (`isMute`). It does not count missing
+  // entries, and is reported elsewhere.
   if (damage === null || consensus.isMute?.() === true) return recovered
   const { missing, configuration } = core.status()
   const { voters, votersOutgoing } = configuration

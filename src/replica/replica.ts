@@ -31,7 +31,7 @@ import { StateTransfer } from './state-transfer.js'
 import type { Storage } from './storage.js'
 import type { Consensus, Peers, Surroundings } from './surroundings.js'
 
-/** After this time without a write, the log gets a record that marks its end. */
+/** After this time without a write, an end marker is appended to the log. */
 const QUIET_MS = 200
 /** How often a node that is shutting down checks whether its files have been verified. */
 const POLL_INTERVAL_MS = 5
@@ -47,7 +47,7 @@ export interface ReplicaLimits {
 /** A PBFT replica's response to a read-only request that skipped ordering. */
 export interface UnorderedAnswer {
   readonly epoch: number
-  /** The same bytes as if the read were ordered. */
+  /** The encoded response: the same bytes as if the read had been ordered. */
   readonly answer: Uint8Array
 }
 
@@ -75,7 +75,7 @@ export interface ReplicaSetup<M extends { readonly type: string }, R> extends Su
   readonly mayRewriteSnapshot?: () => boolean
   readonly diskNeeds?: (snapshotIndex: Index) => DiskNeeds | undefined
   readonly trace?: Trace<M, R>
-  /** With this, and without a `trace`, the replica records the inputs of its core. */
+  /** Enables the incident recorder, which records the core's inputs unless `trace` is set. */
   readonly recording?: Recording<M> | undefined
 }
 
@@ -86,7 +86,7 @@ export class Replica<M extends { readonly type: string }, R> {
   readonly snapshots: Snapshots
   readonly scrubber: Scrubber
   readonly logScrubber: LogScrubber
-  /** Null with Raft, where the leader sends whole snapshots. */
+  /** PBFT's transfer of snapshots in parts. Null with Raft, whose leader sends them whole. */
   readonly transfer: StateTransfer | null
   readonly recorder: Recorder<M, R> | null
   readonly delays = new Delays()
@@ -114,7 +114,7 @@ export class Replica<M extends { readonly type: string }, R> {
     }
     const { snapshots: store, trees } = storage
     const { parts } = consensus
-    // Not with PBFT: replicas certify a snapshot's digest, but their page layouts differ.
+    // PBFT uses no page files: replicas certify a snapshot's digest, but their page layouts differ.
     const mayHavePages = parts === undefined && this.machine.hasPages
     const files = { store, owner, loaded, mayHavePages, limits: limits.snapshots }
     this.snapshots = new Snapshots({ ...setup, ...files })
@@ -130,7 +130,8 @@ export class Replica<M extends { readonly type: string }, R> {
       ...{ clock, log: setup.log, events: setup.events, limits: limits.scrub },
       disk: storage.snapshotDisk,
       segments: () => storage.wal.written(),
-      // A failed write would stop the node, and lose the only good copy, which is in memory.
+      // Rewrite the log only if the disk has space. A failed write would stop the node, and lose
+      // the only good copy, which is in memory.
       replace: () => setup.mayRewriteLog?.() === false || this.driver.logDamaged(),
     })
     const fetcher = stretched(limits.fetcher ?? FETCHER_LIMITS, timing.electionTimeoutMs)
@@ -148,7 +149,7 @@ export class Replica<M extends { readonly type: string }, R> {
     })
     const { tickMs, heartbeatMs, electionTimeoutMs } = timing
     const quietTicks = Math.min(DEFAULT_LIMITS.catchUpTicksMax, Math.floor(heartbeatMs / tickMs))
-    // PBFT's primary forms its batches itself.
+    // Disable the driver's batching delay with PBFT, whose primary forms its own batches.
     const busyRequests = parts === undefined ? DEFAULT_LIMITS.busyRequests : Number.MAX_SAFE_INTEGER
     const connected = (id: NodeId) => setup.peers.connected(id)
     this.recorder =
@@ -214,7 +215,7 @@ export class Replica<M extends { readonly type: string }, R> {
   disconnected(peer: NodeId): void {
     const { clock, timing } = this.#setup
     this.driver.disconnected(peer)
-    // An idle node has deferred its next ticks, but an election needs each tick on time.
+    // Reset an idle node's deferred tick timer, because an election needs each tick on time.
     if (this.delays.dueAt > Math.max(this.driver.nextTickAt, clock.now()) + timing.tickMs)
       this.#tickLater()
   }
@@ -377,7 +378,7 @@ export class Replica<M extends { readonly type: string }, R> {
           `the leader has committed another entry ${note.index} than this member, or none: the volumes were rolled back, or copied at different times. This directory has writes that the cluster lacks; keep it, do not start it again, and see docs/recovery.md#volumes-of-different-times`,
         ),
       )
-    // No member has what this disk lost, and without it this node cannot take part correctly.
+    // Stop if no member has the entries that this disk lost: the node cannot work without them.
     if (note.event === 'repair-hopeless')
       events.failed(
         dataRefused(
@@ -387,7 +388,7 @@ export class Replica<M extends { readonly type: string }, R> {
   }
 }
 
-/** Scales the fetcher's timeouts with the election timeout, or no slow link could meet them. */
+/** Scales the snapshot fetcher's timeouts with the election timeout, to suit slow links. */
 function stretched(limits: FetcherLimits, electionTimeoutMs: number): FetcherLimits {
   const factor = Math.max(1, electionTimeoutMs / DEFAULT_LIMITS.electionTimeoutMs)
   const { againMs, sourceTimeoutMs, turnMs, keepMs } = limits

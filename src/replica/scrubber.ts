@@ -1,7 +1,7 @@
 /**
  * Periodically verifies the files of a replica's newest snapshot. Otherwise only a restart would
  * read them, when the copy in memory is already lost. If a file is corrupted, the core takes a new
- * snapshot that does not need it.
+ * snapshot that does not need that file.
  */
 import type { SnapshotMeta } from '../consensus/contract.js'
 import type { FileError } from '../wal/file-system.js'
@@ -13,7 +13,7 @@ import type { SnapshotFiles } from './snapshots/files.js'
 import type { Surroundings } from './surroundings.js'
 
 export interface ScrubLimits {
-  /** Time between two parts of a file. */
+  /** The pause between two reads, each of which verifies one part of a file. */
   readonly partMs: number
   /** Minimum time between the beginnings of two passes over all files. */
   readonly passMs: number
@@ -21,9 +21,9 @@ export interface ScrubLimits {
 
 export const SCRUB_LIMITS: ScrubLimits = { partMs: 500, passMs: 30_000 }
 
-/** After a checkpoint, this many bytes of the files that it reuses are verified at full speed. */
+/** After a checkpoint, this many bytes of the page files it reuses are verified immediately. */
 const CHECKPOINT_BYTES = 16 * 1024 * 1024
-/** A token bucket that limits those reads when checkpoints are frequent: its rate and capacity. */
+/** The rate and capacity of a token bucket that limits verification after frequent checkpoints. */
 const BUDGET_BYTES_PER_MS = (4 * 1024 * 1024) / 1_000
 const BUDGET_BYTES_MAX = 16 * CHECKPOINT_BYTES
 
@@ -34,16 +34,16 @@ interface ScrubberSetup extends Surroundings {
   readonly store: SnapshotStore
   readonly snapshots: Pick<SnapshotFiles, 'unreadable' | 'mayHavePages' | 'isBeingWritten'>
   readonly limits?: ScrubLimits | undefined
-  /** The core's snapshot: the same object until it has another one. */
+  /** Returns the core's current snapshot. The object changes only when the snapshot does. */
   newest(): SnapshotMeta | undefined
-  /** Asks the core to replace this snapshot. Called repeatedly until it has done so. */
+  /** Asks the core to replace a corrupted snapshot. It is called repeatedly until that succeeds. */
   replace(damaged: SnapshotMeta): void
 }
 
-/** A file in a pass. */
+/** A file that waits to be verified. */
 interface Queued {
   readonly file: NamedFile
-  /** Offset of its next part. */
+  /** The offset at which verification of the file continues. */
   readonly at: number
   /** Set if the last read failed. A second consecutive failure counts as corruption. */
   hasFailed?: true
@@ -60,12 +60,12 @@ export class Scrubber {
   /** The files still to verify in this pass. */
   #queue: Queued[] = []
   #damaged: NamedFile[] = []
-  /** When the next part, pass, directory listing and request to the core are due. */
+  /** When the next read, pass over all files, directory listing and repair request are due. */
   readonly #dueAt = { part: 0, pass: 0, list: 0, request: 0 }
   /** Bytes still to verify at full speed, without rate limiting. */
   #owedBytes = 0
   readonly #budget = { bytes: BUDGET_BYTES_MAX, at: 0 }
-  /** True if `hurry` was called. Sets `#owedBytes` once the snapshot's files are listed. */
+  /** True from `hurry()` until the snapshot's files are listed and `#owedBytes` is set. */
   #hurries = false
   #isBusy = false
   #stopped = false
@@ -80,17 +80,17 @@ export class Scrubber {
     return this.#damaged.length
   }
 
-  /** True while verifying at full speed. */
+  /** True while files are verified without rate limiting. */
   get isHurrying(): boolean {
     return this.#hurries || this.#owedBytes > 0 || this.#queue[0]?.hasFailed === true
   }
 
-  /** Verifies the next LAST_BYTES at full speed. */
+  /** Verifies the next LAST_BYTES of the snapshot without rate limiting, before shutdown. */
   hurry(): void {
     this.#hurries = this.#setup.newest() !== undefined
   }
 
-  /** Given the directory's listing, rechecks the files immediately if one is missing. */
+  /** Schedules an immediate check if a snapshot file is missing from the listing `names`. */
   compareWith(names: readonly string[]): void {
     if (this.#files.some(({ name }) => !names.includes(name))) this.#dueAt.list = 0
   }
@@ -100,7 +100,7 @@ export class Scrubber {
     if (this.#isBusy || this.#stopped) return
     const snapshot = this.#setup.newest()
     if (snapshot === undefined) return
-    // The file is being replaced, and would no longer match the core's metadata.
+    // Skip a snapshot that is being rewritten, since its file would not match the core's metadata.
     if (this.#setup.snapshots.isBeingWritten(snapshot.index)) return
     const now = this.#setup.clock.now()
     const dueAt = this.#dueAt
@@ -149,12 +149,14 @@ export class Scrubber {
   /** Switches to a new snapshot, which may reuse files of the previous one. */
   #follow(snapshot: SnapshotMeta, pages: readonly NamedFile[]): void {
     const isListed = (file: NamedFile): boolean => pages.some(({ name }) => name === file.name)
-    // No extra reads after a repair, or a disk that corrupts every file would never be idle.
+    // Verify the reused files at once, except after a repair. Otherwise a disk that corrupts every
+    // file would never be idle.
     if (this.#damaged.length === 0) this.#owe(this.#files.filter(isListed))
     this.#snapshot = snapshot
     this.#files = [...pages, ownFileOf(snapshot)]
     if (this.#queue.length > 0) this.#leave(this.#queue.filter(({ file }) => isListed(file)))
-    // The same pages at the same index give a file of the same name.
+    // A listed file counts as repaired unless it is still marked unreadable, because rewriting the
+    // same pages at the same index gives a file of the same name.
     const remains = (file: NamedFile): boolean =>
       isListed(file) && this.#setup.snapshots.unreadable.has(file.digest)
     for (const { name } of this.#damaged.filter((file) => !remains(file))) {
@@ -162,7 +164,7 @@ export class Scrubber {
       this.#setup.events.note({ rule: 'recovery', event: 'file-repaired' })
       this.#setup.log.warn({ file: name }, 'a new snapshot has replaced the damaged file')
     }
-    // If the snapshot's index is unchanged, nothing else deletes the replaced files.
+    // Delete the replaced page files. Nothing else does if the snapshot's index is unchanged.
     if (this.#damaged.length > 0 && pages.length > 0) this.#setup.store.pages.sweep(() => {})
     this.#damaged = this.#damaged.filter(remains)
   }
@@ -202,7 +204,7 @@ export class Scrubber {
         this.#failed(file, error)
         this.#leave(rest)
       }
-      // Retry, unless a new snapshot has deleted the file meanwhile.
+      // Read the file once more, unless a new snapshot makes it obsolete first.
       else next.hasFailed = true
       this.#goOn()
     })

@@ -66,12 +66,12 @@ export class StateTransfer {
     })
   }
 
-  /** A peer requests a part of a snapshot. `done` receives null if it is not available. */
+  /** Serves a peer's request for a snapshot part. `done` receives null if it is not available. */
   asked(snapshot: Uint8Array, part: Uint8Array, done: (found: Uint8Array | null) => void): void {
     this.#partServer.partOf(toHex(snapshot), toHex(part), done)
   }
 
-  /** Handles a peer's response, which has not been verified yet. */
+  /** Handles a snapshot part from a peer. The part has not been verified yet. */
   answered(from: NodeId, part: Uint8Array, data: Uint8Array | null): void {
     this.#fetcher.answered(from, toHex(part), data)
   }

@@ -1,4 +1,4 @@
-/** Opens and closes what a replica keeps in its directory: the log, the commit mark and the snapshots. */
+/** Opens and closes a replica's files: the log, the commit mark and the snapshots. */
 
 import type { Hasher } from '../base/sha256.js'
 import { inTurns, type Steps } from '../base/steps.js'
@@ -18,7 +18,7 @@ import { type Hashing, TreeHasher } from './state-transfer/tree.js'
 import { TreeCache } from './state-transfer/tree-cache.js'
 import type { Clock, Consensus, Surroundings } from './surroundings.js'
 
-/** Names in the directory. */
+/** The names of the replica's files and subdirectories in the data directory. */
 export const WAL_FOLDER = 'wal'
 export const SNAPSHOT_FOLDER = 'snap'
 export const COMMIT_FILE = 'committed'
@@ -35,7 +35,7 @@ export interface StorageSetup extends Pick<SnapshotStoreOptions, 'mayTake' | 've
   readonly lastStart?: number
   readonly segmentBytes: number
   readonly newHasher: () => Hasher
-  /** True if no other member can have a copy of the data. It selects the advice in errors. */
+  /** True if no other member can have a copy of the data. Error messages then advise a restore. */
   readonly isAlone: boolean
 }
 
@@ -55,7 +55,7 @@ export interface Storage<R> {
   >
   readonly commitFile: CommitFile
   readonly snapshots: SnapshotStore
-  /** The hash trees of the latest snapshots. Null unless they are transferred in parts. */
+  /** The hash trees of the latest snapshots. Null with Raft, which sends snapshots whole. */
   readonly trees: TreeCache | null
   readonly snapshotDisk: EndingDisk
   /**
@@ -67,12 +67,15 @@ export interface Storage<R> {
   readonly isAlone: boolean
 }
 
-/** With `parts`, the digest is the root of a hash tree, so that each part can be verified alone. */
+/**
+ * Returns the hash function for snapshots. With `parts` (PBFT) it computes the root of a hash tree,
+ * so that each part of a snapshot can be verified alone.
+ */
 export function snapshotHasher(newHasher: () => Hasher, parts: Hashing | undefined): () => Hasher {
   return parts === undefined ? newHasher : () => new TreeHasher(parts)
 }
 
-/** After an error all files are closed. */
+/** Opens the WAL, the commit mark and the snapshot store. After an error all files are closed. */
 export function openStorage<M extends { readonly type: string }, R>(
   setup: StorageSetup,
   consensus: Consensus<M, R>,
@@ -95,7 +98,7 @@ export function openStorage<M extends { readonly type: string }, R>(
       log.warn({ cut }, 'the log ended in an unfinished write')
       events.note({ rule: 'recovery', event: 'torn-tail-cut' })
     }
-    // The log may already be preparing its next segment.
+    // Close the WAL before reporting an error, as it may already be creating its next segment.
     const giveUp = (reason: NodeError): void => wal.close(() => done(reason))
     inTurns(decode(opened, consensus), clock.soon, (records) => {
       if (records instanceof NodeError) return giveUp(records)
@@ -118,7 +121,7 @@ export function openStorage<M extends { readonly type: string }, R>(
   })
 }
 
-/** Separate from `openStorage`, because a closure there would keep all records in memory. */
+/** Returns the WAL's error handler. A closure in `openStorage` would keep all records in memory. */
 function walFailure({ events }: Surroundings): (error: WalError) => void {
   return (error) => events.failed(walError(error, false))
 }
@@ -171,7 +174,7 @@ function openSnapshots(
   })
   disk.mkdir(folder, (unmade) => {
     if (unmade !== null) return done(unmade, null)
-    // Also makes the name of the commit mark's file durable.
+    // This sync also makes the directory entry of the commit mark's file durable.
     disk.syncDirectory(directory, (unnamed) => {
       if (unnamed !== null) return done(unnamed, null)
       store.removeUnfinished((error) => done(error, error === null ? store : null))
@@ -199,12 +202,12 @@ export function formLog<M extends { readonly type: string }, R>(
 }
 
 interface Grace {
-  /** How long to wait for the final sync and end marker. With 0 the log is closed without them. */
+  /** How long to wait for the log's final sync and end marker. 0 closes the log without them. */
   readonly graceMs: number
   readonly clock: Pick<Clock, 'after'>
 }
 
-/** Closes all files, and calls back when none is used any more. */
+/** Closes all of the replica's files, and calls back once no file operation is running. */
 export function closeStorage<R>(storage: Storage<R>, grace: Grace, done: () => void): void {
   let open = 3
   const closed = (): void => {
@@ -216,8 +219,8 @@ export function closeStorage<R>(storage: Storage<R>, grace: Grace, done: () => v
 }
 
 /**
- * Syncs the log, marks it as complete and closes it. If that takes longer than `graceMs`, or never
- * ends because the disk failed, the mark is omitted.
+ * Syncs the log, appends its end marker and closes it. The marker is omitted if the sync takes
+ * longer than `graceMs`, or never ends because the disk failed.
  */
 export function closeLog(
   wal: Storage<unknown>['wal'],

@@ -1,4 +1,4 @@
-/** Lets a restored machine read the pages of its checkpoint, and stops the node if it cannot. */
+/** Reads a restored state machine's pages from its checkpoint. A failed read stops the node. */
 import { present } from '../base/assert.js'
 import { EMPTY } from '../base/bytes.js'
 import type { PageFile, StoredPages } from '../machine/pages/files.js'
@@ -18,7 +18,10 @@ interface Around {
   readonly inOrder: InOrder
 }
 
-/** The files stay open, so that they can be read even after later checkpoints have deleted them. */
+/**
+ * Opens a checkpoint's page files. They stay open, so that they can be read even after later
+ * checkpoints have deleted them.
+ */
 export function openPages(
   store: PageFiles,
   files: readonly PageFile[],
@@ -65,7 +68,7 @@ class OpenPages implements StoredPages {
     return null
   }
 
-  /** Reads ahead only after the state machine's queued work, so as not to slow down log replay. */
+  /** Prefetches pages after the state machine's queued work, so as not to slow down log replay. */
   read(file: PageFile, at: number, length: number, done: (bytes: Uint8Array) => void): void {
     this.#forAhead = atLeast(this.#forAhead, length)
     const read: Done<Uint8Array> = (error, bytes) =>

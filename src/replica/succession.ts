@@ -7,31 +7,35 @@ import type { HandOverReason } from '../consensus/contract.js'
 import type { NodeId } from '../consensus/ids.js'
 import type { Delay } from './delays.js'
 
-/** The number of recent periods whose delays are kept. */
+/** The number of recent periods, of one election timeout each, whose delays are kept. */
 const WINDOW_PERIODS = 30
 /** A leader is slow if `periods` recent periods had a delay of at least `share` of a period. */
 const SLOW = { periods: 5, share: 1 / 4 }
 /**
- * A member withdraws its offer at this much lower threshold. So if all members slow down together,
- * no offer is left by the time the leader counts as slow.
+ * A member stops offering to lead at this threshold, which is much lower than SLOW. So if all
+ * members slow down together, no candidate is left by the time the leader counts as slow.
  */
 const UNHEALTHY = { periods: 2, share: 1 / 8 }
-/** A successor must have offered and kept up for `periods`. Each transfer attempt doubles that. */
+/**
+ * A successor must have offered to lead, and kept up, for this many election timeouts. Each
+ * transfer attempt doubles the number.
+ */
 const STEADY = { periods: 5, doublingsMax: 6 }
 /**
- * After stepping down as slow, a node makes no offer for `periods`, doubled each time. Otherwise:
+ * After stepping down as slow, a node does not offer to lead for this many election timeouts. The
+ * number doubles each time. Otherwise:
  * 1. A is preferred, and slow only under a leader's load.
  * 2. It hands over to B, and recovers at once.
  * 3. B would hand back, and so on without end.
  */
 const REST = { periods: 300, doublingsMax: 4 }
-/** Both backoffs reset after this many periods without a transfer attempt or a REST. */
+/** The transfer backoffs reset after this many election timeouts without an attempt or cooldown. */
 const CALM_PERIODS = 1_000
 
 export interface Period {
   /** The longest event loop and disk delays in the period. */
   readonly delay: Delay
-  /** Whether nothing else keeps this node from leading. */
+  /** Whether this node could lead, apart from its event loop and disk delays. */
   readonly isFit: boolean
   readonly term: number
   /** The priorities of the peers that offer to lead and keep up. Empty unless this node leads. */
@@ -54,7 +58,7 @@ export class Succession {
   #term = 0
   #attempts = 0
   #rests = 0
-  /** Periods since the last transfer attempt or REST. Negative during a REST. */
+  /** Periods since the last transfer attempt or the end of a cooldown. Negative in a cooldown. */
   #calm = 0
 
   constructor(priority: number, periodMs: number) {
@@ -62,7 +66,10 @@ export class Succession {
     this.#periodMs = periodMs
   }
 
-  /** Ends a period. A pause of the process makes one period longer, and so counts once. */
+  /**
+   * Ends a measurement period, and returns the transfer to start, if any. A pause of the process
+   * only makes one period longer, and so counts as one slow period.
+   */
   step({ delay, isFit, term, offers }: Period): HandOver | null {
     this.#delays = [...this.#delays.slice(1 - WINDOW_PERIODS), delay]
     if (term !== this.#term) this.#steady.clear()

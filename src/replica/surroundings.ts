@@ -30,7 +30,7 @@ export interface Surroundings {
 export interface Clock {
   /** Monotonic, in ms. */
   now(): number
-  /** In ms since 1970. It may be set forward and back. */
+  /** In ms since 1970. The wall clock may jump forward and back. */
   wall(): number
   after(ms: number, task: () => void): void
   /** Runs the task after pending I/O. */
@@ -42,15 +42,15 @@ export interface Clock {
 }
 
 export interface ReplicaEvents {
-  /** The node must stop. This may be called several times before it has stopped. */
+  /** Reports a fatal error. It may be called several times before the node has stopped. */
   failed(error: NodeError): void
   note(note: Note): void
   ticked?(now: number): void
-  /** Called right after each entry, in order. `ms`: how long it took. */
+  /** Called right after each entry is applied, in order. `ms` is how long applying it took. */
   applied?(entry: Entry, answers: readonly Uint8Array[], ms: number): void
-  /** A snapshot of this node's own state is on disk. `ms`: how long that took. */
+  /** Called when a snapshot of this node's own state is on disk. `ms` is how long writing took. */
   snapshotSaved?(ms: number): void
-  /** A chunk of a snapshot has been restored. */
+  /** Called after each chunk of a snapshot has been restored. */
   restoring?(): void
 }
 
@@ -60,15 +60,15 @@ export interface Peers extends Pick<CommunicatorPort, 'returnsProbes' | 'arrivin
   send(to: NodeId, message: Uint8Array): void
   /** Streams what `OutgoingSnapshots` reads to the peer's `IncomingSnapshots`. */
   sendSnapshot(to: NodeId, snapshot: SnapshotMeta, done: (end: SnapshotDelivery) => void): void
-  /** Calls the peer's `StateTransfer.asked`, and passes its response to the local `answered`. */
+  /** Requests a snapshot part from a peer. The response goes to `StateTransfer.answered`. */
   askPart(from: NodeId, snapshot: Uint8Array, part: Uint8Array): void
-  /** No more parts are requested from this peer for now. */
+  /** Reports that this node has stopped fetching snapshot parts from the peer, for now. */
   leaveParts(from: NodeId): void
-  /** Advertises to all peers an offer to lead with this priority. Null withdraws the offer. */
+  /** Advertises that this node is fit to lead, with this priority. Null withdraws the offer. */
   offerToLead?(priority: number | null): void
-  /** Returns the priority in a connected peer's current offer to lead, or null. */
+  /** Returns the leader priority that a connected peer advertises, or null if it offers none. */
   offerOf?(id: NodeId): number | null
-  /** Probes a silent peer's machine, and calls `onLost` if it fails. Safe to call at each tick. */
+  /** Probes a silent peer's machine. Calls `onLost` if that fails. Safe to call at each tick. */
   probe?(id: NodeId, times: ProbeTimes, onLost: () => void): void
 }
 
@@ -94,12 +94,12 @@ export interface Consensus<
     Codec<M, R>
   recover(records: readonly R[], self: Self): { core: C; effects: Effect<M, R>[] }
   /**
-   * Whether the agreed time is compared with this node's wall clock (PROTOCOL 3). If not, the
-   * leader's clock decides alone.
+   * Whether the cluster's agreed time is checked against this node's wall clock (PROTOCOL 3). If
+   * not, only the leader's clock determines it.
    */
   readonly wallClock: boolean
-  /** How snapshots are divided into parts that are verified one by one. Absent: they are sent whole. */
+  /** How snapshots are split into separately verified parts. If absent, they are sent whole. */
   readonly parts?: Hashing | undefined
-  /** Whether the recovered core does not vote, because it may have forgotten its promises. */
+  /** Whether the recovered core abstains from voting, because it may have lost earlier votes. */
   isMute?(): boolean
 }

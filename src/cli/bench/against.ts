@@ -28,7 +28,7 @@ interface Work {
   readonly concurrency: number
 }
 
-/** Linearizable ranges of one key each, and puts of different keys. */
+/** The compared workloads: puts of different keys, and linearizable reads of one key each. */
 const WORKS: readonly Work[] = [true, false].flatMap((writes) =>
   CONCURRENCIES.map((concurrency) => ({
     name: `${writes ? 'put' : 'range'}-${concurrency}`,
@@ -46,7 +46,7 @@ const WARM_UP_MS = 4_000
 
 export interface Compared {
   readonly name: string
-  /** The better round of each cluster. */
+  /** The best round of measurements on each cluster. */
   readonly etcd: Measured
   readonly quorate: Measured
   /** Quorate's operations per second divided by etcd's. */
@@ -78,8 +78,8 @@ export class Rivals {
   }
 
   /**
-   * Throws CliError if an operation failed on either cluster, because the measurement would be
-   * invalid.
+   * Measures each workload on both clusters. Throws CliError if an operation fails on either,
+   * because the measurement would be invalid.
    */
   async compare(times: Times, report: (row: Compared) => void): Promise<Compared[]> {
     const rows: Compared[] = []

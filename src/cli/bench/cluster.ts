@@ -13,11 +13,13 @@ export type BenchProtocol = 'raft' | 'pbft'
 /** The maximum wait for all nodes to be ready. */
 export const READY_MS_MAX = 40_000
 
-/** bench/pairs.mjs also loads this class from other checkouts, so keep its methods stable. */
+/**
+ * A cluster to benchmark. bench/pairs.mjs loads this class from other checkouts: keep it stable.
+ */
 export class BenchCluster {
   readonly protocol: BenchProtocol
   readonly endpoints: readonly string[]
-  /** For clients of this cluster. With PBFT they trust its replicas' keys. */
+  /** The options for clients of this cluster. With PBFT they include the replicas' keys. */
   readonly clientOptions: ClientOptions
   readonly #cluster: LocalCluster
 

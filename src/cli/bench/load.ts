@@ -1,6 +1,6 @@
 /**
- * A closed loop: a fixed number of operations is always in progress, and each is followed by the
- * next.
+ * A closed-loop load generator: it keeps a fixed number of operations in flight, and starts the
+ * next whenever one ends.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ClientError } from '../../client/errors.js'
@@ -118,7 +118,7 @@ class Samples {
   }
 }
 
-/** Expects sorted values. Returns 0 if there are none. */
+/** Returns the value at the fraction `share` of a sorted array, or 0 if the array is empty. */
 export function percentile(sorted: Float64Array, share: number): number {
   return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * share))] ?? 0
 }

@@ -7,7 +7,7 @@ import { type LoadResult, percentile } from './load.js'
 
 export interface NodeWork {
   readonly name: string
-  /** Null if the node does not count them. */
+  /** The node's WAL syncs and bytes during the measurement, or null if it does not count them. */
   readonly fdatasyncs: number | null
   readonly walBytes: number | null
 }

@@ -1,4 +1,4 @@
-/** The loads that are measured. Each command has its own key and sequence number. */
+/** The benchmark's workloads. Each command has its own key and sequence number. */
 import { Client } from '../../client/client.js'
 import { Connections } from '../../client/connections.js'
 import { deleteRequest, encodeDelete, encodePut, putRequest } from '../../client/kv.js'
@@ -12,12 +12,12 @@ export interface Scenario {
   readonly writes: boolean
   readonly valueBytes: number
   readonly concurrency: number
-  /** Each has its own session and, with PBFT, its own key. */
+  /** The number of clients. Each has its own session and, with PBFT, its own key. */
   readonly clients: number
-  /** The clients share connections, as those of one program can. Otherwise each has its own. */
+  /** If true, the clients share connections, as clients in one process can. */
   readonly sharesConnections?: boolean
   readonly transport: 'unary' | 'stream'
-  /** Sends commands on a stream without the client, for the highest throughput. */
+  /** If true, commands bypass `Client` and go directly on a gRPC stream, for top throughput. */
   readonly raw?: boolean
 }
 
@@ -64,8 +64,8 @@ const SIZES = [
 
 /**
  * The same loads over both protocols, which shows the cost of Byzantine fault tolerance. With
- * separate clients every request has its own signature; concurrent requests of one client share
- * one.
+ * separate clients every request has its own signature; concurrent requests of one client share a
+ * signature.
  */
 export const PBFT_SCENARIOS: readonly Scenario[] = (['raft', 'pbft'] as const).flatMap(
   (protocol) => [
@@ -105,7 +105,7 @@ export function commandOf(scenario: Scenario, n: number): Uint8Array {
  */
 const OPENERS = 8
 const OPEN_MS_MAX = 20_000
-/** Deletes a missing key, which changes no revision. */
+/** The command that opens a client's session. It deletes a missing key, so no revision changes. */
 const OPENING = encodeDelete(deleteRequest('bench/none'))
 
 export interface Load {
@@ -123,7 +123,7 @@ export function openLoad(scenario: Scenario, options: ClientOptions): Load {
     () => new Client({ ...options, transport, ...shared }),
   )
   const value = valueFor(scenario)
-  // As many callers as clients, so each caller has its own.
+  // If there are as many callers as clients, each caller takes an idle client for itself.
   const idle = [...clients]
   const withClient = async <T>(n: number, work: (client: Client) => Promise<T>): Promise<T> => {
     const own = scenario.concurrency === clients.length ? idle.pop() : undefined

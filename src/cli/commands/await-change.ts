@@ -23,8 +23,9 @@ export interface AwaitedChange {
 }
 
 /**
- * The replicas' status decides the outcome, since a change can take effect after its request has timed
- * out. The time limit is suspended while they write a snapshot, which takes longer for a larger store.
+ * Submits a change and polls until it is in force. The replicas' status decides, since a change can
+ * take effect after its request has timed out. The time limit is suspended while the replicas write
+ * a snapshot, which takes longer for a larger store.
  */
 export async function submitAndAwait(change: AwaitedChange): Promise<void> {
   const limitMs = change.commandTimeoutMs + EPOCH_END_MS_MAX
@@ -64,8 +65,9 @@ export async function submitAndAwait(change: AwaitedChange): Promise<void> {
 }
 
 /**
- * Returns the replicas that have not reached the committed change, or null if none is pending. Both
- * need f+1 reports, so that a faulty replica can neither prolong the command nor blame another.
+ * Returns the replicas that have not reached the committed change, or null if no change is pending.
+ * Each fact needs f+1 reports, so a faulty replica can neither prolong the command nor blame
+ * others.
  */
 function missingReplicas(seen: readonly Answered[], replicas: readonly string[]): string[] | null {
   const needed = weakQuorum(replicas.length)

@@ -1,4 +1,4 @@
-/** `bench --against etcd`. */
+/** `bench --against etcd`: compares the throughput and latency of Quorate and an installed etcd. */
 import { COMPARED_HEAD, comparedCells, Rivals } from '../bench/against.js'
 import { benchJson } from '../bench/report.js'
 import { complain, EXIT } from '../errors.js'

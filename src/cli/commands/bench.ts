@@ -96,7 +96,7 @@ async function measure(cluster: BenchCluster, scenario: Scenario, times: Times):
   const after = await cluster.status()
   if (revisions !== null) {
     const { acknowledged, unknown } = result
-    // Operations with an unknown outcome may have been executed or not.
+    // Allow up to one more revision per operation with an unknown outcome, which may have executed.
     if (revisions < acknowledged || revisions > acknowledged + unknown)
       throw new CliError(
         EXIT.generic,

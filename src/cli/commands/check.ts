@@ -41,7 +41,7 @@ import { note, print, printJson } from '../output.js'
 
 const MODELS = Object.keys(MODEL_OPERATIONS) as AnyModelName[]
 
-/** Maximum number of violations by watches that are printed. */
+/** The maximum number of violations that `check --watch` prints. */
 const BROKEN_SHOWN_MAX = 20
 
 export interface CheckFlags {
@@ -113,7 +113,7 @@ function checkWatch(source: string, file: string, flags: CheckFlags): number {
 function report(result: CheckResult, ms: number, flags: CheckFlags): void {
   if (flags.json === true) {
     const { counterexample, ...rest } = result
-    // Omit the key's other operations, which only the picture needs.
+    // Omit the key's other operations, which only the HTML diagram needs.
     const small = counterexample === null ? null : { ...counterexample, surroundings: undefined }
     printJson({ ...rest, counterexample: small, ms: Math.round(ms) })
     return

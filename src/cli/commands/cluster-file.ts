@@ -116,7 +116,7 @@ function replicaOf(text: string): NamedKey & { readonly endpoint: string } {
   return { ...publicKeyIn('--replicas', path), endpoint }
 }
 
-/** Error messages never quote the file, which may contain a private key by mistake. */
+/** Reads a public key file. Errors never quote it, as it may contain a private key by mistake. */
 function publicKeyIn(flag: string, path: string): NamedKey {
   let text: string
   try {

@@ -30,7 +30,7 @@ const LAST_LINES = 10
 /** A cluster normally has a leader within two seconds. After this time, print a hint. */
 const PATIENCE_MS = 15_000
 
-/** Resolves when it is stopped. Throws CliError if the cluster cannot continue. */
+/** Runs a development cluster until it is stopped. Throws CliError if it cannot continue. */
 export async function dev(flags: DevFlags): Promise<void> {
   const dir = resolve(flags.dataDir)
   const found = readCluster(dir)
@@ -43,11 +43,11 @@ export async function dev(flags: DevFlags): Promise<void> {
   const picked = flags.basePort === 0 ? await pickPorts(2 * first.nodes.length) : null
   const planned = planCluster(flags, found, picked)
   await requireFree(planned)
-  // The cluster may be running with other ports. Its clients find it by cluster.json.
+  // Refuse if the cluster is already running on other ports: its clients rely on cluster.json.
   for (const { name } of found?.nodes ?? []) await requireUnlocked(join(dir, name))
   makeFolder(dir)
-  // Held until the end. Otherwise two simultaneous first starts would each create a cluster with
-  // some of the nodes.
+  // Lock the directory until exit. Otherwise two simultaneous first starts would each create a
+  // cluster with some of the nodes.
   await DirectoryLock.take(dir)
   const cluster = withKeys(dir, planned)
   writeCluster(dir, cluster)
@@ -226,11 +226,11 @@ const LASTING: readonly number[] = [EXIT.usage, EXIT.unavailable, EXIT.dataRefus
 function suggestions(dir: string, cluster: Cluster): string[] {
   const endpoints = cluster.nodes.map(endpointOf).join(',')
   const flag = endpoints === DEFAULT_ENDPOINTS ? '' : ` --endpoints ${endpoints}`
-  // In a clone started by npm, the command is not on the PATH.
+  // Suggest `npx` under npm, because `quorate` is not on the PATH in a clone.
   const command = process.env['npm_lifecycle_event'] === undefined ? 'quorate' : 'npx quorate'
   const [first, ...others] = cluster.nodes.map((seat) => seat.name)
   const isPbft = cluster.protocol === 'pbft'
-  // The file contains the replicas' keys and addresses.
+  // With PBFT, pass the cluster file, which has the replicas' addresses as well as their keys.
   const at = isPbft ? ` --cluster-file ${quoted(join(dir, CLUSTER_FILE))}` : flag
   const lines = [
     `${command} put hello world${at}`,
@@ -243,7 +243,7 @@ function suggestions(dir: string, cluster: Cluster): string[] {
   return lines
 }
 
-/** Double quotes keep a path with spaces together in sh, cmd and PowerShell. */
+/** Quotes a path if needed. Double quotes work in sh, cmd and PowerShell. */
 function quoted(path: string): string {
   return /^[\w/:.-]+$/.test(path) ? path : `"${path}"`
 }

@@ -169,7 +169,10 @@ async function healthOf(client: EtcdClient, endpoint: string): Promise<Health> {
   return { endpoint, took, error: error || (await activeAlarms(client, endpoint)) }
 }
 
-/** As in etcdctl 3.5 and later, an alarm is unhealthy: reads work, but writes are rejected. */
+/**
+ * Describes a member's active alarms. As in etcdctl 3.5 and later, an alarm makes the member
+ * unhealthy, because it rejects writes.
+ */
 async function activeAlarms(client: EtcdClient, endpoint: string): Promise<string> {
   const { errors } = await client.status(endpoint).catch(() => ({ errors: [] }))
   const alarms = new Set(errors.flatMap((text) => /alarm:(\w+)/.exec(text)?.[1] ?? []))

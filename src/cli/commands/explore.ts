@@ -94,14 +94,14 @@ async function eachOf(
     for (const world of worlds) onOutcome(world, run(world, flags))
     return
   }
-  // Each child adds a listener for the end of this process, and Node warns above ten.
+  // Raise the listener limit: each child adds an exit listener, and Node warns above ten.
   process.setMaxListeners(process.getMaxListeners() + jobs)
   const waiting = [...worlds]
   const work = async () => {
     for (let world = waiting.pop(); world !== undefined; world = waiting.pop())
       onOutcome(world, await runElsewhere(world, flags))
   }
-  // The largest worlds are last in the list. They start first, so that they do not delay the end.
+  // Workers take the largest models first, from the end of the list, so none delays the finish.
   await Promise.all(Array.from({ length: jobs }, work))
 }
 
@@ -113,7 +113,7 @@ function runElsewhere(world: World, flags: ExploreFlags): Promise<Outcome> {
   return new Promise((resolve, reject) => {
     const ended = (error: Error | null, stdout: string, stderr: string): void => {
       process.removeListener('exit', kill)
-      // A violation exits with an error code, but still prints its outcome.
+      // Use the output even after an error exit, which is how a child reports a violation.
       if (stdout !== '') resolve(JSON.parse(stdout) as Outcome)
       else reject(error ?? new Error(`${world.name}: ${stderr}`))
     }
@@ -165,7 +165,7 @@ function run(world: World, flags: ExploreFlags): Outcome {
   return { world: name, verdict, complete, ...progress, statesMax, ms, heapBytesMax, found }
 }
 
-/** Includes array buffers, because the search keeps its tables outside the JavaScript heap. */
+/** Returns the memory in use, including array buffers, which hold the search's tables. */
 function memoryBytes(): number {
   const { heapUsed, arrayBuffers } = process.memoryUsage()
   return heapUsed + arrayBuffers

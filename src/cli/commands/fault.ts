@@ -15,13 +15,13 @@ import { type ClientFlags, withOperator } from '../session.js'
 interface FaultFlags extends ClientFlags {
   readonly to?: string
   readonly loss?: number
-  /** ms */
+  /** The delay of each message (ms). */
   readonly delay?: number
-  /** ms, on top of the delay */
+  /** The maximum random delay on top of `delay` (ms). */
   readonly jitter?: number
   readonly duplicate?: number
   readonly reorder?: number
-  /** ms */
+  /** The time after which the faults are removed (ms). */
   readonly ttl?: number
 }
 
@@ -69,7 +69,7 @@ export async function faultNetwork(texts: readonly string[], flags: FaultFlags):
   })
 }
 
-/** Also ends Byzantine behaviour, since a replica that stays faulty would count as one of the f. */
+/** Removes network faults, and also Byzantine behaviour, which would count against f. */
 export async function faultClear(texts: readonly string[], flags: ClientFlags): Promise<void> {
   await onNodes(texts, flags, async (client, endpoint) => {
     const options = { timeoutMs: flags.commandTimeout }
@@ -80,8 +80,8 @@ export async function faultClear(texts: readonly string[], flags: ClientFlags): 
 }
 
 /**
- * `fault byzantine n4 equivocate` sets behaviours. Without any it shows the current ones and how
- * often they acted. `clear` ends them.
+ * Makes a replica Byzantine, as in `fault byzantine n4 equivocate`. Without `kinds`, shows the
+ * current behaviours and how often they acted. The kind `clear` removes them.
  */
 export async function faultByzantine(
   name: string,

@@ -14,14 +14,14 @@ import { parseUrl } from '../parse/urls.js'
 import { stopper } from '../process.js'
 import { missingFlags, tlsOf } from '../serve-tls.js'
 
-/** Bounds of `--watch-interval`. Each poll for changes is ordered like a command. */
+/** Bounds of `--watch-interval`. Each poll for changes goes through consensus like a command. */
 const WATCH_MS_MIN = 10
 const WATCH_MS_MAX = 60_000
 
 export interface GatewayFlags {
   readonly clusterFile?: string
   readonly signingKeyFile?: string
-  /** The key of `clientCertFile`. Without that, it is an older name of `signingKeyFile`. */
+  /** The key of `clientCertFile`. Without a certificate, an older name of `signingKeyFile`. */
   readonly clientKeyFile?: string
   readonly clientCertFile?: string
   readonly cacert?: string
@@ -30,11 +30,11 @@ export interface GatewayFlags {
   readonly trustedCaFile?: string
   readonly listen: string
   readonly endpoints?: string
-  /** ms */
+  /** The timeout of each request (ms). */
   readonly commandTimeout: number
-  /** ms */
+  /** The timeout for connecting to a replica (ms). */
   readonly dialTimeout: number
-  /** ms */
+  /** The interval at which watches poll for changes (ms). */
   readonly watchInterval: number
   readonly hostWhitelist?: string
   readonly cors?: string
@@ -91,7 +91,7 @@ export function toGatewayConfig(flags: GatewayFlags): GatewayConfig {
   }
 }
 
-/** Throws CliError. */
+/** Returns the TLS configuration of the gateway's own port, if any. Throws CliError. */
 function portTlsOf(flags: GatewayFlags, listen: Address): { readonly tls?: TlsConfig } {
   const { certFile, keyFile, trustedCaFile, insecure = false } = flags
   const values = {
@@ -108,7 +108,7 @@ function portTlsOf(flags: GatewayFlags, listen: Address): { readonly tls?: TlsCo
   return tls === undefined ? {} : { tls }
 }
 
-/** Returns null if endpoints without a scheme use plaintext. Throws CliError. */
+/** Returns the TLS options for connecting to the replicas, or null if none. Throws CliError. */
 function replicaTlsOf({ cacert, clientCertFile, clientKeyFile }: GatewayFlags): TlsOptions | null {
   if (clientCertFile !== undefined && clientKeyFile === undefined)
     throw usageError(`--client-key-file is missing: the private key of ${clientCertFile}`)

@@ -69,7 +69,7 @@ async function observe(
   name: string,
   { stop, flags }: { readonly stop: AbortSignal; readonly flags: HoldFlags },
 ): Promise<number> {
-  // The other formats print a whole range response, which needs another request.
+  // Formats other than `simple` print a whole range response, so they read the key again.
   for await (const leader of client.election(name).observe({ signal: stop }))
     if ((flags.writeOut ?? 'simple') === 'simple') printPair(leader, flags)
     else await printKey(client, leader.key, flags)
@@ -122,7 +122,7 @@ async function runUnder(
   }
 }
 
-/** Aborted by SIGINT or SIGTERM. A second signal ends the process. */
+/** Returns an AbortSignal that SIGINT or SIGTERM aborts. A second signal exits the process. */
 function stopSignal(): AbortSignal {
   const stop = new AbortController()
   takeSignals(['SIGINT', 'SIGTERM'], () => {

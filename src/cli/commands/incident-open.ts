@@ -16,7 +16,7 @@ import { visible } from '../format/visible.js'
 import { print } from '../output.js'
 import { servePlayground } from '../playground.js'
 
-/** All files are in memory at once, here and in the browser. */
+/** The limit on the recordings' total size, since all are in memory, here and in the browser. */
 const BYTES_MAX = 1024 * 1024 * 1024
 
 interface OpenFlags {

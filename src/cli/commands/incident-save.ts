@@ -42,7 +42,7 @@ export async function saveIncident(flags: SaveFlags): Promise<void> {
   note('see them with: quorate incident open FILE...')
 }
 
-/** Prefixes a name that is not the replica's own, so that it cannot overwrite another's file. */
+/** Prefixes a file name that is not the replica's own, so it cannot overwrite another's file. */
 export function fileOf(replica: string, name: string): string {
   const isOwn = name.replace(/^[0-9T-]+Z-[a-z]+-/, '') === replica + EXTENSION
   return isOwn ? name : `from-${replica}-${name}`

@@ -167,7 +167,7 @@ function getInParts(
   })
 }
 
-/** Prints the simple format as it arrives. Other formats need the header, so keys are returned. */
+/** Prints keys as they arrive. Formats other than `simple` need the header, so return the keys. */
 async function printParts(
   parts: AsyncIterable<RangeResponse>,
   flags: GetFlags,
@@ -243,7 +243,7 @@ interface TxnFlags extends JsonFlag {
   readonly interactive?: boolean
 }
 
-/** etcdctl's prompts before each paragraph. */
+/** The prompts of `etcdctl txn -i`, for the three paragraphs of a transaction. */
 const PROMPTS = 'compares:\nsuccess requests (get, put, del):\nfailure requests (get, put, del):'
 
 export async function txn(flags: TxnFlags): Promise<number> {

@@ -82,8 +82,8 @@ export async function list(flags: Flags): Promise<void> {
 }
 
 /**
- * Renews the lease until it ends. Like etcdctl, a lease that does not exist is an error only with
- * `--once`.
+ * Renews a lease until it expires or is revoked. As in etcdctl, a lease that does not exist is an
+ * error only with `--once`.
  */
 export async function keepAlive(
   text: string,

@@ -33,7 +33,7 @@ export async function alarm(
         print(`memberID:${memberID} alarm:${ALARMS[alarm] ?? alarm} `)
     },
     json: () => ({
-      // etcd sends no header.
+      // Omit the header if the response has none, as etcd's does not.
       ...(header === undefined ? {} : { header: headerFields(header) }),
       ...filled({
         alarms: alarms.map((one) => filled({ ...one, memberID: BigInt(one.memberID) })),

@@ -60,7 +60,7 @@ export async function token(peerUrl: string, flags: ClientFlags, name?: string):
   print(`QUORATE_JOIN_TOKEN="${text}"`)
 }
 
-/** etcd has no join tokens, and a member that has started needs none. */
+/** Prints a join token, unless the server is etcd, which has none, or the member has started. */
 async function tokenIfNeeded(
   [peerUrl = '']: readonly string[],
   flags: ClientFlags,
@@ -89,7 +89,7 @@ async function printStart(
   print('ETCD_INITIAL_CLUSTER_STATE="existing"')
 }
 
-/** `member`: its id in hex, or its name. */
+/** Removes a member, given its id in hex or its name. */
 export async function remove(member: string, flags: ClientFlags): Promise<void> {
   await changing(flags, async (client, known) => {
     const ID = await idOf(client, member, known)
@@ -128,7 +128,7 @@ async function idOf(client: EtcdClient, text: string, flags: ClientFlags): Promi
   throw usageError(`${text}: ${why}; find its id with quorate member list`)
 }
 
-/** Returns the unstarted members of this name, which only the nodes' status shows. */
+/** Finds unstarted members by name. The member list omits their names, so this uses the status. */
 async function addedAs(
   name: string,
   members: readonly Member[],
@@ -153,8 +153,8 @@ async function changing(
 }
 
 /**
- * Retries a change that was rejected because a member runs an earlier release, until all have been
- * upgraded. They may then need a moment to reconnect and elect a leader.
+ * Retries a membership change that was rejected because a member runs an earlier release, until all
+ * members are upgraded. They may then need a moment to reconnect and elect a leader.
  */
 async function onceReadable<T>(flags: ClientFlags, change: () => Promise<T>): Promise<T> {
   let before = ''
@@ -170,7 +170,7 @@ async function onceReadable<T>(flags: ClientFlags, change: () => Promise<T>): Pr
       const isPbft = answered(seen).some(({ status }) => status.protocol === 'pbft')
       const waits = upgrade === null ? [] : waitsFor(upgrade, FEATURES.memberChanges)
       const now = waits.join(', ')
-      // The last node may have been upgraded since the first try.
+      // Also retry after the first failure, as the last member may have been upgraded since.
       if (waits.length > 0 || (tries === 1 && upgrade !== null))
         until = performance.now() + UPGRADED_MS_MAX
       if (isPbft || performance.now() >= until) throw error
@@ -222,7 +222,7 @@ export async function replace(old: string, flags: ClientFlags & PeerUrlsFlag): P
   print(`The new member has taken the place of ${old}`)
 }
 
-/** Waits for a leader, as the lost member may have been it. */
+/** Waits until there is a leader, since the member to be replaced may have been the leader. */
 async function leaderKnown(client: Client, flags: ClientFlags): Promise<void> {
   const until = performance.now() + flags.commandTimeout
   for (;;) {
@@ -236,7 +236,7 @@ async function leaderKnown(client: Client, flags: ClientFlags): Promise<void> {
   }
 }
 
-/** Whether a member is connected to its leader, which may have no client port. */
+/** Whether some member is connected to a leader. That leader may have no client port to ask. */
 function isLedByOther(seen: readonly Seen[]): boolean {
   return answered(seen).some(({ status: { leader, peers } }) =>
     peers.some(({ name, connected }) => name === leader && connected),
@@ -256,7 +256,8 @@ async function withMembers<T extends ClientFlags>(flags: T): Promise<T> {
 
 /**
  * Returns a test of whether the new member's promotion is committed. A status shows a configuration
- * before it commits, and without its index. So wait for the log that first showed it in this term.
+ * before it commits, and without its index. So the test waits until the commit index reaches the
+ * last index of the term's first status that showed the promotion.
  */
 export function replacementBy(id: string): (status: StatusResponse) => boolean {
   const shownAt = new Map<number, number>()

@@ -63,7 +63,8 @@ export async function submit(file: string, flags: ClientFlags): Promise<void> {
 
 function verified(file: string, change: AdminChange, cluster: ClusterKeys): AdminChange {
   const keys = keysOf(cluster)
-  // An older cluster file lacks the signers' keys. The replicas verify them in any case.
+  // Skip the check if the cluster file is too old to have the signers' keys. The replicas verify
+  // the signatures in any case.
   if (change.epoch > keys.epoch) return change
   const problem = keys.problem({ enables: true, command: encodeAdminChange(change) })
   if (problem === null) return change
@@ -79,7 +80,10 @@ function requireCluster({ clusterFile }: ClientFlags): ClusterKeys {
   throw usageError('--cluster-file: expected the cluster file, got none')
 }
 
-/** Spells out keys and features, so that the change means the same with every file and release. */
+/**
+ * Replaces client names by public keys, and lists the features of `upgrade finish`, so that a
+ * change means the same with every cluster file and release.
+ */
 function resolveNames(words: Words, { clients }: ClusterKeys): Words {
   const [noun, verb, name] = words
   if (isUpgrade(words) && name === undefined) return [...words, ...READABLE]
@@ -92,8 +96,9 @@ function resolveNames(words: Words, { clients }: ClusterKeys): Words {
 }
 
 /**
- * Uses values that f+1 replicas have reached. Otherwise a faulty replica could obtain signatures for a
- * future number, and submit that change long after the others have abandoned it.
+ * Returns the next change number that f+1 replicas have reached. Otherwise a faulty replica could
+ * obtain signatures for a future number, and submit that change long after the others have
+ * abandoned it.
  */
 async function nextNumber(cluster: ClusterKeys, flags: ClientFlags): Promise<number> {
   const seen = await withClient(flags, (client) => lookAround(client, flags))

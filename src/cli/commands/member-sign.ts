@@ -1,4 +1,4 @@
-/** `member show` and `member sign`: a party inspects and signs a change file, without a network. */
+/** `member show` and `member sign`: an operator inspects and signs a change file offline. */
 import { createHash } from 'node:crypto'
 import { toHex } from '../../base/bytes.js'
 import { adminChangeBytes } from '../../consensus/admin-change.js'
@@ -38,7 +38,7 @@ export function sign(file: string, flags: SignFlags): void {
   if (signingKey === undefined)
     throw usageError("--signing-key: expected the file with a replica's private key, got none")
   const pending = readChangeFile(file)
-  // Another party may have replaced the file since this one inspected it.
+  // Check the fingerprint, as someone may have replaced the file since the operator inspected it.
   if (fingerprint !== undefined && fingerprint !== fingerprintOf(pending))
     throw usageError(`--fingerprint: ${file} contains a different change, and was not signed`)
   const signer = signerOf({ flag: '--signing-key', file: signingKey })
@@ -84,7 +84,7 @@ function describe(pending: ChangeFile, cluster: ClusterKeys | null): string[] {
   return [`change ${number} ${first}runs:`, ...commands]
 }
 
-/** Names come from the party's own cluster file, never from the proposer. */
+/** Names the client in a `user` command by the signer's own cluster file, not the proposer's. */
 function keyOwner([noun, , key]: Words, cluster: ClusterKeys | null): string {
   if (noun !== 'user' || cluster === null) return ''
   const client = cluster.clients.find(({ publicKey }) => toHex(publicKey) === key)

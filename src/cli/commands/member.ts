@@ -49,7 +49,7 @@ export async function list(
   })
 }
 
-/** Sends the request to the leader, whichever endpoint it has. */
+/** Finds the leader among the endpoints, and asks it to transfer leadership to a member. */
 export async function moveLeader(text: string, flags: ClientFlags): Promise<void> {
   const target = memberIdOf(text)
   await withMember(flags, async (client) => {

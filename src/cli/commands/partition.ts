@@ -1,6 +1,6 @@
 /**
- * `partition` and `heal`. A node drops the messages that it would send, so a cut between groups is
- * set on the nodes of each group.
+ * `partition` and `heal`. A node drops the messages that it would send, so a partition is
+ * configured on the nodes of every group.
  */
 import type { Client } from '../../client/client.js'
 import { type Answered, answered, lookAround, MemberNames } from '../cluster-view.js'
@@ -11,7 +11,7 @@ import { type ClientFlags, withOperator } from '../session.js'
 
 interface PartitionFlags extends ClientFlags {
   readonly oneWay?: boolean
-  /** ms */
+  /** The time after which the partition heals (ms). */
   readonly ttl?: number
 }
 

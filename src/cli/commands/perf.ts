@@ -5,7 +5,7 @@ import { note, print } from '../output.js'
 import { type ClientFlags, withEtcd } from '../session.js'
 
 interface Load {
-  /** Writes per second to send, and the share that has to succeed. */
+  /** The number of writes per second to send. */
   readonly rate: number
   readonly clients: number
 }
@@ -42,7 +42,7 @@ export async function perf(flags: PerfFlags): Promise<number> {
   if (load === undefined) throw new Error(`no load ${flags.load}`)
   return await withEtcd(flags, async (client) => {
     const { kvs } = await client.range(flags.prefix, { prefix: true, limit: 1, keysOnly: true })
-    // All keys with the prefix are deleted afterwards.
+    // Refuse a prefix that has keys, because the check deletes all keys under it afterwards.
     if (kvs.length > 0)
       throw new CliError(
         EXIT.usage,
@@ -59,8 +59,8 @@ export async function perf(flags: PerfFlags): Promise<number> {
 }
 
 /**
- * Writes at a constant rate with a limited number in progress. Returns the time of each, or null if
- * it failed.
+ * Writes at a constant rate, with a limited number of writes in flight. Returns the latency of each
+ * write, or null if it failed.
  */
 async function write(client: EtcdClient, load: Load, prefix: string): Promise<(number | null)[]> {
   const tookMs: (number | null)[] = []

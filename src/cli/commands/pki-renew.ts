@@ -33,12 +33,12 @@ export async function renewPki(names: readonly string[], flags: RenewFlags): Pro
   const asked = parseNamedHosts(names.join(','))
   if ('problem' in asked) throw usageError(asked.problem)
   const holders = asked.value.length > 0 ? asked.value : holdersIn(dir)
-  // Reads all certificates before it writes one.
+  // Read all certificates before writing any, so that an invalid one changes nothing.
   const certificates = holders.map((one) => ({
     ...one,
     certificate: certificateIn(dir, one.name, old),
   }))
-  // A certificate cannot outlive its CA's, so renew the CA too if needed.
+  // A certificate cannot outlive the CA's certificate, so renew that too if needed.
   const isLasting = new Date(new X509Certificate(old.certificate).validTo) >= endOf(days)
   const authority = isLasting ? old : await renewAuthority(old)
   const renewed: { readonly file: string; readonly text: string }[] = []
@@ -61,7 +61,7 @@ export async function renewPki(names: readonly string[], flags: RenewFlags): Pro
     print(`Bring ${CA_CERTIFICATE} to every machine: the one that they have ends first.`)
 }
 
-/** Throws CliError. */
+/** Loads the CA's certificate and key from `dir`, and checks that they match. Throws CliError. */
 export function authorityIn(dir: string): Authority {
   const file = join(dir, CA_KEY)
   const key = asUsage(() =>
@@ -100,7 +100,7 @@ function certificateIn(dir: string, name: string, authority: Authority): X509Cer
   return certificate
 }
 
-/** PEM or DER. */
+/** Reads a certificate in PEM or DER format. */
 function read(file: string): X509Certificate {
   let bytes: Buffer
   try {

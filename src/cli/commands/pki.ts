@@ -29,7 +29,7 @@ import { writeKeyFile, writeNewFile } from '../new-file.js'
 import { print, printJson } from '../output.js'
 import { isHostName, parseNamedHosts } from '../parse/hosts.js'
 
-/** Maximum number of clients in one call. */
+/** The maximum number of clients that one `quorate pki` command creates files for. */
 const CLIENTS_MAX = 1_000
 /** The minimum cluster size with PBFT. */
 const NODES_MIN = 4
@@ -98,7 +98,7 @@ export async function pki(flags: PkiFlags): Promise<void> {
     { name: CA_KEY, text: authority.key, isPrivate: true },
     { name: CA_CERTIFICATE, text: authority.certificate, isPrivate: false },
     ...(await certificatesOf(machines, authority, token, flags.days)),
-    // Written last: if it exists, all files do.
+    // The cluster file or secret is written last, so if it exists, all other files do too.
     ...(protocol === 'pbft'
       ? signingFilesOf(machines, token, flags)
       : [{ name: SECRET_FILE, text: generateSecret(), isPrivate: true }]),
@@ -191,7 +191,7 @@ export function writeAll(dir: string, files: readonly NewFile[]): void {
   if (twice !== undefined)
     throw usageError(`two of these names would use the same file ${twice}; choose others`)
   makeDir(dir)
-  // Checks all files first, as half of a cluster's keys are useless.
+  // Check that no file exists before writing any, as half of a cluster's keys are useless.
   for (const path of paths)
     if (existsSync(path))
       throw usageError(
@@ -278,8 +278,8 @@ export function machinesOf(role: Role, flag: string, text: string): Machine[] {
 }
 
 /**
- * The names in a member's certificate. They include its own name, which Compose and Kubernetes
- * resolve.
+ * Returns the host names for a member's certificate. They include the member's own name, which
+ * Compose and Kubernetes resolve.
  */
 export function hostsOf(name: string, hosts: readonly string[]): string[] {
   const own = isHostName(name) ? [name] : []

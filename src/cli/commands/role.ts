@@ -88,7 +88,7 @@ function lineOf(range: Range): string {
   return `\t${rangeText(range)}${isPrefix ? ` (prefix ${utf8Decode(key)})` : ''}`
 }
 
-/** etcdctl does not close the bracket of a range without end. */
+/** Formats a key range like etcdctl, which omits the closing bracket of an open-ended range. */
 export function rangeText({ key, rangeEnd }: Range): string {
   const from = utf8Decode(key)
   if (rangeEnd.length === 0) return from

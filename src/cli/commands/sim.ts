@@ -212,10 +212,10 @@ function nameOf({ protocol, machine }: Plan, isWhole: boolean): string {
   return machine === 'ledger' ? `sim-${protocol}` : `sim-${protocol}-${machine}`
 }
 
-/** How long faults are injected into whole nodes, whose steps are more expensive. */
+/** How long faults are injected with `--whole-nodes`, whose steps are more expensive. */
 const WHOLE_NODES_FOR = { raft: '15s', pbft: '8s' } as const
 
-/** Throws CliError. */
+/** Throws CliError for a flag that cannot be combined with `--whole-nodes`. */
 function requireFlagsOfWholeNodes(flags: SimFlags): void {
   const { machine, liars, smallLimits, memberChanges, open, history, shrink, recipe, diagram } =
     flags
@@ -236,7 +236,7 @@ function requireFlagsOfWholeNodes(flags: SimFlags): void {
   throw usageError(`--whole-nodes: not together with --${flag}`)
 }
 
-/** Throws CliError. */
+/** Parses `--faults` for `--whole-nodes`. Throws CliError. */
 function parseNodeFaults(text: string, protocol: SimProtocolName): string[] {
   const known: readonly string[] = [
     ...NODE_FAULTS,
@@ -311,7 +311,7 @@ function planned(flags: SimFlags): Plan {
   }
 }
 
-/** Runs in this process, as traces and histories are not sent between processes. */
+/** Runs the seeds in this process, as traces and histories are not sent between processes. */
 async function runHere(plan: Plan, flags: SimFlags, onReport: OnReport): Promise<void> {
   const { history } = flags
   const watch = {

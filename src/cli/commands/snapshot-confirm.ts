@@ -21,9 +21,9 @@ import { note } from '../output.js'
 import { type ClientFlags, dialOf, endpointsOf, withClient } from '../session.js'
 
 /**
- * Returns null once the backup is saved, or why it cannot be confirmed. A reason given by the
- * cluster also needs f+1 replicas, or a faulty one could force the fallback to its own unconfirmed
- * backup.
+ * Saves a backup that f+1 replicas confirm. Returns null on success, or why confirmation is
+ * impossible. Such a reason also needs f+1 replicas, or a faulty replica could force the fallback
+ * to its own unconfirmed backup.
  */
 export async function saveConfirmed(
   given: ClientFlags,
@@ -81,7 +81,10 @@ async function order(client: Client, id: Uint8Array, cluster: ClusterKeys): Prom
   }
 }
 
-/** Requires a quorum, since `withAllReplicas` may list a faulty replica under two addresses. */
+/**
+ * True if a quorum reports a custom state machine. f+1 would not suffice, since `withAllReplicas`
+ * may list a faulty replica under two addresses.
+ */
 async function runsOwnMachine(client: Client, { replicas }: ClusterKeys): Promise<boolean> {
   const all = await Promise.all(client.endpoints.map((one) => client.status(one).catch(() => null)))
   return all.filter((status) => status?.machine !== undefined).length >= quorum(replicas.length)

@@ -25,7 +25,10 @@ import { inspect, recordsOf } from '../wal-view/wal-view.js'
 
 const USE_ANOTHER = 'save a backup from another replica'
 
-/** Correct replicas return the same bytes at the same index. Throws NodeError and CliError. */
+/**
+ * Builds a backup from a stopped replica's directory. Correct replicas give the same bytes at the
+ * same index. Throws NodeError and CliError.
+ */
 export async function backupOfReplica(dir: string, identity: DataDirIdentity): Promise<Pieces> {
   const { nodeId, clusterId, genesis, formed, machine: kind = STORE } = identity
   if (kind.name !== STORE.name)
@@ -51,11 +54,12 @@ export async function backupOfReplica(dir: string, identity: DataDirIdentity): P
 
 async function recoverReadOnly(dir: string, { nodeId, clusterId }: DataDirIdentity) {
   const { recovered: wal, refusal } = await inspect(join(dir, WAL_FOLDER))
-  // Batches execute in order, so what precedes a corrupted part is still a state that the cluster had.
+  // Only warn of corruption. Batches execute in order, so the log before the corrupted part still
+  // gives a state that the cluster had.
   const corruption = refusal ?? wal.damage?.error
   if (corruption !== undefined)
     complain(`the backup may lack the latest writes: ${describe(corruption.refusal)}`)
-  // Nothing that the core signs is sent or stored.
+  // Use empty signatures, since nothing that the core signs here is sent or stored.
   const crypto = { digest: nodeSuite.digest, sign: () => EMPTY }
   const options = { ...DEFAULT_OPTIONS, clusterId, crypto }
   const snapshots = new SnapshotStore(nodeFileSystem, join(dir, SNAPSHOT_FOLDER), {

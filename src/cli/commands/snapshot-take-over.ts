@@ -36,7 +36,7 @@ interface TakeOverFlags {
 
 type Listed = Growing['listed']
 
-/** `options` and `sourceOf` are the same as for `serve`. */
+/** Converts the etcd directory at `path`, or with `--undo` sets Quorate's files aside again. */
 export async function takeOver(
   path: string,
   {
@@ -110,7 +110,10 @@ function describe({ store, members, alarms, log }: EtcdData): void {
   }
 }
 
-/** Prints the flags for each member. Their old ones may be stale: etcd reads `--initial-*` once. */
+/**
+ * Prints the flags to start each member with. Its old flags may be stale, because etcd reads
+ * `--initial-*` only at the first start.
+ */
 function printSteps(listed: Listed, first: string, dataDir: string): void {
   const named = listed.filter(({ name }) => name !== '')
   const flagOf = ({ peerUrls }: Listed[number]) =>
@@ -138,7 +141,7 @@ function listedOf(
   return [...named, ...unstarted.map(({ peerURLs, ...rest }) => ({ ...rest, peerUrls: peerURLs }))]
 }
 
-/** Leaves out members that have never started, which have no name. Throws CliError. */
+/** Converts etcd's members, except unstarted ones, which have no name. Throws CliError. */
 function clusterOf(members: readonly EtcdMember[]): InitialMember[] {
   const started = members.filter(({ name }) => name !== '')
   const text = started.flatMap(({ name, peerURLs }) => peerURLs.map((url) => `${name}=${url}`))

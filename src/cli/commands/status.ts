@@ -1,4 +1,4 @@
-/** `status`. */
+/** `status`: shows the cluster's problems and the state of each node. */
 import type { Client } from '../../client/client.js'
 import { isAdvisory } from '../../replica/problems.js'
 import { answered, lookAround, type Seen, silence, whySilent } from '../cluster-view.js'
@@ -14,7 +14,7 @@ import { type ClientFlags, withClient } from '../session.js'
 interface StatusFlags extends ClientFlags {
   readonly json?: boolean
   readonly cluster?: boolean
-  /** The lowest severity that fails the command. Absent: none does. */
+  /** The lowest severity of a problem that fails the command. If absent, no problem fails it. */
   readonly check?: string
 }
 
@@ -52,8 +52,8 @@ export async function status(flags: StatusFlags): Promise<number> {
 }
 
 /**
- * Adds a diagnosis for nodes without a status. A node without a quorum cannot log a user in, and
- * one that waits to join has no status, but both report why without a login.
+ * Fetches each node's status, or else its diagnosis. A node without a quorum cannot log a user in,
+ * and a node that waits to join has no status, but both report why without a login.
  */
 async function lookAndDiagnose(client: Client, flags: ClientFlags): Promise<Seen[]> {
   const timeoutMs = Math.min(flags.commandTimeout, flags.dialTimeout)

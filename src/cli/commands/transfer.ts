@@ -5,7 +5,7 @@ import { CliError, EXIT, usageError } from '../errors.js'
 import { print } from '../output.js'
 import { type ClientFlags, withClient } from '../session.js'
 
-/** Interval for checking who leads. */
+/** How often to check whether the leadership has moved. */
 const LOOK_MS = 50
 
 export async function transfer(name: string, flags: ClientFlags): Promise<void> {
@@ -33,7 +33,7 @@ export async function transfer(name: string, flags: ClientFlags): Promise<void> 
   })
 }
 
-/** Uses any node's report, since the leader may not be an endpoint, as behind a load balancer. */
+/** Returns the leader that any node reports, since the leader itself may not be an endpoint. */
 function reportedLeader(seen: readonly Seen[]): string | undefined {
   const statuses = answered(seen).map(({ status }) => status)
   return statuses.filter(({ leader }) => leader !== '').sort((a, b) => b.term - a.term)[0]?.leader

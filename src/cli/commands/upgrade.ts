@@ -25,27 +25,25 @@ import {
   withSubmitter,
 } from '../session.js'
 
-/** The first release does not report formats. It reads only its own. */
+/** The release assumed for a member that reports no formats. 0.1.0 reads only its own. */
 const FIRST_RELEASE = '0.1.0'
 
 interface Member {
   readonly name: string
-  /** Null if the member did not respond. */
+  /** The release that the member runs, or null if it did not respond. */
   readonly version: string | null
-  /** The newest release whose formats it can read, or null if no responding node knows. */
+  /** The newest release whose formats the member can read, or null if no responding node knows. */
   readonly reads: string | null
 }
 
 export interface Upgrade {
-  /** By name. */
+  /** The members, sorted by name. */
   readonly members: readonly Member[]
-  /**
-   * The newest release whose formats the cluster writes. Members with an earlier one are refused.
-   */
+  /** The newest release whose formats the cluster writes. Members of earlier ones are refused. */
   readonly writes: string
   /** The release that bootstrapped the cluster, if known. Its features need no `upgrade finish`. */
   readonly formedBy?: string
-  /** The newest release that a member can read. */
+  /** The newest release whose formats any member can read. */
   readonly newest: string
   /** True if all features of `newest` are enabled. */
   readonly finished: boolean
@@ -55,7 +53,7 @@ export interface Upgrade {
   readonly heldMachine?: { readonly version: number; readonly next: number }
 }
 
-/** Returns null if no node responds. `needed` nodes must confirm each fact about the cluster. */
+/** Returns the upgrade's state, or null if no node responds. Each fact needs `needed` reports. */
 export function upgradeOf(seen: readonly Seen[], needed = 1): Upgrade | null {
   const statuses = answered(seen).map(({ status }) => status)
   if (statuses.length === 0) return null
@@ -68,7 +66,7 @@ export function upgradeOf(seen: readonly Seen[], needed = 1): Upgrade | null {
   const names = new MemberNames(seen)
   const own = statuses.flatMap(({ upgrade }) => upgrade ?? [])
   const claimed = [...members.values()].map(({ reads }) => reads ?? FIRST_RELEASE)
-  // One replica suffices to show a known release, but an unknown one needs `needed` reports.
+  // Accept a release that this CLI knows from one replica, but an unknown one only from `needed`.
   const known = new Set<string>([
     ...Object.values(FEATURES),
     ...agreed(
@@ -89,7 +87,7 @@ export function upgradeOf(seen: readonly Seen[], needed = 1): Upgrade | null {
     ),
     ...(formedBy.length < needed ? {} : { formedBy: newestOf(formedBy, needed) }),
     newest,
-    // Do not require all members: one that lags has not applied the entry yet.
+    // Do not require all members to report this, as a lagging one has not applied the entry yet.
     finished: ofNewest.filter(({ finished }) => finished).length >= needed,
     features: agreed(
       ofNewest.map(({ readable }) => readable),
@@ -112,13 +110,13 @@ function heldMachineOf(
   return next > version ? { heldMachine: { version, next } } : {}
 }
 
-/** Returns the newest release that `needed` of them have reached. */
+/** Returns the newest release that at least `needed` of the listed releases have reached. */
 function newestOf(releases: readonly string[], needed = 1): string {
   const byNumber = (a: string, b: string) => a.localeCompare(b, 'en', { numeric: true })
   return [...releases].sort(byNumber).at(-needed) ?? FIRST_RELEASE
 }
 
-/** Returns why the cluster cannot use what is new in the release; empty if it can. */
+/** Returns the members' reasons why the release's features cannot be enabled yet, if any. */
 export function waitsFor({ members, newest }: Upgrade, release = newest): string[] {
   return members.flatMap(({ name, reads }) => {
     if (reads === null) return [`${name} has not reported its release`]

@@ -17,7 +17,7 @@ import { readSwitch } from '../switches.js'
 type Flags = ClientFlags & WriteOutFlag
 
 export interface PasswordFlags {
-  /** False: the password is the first line of stdin. */
+  /** If false, the password is read from the first line of stdin instead of a prompt. */
   readonly interactive?: boolean | string
   readonly noPassword?: boolean
 }
@@ -37,7 +37,7 @@ export async function enable(flags: ClientFlags): Promise<void> {
   print('Authentication Enabled')
 }
 
-/** The role may exist, as after `auth disable` and `user revoke-role`. */
+/** Grants the role root to the user root. The role may already exist, as after `auth disable`. */
 async function giveRootRole(client: EtcdClient): Promise<void> {
   const { roles } = await client.roleList()
   if (!roles.includes('root')) await client.roleAdd('root')
@@ -60,7 +60,7 @@ export async function status(flags: Flags): Promise<void> {
   })
 }
 
-/** `text`: NAME, or NAME:PASSWORD. */
+/** Adds a user. `text` is NAME, or NAME:PASSWORD. */
 export async function add(text: string, flags: Flags & PasswordFlags): Promise<void> {
   const hasNoPassword =
     flags.noPassword === true || (!text.includes(':') && (await isConfirmed(flags)))

@@ -23,7 +23,7 @@ interface WatchFlags extends ClientFlags, WriteOutFlag, HexFlag {
   readonly interactive?: boolean
 }
 
-/** `words`: all arguments that are not flags, including `--`. */
+/** Runs `watch`. `words` are all arguments that are not flags, including `--`. */
 export async function watch(words: readonly string[], flags: WatchFlags): Promise<void> {
   await withEtcd(flags, async (client) => {
     if (flags.interactive === true) return await interactive(client, flags)
@@ -48,7 +48,7 @@ function rangeInEnvironment(): string[] {
   return end === undefined ? [key] : [key, end]
 }
 
-/** Runs several watches; ends with stdin like etcdctl. */
+/** Runs a watch for each line of stdin, and ends when stdin does, like etcdctl. */
 async function interactive(client: EtcdClient, flags: WatchFlags): Promise<void> {
   const lines = createInterface({ input: process.stdin, terminal: false })
   const failed = new AbortController()
@@ -124,7 +124,7 @@ function eventLines({ type, kv, prevKv }: WatchEvent): Field[] {
   ]
 }
 
-/** Commands run one at a time, so the next change waits. */
+/** Runs the user's command for one event, and waits for it, so events are handled in order. */
 async function run(
   [program = '', ...args]: readonly string[],
   { type, kv }: WatchEvent,

@@ -24,7 +24,7 @@ export interface ChildOptions {
  * Most objects of a node are short-lived, so a larger young generation helps (docs/sizing.md).
  */
 export const EXEC_ARGV = ['--max-semi-space-size=32', '--min-semi-space-size=4']
-/** Requests memory in pages of 2 MiB, where Linux supports that (docs/sizing.md). */
+/** Makes glibc request memory in pages of 2 MiB, where Linux supports that (docs/sizing.md). */
 export const TUNABLES = { GLIBC_TUNABLES: 'glibc.malloc.hugetlb=1' }
 
 export class Child {
@@ -62,7 +62,7 @@ export class Child {
     const child = fork(MAIN, serveArguments(this.#options), {
       stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
       execArgv: EXEC_ARGV,
-      // Only cluster.json determines the cluster, not the environment.
+      // Drop the variables that configure a node, so that only cluster.json determines the cluster.
       env: { ...TUNABLES, ...withoutFlags(process.env) },
     })
     this.#process = child
@@ -71,20 +71,21 @@ export class Child {
       if (this.#process === child) this.#process = null
       this.#options.onDeath({ code, signal, livedMs: performance.now() - bornAt })
     }
-    // Waits until the last lines are in the log. After a disconnect the child never emits `close`.
+    // Report the exit once stderr has closed, so the log is complete. The child's own `close` event
+    // never fires after an IPC disconnect.
     child.once('exit', (code, signal) => {
       if (child.stderr?.closed !== false) died(code, signal)
       else child.stderr.once('close', () => died(code, signal))
     })
-    // The process could not be started, in which case there is no `exit`, or a message could not be
-    // sent.
+    // `error` means that an IPC message failed, or that the process did not start. In the second
+    // case no `exit` follows.
     child.on('error', (error) => {
       this.#log.write(Buffer.from(`${error.message}\n`))
       if (child.pid === undefined) died(null, null)
     })
   }
 
-  /** Closing the channel asks the node to stop. A signal as well would count as a second Ctrl-C. */
+  /** Stops the node by closing the IPC channel. A signal too would count as a second Ctrl-C. */
   stop(): void {
     const child = this.#process
     if (child?.connected === true) child.disconnect()
@@ -126,14 +127,14 @@ export function keyArguments(dir: string, name: string): string[] {
   ]
 }
 
-/** `serve` would read its flags and systemd's socket from these variables. */
+/** Removes the variables from which `serve` would read its flags and systemd's socket. */
 export function withoutFlags(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   const ours = /^(QUORATE_|ETCD_|NOTIFY_SOCKET$)/
   return Object.fromEntries(Object.entries(env).filter(([name]) => !ours.test(name)))
 }
 
 const LOG_BYTES_MAX = 10 * 1024 * 1024
-/** Kept in memory to be shown if the node keeps failing. */
+/** This much of a node's latest output is kept in memory, to be shown if it keeps failing. */
 const TAIL_BYTES_MAX = 8 * 1024
 
 /** A node's log. It is rotated, so that it uses at most twice its limit. */
@@ -151,17 +152,14 @@ export class LogFile {
     this.#bytes = fstatSync(this.#fd).size
   }
 
-  /**
-   * If the log cannot be written, for example on a full disk, its lines are dropped and the cluster
-   * continues.
-   */
+  /** Appends the node's output to the file, and rotates the file if it is full. */
   write(chunk: Buffer): void {
     this.#tail = (this.#tail + chunk.toString('utf8')).slice(-TAIL_BYTES_MAX)
     try {
       if (this.#bytes > 0 && this.#bytes + chunk.length > this.#bytesMax) this.#rotate()
       this.#bytes += writeSync(this.#fd, chunk)
     } catch {
-      // Dropped.
+      // Drop the lines, as a full disk must not stop the cluster.
     }
   }
 

@@ -37,7 +37,7 @@ const ClusterSchema = z.object({
   /** PBFT: the state before the first entry (consensus/genesis.ts). */
   features: z.array(z.string()).readonly().optional(),
   root: z.string().optional(),
-  /** PBFT: replaced keys of replicas, without which nobody can verify the newer ones. */
+  /** PBFT: the history of replica key changes, which is needed to verify the current keys. */
   keyChanges: z.array(KeyChangeJson).optional(),
 })
 
@@ -46,7 +46,7 @@ export type Seat = Cluster['nodes'][number]
 
 export const HOST = '127.0.0.1'
 export const CLUSTER_FILE = 'cluster.json'
-/** The file has no secrets, and clients of other users may need it. */
+/** The cluster file is world-readable: it has no secrets, and other users' clients may need it. */
 const CLUSTER_FILE_MODE = 0o644
 /** The umask decides who may enter the folder. */
 const FOLDER_MODE = 0o777
@@ -83,7 +83,7 @@ export function readCluster(dir: string): Cluster | null {
   )
 }
 
-/** Writes the whole file or nothing. */
+/** Writes cluster.json atomically. */
 export function writeCluster(dir: string, cluster: Cluster): void {
   const text = `${JSON.stringify(cluster, null, 2)}\n`
   replaceFileSync(join(dir, CLUSTER_FILE), text, CLUSTER_FILE_MODE)
@@ -99,7 +99,8 @@ export function makeFolder(dir: string): void {
 }
 
 /**
- * Returns the cluster from the flags and the folder. `picked`: free ports, if they were requested.
+ * Returns the cluster to run, from the flags and the stored cluster `found`. `picked` has free
+ * ports, if the user asked for them.
  */
 export function planCluster(
   flags: DevFlags,

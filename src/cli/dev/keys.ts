@@ -14,7 +14,7 @@ import { markAsDevelopmentKey, writeKeyFile } from '../new-file.js'
 import type { Cluster } from './folder.js'
 
 const FOLDER = 'keys'
-/** Accessible only to this user, whatever the umask is. */
+/** The key directory is accessible only to this user, whatever the umask is. */
 const FOLDER_MODE = 0o700
 
 export function keyFileOf(dir: string, name: string): string {
@@ -31,8 +31,9 @@ export function secretFileOf(dir: string): string {
 }
 
 /**
- * Returns the cluster with its public keys, and creates missing keys. Keeps keys that the cluster
- * has replaced, whatever the folder holds, and clients that the user has added. Throws CliError.
+ * Returns the cluster with its public keys, and creates missing keys. A replica whose key was
+ * replaced keeps its recorded key, and clients that the user has added stay listed. Throws
+ * CliError.
  */
 export function withKeys(
   dir: string,
@@ -72,7 +73,7 @@ function prepareFolder(folder: string): void {
   try {
     chmodSync(folder, FOLDER_MODE)
   } catch {
-    // Some mounts with fixed modes or owners reject this. Each key's own mode is still checked.
+    // Some mounts with fixed modes or owners reject chmod. Each key's own mode is still checked.
   }
 }
 

@@ -6,16 +6,16 @@ import { systemCode } from '../../base/error-code.js'
 import { usageError } from '../errors.js'
 import { type Cluster, HOST } from './folder.js'
 
-/** The end is not included. */
+/** The ports from `from` up to `end`, exclusive. */
 export interface PortRange {
   readonly from: number
   readonly end: number
 }
 
 /**
- * Systems use ports from 32768 (Linux) or 49152 (others) for outgoing connections. Any program
- * could take one of those while the node that it was chosen for starts or restarts. Browsers and
- * `fetch` refuse port 10080.
+ * The range from which free ports are picked. Systems use ports from 32768 (Linux) or 49152
+ * (others) for outgoing connections, so any program could take such a port while its node restarts.
+ * Browsers and `fetch` refuse port 10080.
  */
 export const PICKED: PortRange = { from: 10_100, end: 15_000 }
 
@@ -35,7 +35,7 @@ export async function pickPorts(count: number, range = PICKED): Promise<number[]
   )
 }
 
-/** Returns how many consecutive ports from this one on are free. */
+/** Returns how many consecutive ports from `start` on are free, up to `count`. */
 export async function countFree(start: number, count: number): Promise<number> {
   for (let i = 0; i < count; i++) {
     const server = await listen(start + i).catch(() => null)
@@ -45,7 +45,7 @@ export async function countFree(start: number, count: number): Promise<number> {
   return count
 }
 
-/** Throws CliError, which names the first port that is not available. */
+/** Throws CliError for the first of the cluster's ports that is not available. */
 export async function requireFree(cluster: Cluster): Promise<void> {
   for (const seat of cluster.nodes)
     for (const [port, use] of [

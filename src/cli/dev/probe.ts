@@ -1,2 +1,2 @@
-/** The query with which `dev` checks a leader. Any will do, as only its confirmation matters. */
+/** The query with which `dev` checks that a leader has a quorum. Its content does not matter. */
 export const PROBE: Uint8Array = Uint8Array.of(0)

@@ -2,17 +2,17 @@
  * The restart policy for failed nodes: backoff, and when to give up. The caller passes the time.
  */
 
-/** The delay after the second failure. The first restart is immediate. */
+/** The restart delay after a node's second failure. The first restart is immediate. */
 const DELAY_MS_MIN = 500
 const DELAY_MS_MAX = 5_000
-/** After running this long, the next failure counts as the first. */
+/** Once a node has run this long, its next failure counts as the first. */
 const RESET_AFTER_MS = 30_000
 const DEATHS_MAX = 5
 const DEATHS_WITHIN_MS = 10_000
 
 export interface Restarts {
   delayMs: number
-  /** Times of its failures, latest last; at most DEATHS_MAX. */
+  /** The times of the node's last DEATHS_MAX failures, oldest first. */
   deaths: number[]
 }
 
@@ -20,7 +20,7 @@ export function newRestarts(): Restarts {
   return { delayMs: 0, deaths: [] }
 }
 
-/** Returns the delay until its next start, or null if it fails too often. */
+/** Records a node's failure. Returns the delay until its restart, or null if it fails too often. */
 export function onDeath(restarts: Restarts, now: number, livedMs: number): number | null {
   if (livedMs >= RESET_AFTER_MS) {
     restarts.delayMs = 0

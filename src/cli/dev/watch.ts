@@ -4,7 +4,7 @@ import { ClientError } from '../../client/errors.js'
 import type { PbftTrust } from '../../client/index.js'
 import { PROBE } from './probe.js'
 
-/** Interval of the checks before there is a leader, and afterwards. */
+/** The polling intervals before the first leader is known, and afterwards. */
 const FIRST_POLL_MS = 50
 const POLL_MS = 250
 const ASK_TIMEOUT_MS = 1_000
@@ -29,7 +29,7 @@ export class ClusterWatch {
   #refused = false
   #closed = false
 
-  /** `pbft`: the replicas to trust. */
+  /** Starts polling the nodes. With PBFT, `pbft` has the keys of the replicas to trust. */
   constructor(
     nodes: readonly WatchedNode[],
     onLeader: (leadership: Leadership) => void,
@@ -66,7 +66,7 @@ export class ClusterWatch {
       .flatMap((one) => (one.status === 'fulfilled' && one.value !== null ? [one.value] : []))
       .sort((a, b) => b.term - a.term)
     if (leader === undefined || leader.term <= (this.#known?.term ?? -1) || this.#closed) return
-    // A linearizable read succeeds once a quorum accepts the leader.
+    // Confirm the leader with a linearizable read, which succeeds only once a quorum accepts it.
     if (!this.#refused) await this.#client.query(PROBE, { timeoutMs: ASK_TIMEOUT_MS })
     if (this.#closed) return
     this.#known = leader

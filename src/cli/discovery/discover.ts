@@ -10,24 +10,27 @@ import type { Written } from '../serve-written.js'
 import { fromRecords } from './dns-records.js'
 import { fromService, serviceOf } from './service.js'
 
-/** Two lines: this node's name, and the initial members. */
+/** The file that stores the discovery result in two lines: this node's name, and the members. */
 const FILE = 'discovered'
 
 export interface Found {
   /** This node's name among the members. */
   readonly name: string
-  /** As for `--initial-cluster`. */
+  /** The initial members, in the format of `--initial-cluster`. */
   readonly cluster: string
 }
 
 export interface Discovered {
   /** The settings, including the discovered name and members. */
   readonly written: ReadonlyMap<string, Written>
-  /** Saves the result. Call it once the node has its data directory. Throws NodeError. */
+  /** Saves the discovery result. Call it once the node has its data directory. Throws NodeError. */
   keep(): Promise<void>
 }
 
-/** A discovery service is contacted only if `registers` is true. Throws CliError. */
+/**
+ * Finds the initial members in DNS or through a discovery service. The service is contacted only if
+ * `registers` is true. Throws CliError.
+ */
 export async function discover(
   given: ReadonlyMap<string, Written>,
   values: Values,
@@ -45,12 +48,12 @@ export async function discover(
   const hasStarted = contents.type !== 'Empty'
   const keptAlready = () => Promise.resolve()
   const withFound = ({ name, cluster }: Found, from: string) =>
-    // The records may name this node by its host, and the flag by its address.
+    // Drop the advertised peer URL: DNS may list this node by host name, and the flag by address.
     new Map([...given].filter(([flag]) => flag !== 'initial-advertise-peer-urls'))
       .set('name', { value: name, from })
       .set('initial-cluster', { value: cluster, from })
       .set('data-dir', { value: dataDir, from: '--data-dir' })
-  // After a failed first start, the records may have been corrected.
+  // Query DNS again after a failed first start, since the records may have been corrected.
   const isSettled =
     values['discovery-srv'] === undefined || isOfMember(contents) || contents.hasVoted
   const kept = hasStarted && isSettled ? readIfExists(file) : null

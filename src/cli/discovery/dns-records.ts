@@ -1,4 +1,4 @@
-/** The initial members in DNS: etcd's SRV records `_etcd-server-ssl._tcp` and `_etcd-server._tcp`. */
+/** Finds the initial members in the SRV records `_etcd-server-ssl._tcp` and `_etcd-server._tcp`. */
 import { promises as dns, type SrvRecord } from 'node:dns'
 import { readFile } from 'node:fs/promises'
 import { hostname } from 'node:os'
@@ -10,7 +10,7 @@ import type { Values } from '../serve-values.js'
 import type { Found } from './discover.js'
 
 export interface Resolver {
-  /** Rejects with the code ENOTFOUND or ENODATA if there are none. */
+  /** Resolves SRV records. Rejects with the code ENOTFOUND or ENODATA if there are none. */
   recordsOf(name: string): Promise<readonly Pick<SrvRecord, 'name' | 'port'>[]>
   addressesOf(host: string): Promise<readonly string[]>
   /** The text of resolv.conf. */
@@ -23,14 +23,15 @@ const SYSTEM: Resolver = {
   settings: () => readFile('/etc/resolv.conf', 'utf8').catch(() => ''),
 }
 
-/** `own`: this node's peer URLs. Throws CliError. */
+/** Returns the members in DNS, and the name of the one with the URLs `own`. Throws CliError. */
 export async function fromRecords(
   values: Values,
   own: readonly ListenAddress[],
   resolver: Resolver = SYSTEM,
 ): Promise<Found> {
   const { domain, members } = await search(values, resolver)
-  // A forged record could name any host that has a certificate from a public authority.
+  // Without a private CA, accept only hosts in the domain. A forged record could name any host that
+  // has a certificate from a public authority.
   const foreign = members.find(({ host, secure }) => secure && !`.${host}`.endsWith(`.${domain}`))
   if (
     foreign !== undefined &&
@@ -56,7 +57,7 @@ export async function fromRecords(
   }
 }
 
-/** Returns the first domain that has records. Throws CliError. */
+/** Returns the first search domain that has SRV records, with its members. Throws CliError. */
 async function search(values: Values, resolver: Resolver) {
   const { 'discovery-srv': given = '', 'discovery-srv-name': name } = values
   const suffix = name === undefined ? '' : `-${name}`
@@ -87,13 +88,13 @@ function domainsFor(given: string, settings: string): string[] {
   const last = (line: RegExp) => [...settings.matchAll(line)].at(-1)?.[1]
   const list = last(/^(?:search|domain)[ \t]([^#;\n]*)/gm) ?? hostname().replace(/^[^.]*\.?/, '')
   const longer = (list.match(/\S+/g) ?? []).map((domain) => `${given}.${domain}`)
-  // The name of the records has two more labels.
+  // Count the dots in the full SRV name, which has two more labels than the domain.
   const dots = given.split('.').length + 1
   const isFirst = dots >= Number(last(/^options\b.*\bndots:(\d+)/gm) ?? 1)
   return [...new Set((isFirst ? [given, ...longer] : [...longer, given]).map(plain))]
 }
 
-/** A DNS failure must not count as no records, or the node would bootstrap with too few members. */
+/** Resolves SRV records. A DNS failure throws, or the node would bootstrap with too few members. */
 async function targetsOf(name: string, { recordsOf }: Resolver): Promise<Address[]> {
   const records = await recordsOf(name).catch((error: unknown) => {
     const code = systemCode(error)
@@ -105,7 +106,7 @@ async function targetsOf(name: string, { recordsOf }: Resolver): Promise<Address
     .filter(({ host }) => host !== '')
 }
 
-/** Derives member names from the hosts, since SRV records have none and all must agree. */
+/** Derives member names from the hosts, since SRV records have none and all nodes must agree. */
 function namesOf(members: readonly Address[]): string[] {
   const short = members.map(({ host }) => host.replace(/\..*/, ''))
   if (new Set(short).size === members.length) return short

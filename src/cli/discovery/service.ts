@@ -1,7 +1,7 @@
 /**
  * Finds the initial members through a discovery service, as in etcd 3.6: another cluster, in which
- * each node registers a key. The first ones, up to the size set by the operator, become the
- * members.
+ * each node registers a key. The first nodes to register, up to the size set by the operator,
+ * become the members.
  */
 import { createHash } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -17,7 +17,7 @@ const PAUSE_MS = 500
 /** Errors after which the service is asked again. */
 const PASSING: readonly string[] = ['NoLeader', 'Unavailable', 'Overloaded', 'Indeterminate']
 
-/** Throws CliError. */
+/** Returns the discovery service's token and endpoints. Throws CliError if either is missing. */
 export function serviceOf(values: Values): { token: string; endpoints: readonly string[] } {
   const { 'discovery-token': token, 'discovery-endpoints': endpoints } = values
   if (token === undefined || endpoints === undefined)
@@ -25,7 +25,7 @@ export function serviceOf(values: Values): { token: string; endpoints: readonly 
   return { token, endpoints }
 }
 
-/** `own`: this node as a cluster of one. Waits as long as members are missing. Throws CliError. */
+/** Registers this node (`own`), and waits until all members have registered. Throws CliError. */
 export async function fromService(values: Values, own: Found, log: Log): Promise<Found> {
   const { token, endpoints } = serviceOf(values)
   const client = clientOf(values, endpoints)
@@ -73,7 +73,7 @@ async function look(client: EtcdClient, prefix: string, own: Found): Promise<Fou
   return await look(client, prefix, own)
 }
 
-/** Throws ClientError. */
+/** Returns a client of the discovery service. Throws ClientError. */
 function clientOf(values: Values, endpoints: readonly string[]): EtcdClient {
   const { 'discovery-user': name, 'discovery-password': password = '' } = values
   const {

@@ -5,7 +5,7 @@ export interface Grid {
   readonly rows: readonly (readonly string[])[]
 }
 
-/** The columns that stay while there is space, the most important first. */
+/** The columns of `status` that a narrow terminal keeps if they fit, the most important first. */
 const KEPT = [
   'name',
   'role',
@@ -22,12 +22,12 @@ const KEPT = [
 const HASH_LENGTH = 8
 const GAP = 2
 
-/** A pipe or a file has no limit. A terminal that reports no size counts as 80 columns wide. */
+/** Returns the output's width: unlimited for a pipe or file, 80 for a terminal without a size. */
 export function columnsOf(stream: NodeJS.WriteStream): number {
   return stream.isTTY ? stream.columns || 80 : Number.POSITIVE_INFINITY
 }
 
-/** Breaks a text between words. A command in backticks stays on one line if it can, to be copied. */
+/** Wraps a text between words. A command in backticks stays on one line if it fits, for copying. */
 export function wrapped(text: string, columns: number, indent = '  '): string {
   if (text.length <= columns) return text
   const words = (text.match(/ *(?:`[^`]*`|[^ ])+/g) ?? []).flatMap((word) =>

@@ -8,7 +8,7 @@ import { escapedFor } from '../output.js'
 import { columnsOf, wrapped } from './narrow.js'
 
 const PAGE = 'docs/something-is-wrong.md'
-/** Problems that only the command can detect, by comparing the nodes. */
+/** The kinds of problem that no node can report, and that `status` finds by comparing the nodes. */
 const [NO_ANSWER, TWO_CLUSTERS, OTHER_HISTORY] = ['no-answer', 'two-clusters', 'other-history']
 const OF_THE_COMMAND = { severity: 'critical', member: '', seenBy: [] }
 
@@ -16,7 +16,7 @@ export function problemsOf(one: Seen): readonly Problem[] {
   return 'status' in one ? problemsIn(one.status) : (one.diagnosed?.problems ?? [])
 }
 
-/** Returns the problems that only the command can detect, and that concern this node. */
+/** Returns the problems of this node that `status` found by comparing it with the other nodes. */
 export function findingsAbout(
   one: Seen,
   seen: readonly Seen[],
@@ -105,7 +105,10 @@ function hasQuorum(leader: Answered, all: readonly Answered[]): boolean {
   return voteResult({ ...configuration, members: [] }, isInTerm) === 'won'
 }
 
-/** Equal settings give equal cluster ids, so with Raft also compare the members' directory uids. */
+/**
+ * Whether two nodes are in one cluster. Clusters with equal settings have equal ids, so with Raft
+ * this also compares the uids of the members' directories.
+ */
 function isSameCluster({ status: a }: Answered, { status: b }: Answered): boolean {
   const hasOtherDirectory = (one: { readonly name: string; readonly uid: string }) =>
     b.configuration?.members.some(

@@ -1,6 +1,6 @@
 /**
- * What `status` shows of a PBFT cluster. Each row is one node's report about itself, which a faulty
- * one can invent.
+ * Formats `status` for a PBFT cluster. Each row is one replica's report about itself, which a
+ * faulty replica can falsify.
  */
 import { epochOf, firstView } from '../../consensus/pbft/quorum.js'
 import type { PbftStatus, StatusResponse, Suspicion } from '../../gen/quorate/v1/quorate.js'
@@ -24,7 +24,7 @@ export const PBFT_STATUS_HEAD = [
   'version',
 ] as const
 
-/** Names of the statements that a replica makes once per slot. */
+/** The plural nouns for the message types that a correct replica signs only once per slot. */
 const NOUNS: Readonly<Record<string, string>> = {
   Proposed: 'proposals',
   Prepare: 'prepares',
@@ -32,7 +32,7 @@ const NOUNS: Readonly<Record<string, string>> = {
   Checkpoint: 'checkpoints',
 }
 
-/** The fields in addition to those of every protocol. */
+/** Returns the PBFT-specific fields of `status --json`. */
 export function pbftFields(status: StatusResponse): Record<string, unknown> {
   const { pbft } = status
   if (pbft === undefined) return {}
@@ -92,9 +92,7 @@ export function epochLines(seen: readonly Seen[]): string[] {
   })
 }
 
-/**
- * Returns a line for each contradiction that a node has detected, with the names of those nodes.
- */
+/** Returns a line for each detected equivocation, with the names of the nodes that report it. */
 export function suspicionLines(seen: readonly Seen[]): string[] {
   const by = new Map<string, { readonly suspicion: Suspicion; readonly witnesses: string[] }>()
   for (const one of seen) {

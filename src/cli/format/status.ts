@@ -23,7 +23,7 @@ import {
   windowOf,
 } from './status-pbft.js'
 
-/** Characters of a hash in the table. JSON has all of them. */
+/** The number of a state hash's characters that the table shows. JSON has all of them. */
 const HASH_SHOWN = 16
 
 export interface StatusRow {
@@ -79,8 +79,8 @@ export function statusJson(
 }
 
 /**
- * Returns by how many entries a node is behind the leader, or null without a leader. With PBFT it
- * is compared with what some correct replica has executed, as no single node is trusted.
+ * Returns a function that gives a node's lag in entries, or null if unknown. Raft compares with the
+ * leader. PBFT trusts no single node, and compares with what some correct replica has executed.
  */
 function lagIn(seen: readonly Seen[]): (one: Answered) => number | null {
   const all = answered(seen)
@@ -113,7 +113,7 @@ const STATUS_HEAD = [
   'version',
 ] as const
 
-/** `n2: loss 0.1, delay 50-70ms; all: reorder 0.1; lies: silent` */
+/** Formats injected faults, as in `n2: loss 0.1, delay 50-70ms; all: reorder 0.1; lies: silent`. */
 export function faultsText(faults: readonly TargetFaults[], lies: readonly string[] = []): string {
   const byzantine = lies.length === 0 ? [] : [`lies: ${lies.join(', ')}`]
   return [...faults.map(faultText), ...byzantine].join('; ') || '-'
@@ -173,7 +173,7 @@ export function archiveLines(seen: readonly Seen[]): string[] {
   ]
 }
 
-/** Returns headings and rows. */
+/** Returns the headings and rows of the `status` table. */
 export function statusTable(seen: readonly Seen[]): {
   readonly head: readonly string[]
   readonly rows: string[][]
@@ -209,7 +209,7 @@ function raftCells(
     String(status.lastIndex),
     String(status.commitIndex),
     String(status.appliedIndex),
-    // The leader may be a node that was not asked.
+    // Show `?` if the node has a leader that was not queried, so that its lag is unknown.
     `${lag ?? (status.leader === '' ? 'no leader' : '?')}${timeLeft(status)}`,
     storeText(status),
     blocksText(status.blocked.map((id) => names.of(id))),

@@ -22,8 +22,8 @@ const NO_LINES = {
 } as const
 
 /**
- * On a terminal the headings are bold, unless NO_COLOR is set. Cells are escaped first and styled
- * afterwards: in the finished text, the table's own codes cannot be told from those in a cell.
+ * Prints a table, with bold headings on a terminal unless NO_COLOR is set. Cells are escaped before
+ * styling, because afterwards the table's own escape codes would look like those in a cell.
  */
 export function printTable(head: readonly string[], rows: readonly (readonly string[])[]): void {
   const { stdout, env } = process

@@ -14,7 +14,7 @@ export function visible(text: string): string {
   return text.replace(OBEYED, (one) => hexOf(utf8Encode(one)))
 }
 
-/** Like `visible`, but with JSON escapes, so that a line of JSON keeps its value. */
+/** Escapes control characters in a line of JSON as `\uXXXX`, so that it keeps its value. */
 export function visibleJson(line: string): string {
   return line.replace(OBEYED, (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`)
 }

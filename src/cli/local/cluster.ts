@@ -42,11 +42,11 @@ const PBFT_TOKEN = 'local'
 export interface LocalOptions extends ProgramOptions {
   /** Default: raft. */
   readonly protocol?: ProtocolName
-  /** They are named n1, n2 and so on. Default: 3, and 4 over PBFT. */
+  /** The number of nodes, named n1, n2 and so on. Default: 3, and 4 over PBFT. */
   readonly nodes?: number
   /**
    * TLS with client certificates on both ports. `true` creates certificates for the initial nodes
-   * and a client. Given files are used by all of them.
+   * and a client. Otherwise the nodes and the client all use the given files.
    */
   readonly tls?: true | NodeTlsFiles
   /** Raft: the members authenticate each other with a shared secret. */
@@ -60,12 +60,12 @@ export interface LocalOptions extends ProgramOptions {
   readonly parties?: boolean
   /** PBFT: whether the cluster file lists genesis features. Default: true for this build. */
   readonly firstFeatures?: boolean
-  /** A folder that is kept, and also gets `logs/NAME.log`. Default: temporary, in `parentDir`. */
+  /** A directory to keep, for data and `logs/NAME.log`. Default: temporary, in `parentDir`. */
   readonly root?: string
   readonly parentDir?: string | null
   /** Data directories outside `root`, by name. */
   readonly dataDirs?: Readonly<Record<string, string>>
-  /** The first of its ports, for data that contains the members' addresses. Default: free ones. */
+  /** The cluster's first port, for stored data that contains addresses. Default: free ports. */
   readonly basePort?: number
   /** The default timeout of the methods that wait. */
   readonly waitMsMax?: number
@@ -77,7 +77,7 @@ export class LocalCluster {
   nodes: readonly LocalNode[]
   /** PBFT: the initial keys of the replicas. */
   readonly trust: ClusterKeys | null = null
-  /** The files of a client, or null for plaintext. */
+  /** The TLS files for clients of this cluster, or null for plaintext. */
   readonly tls: NodeTlsFiles | null
   /** A client of the initial nodes, which closes with the cluster. */
   readonly client: Client
@@ -93,7 +93,7 @@ export class LocalCluster {
     return new LocalCluster(options, ports)
   }
 
-  /** Resolves when every node serves clients. If one does not, it closes the cluster and throws. */
+  /** Starts a cluster, and waits until all nodes are ready. On failure, closes it and throws. */
   static async start(options: LocalOptions = {}): Promise<LocalCluster> {
     const cluster = await LocalCluster.create(options)
     try {
@@ -206,7 +206,7 @@ export class LocalCluster {
     })
   }
 
-  /** Returns null without a response. etcd lacks this RPC, so the waits below fail for it. */
+  /** Returns a node's status, or null. etcd lacks this RPC, so waits for a leader fail with it. */
   async statusOf(name: string): Promise<StatusResponse | null> {
     const { running, endpoint } = this.node(name)
     if (!running) return null
@@ -231,7 +231,7 @@ export class LocalCluster {
     return this.until(`a leader among ${among.join(', ')}`, () => this.#agreedLeader(among, 0))
   }
 
-  /** Waits for a primary that all but f follow, as a replica may have left its view alone. */
+  /** Waits for a primary that all but f replicas follow. A lone replica may have left the view. */
   primary(): Promise<string> {
     return this.until('a primary', () =>
       this.#agreedLeader(this.names, faultsMax(this.nodes.length)),
@@ -280,7 +280,7 @@ export class LocalCluster {
     throw new Error(`waited ${msMax} ms for ${what}: ${lines.join('; ')}`)
   }
 
-  /** Kills all processes and deletes a temporary folder. The exit of this process does so, too. */
+  /** Kills all processes, and deletes the temporary directory. Process exit does the same. */
   async close(): Promise<void> {
     this.client.close()
     await Promise.all(this.#processes.map((one) => one.stop('SIGKILL')))

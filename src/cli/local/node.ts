@@ -19,14 +19,14 @@ export interface ProgramOptions {
    * `bin/etcd`, gets etcd's flags. Default: this build.
    */
   readonly program?: string
-  /** Node's own arguments, for a JavaScript file. */
+  /** Arguments for Node.js itself, used if `program` is a JavaScript file. */
   readonly execArgv?: readonly string[]
   readonly env?: NodeJS.ProcessEnv
-  /** They follow the launcher's flags, and so override them. */
+  /** Further flags for the node. They follow the default flags, and so override them. */
   readonly flags?: readonly string[]
 }
 
-/** Applies to one start. Flags and variables are added to those of the cluster. */
+/** Options for one start of a node. Flags and variables are added to those of the cluster. */
 export interface StartOptions extends ProgramOptions {
   /** A program that runs the node, such as fiu-run. */
   readonly wrapper?: readonly string[]
@@ -38,7 +38,7 @@ interface NodeSetup extends ProgramOptions {
   readonly dataDir: string
   readonly logFile: string | null
   readonly initialCluster: readonly Seat[]
-  /** The files of a client, or null for plaintext. */
+  /** The TLS files for a client of this node, or null for plaintext. */
   readonly tls: NodeTlsFiles | null
 }
 
@@ -52,9 +52,9 @@ export class LocalNode {
   readonly dataDir: string
   /** The value of `--initial-cluster`. */
   readonly initialCluster: string
-  /** Oldest first. */
+  /** All processes that have run this node, oldest first. */
   readonly processes: LocalProcess[] = []
-  /** The latest output of all its processes. A test may clear it. */
+  /** The recent output of all the node's processes. A test may clear it. */
   log = ''
   readonly #setup: NodeSetup
 
@@ -89,7 +89,7 @@ export class LocalNode {
     return this.alive && !this.process.paused
   }
 
-  /** All flags of a plain `start`. */
+  /** The flags with which `start` runs the node by default. */
   get flags(): string[] {
     return [
       ...['--name', this.name, '--initial-cluster', this.initialCluster],
@@ -128,7 +128,7 @@ export class LocalNode {
     return started
   }
 
-  /** Returns the exit code, or null if the node was killed or did not run. */
+  /** Stops the node. Returns the exit code, or null if it was killed or was not running. */
   async stop(signal: 'SIGKILL' | 'SIGTERM'): Promise<number | null> {
     return this.alive ? await this.process.stop(signal) : null
   }

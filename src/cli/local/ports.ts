@@ -5,7 +5,7 @@ import { countFree, listen, PICKED, type PortRange } from '../dev/ports.js'
 import { POLL_MS, WAIT_MS_MAX } from './process.js'
 
 const BLOCKS = 64
-/** One port that holds the reservation, and two for each of 15 nodes. */
+/** The size of a port block: one port that holds the reservation, and two for each of 15 nodes. */
 const BLOCK_PORTS = 31
 
 export const RESERVED: PortRange = { from: PICKED.end, end: PICKED.end + BLOCKS * BLOCK_PORTS }
@@ -14,7 +14,7 @@ export interface PortBlock extends PortRange {
   release(): void
 }
 
-/** Reserves any free block. */
+/** Reserves any free block of ports for a local cluster. */
 export async function reservePorts(): Promise<PortBlock> {
   const first = randomInt(BLOCKS)
   for (let i = 0; i < BLOCKS; i++) {
@@ -33,7 +33,7 @@ export async function reservePortsAt(start: number): Promise<PortBlock> {
   throw new Error(`a port from ${start} to ${start + BLOCK_PORTS - 1} is taken`)
 }
 
-/** A server on a block's first port reserves the rest, until `release` or the end of this process. */
+/** Reserves a block of ports by listening on its first port, until `release` or process exit. */
 async function reserve(start: number): Promise<PortBlock | null> {
   const server = await listen(start).catch(() => null)
   if (server === null) return null

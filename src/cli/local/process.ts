@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { withoutFlags } from '../dev/child.js'
 
-/** The default timeout. A busy machine may need most of it for a few dozen PBFT batches. */
+/** The default timeout of waits. A busy machine may need most of it for dozens of PBFT batches. */
 export const WAIT_MS_MAX = 120_000
 export const POLL_MS = 25
 /** A log in memory that outgrows this loses its older half. */
@@ -11,14 +11,14 @@ const LOG_CHARS_MAX = 2_000_000
 
 export interface ProcessOptions {
   readonly cwd?: string
-  /** Added to this process's environment, minus the variables that configure a node. */
+  /** Extra variables. The child inherits all others, except those that configure a node. */
   readonly env?: NodeJS.ProcessEnv
   readonly onOutput?: (text: string) => void
 }
 
 export class LocalProcess {
   readonly child: ChildProcess
-  /** Resolves once the log is complete, with the exit code, or null after a signal. */
+  /** Resolves with the exit code, or null after a signal, once all output has been read. */
   readonly ended: Promise<number | null>
   /** stdout and stderr so far. */
   log = ''
@@ -29,7 +29,7 @@ export class LocalProcess {
 
   constructor(command: readonly string[], { cwd, env, onOutput }: ProcessOptions = {}) {
     const [program = '', ...args] = command
-    // A node stops when this channel closes, so it does not outlive a parent that is killed.
+    // Give a Node.js child an IPC channel. A node stops when it closes, even if this process dies.
     const channel = command.includes(process.execPath) ? 'ipc' : 'ignore'
     this.child = spawn(program, args, {
       cwd,
@@ -42,7 +42,7 @@ export class LocalProcess {
     }
     for (const stream of [this.child.stdout, this.child.stderr])
       stream?.setEncoding('utf8').on('data', keep)
-    // A program that cannot be started emits `close` after this.
+    // Only log the error, because `close` follows even if the program cannot be started.
     this.child.on('error', (error) => keep(`${error.message}\n`))
     this.ended = new Promise((resolve) =>
       this.child.once('close', (code) => {
@@ -60,19 +60,19 @@ export class LocalProcess {
     return `ended with ${signalCode ?? `exit code ${exitCode}`}: ${lastLines(this.log, 3)}`
   }
 
-  /** From now on it is no failure if the process ends with one of these codes. */
+  /** Declares these exit codes as expected, so that `failure` does not report them. */
   mayExit(...codes: readonly number[]): void {
     this.#expectedCodes = codes
   }
 
-  /** Returns the exit code. After SIGTERM, any but 0 is a failure. */
+  /** Signals the process and returns its exit code. After SIGTERM, a nonzero code is a failure. */
   stop(signal: 'SIGKILL' | 'SIGTERM'): Promise<number | null> {
     if (this.child.kill(signal)) this.#expectedCodes = [signal === 'SIGKILL' ? null : 0]
     if (this.paused) this.resume()
     return this.exited()
   }
 
-  /** Like `ended`, but throws if the process does not end in time. */
+  /** Waits for the process to end and returns its exit code. Throws after `msMax`. */
   exited(msMax = WAIT_MS_MAX): Promise<number | null> {
     return new Promise((resolve, reject) => {
       const limit = setTimeout(

@@ -5,11 +5,11 @@ export interface Line {
   readonly level: Level
   readonly message: string
   readonly fields: object
-  /** The component, of which etcd names only one: `raft`. */
+  /** The component that logs the line. etcd names only `raft`. */
   readonly logger?: string
 }
 
-/** `at`: ms since 1970. `caller`: `folder/file:line`. */
+/** Formats a log line as etcd does. `at` is in ms since 1970; `caller` is `folder/file:line`. */
 export function formatLine(
   format: 'json' | 'console',
   { level, message: msg, fields, logger }: Line,
@@ -27,7 +27,7 @@ export function formatLine(
   )
   if (format === 'json') return `${JSON.stringify({ ...head, ...Object.fromEntries(rest) })}\n`
   const pairs = rest.map(([name, value]) => `${JSON.stringify(name)}: ${JSON.stringify(value)}`)
-  // A message may contain text from a peer, which must not begin a line of its own.
+  // Replace control characters, so that a peer's text in a message cannot forge a log line.
   const columns = [head.ts, level, logger, caller, msg.replace(/\p{Cc}/gu, ' ')]
   const tail = pairs.length === 0 ? [] : [`{${pairs.join(', ')}}`]
   return `${[...columns.filter((one) => one !== undefined), ...tail].join('\t')}\n`
@@ -46,7 +46,7 @@ function fieldsOf(name: string, value: unknown): [string, unknown][] {
   return [[dashed, typeof value === 'bigint' ? String(value) : value]]
 }
 
-/** The local time with six digits after the second, and `Z` or an offset such as `+0100`. */
+/** Formats the local time with six decimals, followed by `Z` or an offset such as `+0100`. */
 function timestamp(at: number): string {
   const eastMinutes = -new Date(at).getTimezoneOffset()
   const local = new Date(at + eastMinutes * 60_000).toISOString().replace('Z', '000')

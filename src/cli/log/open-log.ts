@@ -11,7 +11,7 @@ import { RotatingFile } from './rotating-file.js'
 import { JOURNAL, LEVELS, type Level, type LogSettings } from './settings.js'
 
 export interface ProcessLog extends Log {
-  /** The process ends after this line. */
+  /** Logs an error after which the caller exits the process. */
   fatal(fields: object, message: string): void
 }
 
@@ -25,7 +25,7 @@ const DEFAULTS: LogSettings = {
   rotation: null,
 }
 
-/** Limit for lines that could not be written yet. Further ones are dropped. */
+/** The maximum size of buffered log lines that could not be written. Further lines are dropped. */
 const UNWRITTEN_BYTES_MAX = 1024 * 1024
 
 /** Priorities of syslog, which the journal takes from the start of a line: sd-daemon(3). */
@@ -34,7 +34,7 @@ const PRIORITIES: Readonly<Record<Level, number>> = {
   ...{ dpanic: 2, panic: 2, fatal: 2 },
 }
 
-/** In Quorate's format every line contains the base fields. Throws CliError. */
+/** Opens the log. In Quorate's format every line contains the `base` fields. Throws CliError. */
 export function openLog(
   base: Readonly<Record<string, string>>,
   settings: LogSettings = DEFAULTS,
@@ -66,7 +66,7 @@ function etcdLines(format: 'json' | 'console', output: Output): Write {
     }
 }
 
-/** Returns `folder/file:line` of the call of this function. */
+/** Returns `folder/file:line` of the code that called the log function `called`. */
 function callerOf(called: (fields: object, message: string) => void): string {
   const trace = { stack: '' }
   Error.captureStackTrace(trace, called)
@@ -79,7 +79,7 @@ function outputOf(name: string, { rotation }: LogSettings): Output {
   if (name === 'stderr') return writerTo(2)
   if (name === JOURNAL) {
     const write = writerTo(2)
-    // systemd sets this variable if it has connected stderr to the journal.
+    // Add priorities only if stderr goes to the journal, in which case systemd sets JOURNAL_STREAM.
     if (process.env.JOURNAL_STREAM === undefined) return write
     return (line, level) => write(`<${PRIORITIES[level]}>${line}`)
   }
@@ -97,7 +97,7 @@ function writerTo(fd: number): (line: string) => void {
   // Ignore write errors; the lines stay buffered until there is space. Otherwise:
   // 1. A node's log is on a disk that fills up.
   // 2. The node can continue on its reserved space, and logs that it accepts no more writes.
-  // 3. That write would crash the process, and with it every node whose disk is full.
+  // 3. The failed log write would crash the process, and with it every node whose disk is full.
   destination.on('error', () => {})
   return (line) => void destination.write(line)
 }

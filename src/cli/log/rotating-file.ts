@@ -37,7 +37,7 @@ export class RotatingFile {
   #bytes: number
   #tidying: Promise<void> = Promise.resolve()
 
-  /** Throws if the file cannot be opened. `now`: ms since 1970. */
+  /** Opens the file, and throws if that fails. `now` returns ms since 1970. */
   constructor(path: string, rotation: Rotation, now: () => number = Date.now) {
     this.#path = path
     this.#rotation = rotation
@@ -53,14 +53,14 @@ export class RotatingFile {
     return this.#tidying
   }
 
-  /** A line that cannot be written is dropped: a full disk must not stop the node. */
+  /** Appends a line, and first rotates the file if the line does not fit. */
   write(line: string): void {
     const isFull = this.#bytes + Buffer.byteLength(line) > this.#rotation.bytesMax
     try {
       if (isFull && this.#bytes > 0) this.#rotate()
       this.#bytes += writeSync(this.#fd, line)
     } catch {
-      // Dropped.
+      // Drop the line, as a full disk must not stop the node.
     }
   }
 
@@ -69,7 +69,7 @@ export class RotatingFile {
     const oldPath = (at: number) => join(dir, `${name}-${this.#stampOf(at)}${ext}`)
     let at = this.#now()
     while (existsSync(oldPath(at)) || existsSync(`${oldPath(at)}.gz`)) at++
-    // Somebody may have removed the file, or the last attempt could not open a new one.
+    // The file is missing if somebody removed it, or the last rotation could not open a new one.
     if (existsSync(this.#path)) renameSync(this.#path, oldPath(at))
     const fd = openSync(this.#path, 'a', FILE_MODE)
     copyAccess(fstatSync(this.#fd), this.#path)
@@ -119,6 +119,6 @@ function copyAccess({ mode, uid, gid }: Stats, path: string): void {
     chmodSync(path, mode)
     chownSync(path, uid, gid)
   } catch {
-    // Only root may give a file to another user.
+    // Ignore the failure: only root may give a file to another user.
   }
 }

@@ -11,7 +11,7 @@ export const JOURNAL = 'systemd/journal'
 const NOWHERE = '/dev/null'
 /** Outputs that are not files. */
 export const STREAMS: readonly string[] = ['stderr', 'stdout', JOURNAL]
-/** Aliases, as devices must not be rotated, and cannot be opened if they are sockets. */
+/** Aliases of the standard streams, which must not be rotated, and cannot be opened if sockets. */
 const OTHER_NAMES: ReadonlyMap<string, string> = new Map([
   ['default', 'stderr'],
   ['/dev/stderr', 'stderr'],
@@ -29,10 +29,10 @@ export interface Rotation {
 }
 
 export interface LogSettings {
-  /** `json` and `console` are etcd's. */
+  /** The log format. `json` and `console` are etcd's formats. */
   readonly format: 'quorate' | 'json' | 'console'
   readonly level: Level
-  /** `stderr`, `stdout`, JOURNAL or files. */
+  /** Where lines go: `stderr`, `stdout`, JOURNAL or file paths. */
   readonly outputs: readonly string[]
   readonly rotation: Rotation | null
 }
@@ -70,7 +70,7 @@ function outputOf(given: string): string {
   return OTHER_NAMES.get(name) ?? name
 }
 
-/** Reads etcd's JSON, whose names may have any case. In a YAML file it may be a group of values. */
+/** Parses `--log-rotation-config-json`, ignoring the names' case. YAML may give it as an object. */
 export function parseRotation(given: unknown): Parsed<Rotation> {
   const problem = `expected JSON such as {"maxsize":100,"maxage":0,"maxbackups":0,"localtime":false,"compress":false}, got ${typeof given === 'string' ? given : JSON.stringify(given)}`
   const json = typeof given === 'string' ? parseJson(given) : given

@@ -1,6 +1,6 @@
 /**
- * The commands in a signed change, written as on the command line. A change file stores them as text,
- * so each signer encodes exactly what it is shown.
+ * Parses the user and role commands of a signed PBFT change, written as on the command line. A
+ * change file stores them as text, so each signer encodes exactly what it is shown.
  */
 import { EMPTY } from '../../base/bytes.js'
 import { encodeFeatures, isFeature } from '../../consensus/features.js'
@@ -23,7 +23,7 @@ import { permissionRange, permissionType, type RangeFlags } from './user.js'
 export type Words = readonly string[]
 
 interface Syntax {
-  /** The names of the arguments. A command with ENDKEY also takes the flags of a range. */
+  /** The names of the arguments. A command with ENDKEY also takes `--prefix` and `--from-key`. */
   readonly names: Words
   encode(args: Words, flags: RangeFlags): Uint8Array
 }
@@ -94,19 +94,19 @@ export function splitWords(line: string): string[] {
   })
 }
 
-/** The inverse of `splitWords`. Printable ASCII only, so no word can hide or imitate another. */
+/** Joins words, quoted and escaped to printable ASCII, so no word can hide or imitate another. */
 export function joinWords(words: Words): string {
   const escaped = (char: string) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`
   const quoted = (word: string) => JSON.stringify(word).replace(/[^ -~]/g, escaped)
   return words.map((word) => (/^[\w/.:@-]+$/.test(word) ? word : quoted(word))).join(' ')
 }
 
-/** The words after `upgrade finish` are the features that it enables. */
+/** True for the command `upgrade finish`, whose further words are the features to enable. */
 export function isUpgrade([noun, verb]: Words): boolean {
   return noun === 'upgrade' && verb === 'finish'
 }
 
-/** Throws CliError. */
+/** Encodes a signed change's commands, or the features of `upgrade finish`. Throws CliError. */
 export function encodeAdminCommands(lines: readonly Words[]): {
   readonly commands: Uint8Array[]
   readonly features: Uint8Array

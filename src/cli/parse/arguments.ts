@@ -25,10 +25,10 @@ const GLOBAL: ReadonlyMap<string, boolean> = new Map([
   ['--insecure-transport', false],
   ['--hex', false],
 ])
-/** The command whose second operand is a program with its own arguments. */
+/** `lock` is the only command whose second operand is a program with its own arguments. */
 const RUNS = 'lock'
 
-/** Throws a usage error for an invalid boolean. `args` does not include the program's name. */
+/** Rewrites `args`, without the program's name, for commander. Throws for an invalid boolean. */
 export function plainArguments(program: Command, args: readonly string[]): string[] {
   const { verb, flags, rest } = parted(program, args)
   const leaf = verb.reduce<Command>((at, name) => subcommand(at, name) ?? at, program)
@@ -37,7 +37,7 @@ export function plainArguments(program: Command, args: readonly string[]): strin
 
 interface Parted {
   /**
-   * The names of the command and its subcommand. Empty if there is none, which commander reports.
+   * The names of the command and its subcommand. Empty if none is given, which commander reports.
    */
   readonly verb: readonly string[]
   /** Flags found before the command. */
@@ -74,7 +74,7 @@ function subcommand(command: Command, name: string): Command | null {
 
 function plain(leaf: Command, words: readonly string[]): string[] {
   const out: string[] = []
-  /** The name for `lock`, which commander expects after the flags. */
+  /** The lock name given to `lock`. It is moved behind the flags, where commander expects it. */
   const operands: string[] = []
   for (let i = 0; i < words.length; i++) {
     const word = words[i] ?? ''

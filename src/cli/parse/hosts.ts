@@ -9,7 +9,7 @@ export interface NamedHosts {
   readonly hosts: readonly string[]
 }
 
-/** A name that occurs twice has both hosts. Without a host it may occur once. */
+/** Parses `n1=HOST,...`. A repeated name gets all its hosts. A bare name must be unique. */
 export function parseNamedHosts(text: string): Parsed<NamedHosts[]> {
   const found: NamedHosts[] = []
   for (const part of text.split(',').map((one) => one.trim())) {
@@ -28,7 +28,7 @@ export function parseNamedHosts(text: string): Parsed<NamedHosts[]> {
   return { value: found }
 }
 
-/** Accepts an IP address or a name, also within a URL or with a port. `*.` stands for one label. */
+/** Extracts an IP address or host name, also from a URL or `host:port`. `*.` matches one label. */
 export function parseHost(text: string): Parsed<string> {
   const bare = text.replace(/^[a-z]+:\/\//i, '').replace(/\/$/, '')
   // Strip the port, and an IPv6 zone, which is meaningful only on its own machine.
@@ -39,11 +39,11 @@ export function parseHost(text: string): Parsed<string> {
       problem: `${host} is a wildcard address: specify the address that other machines connect to`,
     }
   if (isIP(host) > 0) return { value: host }
-  // These characters end a host in a URL, and domainToASCII would drop the rest.
+  // Reject characters that end a host in a URL, because domainToASCII would drop the rest.
   const isWhole = !/[\s/\\?#@:%]/.test(host)
   const wildcard = host.startsWith('*.') ? '*.' : ''
   const name = isWhole ? domainToASCII(host.slice(wildcard.length)).replace(/\.$/, '') : ''
-  // A name of digits only is a mistyped IP address.
+  // Reject a name whose last label is all digits, which is a mistyped IP address.
   if (!isHostName(name) || /(^|\.)\d+$/.test(name))
     return { problem: `expected a host name or an IP address, got ${JSON.stringify(text)}` }
   return { value: `${wildcard}${name}` }

@@ -130,7 +130,7 @@ function unquote(word: string, number: number): string {
     const text: unknown = JSON.parse(word)
     if (typeof text === 'string') return text
   } catch {
-    // Reported below.
+    // Fall through to the usage error.
   }
   throw usageError(`txn, line ${number}: expected quoted text, got ${word}`)
 }

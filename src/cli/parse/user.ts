@@ -10,7 +10,7 @@ export interface UserFlags {
   readonly password?: string
 }
 
-/** Returns null if no user is named. A null `password` needs a prompt. Throws CliError. */
+/** Returns the user to log in as, or null. A null `password` needs a prompt. Throws CliError. */
 export function userOf({
   user,
   password,
@@ -24,7 +24,7 @@ export function userOf({
   return given
 }
 
-/** Splits at the first colon, so a password may have more. */
+/** Splits NAME:PASSWORD at the first colon, so a password may contain colons. */
 export function splitUser(text: string): {
   readonly name: string
   readonly password: string | null
@@ -42,7 +42,7 @@ export interface RangeFlags {
 const FIRST_KEY = Uint8Array.of(0)
 const NO_END = Uint8Array.of(0)
 
-/** Throws CliError. */
+/** Returns a permission's key range from its arguments and flags. Throws CliError. */
 export function permissionRange(
   key: string,
   end: string | undefined,
@@ -53,12 +53,12 @@ export function permissionRange(
     throw usageError(`ENDKEY: expected none with ${prefix ? '--prefix' : '--from-key'}`)
   const bytes = toBytes(key)
   if (!prefix && !fromKey) return { key: bytes, rangeEnd: toBytes(end ?? '') }
-  // The role's range begins with the first possible key, since no key is empty.
+  // An empty key means all keys. Start at the smallest key, since a key cannot be empty.
   if (bytes.length === 0) return { key: FIRST_KEY, rangeEnd: NO_END }
   return { key: bytes, rangeEnd: prefix ? prefixEnd(bytes) : NO_END }
 }
 
-/** Throws CliError. */
+/** Parses `read`, `write` or `readwrite`. Throws CliError. */
 export function permissionType(text: string): Permission_Type {
   const name = text.toUpperCase()
   const found = Object.entries(Permission_Type).find(([one]) => one === name)

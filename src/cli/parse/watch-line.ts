@@ -3,12 +3,12 @@ import { usageError } from '../errors.js'
 
 export interface WatchAsk {
   readonly key: string
-  /** Exclusive. */
+  /** The end of the key range, exclusive. */
   readonly end?: string
   readonly prefix: boolean
   readonly prevKv: boolean
   readonly rev: number
-  /** Run for each change. */
+  /** The command to run for each change, with its arguments. */
   readonly command: readonly string[]
 }
 

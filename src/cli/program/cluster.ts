@@ -34,7 +34,7 @@ export function addCluster(program: Command, setExitCode: SetExitCode): void {
     .addOption(archiveOption())
     .action(async (options, command) => {
       const { status } = await import('../commands/status.js')
-      // --check must fail while the application is down, so it never runs the node itself.
+      // --check must fail while the application is down, so the CLI does not start the node for it.
       setExitCode(await reaching(command, options.check === undefined, status))
     })
   operatorOptions(
@@ -137,7 +137,7 @@ function addRelocate(program: Command): void {
       })
 }
 
-/** With `--data-dir` the application must be running: its release counts, not the CLI's. */
+/** Adds `upgrade`. With `--data-dir` the application must run, since its release is what counts. */
 function addUpgrade(program: Command): void {
   const upgrade = program.command('upgrade').description('monitor and finish a rolling upgrade')
   nodesOptions(upgrade.command('status').description('show the release of each member'))

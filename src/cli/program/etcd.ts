@@ -1,4 +1,4 @@
-/** etcdctl's other verbs, over etcd's API: they work against etcd as well. */
+/** The commands that mirror etcdctl's and use etcd's API, so they also work against etcd. */
 import { type Command, Option } from 'commander'
 import { SERVE_FLAGS, shownDefault } from '../serve-flags.js'
 import type { ClientFlags } from '../session.js'
@@ -49,7 +49,7 @@ function addWatch(program: Command): void {
     })
 }
 
-/** Puts back the `--` that Commander removes. After it nothing is a flag. */
+/** Restores the `--` that Commander removes, which separates a watch's range from its command. */
 function withDashes(words: readonly string[]): readonly string[] {
   const at = process.argv.indexOf('--')
   if (at === -1) return words
@@ -148,7 +148,7 @@ function addMembers(program: Command, setExitCode: SetExitCode): void {
       reaching(command, true, (await import('../commands/member.js')).list),
     )
   const changes = () => import('../commands/member-change.js')
-  // A node run by the CLI has no peer port, so membership changes need the application's node.
+  // Never run the node in the CLI for a membership change, since it would have no peer port.
   const change = (
     command: Command,
     run: (word: string, flags: ClientFlags) => Promise<void>,

@@ -1,4 +1,4 @@
-/** `gateway`. */
+/** The flags of the `gateway` command. */
 import { type Command, Option } from 'commander'
 import { duration, env } from './options.js'
 

@@ -1,7 +1,7 @@
 /** The layout of `--help`: commands grouped by task, the order of their flags, and their examples. */
 import { type Command, Help, Option } from 'commander'
 
-/** In display order, with the most common tasks first. */
+/** The commands by task, in display order, with the most common tasks first. */
 const TASKS: Readonly<Record<string, readonly string[]>> = {
   'Get started': ['dev', 'put', 'get', 'status'],
   'Work with data': ['del', 'watch', 'txn', 'tables', 'lease', 'lock', 'elect', 'submit'],
@@ -31,7 +31,7 @@ Examples:
 
 Run "quorate COMMAND --help" for the options of a command.`
 
-/** Shown at the end of a command's help. */
+/** The examples at the end of each command's help, by command. */
 export const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   serve: [
     'quorate serve --name n1 --data-dir /var/lib/quorate \\',
@@ -109,7 +109,7 @@ export const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   ],
 }
 
-/** Call this after adding the commands. Otherwise they inherit the layout of the top-level help. */
+/** Installs the help layout. Call it after adding the commands, or they would inherit it. */
 export function addHelp(program: Command): void {
   program.addHelpText('after', FOOTER).configureHelp({
     visibleCommands: sortedCommands,
@@ -152,7 +152,10 @@ function addCommandHelp(command: Command, path: string): void {
   for (const child of command.commands) addCommandHelp(child, `${path} ${child.name()}`)
 }
 
-/** Commander calls this for the flags and for the subcommands, and omits an empty group. */
+/**
+ * Moves the connection flags into a last help group. Commander also calls this for subcommands, and
+ * omits the group there because it is empty.
+ */
 function withConnectionLast<T extends Command | Option>(
   all: T[],
   visible: T[],

@@ -7,7 +7,7 @@ import type { ClientFlags } from '../session.js'
 
 export const DEFAULT_ENDPOINTS = '127.0.0.1:2379,127.0.0.1:2389,127.0.0.1:2399'
 
-/** Called if a command succeeded with an exit code other than 0. */
+/** Sets the exit code of a command that ends without an error, but perhaps not with 0. */
 export type SetExitCode = (code: number) => void
 
 /** Maximum number of nodes on one machine, real or simulated. */
@@ -76,9 +76,9 @@ export function operatorOptions(command: Command): Command {
 }
 
 /**
- * Flags of commands that use etcd's API. With `--cluster-file` they never trust a single node. Its
- * environment variable counts only with a key, since it is also set where `serve` or a gateway
- * runs.
+ * Adds the flags of commands that use etcd's API. With `--cluster-file` they never trust a single
+ * node. QUORATE_CLUSTER_FILE counts only with a signing key, since it is also set where `serve` or
+ * a gateway runs.
  */
 export function storeOptions(command: Command): Command {
   return operatorOptions(command)
@@ -92,12 +92,15 @@ export function storeOptions(command: Command): Command {
     })
 }
 
-/** It has no environment variable: QUORATE_DATA_DIR is set for `serve`, not for its clients. */
+/** A client's `--data-dir`. It ignores QUORATE_DATA_DIR, which is set for `serve`. */
 export function dataDirOption(): Option {
   return new Option('--data-dir <dir>', 'connect to an embedded node through its data directory')
 }
 
-/** For commands that may run the node. No environment variable, as the directory may be a copy. */
+/**
+ * `--archive`, for commands that may run a directory's node. It has no environment variable, as the
+ * directory may be a copy that must not write to the original's archive.
+ */
 export function archiveOption(): Option {
   const help = 'with --data-dir: archive for changes made while the application is stopped'
   return new Option('--archive <place>', help).argParser((text) => {
@@ -107,8 +110,8 @@ export function archiveOption(): Option {
 }
 
 /**
- * Runs the action of a command that has `dataDirOption`, with flags that connect to the node.
- * `borrows`: the command may run the node itself if no process has the directory open.
+ * Runs a command's action with flags that connect to `--endpoints` or `--data-dir`. With `borrows`,
+ * the command may run the node itself if no process has the directory open.
  */
 export async function reaching<F extends ClientFlags, T>(
   command: Command,
@@ -122,7 +125,7 @@ export async function reaching<F extends ClientFlags, T>(
   return (await import('../directory.js')).withDirectory(flags, borrows, action)
 }
 
-/** Returns the flags of a command that has `dataDirOption`. Throws CliError if they contradict each other. */
+/** Returns the flags of a command that accepts `--data-dir`. Throws CliError if they conflict. */
 export function targetFlags<F extends ClientFlags>(command: Command): F {
   const flags = command.opts<F>()
   if (flags.dataDir === undefined && flags.archive !== undefined)
@@ -134,7 +137,7 @@ export function targetFlags<F extends ClientFlags>(command: Command): F {
   return flags
 }
 
-/** For commands that call peer ports. cli/peer-access.ts also reads the variables of `serve`. */
+/** Adds the flags of commands that call peer ports. peer-access.ts also reads the environment. */
 export function peerOptions(command: Command): Command {
   return command
     .argument(
@@ -167,7 +170,7 @@ export function consistencyOption(): Option {
     .default('linearizable')
 }
 
-/** Also reads the flag from the environment: `--data-dir` from QUORATE_DATA_DIR. */
+/** Makes an option also read its environment variable: QUORATE_DATA_DIR for `--data-dir`. */
 export function env(option: Option): Option {
   return option.env(`QUORATE_${option.name().replaceAll('-', '_').toUpperCase()}`)
 }

@@ -54,8 +54,8 @@ const GROUPS: readonly Group[] = [
 ]
 
 /**
- * Builds only the group of the command in `args`, if known, since defining all flags takes a fifth
- * of a short command's CPU time.
+ * Builds the command line parser. If `args` names a command, it defines only that command's group,
+ * since defining all flags takes a fifth of a short command's CPU time.
  */
 export function buildProgram(setExitCode: SetExitCode, args: readonly string[] = []): Command {
   const program = new Command('quorate')
@@ -78,7 +78,7 @@ export function buildProgram(setExitCode: SetExitCode, args: readonly string[] =
   return harden(program)
 }
 
-/** Reports errors as exceptions in one line, so that only main decides how the process ends. */
+/** Makes commander print errors in one line and throw, so only main.ts decides how to exit. */
 function harden(command: Command): Command {
   for (const sub of command.commands) harden(sub)
   return command.exitOverride().configureOutput({

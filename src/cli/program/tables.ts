@@ -18,7 +18,7 @@ export function addTables(program: Command): void {
     .addHelpText('after', '\nWithout a subcommand, prints an overview with row and job counts.')
   tablesOptions(tables)
     .allowExcessArguments()
-    // The flags may also stand before the subcommand.
+    // Pass flags that precede the subcommand on to it.
     .hook('preSubcommand', (_, command) => {
       for (const [name, value] of Object.entries(tables.opts()))
         if (tables.getOptionValueSource(name) === 'cli')
@@ -32,7 +32,7 @@ export function addTables(program: Command): void {
       }
       await reaching(command, true, (await overview()).overview)
     })
-  /** `load` returns a function that takes the flags, and then the arguments. */
+  /** Adds a subcommand. `load` imports its action, which takes the flags and then the arguments. */
   const sub = <Flags extends TablesFlags>(
     name: string,
     description: string,
@@ -168,7 +168,7 @@ export function addTables(program: Command): void {
     option.description = `with --table: the key field of each row; otherwise ${option.description}`
 }
 
-/** With `--table`, `--key` names the key field, and the TLS key can only come from QUORATE_KEY. */
+/** Returns the field that `--key` names with `--table`. The TLS key then comes from QUORATE_KEY. */
 function takeKeyField(command: Command): string {
   const { key, cert } = command.opts<ImportFlags>()
   if (key === undefined || command.getOptionValueSource('key') !== 'cli')

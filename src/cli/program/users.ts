@@ -26,7 +26,7 @@ function addAuth(program: Command): void {
     .action(async (options) => (await users()).status(options))
 }
 
-/** A separate flag, as Commander would treat it as the negation of the caller's `--password`. */
+/** `--no-password` as a flag of its own. Commander would treat it as negating `--password`. */
 function noPassword(): Option {
   const option = new Option(
     '--no-password',

@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto'
 import type { SeedReport } from '../../sim/index.js'
 
 export class Doublecheck {
-  /** By seed, the report of the first process. */
+  /** The digest of the first process's report, by seed. */
   readonly #first = new Map<number, string>()
 
   first(report: SeedReport): void {
@@ -14,8 +14,8 @@ export class Doublecheck {
   }
 
   /**
-   * Returns the final report. A seed with two different histories has failed, whatever else it
-   * showed.
+   * Takes a seed's second report, and returns the final one. The seed fails if the two reports
+   * differ, whatever their verdicts.
    */
   second(report: SeedReport): SeedReport {
     if (this.#first.get(report.seed) === digestOf(report)) return report

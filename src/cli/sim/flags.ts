@@ -7,9 +7,9 @@
  */
 const COLLECTOR = ['--max-semi-space-size=32', '--single-threaded-gc']
 /**
- * Each seed creates new callbacks, which Node 20 compiles again. These flags save an eighth of the
- * time with PBFT and a third on a first seed. Later versions do not need them and refuse the second
- * one.
+ * Compiler flags for Node 20, which recompiles the new callbacks of each seed. They save an eighth
+ * of the time with PBFT and a third on a first seed. Later versions do not need them, and reject
+ * `--interrupt-budget`.
  */
 const COMPILER = process.version.startsWith('v20.')
   ? ['--always-sparkplug', '--interrupt-budget=300000']

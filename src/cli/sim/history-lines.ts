@@ -13,7 +13,7 @@ interface Line {
 
 export function historyLines(operations: readonly Recorded[]): string[] {
   const lines: Line[] = []
-  /** By process, when it is free again. */
+  /** The time at which each Jepsen process is free again. */
   const freeAt: number[] = []
   for (const recorded of operations) {
     let process = freeAt.findIndex((at) => at < recorded.invokedAt)
@@ -54,7 +54,7 @@ function asked({ operation }: Recorded): { f: string; key: string; value: unknow
   }
 }
 
-/** A swap that found another value changed nothing. */
+/** Returns an operation's Jepsen outcome. A compare-and-swap that found another value is `fail`. */
 function completion({ operation, outcome, number }: Recorded): 'ok' | 'fail' | 'info' {
   if (outcome === 'unknown') return 'info'
   if (outcome === 'failed') return 'fail'

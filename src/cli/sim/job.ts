@@ -26,7 +26,7 @@ import { suggest } from '../parse/suggest.js'
 const FOR_MS_MIN = 1_000
 const FOR_MS_MAX = 3_600_000
 
-/** Receives descriptions of events. Has no effect on the run. */
+/** Callbacks that observe a run's events and history. They do not affect the run. */
 export interface Watch {
   readonly trace?: (line: string) => void
   readonly history?: (operations: readonly Recorded[]) => void
@@ -46,7 +46,7 @@ function numberOf(id: NodeId): number {
   return Number(id.slice(1))
 }
 
-/** Throws CliError. */
+/** Parses `--protocol`. Throws CliError. */
 export function parseProtocol(name: string): SimProtocolName {
   if (isSimProtocol(name)) return name
   throw usageError(
@@ -54,13 +54,13 @@ export function parseProtocol(name: string): SimProtocolName {
   )
 }
 
-/** Throws CliError. */
+/** Parses `--machine`. Throws CliError. */
 export function parseMachine(name: string): SimMachineName {
   if (name === 'ledger' || name === 'etcd') return name
   throw usageError(`--machine: expected ledger or etcd, got ${JSON.stringify(name)}`)
 }
 
-/** `A..B` or one seed. Throws CliError. */
+/** Parses `--seeds`, which is `A..B` or one seed. Throws CliError. */
 export function parseSeeds(text: string): { readonly first: number; readonly last: number } {
   const match = /^([0-9]{1,15})(?:\.\.([0-9]{1,15}))?$/.exec(text)
   const first = Number(match?.[1])
@@ -102,8 +102,8 @@ function parseKind(word: string): readonly FaultKind[] {
 }
 
 /**
- * Parses `n1=equivocate,n2=silent`. More replicas than the protocol tolerates are permitted.
- * `nodes`: their maximum number. Throws CliError.
+ * Parses `--liars`, such as `n1=equivocate,n2=silent`. It may name more than f replicas. `nodes` is
+ * the largest possible cluster size. Throws CliError.
  */
 export function parseLiars(
   text: string,

@@ -10,11 +10,11 @@ import { CliError, EXIT } from '../errors.js'
 import { SIMULATOR_FLAGS } from './flags.js'
 
 /**
- * Wall-clock timeout of a seed, for loops within one event, which simulated time cannot detect. It
- * is many times what the slowest seed needs.
+ * The wall-clock timeout of a seed. It catches endless loops within one event, which simulated time
+ * cannot detect, and is many times what the slowest seed needs.
  */
 const SEED_MS_MAX = 600_000
-/** Additional timeout for each simulated ms with faults. */
+/** A seed's timeout grows by this many ms for each simulated ms in which faults are injected. */
 const MS_PER_FAULTY_MS = 4
 
 function seedMsMax({ forMs }: Job): number {
@@ -22,8 +22,8 @@ function seedMsMax({ forMs }: Job): number {
 }
 
 /**
- * Reports arrive in the order in which seeds end. Rejects and names the seed if a worker fails or
- * does not finish it in time.
+ * Runs the seeds in `workers` child processes, and reports each as it ends. Rejects, naming the
+ * seed, if a worker fails or does not finish in time.
  */
 export async function runPool(
   jobs: Iterable<Job>,

@@ -128,7 +128,7 @@ function shrunk(recipe: Recipe, flags: SimFlags): (Shrunk & { readonly ms: numbe
   return result === null ? null : { ...result, ms: performance.now() - beganAt }
 }
 
-/** Runs it once more and draws the events. */
+/** Runs a recipe once more, and draws its events as a diagram. */
 function draw(recipe: Recipe, lines: readonly string[], { diagram: file }: SimFlags): void {
   const reader = new DiagramOfTrace()
   const { report } = attempt(recipe, (line) => reader.line(line))

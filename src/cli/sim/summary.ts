@@ -6,17 +6,17 @@ import { type SeedReport, type SimProtocolName, simProtocols } from '../../sim/i
 const KINDS_JUDGED_FROM_SEEDS = 200
 /** With at least this many seeds, each coverage mark must have been reached. */
 const MARKS_JUDGED_FROM_SEEDS = 1_000
-/** A conditional check must apply in this fraction of its seeds, given enough of them. */
+/** Given enough seeds, a conditional check is reported if it applies in under this fraction. */
 const CHECKED_SHARE_MIN = 1 / 20
 const CHECKS_JUDGED_FROM_SEEDS = 40
 const MS_PER_HOUR = 3_600_000
 
 export interface Summary {
-  /** The situations that a long run has to reach. */
+  /** The coverage marks: situations that a long run has to reach. */
   readonly wanted: readonly string[]
   passed: number
   failed: SeedReport[]
-  /** Seeds in which too little happened to prove anything. */
+  /** The number of seeds in which too little happened to prove anything. */
   voided: number
   undecided: number
   readonly operations: { ok: number; failed: number; unknown: number }
@@ -24,7 +24,7 @@ export interface Summary {
   steps: number
   /** Real time, set by the caller; 0 if unknown. */
   realMs: number
-  /** Nodes or faults were given by flags, so some situations cannot occur. */
+  /** True if flags fixed the nodes or faults, so some coverage marks may be unreachable. */
   adjusted: boolean
   readonly enabled: Map<string, number>
   readonly struck: Map<string, number>
@@ -139,7 +139,7 @@ export function measuresOf({ measures }: Summary): [string, Distribution][] {
   })
 }
 
-/** A long run without flags must have reached every mark. */
+/** True if a long run with default flags has missed a coverage mark. */
 function lacksMarks(summary: Summary): boolean {
   if (summary.adjusted || seedsOf(summary) < MARKS_JUDGED_FROM_SEEDS) return false
   return unreachedMarks(summary).length > 0

@@ -4,9 +4,9 @@ import { runJob, runWholeNodes } from './job.js'
 
 process.on('message', async (job: Job) => {
   const report = job.wholeNodes === true ? await runWholeNodes(job) : runJob(job)
-  // The parent may have ended already.
+  // Ignore a failed send, since the parent may have exited already.
   process.send?.(report, undefined, undefined, () => {})
 })
 process.once('disconnect', () => process.exit(0))
-// Ctrl-C reaches all processes of the group. The parent then closes the channel.
+// Ignore Ctrl-C, which reaches the whole process group. The parent then closes the channel.
 process.on('SIGINT', () => {})

@@ -1,4 +1,4 @@
-/** `tables export`. */
+/** `tables export`: writes tables, queues and cron jobs as JSON lines. */
 import { statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { writeWhole } from '../../node/restore/write-backup.js'
@@ -30,7 +30,7 @@ export function exportAll(
     )
   return withTables(flags, async (session) => {
     const { tables, client, call, overview, unused } = session
-    // An empty export could overwrite a good one.
+    // Refuse a prefix without tables, because an empty export could overwrite a good one.
     if (unused !== null) throw usageError(unused)
     const only = flags.only?.split(',').map((name) => name.trim())
     for (const name of only ?? []) requireKnown(session, name)

@@ -1,4 +1,4 @@
-/** One pass over the input of `tables import`: the lines of an export, or plain objects for one table. */
+/** Makes one pass over the input of `tables import`: an export, or plain objects for one table. */
 import { messageOf } from '../../base/error-code.js'
 import type { Key } from '../../tables/api/api.js'
 import { TablesError } from '../../tables/api/errors.js'
@@ -29,7 +29,7 @@ export interface ReaderOptions extends Names {
   /** With `table`: the fields of an object that make its key. */
   readonly fields: readonly string[]
   readonly present: Present
-  /** Null if an earlier pass has checked the keys. */
+  /** Existing keys to compare key types with. Null if an earlier pass has checked the keys. */
   readonly samples: KeySamples | null
   warn(text: string): void
 }
@@ -49,7 +49,9 @@ export class ImportReader {
     this.#samples = new Map(options.samples)
   }
 
-  /** Passes each entry before a bad line to `take`. Throws LineError, TablesError and CliError. */
+  /**
+   * Passes each entry to `take`, up to the first bad line. Throws LineError, TablesError, CliError.
+   */
   async read(
     bytes: AsyncIterable<Buffer>,
     take: (position: Position, stored: Stored) => Promise<void> | void,
@@ -66,14 +68,14 @@ export class ImportReader {
       const cause = this.count === 0 ? otherFormatOf(String(this.#head), this.#options) : null
       throw cause === null ? error : usageError(cause)
     }
-    // An empty file usually means a failed export or query. `[]` is a valid empty result.
+    // Reject an empty file, which usually means a failed export or query. `[]` is valid.
     if (this.count === 0 && !this.#head.includes('[')) throw usageError('it is empty')
     this.structure.end()
   }
 
   async *#keepingHead(utf8: AsyncIterable<Buffer>): AsyncGenerator<Buffer, void> {
     for await (const piece of utf8) {
-      // psql centres its heading over a line that may be very long.
+      // Skip leading white space, since psql centres its heading over a line that may be very long.
       if (String(this.#head).trim() === '')
         this.#head = Buffer.from(String(piece).trimStart().slice(0, HEAD_BYTES))
       else if (this.#head.length < HEAD_BYTES)
@@ -96,14 +98,15 @@ export class ImportReader {
   }
 
   /**
-   * Checks key types and duplicates. Only plain objects are rejected: a line states its key
-   * explicitly, so a type mismatch only warns, and the last line for a key wins.
+   * Checks a row's key for its type and for duplicates. Only plain objects are rejected. A line in
+   * export format states its key explicitly, so a type mismatch only warns, and the last duplicate
+   * wins.
    */
   #checkKey(position: Position, { name: table = '', path }: Stored): void {
     const { warn } = this.#options
     const key = keyOf(path)
     const invalid = (message: string) => new TablesError('Invalid', message, { table, key })
-    // Do not compare an export's keys with each other: its table already had them.
+    // Do not compare an export's keys with each other, since they already coexisted in a table.
     if (!this.#samples.has(table)) this.#samples.set(table, this.structure.isInExport ? [] : [key])
     const mismatch = keyMismatchOf(key, this.#samples.get(table) ?? [])
     if (typeof position === 'number') {

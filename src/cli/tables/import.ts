@@ -1,4 +1,4 @@
-/** `tables import`. */
+/** `tables import`: validates an export or a file of plain objects, and writes it in batches. */
 import { createReadStream, readdirSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { messageOf, systemCode } from '../../base/error-code.js'
@@ -33,14 +33,14 @@ const PROGRESS_LINES = 1_000
 
 export class Import {
   readonly #flags: ImportFlags
-  /** Undefined for stdin. */
+  /** The input file, or undefined for stdin. */
   readonly #file: string | undefined
   readonly #isRegular: boolean
   readonly #unit: string
   /** The number of lines or objects, once they are checked. */
   #total: number | undefined
 
-  /** Throws CliError. */
+  /** Checks the flags and the input file. Throws CliError. */
   constructor(flags: ImportFlags, file = '-') {
     const { table } = flags
     if (file === '-' && process.stdin.isTTY) throw usageError('expected a file, or lines on stdin')
@@ -80,7 +80,7 @@ export class Import {
       this.#report(reader, importer)
     })
 
-  /** A file can be read twice, so a bad line is found before anything is written. */
+  /** Validates a regular file in a first pass, so that a bad line is found before any write. */
   async #check(present: Present, samples: KeySamples): Promise<void> {
     if (!this.#isRegular || this.#total !== undefined) return
     const [reader, progress] = [
@@ -111,7 +111,7 @@ export class Import {
         .read(this.#open(), (position, stored) =>
           importer.add(position, stored) ? flush() : undefined,
         )
-        // Also write the lines before a bad one.
+        // Flush even after an error, so that the lines before a bad one are written.
         .finally(flush)
       progress.stop()
       progress = workProgress('building the indexes')
@@ -169,7 +169,7 @@ function written({ line, totals }: Importer, code: number): string {
   return `${known}${isInDoubt ? '; one more batch may have been written' : ''}. ${next} the import again`
 }
 
-/** A new volume has `lost+found`. */
+/** True if a directory is missing or empty, apart from the `lost+found` of a new volume. */
 function isUnused(dataDir: string): boolean {
   try {
     return readdirSync(dataDir).every((name) => name === 'lost+found')

@@ -4,7 +4,7 @@ import { messageOf } from '../../base/error-code.js'
 import { LineError } from '../../tables/tools/import.js'
 import { usageError } from '../errors.js'
 
-/** A row has at most 1 MiB, and JSON escapes can make it six times as long. */
+/** The longest input line. A row has at most 1 MiB, which JSON escapes can make 6 times longer. */
 export const LINE_BYTES_MAX = 8 * 1024 * 1024
 export const NOT_UTF8 = 'it is not UTF-8, or is truncated: save the file as UTF-8'
 const [LF, CR] = [10, 13]
@@ -34,7 +34,7 @@ export async function* linesOf(utf8: Bytes): AsyncGenerator<[number, string][], 
         yield lines
         throw new LineError(number, new Error(NOT_UTF8))
       }
-      // This also removes a byte order mark.
+      // `trim` also removes a byte order mark.
       const text = line.toString().trim()
       if (text !== '') lines.push([number, text])
     }
@@ -50,7 +50,7 @@ export async function* linesOf(utf8: Bytes): AsyncGenerator<[number, string][], 
   yield* split(Buffer.from([LF]))
 }
 
-/** Throws CliError. */
+/** Converts UTF-16 input to UTF-8, and passes UTF-8 on. Throws CliError for other formats. */
 export async function* asUtf8(bytes: Bytes): AsyncGenerator<Buffer, void> {
   let head: Buffer | null = Buffer.alloc(0)
   let decoder: InstanceType<typeof TextDecoder> | null = null
@@ -70,7 +70,9 @@ export async function* asUtf8(bytes: Bytes): AsyncGenerator<Buffer, void> {
   yield converted(head ?? Buffer.alloc(0), false)
 }
 
-/** Returns null for UTF-8. JSON begins with a character of ASCII, so a zero byte shows UTF-16. */
+/**
+ * Returns a UTF-16 decoder, or null for UTF-8. JSON starts with ASCII, so a zero byte means UTF-16.
+ */
 function decoderFor(head: Buffer): InstanceType<typeof TextDecoder> | null {
   const hex = head.toString('hex', 0, 4)
   const [, what] = OTHER_FILES.find(([start]) => start.test(hex)) ?? []
@@ -79,7 +81,7 @@ function decoderFor(head: Buffer): InstanceType<typeof TextDecoder> | null {
   return new TextDecoder(/^(feff|00)/.test(hex) ? 'utf-16be' : 'utf-16le', { fatal: true })
 }
 
-/** Also rejects what `JSON.parse` would silently lose: a repeated name, or digits of an integer. Throws Error. */
+/** Parses JSON. Throws for what `JSON.parse` would lose: a repeated field, or integer digits. */
 export function parseJson(text: string): unknown {
   let value: unknown
   try {
@@ -107,9 +109,9 @@ export function parseJson(text: string): unknown {
 function requireExact(token: string): void {
   const number = Number(token)
   if (Math.abs(number) <= Number.MAX_SAFE_INTEGER) return
-  // Databases print large floating-point values with an exponent, and with more digits than a double needs.
+  // Accept a float with an exponent, which databases print with more digits than a double keeps.
   if (/e/i.test(token) && digitsOf(token).length <= Math.log10(Math.abs(number))) return
-  // A double may have the exact value, and yet be printed with other digits.
+  // Compare the printed digits, as a double may hold the exact value yet print other digits.
   if (digitsOf(number.toExponential()) !== digitsOf(token))
     throw new Error(`the number ${token.slice(0, 40)} would be rounded: write it as a string`)
 }

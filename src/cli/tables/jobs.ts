@@ -20,7 +20,7 @@ import {
 const PAGE_LENGTH = 200
 
 interface JobFlags extends TablesFlags, Partial<Record<JobState, boolean>> {
-  /** 0: all. */
+  /** The maximum number of jobs to list for each state. 0 lists all. */
   readonly limit: number
   readonly all?: boolean
 }
@@ -66,7 +66,7 @@ function cellsOf(
   return [state, shownId(id), time, String(attempts), json(data), plain(String(error ?? ''))]
 }
 
-/** Ids are always strings, so quote only those that cannot be typed as they are. */
+/** Formats a job id. Ids are always strings, so it quotes only those that are hard to type. */
 const shownId = (id: string): string =>
   /^[^\s\p{C}"][^\s\p{C}]*$/u.test(id) ? id : visibleJson(JSON.stringify(id))
 

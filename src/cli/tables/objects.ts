@@ -1,4 +1,4 @@
-/** Finds the objects of a JSON array, or of JSON lines, in a stream. It holds one object at a time. */
+/** Splits a stream with a JSON array or JSON lines into objects, and buffers only one at a time. */
 import { isUtf8 } from 'node:buffer'
 import { LineError, type Position } from '../../tables/tools/import.js'
 import { LINE_BYTES_MAX, NOT_UTF8 } from './input.js'
@@ -87,7 +87,7 @@ class Splitter {
     this.#position = { line: this.#line, object: this.#position.object + 1 }
   }
 
-  /** Whether this byte of an object is its last. */
+  /** Scans the next byte of an object, and returns true if it is the closing brace. */
   #closes(byte: number): boolean {
     if (this.#isEscaped) this.#isEscaped = false
     else if (byte === QUOTE) this.#isInString = !this.#isInString

@@ -6,7 +6,7 @@ const OTHER_DUMP = /(PostgreSQL|MySQL|MariaDB)( database)? dump|^PGDMP/
 const SEPARATORS = [',', ';', '\t', '|']
 
 export interface Names {
-  /** Absent for stdin. */
+  /** The input file's name. Absent for stdin. */
   readonly file?: string | undefined
   readonly table?: string | undefined
 }
@@ -19,7 +19,7 @@ export function otherFormatOf(start: string, { file = 'FILE', table }: Names): s
   if (table !== undefined && head.startsWith('{"format":"quorate-tables"'))
     return 'this is an export, which names its tables and keys: omit --table and --key'
   if (/^([[{<]|\/\/|\/\*.*?\*\/\s*[[{])/s.test(head)) return null
-  // A name with other characters would need shell-specific quoting.
+  // Show a placeholder for a file name that would need shell-specific quoting.
   const path = /^[\w./][\w./-]*$/.test(file) ? file : 'FILE'
   const name = table ?? 'TABLE'
   const advice = (what: string, command: string) =>

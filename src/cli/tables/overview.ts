@@ -103,7 +103,10 @@ export function dropIndex(flags: TablesFlags, table: string, name: string): Prom
   })
 }
 
-/** Fails if the index is wrong afterwards. */
+/**
+ * Compares an index with its table. Throws if it differs and `--repair` is not set, or if rows
+ * violate it.
+ */
 export function verifyIndex(
   flags: TablesFlags & { readonly repair?: boolean },
   table: string,

@@ -31,7 +31,7 @@ interface ListFlags extends TablesFlags {
   readonly to?: string
   readonly after?: string
   readonly reverse?: boolean
-  /** 0: all. */
+  /** The maximum number of rows to list. 0 lists all. */
   readonly limit: number
 }
 
@@ -103,7 +103,7 @@ async function queryOf(
   return { ...call, index, reverse, ...range }
 }
 
-/** Parses a key. `42` is a number, unless only the string has a row or the keys are strings. */
+/** Parses a key. `42` is a number, unless only "42" has a row or the table's keys are strings. */
 async function keyIn({ tables, call }: Session, table: string, text: string): Promise<Key> {
   const key = keyOfText(text)
   if (typeof key !== 'number' || (await tables.get(table, key, call))) return key

@@ -21,13 +21,13 @@ export interface Session {
   readonly client: EtcdClient
   /** The options to pass to each method of `tables`. */
   readonly call: { readonly timeoutMs: number }
-  /** The overview at the start of the command. */
+  /** The tables, queues, indexes and cron jobs as they were when the command started. */
   readonly overview: Overview
   /** An error message if no tables were ever written under this prefix, otherwise null. */
   readonly unused: string | null
 }
 
-/** Throws CliError. */
+/** Connects to the store, and runs `work` with its tables. Throws CliError. */
 export function withTables<T>(
   flags: TablesFlags,
   work: (session: Session) => Promise<T>,
@@ -65,13 +65,13 @@ const CODES: Partial<Record<ErrorKind, number>> = {
 }
 
 export function codeOf(error: unknown): number {
-  // A read that timed out has no unknown outcome.
+  // Check this first, so that a read that timed out is not reported as an unknown outcome.
   if (isQuorateError(error) && error.kind === 'Unavailable') return EXIT.unavailable
   if (!(error instanceof TablesError)) return exitCodeOf(error)
   return CODES[error.kind] ?? exitCodeOf(error.cause)
 }
 
-/** A mistyped name would otherwise look like an empty table. Throws CliError. */
+/** Throws CliError for an unknown table or queue, so that a typo does not look like no data. */
 export function requireKnown(
   { overview: { tables, queues, empty }, unused }: Session,
   name: string,
@@ -111,7 +111,7 @@ export async function write(text: string): Promise<void> {
   if (!process.stdout.write(text)) await once(process.stdout, 'drain')
 }
 
-/** Prints a list of any length, page by page. A column only grows, and the last is not padded. */
+/** Returns a printer for a list of any length, page by page. Its columns widen as needed. */
 export function columns(
   head: readonly string[],
 ): (rows: readonly (readonly string[])[]) => Promise<void> {

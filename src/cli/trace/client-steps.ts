@@ -39,7 +39,7 @@ export class ClientSteps {
     return [...this.#counts.keys()]
   }
 
-  /** The client has returned a result. */
+  /** Records that the client has returned its result. Later requests and replies are ignored. */
   accepted(): void {
     this.#acceptedMs = performance.now()
   }
@@ -124,7 +124,7 @@ export class ClientSteps {
     const { session, seq } = id
     const count = this.#counts.get(peer) ?? 0
     if (count >= STEPS_MAX || this.#acceptedMs !== null) return
-    // A replica also sends the replies for other clients with the same key.
+    // Ignore replies to other clients with the same key, which a replica also sends on this stream.
     const isOwn = this.#observed.some((one) => one.session === session && one.seq === seq)
     if (fields.kind === 'reply' && !isOwn) return
     this.#counts.set(peer, count + 1)

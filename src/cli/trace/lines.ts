@@ -1,10 +1,10 @@
-/** A trace as text: a line for each step, and then the nodes that are missing. */
+/** Formats a trace as text: a line for each step, then one for each node that is behind. */
 import type { CommandTrace, RequestTrace, Step } from '../../replica/trace/trace.js'
 import { milliseconds, sectionsOf } from '../../replica/trace/words.js'
 import { oneLine } from '../errors.js'
 import { visible } from '../format/visible.js'
 
-/** A node's next step continues its line if it is of this kind, and follows within JOINED_MS. */
+/** The pairs of step kinds that share a line if a node performs them within JOINED_MS. */
 const CONTINUED: Partial<Record<Step['kind'], Step['kind']>> = {
   received: 'appended',
   synced: 'sent',
@@ -19,7 +19,7 @@ const NOT_SENT = 'The command was not sent.'
 type Row = [time: string, node: string, text: string]
 
 export function traceLines(trace: CommandTrace): string[] {
-  // After a failed login or at a gateway, each node's line would only repeat the error.
+  // Omit the nodes' lines if they would only repeat the error, as after a failed login.
   const isExplained = trace.nodes.every(({ unknown }) => unknown && trace.error?.includes(unknown))
   if (trace.command === null && isExplained) return [NOT_SENT]
   const sections = sectionsOf(trace)
@@ -46,7 +46,7 @@ function rowsOf({ steps, missing }: RequestTrace): Row[] {
     const { atMs, node, text } = step
     const last = open.get(node)
     if (last !== undefined && continues(step, last.step) && atMs - last.atMs < JOINED_MS) {
-      // A line names its entry once.
+      // Remove the earlier step's entry label, so that the joined line names its entry once.
       last.row[2] = `${last.row[2].replace(` [entry ${step.index}]`, '')}, ${text}`
       last.step = step
       continue
@@ -62,7 +62,7 @@ function continues({ kind, index }: Step, last: Step): boolean {
   return CONTINUED[last.kind] === kind && (!index || !last.index || index === last.index)
 }
 
-/** Keeps each text on one line, so that a node cannot forge another node's line. */
+/** Aligns the rows. Each text is kept on one line, so that a node cannot forge another's line. */
 function aligned(rows: readonly Row[]): string[] {
   const width = Math.max(...rows.map(([, node]) => node.length))
   return rows.map(([time, node, text]) =>

@@ -25,7 +25,7 @@ import { ClientSteps } from './client-steps.js'
 
 type CallsTo = (endpoint: string) => TraceTarget['call']
 
-/** Throws CliError, before the command is sent, if the user may not trace. */
+/** Sends a command and collects its trace. Throws CliError beforehand if the user may not trace. */
 export async function traced<T>(
   given: ClientFlags,
   send: (client: Client, onResult: () => void) => Promise<T>,
@@ -61,7 +61,7 @@ export async function traced<T>(
   }
 }
 
-/** Returns the members, or the endpoints if none of them responds. */
+/** Returns the members to collect steps from, or the endpoints if none of them responds. */
 function targetsOf(seen: readonly Seen[], callsTo: CallsTo): TraceTarget[] {
   const failing = (why: string) => () => Promise.reject(new Error(why))
   if (answered(seen).length === 0)

@@ -30,11 +30,11 @@ type Field = Uint8Array | string | number | undefined
 interface Operation {
   readonly name: string
   readonly fields?: Readonly<Record<string, Field>>
-  /** The lists of a Txn. */
+  /** A Txn's comparisons, success operations and failure operations. */
   readonly lists?: Readonly<Record<string, readonly Operation[]>>
 }
 
-/** Each line begins with the entry, so that a search for a key finds its index. */
+/** Describes a request. Each line starts with its entry, so grep for a key shows its index. */
 export function commandLines(entry: string, request: Request, view: CommandView): string[] {
   return linesOf(operationOf(request, view), view).map((line) => `  ${entry} ${line}`)
 }
@@ -162,7 +162,7 @@ function nameIn(names: Readonly<Record<string, number>>, value: number): string 
   return Object.keys(names).find((name) => names[name] === value) ?? String(value)
 }
 
-/** The one place that withholds values. */
+/** Returns an operation's fields. This is the only place that hides values without `--values`. */
 function shownFields(
   { fields = {} }: Operation,
   view: CommandView,
@@ -184,7 +184,7 @@ function linesOf(operation: Operation, view: CommandView): string[] {
   return [[operation.name, ...fields].join(' '), ...nested]
 }
 
-/** Escapes even for a pipe, since a key with a line break could imitate a record. */
+/** Quotes a field. Escapes even for a pipe, since a key with a newline could imitate a record. */
 function quoted(field: NonNullable<Field>): string {
   if (typeof field === 'number') return String(field)
   const escaped = Buffer.from(field)

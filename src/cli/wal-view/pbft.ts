@@ -15,7 +15,7 @@ import type {
 import { type CommandView, commandJson, commandLines } from './commands.js'
 import type { LogWords, Shown } from './words.js'
 
-/** Characters of a digest in a line. JSON has all of them. */
+/** The number of a digest's characters that a line shows. JSON has all of them. */
 const DIGEST_SHOWN = 12
 
 export const pbftWords: LogWords = {
@@ -95,7 +95,7 @@ function slotJson({ view, index, digest }: SlotId): Record<string, unknown> {
   return { view, index, digest }
 }
 
-/** Returns null for the null batch, which a new view uses where nothing was prepared. */
+/** Returns a batch as JSON. The null batch, which fills a gap in a new view, has a null time. */
 function batchJson(batch: Batch | null, shows?: CommandView): Record<string, unknown> {
   if (batch === null) return { time: null, requests: [] }
   const requests = batch.requests.map((request) => ({
@@ -117,7 +117,7 @@ function checkpointsJson(checkpoints: readonly Checkpoint[]): Record<string, unk
 
 const CHANGES = { replace: 'has another key', add: 'is added', remove: 'is removed' } as const
 
-/** Returns the change that follows the last checkpoint of an epoch, and begins the next one. */
+/** Returns as JSON the replica change with which a checkpoint ends its epoch, if any. */
 function endJson(end: EpochEnd | undefined): Record<string, unknown> {
   if (end === undefined) return {}
   const { epoch, replica, publicKey } = end.change
@@ -190,7 +190,7 @@ function wordsOf(record: WalRecord): string {
   }
 }
 
-/** `7@2`: index 7 in view 2. */
+/** Formats a slot as `7@2`, for index 7 in view 2, followed by the start of its digest. */
 function slotWords({ view, index, digest }: SlotId): string {
   return `${index}@${view} ${digest.slice(0, DIGEST_SHOWN)}`
 }

@@ -13,7 +13,7 @@ import { ownFileOf, SnapshotVerifier } from '../../wal/snapshot-verifier.js'
 import { CliError, EXIT } from '../errors.js'
 import { type Inspected, inspect, recordsOf, wordsOf } from './wal-view.js'
 
-/** Maximum number of attempts while the node replaces its snapshots. */
+/** The maximum number of verification attempts, since a running node may replace its snapshots. */
 const ATTEMPTS_MAX = 5
 
 export interface VerifiedSnapshots {
@@ -21,7 +21,7 @@ export interface VerifiedSnapshots {
   readonly index: number
   readonly files: number
   readonly bytes: number
-  /** `isNeeded`: the newest snapshot needs the file, not only the older fallback. */
+  /** The corrupted files. `isNeeded` is true if the newest snapshot needs the file. */
   readonly damage: readonly { file: string; problem: string; isNeeded: boolean }[]
 }
 
@@ -31,7 +31,7 @@ function namedSnapshots({ recovered }: Inspected): SnapshotMeta[] {
     wordsOf(recovered.items).protocol === 'raft'
       ? recordsOf(recovered, protocols.raft)
       : recordsOf(recovered, protocols.pbft)
-  // With the same index the later record counts.
+  // If two records name a snapshot with the same index, keep the later one.
   const named = new Map<number, SnapshotMeta>()
   for (const record of records)
     if ('snapshot' in record && record.snapshot !== null)
@@ -43,7 +43,10 @@ export function namedSnapshot(inspected: Inspected): SnapshotMeta | undefined {
   return namedSnapshots(inspected)[0]
 }
 
-/** Returns null if the log names no snapshot, or is not in a data directory. Throws CliError. */
+/**
+ * Verifies the snapshots that the log refers to. Returns null if there are none, or if the log is
+ * not in a data directory. Throws CliError.
+ */
 export async function verifySnapshots(
   walFolder: string,
   inspected: Inspected,
@@ -62,7 +65,7 @@ export async function verifySnapshots(
   return null
 }
 
-/** `intact`: the files that need not be read again. */
+/** Verifies the files of these snapshots. Skips the files in `intact`, and adds verified ones. */
 async function verifyAll(
   folder: string,
   named: readonly SnapshotMeta[],
@@ -92,7 +95,7 @@ async function verifyAll(
   return { index: named[0]?.index ?? 0, files: seen.size, bytes, damage }
 }
 
-/** Resolves with a corruption error, and rejects on any other. */
+/** Runs a file operation. Resolves with its value or a corruption error, and rejects otherwise. */
 function outcome<T>(act: (done: Done<T>) => void): Promise<[FileError | null, T | null]> {
   return new Promise((resolve, reject) =>
     act((error, value) => {

@@ -29,7 +29,7 @@ export interface Inspected extends Inspection {
   readonly refusal: WalError | null
 }
 
-/** Returns the folder with the segments: the given one, or `wal` in it. Throws CliError. */
+/** Returns the directory of the WAL segments: `dir` or its subdirectory `wal`. Throws CliError. */
 export function walFolder(dir: string): string {
   const path = resolve(dir)
   if (!existsSync(path)) throw usageError(`wal: there is no folder ${path}`)
@@ -39,11 +39,11 @@ export function walFolder(dir: string): string {
 }
 
 /**
- * Throws CliError with exit code 8 if the log cannot be read, 7 if this version does not support
- * it, 2 if there is none.
+ * Reads a WAL without changing it. Throws CliError with exit code 8 if the log cannot be read, 7 if
+ * this version does not support it, and 2 if there is none.
  */
 export function inspect(dir: string): Promise<Inspected> {
-  // Read before the log, which a running node may continue meanwhile.
+  // Read the commit mark before the log, or a running node could move it past the log's end.
   const mark = markBeside(dir)
   return new Promise((done, reject) => {
     inspectWal(
@@ -61,7 +61,7 @@ export function inspect(dir: string): Promise<Inspected> {
   })
 }
 
-/** Reports corruption if the log lacks the commit mark's entry, which the log alone cannot show. */
+/** Reports corruption if the log lacks an entry that the file `committed` shows was committed. */
 function withMark(inspected: Inspected, mark: EntryId | null): Inspected {
   const { recovered, refusal } = inspected
   if (refusal !== null || mark === null) return inspected
@@ -75,7 +75,7 @@ function withMark(inspected: Inspected, mark: EntryId | null): Inspected {
 
 type Recovered = Inspection['recovered']
 
-/** Returns the entry that the commit mark beside the folder `wal` names, or null. */
+/** Returns the last committed entry according to the file `committed` beside the WAL, or null. */
 function markBeside(dir: string): EntryId | null {
   const file = join(dirname(dir), 'committed')
   if (basename(dir) !== 'wal' || !existsSync(file)) return null
@@ -92,7 +92,7 @@ export function machineBeside(dir: string): string | undefined {
   }
 }
 
-/** Returns the error with which a node refuses a log without this entry, or null if it is there. */
+/** Returns the error with which a node would refuse a log that lacks the entry `mark`, or null. */
 function lostEnd(recovered: Recovered, protocol: ProtocolName, mark: EntryId): WalError | null {
   const last = recovered.segments.at(-1)
   const hasEnd =
@@ -110,7 +110,7 @@ function lostEnd(recovered: Recovered, protocol: ProtocolName, mark: EntryId): W
   })
 }
 
-/** Returns the protocol's records, with one for each corrupted part. */
+/** Decodes a log's records, with a placeholder record for each corrupted part. */
 export function recordsOf<R>(
   { items }: Recovered,
   protocol: Pick<Protocol<never, R, never>, 'decodeRecords' | 'lost'>,
@@ -131,7 +131,7 @@ function isWithout<R>(
   try {
     return protocol.hasLostEnd(recordsOf(recovered, protocol), mark)
   } catch (error) {
-    // The log is too corrupted to tell, which is reported anyway.
+    // Assume no lost end if the log is too corrupted to tell, since that corruption is reported.
     if (error instanceof AssertionError) return false
     throw error
   }
@@ -144,8 +144,8 @@ function exitCodeOf(error: WalError): number {
 const WORDS: readonly LogWords[] = [raftWords, pbftWords]
 
 /**
- * Determines the protocol that wrote the log as the one that can decode the longest part from its
- * start. No file names the protocol, but no record is valid in both.
+ * Returns the formatter of the protocol that can decode the longest prefix of the log. The log does
+ * not name its protocol, but no record is valid in both.
  */
 export function wordsOf(items: readonly Item[]): LogWords {
   const records = items.filter(holdsRecords)
@@ -156,7 +156,7 @@ export function wordsOf(items: readonly Item[]): LogWords {
   return WORDS.reduce((best, words) => (understood(words) > understood(best) ? words : best))
 }
 
-/** Other items contain no records of the protocol. */
+/** True if a WAL item contains protocol records, not the WAL's own metadata or a corrupted part. */
 function holdsRecords(item: Item): item is RecoveredRecord {
   return item.kind !== 'lost' && item.kind !== 'shape' && item.kind !== 'mark'
 }

@@ -4,7 +4,7 @@ import type { CommandView } from './commands.js'
 export interface Shown {
   readonly json: Record<string, unknown>
   readonly line: string
-  /** The lines of its commands. */
+  /** The lines that describe the commands in the record. */
   readonly commands: readonly string[]
 }
 
@@ -13,10 +13,10 @@ export interface LogWords {
   /** Returns a batch's records, or null for another protocol's. With `view`, includes commands. */
   decode(payload: Uint8Array, view?: CommandView): readonly Shown[] | null
   /**
-   * Returns what recovery puts in the place of a corrupted part, or null if `shape` is not of this
-   * protocol.
+   * Returns the record that recovery substitutes for a corrupted part, or null if the log metadata
+   * `shape` is of another protocol.
    */
   lost(shape: Uint8Array): Shown | null
-  /** Describes what happens to a node that starts with such corruption. */
+  /** Describes what happens to a node that starts with a corrupted part in its log. */
   readonly healing: string
 }

@@ -22,13 +22,16 @@ import {
 } from '../../consensus/send-window.js'
 
 /**
- * Fraction of the target delay at which a round trip counts as slow. It is lower after a missed
- * deadline, because short timeouts cannot tolerate a long queue.
+ * A round trip counts as slow if its queueing delay reaches this fraction of the target delay. The
+ * fraction is lower after a missed deadline, because short timeouts cannot tolerate a long queue.
  */
 const QUEUED_MIN = { waiting: 1 / 2, missed: 1 / 8 }
-/** One slow round trip may be a stall or an election, which says nothing about the capacity. */
+/**
+ * The number of slow round trips after which the cluster counts as saturated. A single slow round
+ * trip may be a stall or an election, which says nothing about the capacity.
+ */
 const SLOW_ROUNDS_MIN = 2
-/** While there is a backlog, each window of requests is split into this many batches. */
+/** While there is a backlog, the admission window is split into this many batches. */
 const BATCHES = 3
 /** After this much idle time, the measured rate no longer predicts the next burst. */
 const IDLE_MS = 2_000
@@ -40,15 +43,15 @@ const TIMEOUT_SHARE = 0.8
 
 export interface Applicant {
   readonly request: Request
-  /** When it was submitted, and when its last caller gives up (ms). */
+  /** When the request was submitted, and when its last caller times out (ms). */
   readonly since: number
   readonly deadline: number
   /**
-   * A backup's copy of a PBFT broadcast. The primary may have received the request much earlier, so
-   * a quick response does not indicate a fast link.
+   * True if this node is a PBFT backup that got the request by the client's broadcast. The primary
+   * may have received it much earlier, so a quick response does not indicate a fast link.
    */
   readonly isCopy: boolean
-  /** Its rank in the backlog, or its send mark while in flight. Only `Admission` sets this. */
+  /** The request's rank in the backlog, or its `SendMark` while in flight. Set by `Admission`. */
   admission: { readonly client: string; readonly rank: number } | SendMark | null
 }
 
@@ -65,20 +68,23 @@ export class Admission<A extends Applicant> {
   readonly #setup: AdmissionSetup<A>
   readonly #window = newSendWindow()
   #inFlightBytes = 0
-  /** In admission order. Finished requests are removed at the next tick. */
+  /** Waiting requests, in the order in which they will be admitted. Each tick drops ended ones. */
   #backlog: A[] = []
   readonly #usage: Usage = { pieces: 0, bytes: 0 }
   readonly #usageOf = new Map<string, Usage>()
-  /** A round trip ends with the first response to a request that was admitted during it. */
+  /**
+   * The acknowledged bytes when the current round trip began. The round trip ends with the first
+   * response to a request that was admitted during it.
+   */
   #roundFromBytes = 0
-  /** The longest queueing delay in this round trip, as a fraction of the target delay. */
+  /** The longest queueing delay in the current round trip, as a fraction of the target delay. */
   #queued = 0
   #slowRounds = 0
   /** Throughput in bytes/ms, averaged over the last two round trips. */
   #rate = 0
   #roundBefore: SendMark | null = null
   #isShedding = false
-  /** Whether a request was rejected, or passed its deadline in flight, during this round trip. */
+  /** Whether the current round trip has shed a request, or seen one miss its deadline in flight. */
   #hasMissed = false
   #now = 0
 
@@ -95,7 +101,10 @@ export class Admission<A extends Applicant> {
     return this.#inFlightBytes
   }
 
-  /** If a window were one batch, the link would be idle while that is synced and acknowledged. */
+  /**
+   * Limits a batch to part of the admission window while there is a backlog. With one batch per
+   * window, the link would be idle while that batch is synced and acknowledged.
+   */
   get batchBytesMax(): number {
     return this.waiting > 0 ? this.#window.bytes / BATCHES : Number.POSITIVE_INFINITY
   }
@@ -210,14 +219,16 @@ export class Admission<A extends Applicant> {
   }
 
   #isSlow(queued: number): boolean {
-    // Without a backlog or a missed deadline, the clients limit the rate, not the cluster.
+    // A delay counts as slow only with a backlog or a missed deadline. Otherwise the clients limit
+    // the rate, not the cluster.
     return this.#hasMissed
       ? queued >= QUEUED_MIN.missed
       : queued >= QUEUED_MIN.waiting && (this.waiting > 0 || this.#isShedding)
   }
 
   #endRound(sent: SendMark, queued: number): void {
-    // Count half if only earlier requests were slow, because one stall spans two round trips.
+    // Count half a slow round trip if its last request was fast, because one stall spans two round
+    // trips.
     if (this.#isSlow(this.#queued)) this.#slowRounds += this.#isSlow(queued) ? 1 : 1 / 2
     else this.#endSaturation()
     this.#roundFromBytes = this.#window.acknowledgedBytes
@@ -237,12 +248,13 @@ export class Admission<A extends Applicant> {
   /** True if the request would miss its deadline behind `aheadBytes`. False when in doubt. */
   #isLate({ request, since, deadline }: A, aheadBytes: number): boolean {
     if (!this.#isSaturated) return false
-    // The slowdown may be brief, so ignore the rate until some request is close to its deadline.
+    // The slowdown may be brief, so reject nothing until some request is close to its deadline.
     const usualMs = (this.#window.baseMs ?? 0) + this.#setup.queueMs
-    // On a slow link, even the smallest window takes longer than the usual round trip.
+    // Allow for a slow link, on which even the smallest window takes longer than `usualMs`.
     const neededMs = Math.max(usualMs / TIMEOUT_SHARE, WINDOW_BYTES_MIN / this.#rate)
     if (!this.#isShedding && deadline - this.#now > neededMs) return false
-    // Its response may come together with those of a whole window, which includes later requests.
+    // Assume that the request waits for at least a whole window, because its response may arrive
+    // together with those of later requests.
     const windowBytes = Math.min(this.#window.bytes, this.#inFlightBytes + this.#usage.bytes)
     const endsAt =
       this.#window.acknowledgedAt + Math.max(aheadBytes + sizeOf(request), windowBytes) / this.#rate

@@ -17,8 +17,8 @@ const RECEIPT = 254
 const PROBES_PER_TIMEOUT = 10
 
 /**
- * `lost`: this message, or another that the same probe covers, was lost. `unknown`: the peer is not
- * connected, or runs release 0.6.0 or earlier.
+ * The status of a sent message. `lost`: a message that the same probe covers was lost, perhaps this
+ * one. `unknown`: the peer is not connected, or runs release 0.6.0 or earlier.
  */
 export type Delivery = 'in-flight' | 'delivered' | 'lost' | 'unknown'
 
@@ -26,9 +26,9 @@ interface Link {
   /** Protocol messages sent to and received from the peer since this node started. */
   sent: number
   received: number
-  /** The position of the last tracked message. */
+  /** A counter that `track` increments to number the messages whose delivery is checked. */
   position: number
-  /** The last position that a receipt covered, and the last one at which a loss was detected. */
+  /** The highest message position that a receipt has covered, and the highest possibly lost. */
   confirmed: number
   lost: number
   /** Messages sent minus messages received, according to the last receipt. */
@@ -44,7 +44,7 @@ interface DeliveriesSetup {
   readonly electionTimeoutMs: number
   readonly communicator: CommunicatorPort
   readonly now: () => number
-  /** Queues a message behind those that wait for the disk, and encodes it when it is sent. */
+  /** Queues a probe or receipt behind the messages that wait for the disk. Encodes it when sent. */
   readonly sendInOrder: (to: NodeId, encode: () => Uint8Array) => void
   readonly onReceipt: (from: NodeId) => void
 }
@@ -79,9 +79,10 @@ export class Deliveries {
     else link.received = Math.max(0, link.received - 1)
   }
 
-  /** Returns the position of the messages that are about to be sent. */
+  /** Assigns a position to the messages about to be sent, for later calls of `deliveryOf`. */
   track(to: NodeId): number {
-    // Probe first, or these messages would be blamed for any loss since the last probe.
+    // Send a probe first. Otherwise any loss since the last probe would be attributed to the
+    // messages that are about to be sent.
     this.#probe(to, this.#setup.electionTimeoutMs)
     return ++this.#linkTo(to).position
   }
@@ -93,7 +94,7 @@ export class Deliveries {
     return position <= lost ? 'lost' : 'delivered'
   }
 
-  /** Sends a probe in place of a retransmission. */
+  /** Asks the peer for a receipt, instead of retransmitting a message. Probes are rate-limited. */
   probe(to: NodeId): void {
     this.#probe(to, this.#setup.electionTimeoutMs / PROBES_PER_TIMEOUT)
   }
@@ -104,13 +105,14 @@ export class Deliveries {
     if (now() - link.probedAt < pauseMs || communicator.returnsProbes?.(to) !== true) return
     link.probedAt = now()
     const covered = link.position
-    // Later messages may overtake the probe while it waits for the disk. `sent` then includes them.
+    // Read the counters only when the probe is sent, because later messages may overtake it while
+    // it waits for the disk.
     sendInOrder(to, () =>
       encode(PROBE, [incarnation, ++link.probes, covered, link.position, link.sent, 0]),
     )
   }
 
-  /** The receipt follows this node's responses to everything before the probe. */
+  /** Echoes a probe as a receipt, queued behind this node's responses to all earlier messages. */
   #onProbe(from: NodeId, received: number, fields: Fields | null): void {
     if (fields === null) return
     fields[5] = received
@@ -142,7 +144,10 @@ export class Deliveries {
   }
 }
 
-/** A receipt echoes its probe and fills in `received`, so the sender keeps no state per probe. */
+/**
+ * The fields of a probe or receipt. A receipt echoes its probe and fills in `received`, so the
+ * sender keeps no state per probe.
+ */
 type Fields = [
   incarnation: number,
   number: number,

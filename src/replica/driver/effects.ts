@@ -22,7 +22,6 @@ interface EffectsSetup<M extends { readonly type: string }, R> {
   readonly reads: Reads
   readonly deliveries: Deliveries
   readonly retransmissions: Retransmissions
-  /** Passes an input to the core in the next turn. */
   readonly complete: (input: Input<M>) => void
   /** Called when the machine has applied everything up to this index. */
   readonly applied: (index: Index) => void

@@ -1,7 +1,7 @@
 /**
  * Holds requests and reads during a failover, instead of rejecting them for lack of a leader, so
- * that clients need not guess when to retry. Each waits for at most half of its remaining time: the
- * client must receive the rejection, or it cannot know that nothing was executed.
+ * that clients need not guess when to retry. A request waits for at most half of its remaining
+ * time, so that the client still receives the rejection and knows that nothing was executed.
  */
 import type { Limits } from './limits.js'
 
@@ -26,7 +26,7 @@ export class FailoverWaits {
     return this.#waits.length
   }
 
-  /** Calls `resume` once: immediately if a limit is reached. */
+  /** Holds a request until `release` calls `resume`. At a limit, calls `resume` immediately. */
   add(now: number, deadline: number, bytes: number, resume: () => void): void {
     const { queuedRequestsMax, queuedBytesMax } = this.#limits
     if (this.size >= queuedRequestsMax || this.#bytes + bytes > queuedBytesMax) return resume()
@@ -34,7 +34,7 @@ export class FailoverWaits {
     this.#waits.push({ until: (now + deadline) / 2, bytes, resume })
   }
 
-  /** Resumes the waits that have expired at `now`, or all of them if `now` is omitted. */
+  /** Resumes the held requests whose wait has expired at `now`, or all if `now` is omitted. */
   release(now: number = Number.POSITIVE_INFINITY): void {
     const due = this.#waits.filter(({ until }) => until <= now)
     this.#waits = this.#waits.filter(({ until }) => until > now)

@@ -1,6 +1,7 @@
 /**
- * PBFT's read-only requests, which skip ordering. Each read waits for its fence: the state machine
- * must apply all that the core had prepared when the read arrived (consensus/pbft/reads.ts).
+ * PBFT's read-only requests, which skip ordering. Each read waits until the state machine has
+ * applied its fence: the last index that the core had prepared when the read arrived
+ * (consensus/pbft/reads.ts).
  */
 import type { Core, ReadFence } from '../../consensus/contract.js'
 import type { MachinePort } from './ports.js'
@@ -22,7 +23,7 @@ export class FencedReads {
   readonly #machine: Pick<MachinePort, 'inOrder'>
   readonly #max: number
   #waiting: FencedRead[] = []
-  /** Number of reads that wait for their fence or for the state machine. */
+  /** Number of reads that wait for a prepared entry to commit, or for the state machine. */
   #size = 0
 
   constructor(
@@ -39,7 +40,7 @@ export class FencedReads {
     return this.#waiting.length > 0
   }
 
-  /** `executed`: the last index whose Apply was emitted. */
+  /** Queues a read. `executed` is the last index that the core has passed to the state machine. */
   add(executed: number, deadline: number, done: FencedReadDone): void {
     const fence = this.#core.readFence?.() ?? null
     if (fence === null || this.#size >= this.#max) return done(null)
@@ -49,7 +50,10 @@ export class FencedReads {
     else this.#waiting.push(read)
   }
 
-  /** Runs the reads whose fence is executed. The rest time out, as a fence may never commit. */
+  /**
+   * Runs the reads whose awaited index has been executed. The other reads are declined at their
+   * deadlines, because that index may never commit.
+   */
   release(executed: number, now: number): void {
     const waiting = this.#waiting
     this.#waiting = []
@@ -66,7 +70,7 @@ export class FencedReads {
 
   #pass(read: FencedRead): void {
     const { epoch } = read.fence
-    // The entry at the fence may have ended the epoch.
+    // Decline the read if the entry that it waited for has started a new epoch.
     if (this.#core.readFence?.()?.epoch !== epoch) this.#end(read, null)
     else this.#machine.inOrder(() => this.#end(read, epoch))
   }

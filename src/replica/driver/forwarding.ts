@@ -8,10 +8,10 @@ const TIMEOUTS_MAX = 8
 const NO_TERM = -1
 
 export interface Moment {
-  /** The current term or view, whoever leads. */
+  /** The current term or view, whether or not this node leads in it. */
   readonly term: number
   readonly ms: number
-  /** The delivery position of the messages now being sent to the leader (deliveries.ts). */
+  /** The number by which deliveries.ts tracks the messages now being sent to the leader. */
   readonly position?: number
 }
 
@@ -25,13 +25,13 @@ export class Forwarding {
   #copies = 0
   #isRefused = false
 
-  /** The core has rejected the current attempt. */
+  /** Records that the core has rejected the current attempt to forward the request. */
   refuse(): void {
     this.#isRefused = true
     this.#term = NO_TERM
   }
 
-  /** The core has handled an attempt. Returns whether it has accepted the request. */
+  /** Records a forwarding attempt, and returns whether the core has accepted the request. */
   attempted({ term, ms, position = 0 }: Moment): boolean {
     if (this.#isRefused) {
       this.#isRefused = false
@@ -44,7 +44,10 @@ export class Forwarding {
     return true
   }
 
-  /** True if the last copy was sent in another term or seems lost. `probe` queries the leader. */
+  /**
+   * True if the request must be forwarded again, because the last copy was sent in another term or
+   * seems lost. `probe` asks the leader whether that copy has arrived.
+   */
   isDue(now: Moment, timeoutMs: number, probe: (position: number) => Delivery): boolean {
     if (this.#term !== now.term) return true
     const timeouts = (now.ms - this.#ms) / timeoutMs

@@ -12,7 +12,7 @@ const AWAITED_SHARE = 0.8
 /** A batch of this size is proposed immediately, because a larger one saves little more. */
 const ENOUGH_REQUESTS = 128
 const ENOUGH_BYTES = 64 * 1024
-/** The maximum delay grows with the number of callers, as their latency does anyway. */
+/** A batch may wait 1 ms per this many callers, since their latency grows with their number. */
 const CALLERS_PER_MS = 8
 const WAIT_MS_MAX = 4
 
@@ -25,7 +25,7 @@ export class Gathering {
   #peakBefore = 0
   #wait: { isOver: boolean } | null = null
 
-  /** Calls `ended` when requests have waited long enough. */
+  /** Calls `ended` when the queued requests have waited the maximum time for a larger batch. */
   constructor(limits: Limits, scheduler: SchedulerPort, ended: () => void) {
     this.#limits = limits
     this.#scheduler = scheduler

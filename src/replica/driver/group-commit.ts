@@ -19,7 +19,7 @@ type HeldItem =
   | { readonly type: 'control'; readonly to: NodeId; readonly encode: () => Uint8Array }
   | { readonly type: 'release'; readonly through: Index; readonly snapshotIndex: Index }
 
-/** The buffer for encoding is reused for the next batch unless it has grown beyond this. */
+/** The encoding buffer is reused for the next batch unless it has grown beyond this size. */
 const REUSED_BYTES_MAX = 2 * 1024 * 1024
 
 export class GroupCommit<M extends { readonly type: string }, R> {
@@ -27,7 +27,7 @@ export class GroupCommit<M extends { readonly type: string }, R> {
   readonly gate: Gate<HeldItem>
   readonly #setup: DriverSetup<M, R>
   readonly #limits: Limits
-  /** Messages that the gate holds, by peer. */
+  /** The number and size of the messages that wait for a WAL sync, by peer. */
   readonly #held = new Map<NodeId, Usage>()
   readonly #ended: () => void
   readonly #send: CommunicatorPort['send']
@@ -35,14 +35,14 @@ export class GroupCommit<M extends { readonly type: string }, R> {
   #syncing = false
   /** Whether a sync has begun since the last tick. */
   #hasSynced = false
-  /** The last batch without `deferSync`. */
+  /** The last batch that needs a prompt sync, because it was appended without `deferSync`. */
   #urgentBatch = 0
   /** The last batch on disk, and the last one reported to the core. */
   #syncedBatch = 0
   #reportedBatch = 0
   #stopped = false
 
-  /** Calls `ended` after each sync; `takePersisted` then returns a batch. */
+  /** Calls `ended` after each WAL sync. `takePersisted` then returns the last synced batch. */
   constructor(
     setup: DriverSetup<M, R>,
     limits: Limits,
@@ -77,8 +77,8 @@ export class GroupCommit<M extends { readonly type: string }, R> {
   }
 
   /**
-   * Sends a message once everything before it is on disk. If too much is held for this peer, drops
-   * the message, as the network could, and returns false. Without that limit:
+   * Sends a message once all earlier batches are on disk. If too many messages wait for this peer,
+   * drops the message, as the network could, and returns false. Without that limit:
    * 1. A sync hangs for seconds.
    * 2. A faulty replica keeps requesting batches that it claims to lack.
    * 3. Each response would wait here, with a megabyte of batches.
@@ -86,7 +86,7 @@ export class GroupCommit<M extends { readonly type: string }, R> {
   sendDurable(to: NodeId, bytes: Uint8Array): boolean {
     const held = this.#held.get(to) ?? NO_USAGE
     const { heldMessagesMax, heldBytesMax } = this.#limits
-    // A single message may exceed the limit; otherwise it would never leave.
+    // Always accept the first message, or one that is larger than the limit could never be sent.
     const isTooMuch = held.pieces > 0 && held.bytes + bytes.length > heldBytesMax
     if (held.pieces >= heldMessagesMax || isTooMuch) return false
     addUsage(this.#held, to, bytes.length)
@@ -94,21 +94,21 @@ export class GroupCommit<M extends { readonly type: string }, R> {
     return true
   }
 
-  /** Like `sendDurable`, for a probe or a receipt, which is encoded only when it is sent. */
+  /** Sends a delivery probe or receipt once all earlier batches are on disk. Encodes it then. */
   sendControl(to: NodeId, encode: () => Uint8Array): void {
     if ((this.#held.get(to) ?? NO_USAGE).pieces >= this.#limits.heldMessagesMax) return
     addUsage(this.#held, to, 0)
     this.gate.pass({ type: 'control', to, encode })
   }
 
-  /** Releases the log once the record of the core's snapshot is on disk. */
+  /** Lets the WAL delete entries up to `through`, once the snapshot's log record is on disk. */
   release(through: Index): void {
     const { snapshotIndex } = this.#setup.core.status()
     this.gate.pass({ type: 'release', through, snapshotIndex })
   }
 
   /**
-   * Starts a sync if one is needed and none is running. A batch with `deferSync` needs one only
+   * Starts a WAL sync if one is needed and none is running. A batch with `deferSync` is synced only
    * once a message or an urgent batch follows it, or a whole tick passes without a sync. Syncing it
    * earlier could delay a sync that a client is waiting for.
    */
@@ -131,7 +131,7 @@ export class GroupCommit<M extends { readonly type: string }, R> {
     return this.#syncedBatch
   }
 
-  /** Drops everything that the gate holds. */
+  /** Ignores later sync completions, so the messages that wait for the disk are never sent. */
   stop(): void {
     this.#stopped = true
   }
@@ -188,7 +188,7 @@ export class Gate<T> {
     else this.#held.push({ batch: this.emittedBatch, item })
   }
 
-  /** All batches up to this one are on disk. */
+  /** Records that all batches up to `batch` are on disk, and releases what waited for them. */
   durable(batch: number): void {
     assert(batch <= this.emittedBatch, 'a batch is durable only after it was emitted')
     if (batch <= this.durableBatch) return

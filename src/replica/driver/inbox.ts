@@ -15,7 +15,6 @@ export interface PeerMessage {
 /** Cost of handling a message, expressed in bytes. */
 const MESSAGE_COST_BYTES = 512
 
-/** The messages of one peer. */
 interface Line extends Usage {
   messages: (PeerMessage & { readonly order: number })[]
   head: number
@@ -33,7 +32,7 @@ export class Inbox {
   readonly #crowded: Usage
   readonly #lines = new Map<NodeId, Line>()
   readonly #all: Usage = { pieces: 0, bytes: 0 }
-  /** The value of `read` of the peer that was read last. */
+  /** The total cost (`read`) of the peer that was served last: the fair queue's virtual time. */
   #read = 0
   #order = 0
 
@@ -84,8 +83,8 @@ export class Inbox {
   }
 
   #next(): Line | undefined {
-    // Read a short queue in arrival order. Votes then follow the proposal that they vote for, and
-    // not all of them need to be verified.
+    // Read a short queue in arrival order. PBFT votes are then read after their proposal, so those
+    // beyond a quorum need no signature check.
     const isCrowded =
       this.#all.pieces > this.#crowded.pieces || this.#all.bytes > this.#crowded.bytes
     let next: Line | undefined
@@ -125,7 +124,6 @@ export class InvalidMessageLimiter {
   readonly #max: number
   readonly #counts = new Map<NodeId, number>()
 
-  /** `max`: the number of invalid messages at which a peer is ignored. */
   constructor(max: number) {
     this.#max = max
   }

@@ -1,8 +1,9 @@
 import type { CoreStatus } from '../../consensus/contract.js'
 
 /**
- * Tracks whether this node leads, and the terms in which it recently led. Requests appended in such
- * a term fail only an election timeout later (PROTOCOL 2), as the next leader may commit them.
+ * Tracks whether this node leads, and the terms in which it recently led. After it steps down, the
+ * requests that it appended fail only an election timeout later (PROTOCOL 2), because the next
+ * leader may still commit them.
  */
 export class Leadership {
   readonly #timeoutMs: number

@@ -1,24 +1,24 @@
 /** The driver's limits. What happens at a limit is described where it is enforced. */
 export interface Limits {
-  /** One unit of the core's logical time. */
+  /** The length of a tick, which is the unit of the core's logical time. */
   readonly tickMs: number
-  /** Maximum number of ticks that one late call catches up. Further missed ticks are dropped. */
+  /** Maximum number of missed ticks that run after a late timer. Further ones are dropped. */
   readonly catchUpTicksMax: number
   /** Number of ticks that an idle node combines into one timer, to wake the process less often. */
   readonly quietTicks: number
-  /** Time after losing leadership at which requests appended here fail as Indeterminate. */
+  /** This long after the node loses leadership, the requests it appended fail as Indeterminate. */
   readonly electionTimeoutMs: number
-  /** Maximum number of peer messages in one turn, and of their bytes. */
+  /** Maximum number and total size of the peer messages that one driver turn handles. */
   readonly turnMessagesMax: number
   readonly turnBytesMax: number
   /**
-   * Maximum number of requests in one turn, which become one log record. The rest wait for the next
-   * turn, so that the peers can start on the first ones.
+   * Maximum number of requests proposed in one driver turn, as one log record. The rest wait for
+   * the next turn, so that the peers can start on the first ones.
    */
   readonly turnProposalsMax: number
   /** Number of pending requests at which the node delays proposals to batch them (gathering.ts). */
   readonly busyRequests: number
-  /** Peer messages that wait for a turn. Further ones are dropped. */
+  /** Maximum number and size of queued peer messages. Further ones are dropped. */
   readonly inboxMessagesMax: number
   readonly inboxBytesMax: number
   /** Above this many queued messages or bytes, the inbox switches to fair queueing (inbox.ts). */
@@ -27,18 +27,18 @@ export interface Limits {
   /** Number of invalid messages at which a peer is ignored. The count decays by one per tick. */
   readonly junkMessagesMax: number
   /**
-   * Messages to one peer that wait for the disk. Further ones are dropped, as by a full send queue.
+   * Maximum number and size of a peer's messages that wait for a sync. Further ones are dropped.
    */
   readonly heldMessagesMax: number
   readonly heldBytesMax: number
-  /** Requests that wait to be proposed. Further ones get Overloaded. */
+  /** Maximum number and size of the requests that wait to be proposed. Others get Overloaded. */
   readonly queuedRequestsMax: number
   readonly queuedBytesMax: number
-  /** Requests without an outcome, queued or appended. Further ones get Overloaded. */
+  /** Maximum number of unfinished requests, queued or appended. Further ones get Overloaded. */
   readonly pendingRequestsMax: number
-  /** Callers that wait for the same request. Beyond this, the oldest retry gets Indeterminate. */
+  /** Maximum number of retries that wait for one request. Beyond it the oldest is Indeterminate. */
   readonly waitersMax: number
-  /** Pending linearizable reads. Further ones get Overloaded. */
+  /** Maximum number of pending linearizable reads. Further ones get Overloaded. */
   readonly readsMax: number
 }
 

@@ -2,14 +2,14 @@
 import type { NodeId } from '../../consensus/ids.js'
 
 export type SubmitOutcome =
-  /** Executed once. `bytes` is the state machine's response. */
+  /** The request was executed once. `bytes` is the state machine's response. */
   | { readonly type: 'Answer'; readonly bytes: Uint8Array }
-  /** Never appended on this node. Send it to `leader`, if known. */
+  /** The request was never appended on this node. Send it to `leader`, if that is known. */
   | { readonly type: 'NotLeader'; readonly leader: NodeId | null }
   /**
-   * Never appended on this node. Retry later. `noSpace`: the disk is full, and retries fail until
-   * space is freed. `timedOut`: the deadline passed, probably for lack of a leader. `outOfService`:
-   * the cause is not load, and lasts until an operator acts.
+   * The request was never appended on this node. Retry later. `noSpace`: the disk is full, and
+   * retries fail until space is freed. `timedOut`: the deadline passed, probably for lack of a
+   * leader. `outOfService`: the cause is not load, and lasts until an operator acts.
    */
   | {
       readonly type: 'Overloaded'
@@ -19,8 +19,8 @@ export type SubmitOutcome =
       readonly outOfService?: true
     }
   /**
-   * It may have been executed, or may be later. Retry only with the same session and seq.
-   * `restored`: a snapshot that lacks its response has replaced the state.
+   * The request may have been executed, or may be later. Retry only with the same session and seq.
+   * `restored`: this node has installed a snapshot that lacks the request's response.
    */
   | { readonly type: 'Indeterminate'; readonly reason: string; readonly restored?: true }
 
@@ -34,7 +34,7 @@ export type ReadOutcome =
   | { readonly type: 'Overloaded'; readonly reason: string }
   /** The protocol has no reads without a log entry. Submit a command instead. */
   | { readonly type: 'Unsupported' }
-  /** No quorum confirmed it in time. Nothing was changed. */
+  /** No quorum confirmed the read before its deadline. Nothing was changed. */
   | { readonly type: 'Indeterminate'; readonly reason: string }
 
 export type SubmitDone = (outcome: SubmitOutcome) => void

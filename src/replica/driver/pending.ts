@@ -34,18 +34,21 @@ interface Waiter {
 interface PendingRequest extends Applicant {
   readonly number: number
   deadline: number
-  /** The time of the last tick before it was submitted (ms). */
+  /** The time of the last tick before the request was submitted (ms). */
   readonly since: number
   /** The first caller is stored outside the array, because most requests have only one. */
   first: Waiter
   more: Waiter[] | null
   queued: boolean
-  /** The last term or view in which it was appended here. ELSEWHERE if another node may have it. */
+  /**
+   * The last term or view in which this node appended the request. NEVER if it has not been
+   * proposed yet, and ELSEWHERE if another node may have it.
+   */
   appendedTerm: number
   ended: boolean
-  /** Other replicas have it too, so the core need not forward it at once. */
+  /** True for a PBFT broadcast that another backup forwards, so this node need not at once. */
   readonly isShared: boolean
-  /** Null if it may not be forwarded. */
+  /** The attempts to forward the request to the leader. Null if it may not be forwarded. */
   forwarding: Forwarding | null
 }
 
@@ -58,7 +61,10 @@ const NEVER = -1
 const ELSEWHERE = Number.MAX_SAFE_INTEGER
 /** The target queueing delay of admitted requests, unless the election timeout is shorter. */
 const QUEUE_MS_MAX = 1_000
-/** How long an abandoned request still counts as load, if over LINGER_BYTES_MIN are in flight. */
+/**
+ * A request whose callers have all timed out still occupies the admission window for this long, if
+ * more than LINGER_BYTES_MIN are in flight.
+ */
 const LINGER_MS = 5_000
 const LINGER_BYTES_MIN = 4 * 1024
 const UNPROPOSED = 'the deadline passed before it was proposed'
@@ -72,7 +78,7 @@ export class Pending {
   readonly #limits: PendingLimits
   readonly #leads: () => boolean
   readonly #sessions = new Map<number | string, PassingMap<PendingRequest>>()
-  /** Number of waiting requests. */
+  /** Number of pending requests. */
   size = 0
   #submitted = 0
   readonly #admission: Admission<PendingRequest>
@@ -84,7 +90,7 @@ export class Pending {
   #proposed: readonly PendingRequest[] = []
   /** Entries that the core has committed, and the machine has yet to apply, by index. */
   readonly #unapplied = new PassingMap<Entry>()
-  /** No deadline is earlier than this one. */
+  /** A lower bound of all pending deadlines, so that most ticks need not scan the requests. */
   #earliest = Number.POSITIVE_INFINITY
   /** The time of the last tick (ms). Infinite before the first tick, so that no age is reported. */
   #now = Number.POSITIVE_INFINITY
@@ -104,7 +110,8 @@ export class Pending {
     this.#leads = leads
     this.#admission = new Admission({
       queueMs: Math.min(QUEUE_MS_MAX, limits.electionTimeoutMs),
-      // Twice the queue's limits, because the backlog also replaces the core's own queue.
+      // The backlog gets twice the proposal queue's limits, because it also holds the requests that
+      // would otherwise wait inside the core.
       backlogMax: { pieces: 2 * limits.queuedRequestsMax, bytes: 2 * limits.queuedBytesMax },
       leads,
       admit: (pending) => this.#enqueue(pending),
@@ -138,7 +145,10 @@ export class Pending {
     return parked
   }
 
-  /** `term` is null unless this node leads. Calls `waiter.done` immediately at a limit. */
+  /**
+   * Adds a request, or another caller of a pending request. `term` is null unless this node leads.
+   * At a limit, calls `waiter.done` immediately.
+   */
   submit(
     request: Request,
     term: number | null,
@@ -158,8 +168,8 @@ export class Pending {
           .shift()
           ?.done({ type: 'Indeterminate', reason: 'too many callers wait for this request' })
       if (isInBacklog(known)) return
-      // An entry from an earlier leadership may be truncated by now, so the request is proposed
-      // again. The state machine executes it once.
+      // Propose the request again if it was appended in an earlier term, because that entry may
+      // have been truncated. The state machine still executes the request only once.
       if (!known.queued && known.appendedTerm !== term) this.#enqueue(known)
       return
     }
@@ -212,7 +222,8 @@ export class Pending {
       this.#queuedBytes -= pending.request.command.length
       pending.queued = false
       if (pending.ended) continue
-      // The core would treat the copy as a new request, and order it a second time.
+      // Do not propose a broadcast request that is already committed. The core would treat it as
+      // new, and order it a second time.
       if (this.#isCommittedCopy(pending)) {
         this.#forwarded.delete(pending.number)
         pending.appendedTerm = ELSEWHERE
@@ -240,7 +251,7 @@ export class Pending {
     this.#proposed = []
   }
 
-  /** Requeues requests that were forwarded in another term or lost. `probe` queries the leader. */
+  /** Requeues the forwarded requests that went to an earlier leader, or that were lost. */
   forwardAgain(
     now: Moment,
     timeoutMs: number,
@@ -254,7 +265,7 @@ export class Pending {
     }
   }
 
-  /** The core rejected a request. */
+  /** Handles the core's rejection of a request, which then fails or waits to be forwarded. */
   refuse(id: RequestIdentity, outcome: SubmitOutcome): void {
     const pending = this.#sessions.get(keyOf(id))?.get(id.seq)
     if (pending === undefined) return
@@ -290,7 +301,7 @@ export class Pending {
 
   /**
    * Called after a snapshot has replaced the state. Appended requests get their responses from the
-   * snapshot if it has them. Otherwise their outcome is unknown.
+   * snapshot if it has them. Otherwise they fail as Indeterminate.
    */
   restored(storedAnswer: (request: Request) => Uint8Array | null): void {
     for (const pending of this.#all()) {
@@ -300,7 +311,7 @@ export class Pending {
     }
   }
 
-  /** Called one election timeout after this node ceased to lead in `term`. */
+  /** Fails the requests appended up to `term`, an election timeout after this node stepped down. */
   leadershipEnded(term: number): void {
     for (const pending of this.#all()) {
       const { appendedTerm, ended } = pending
@@ -362,7 +373,10 @@ export class Pending {
     }
   }
 
-  /** True if a copy is committed but not yet applied. Small requests are cheaper to order twice. */
+  /**
+   * True if a broadcast request is already committed but not yet applied. Always false for small
+   * requests, which are cheaper to order twice than to search for.
+   */
   #isCommittedCopy({ isCopy, request }: PendingRequest): boolean {
     if (!isCopy || request.command.length <= PROBE_BYTES_MAX) return false
     const isSame = (one: Request): boolean =>
@@ -386,7 +400,7 @@ export class Pending {
     this.#queuedBytes += pending.request.command.length
   }
 
-  /** Returns a new array, since a callback may call `submit`. */
+  /** Returns all pending requests in a new array, since a caller's callback may add more. */
   #all(): PendingRequest[] {
     const all: PendingRequest[] = []
     for (const session of this.#sessions.values())
@@ -410,8 +424,9 @@ export class Pending {
 }
 
 /**
- * The key includes the caller's identity, so that a caller that names another's session does not
- * get its responses. A member's own requests, and those without a user, have faster numeric keys.
+ * Returns the map key of a request's session. The key includes the caller's identity, so that a
+ * caller cannot get another's responses by naming its session. A member's own requests, and those
+ * without a user, have faster numeric keys.
  */
 function keyOf(id: RequestIdentity): number | string {
   if (id.auth !== undefined) return sessionKey(id)

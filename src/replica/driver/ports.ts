@@ -19,8 +19,8 @@ export interface WalPort {
    */
   sync(done: (batch: number) => void): void
   /**
-   * Segments may be deleted if all their entries are at or below `through`. The log on disk names
-   * the snapshot at `snapshotIndex`, or a later one.
+   * Allows deleting the segments whose entries are all at or below `through`. The log on disk
+   * refers to the snapshot at `snapshotIndex`, or to a later one.
    */
   release(through: Index, snapshotIndex: Index): void
 }
@@ -28,7 +28,7 @@ export interface WalPort {
 /** Sends messages to peers. They may be lost, duplicated, or reordered by a reconnection. */
 export interface CommunicatorPort {
   send(to: NodeId, message: Uint8Array): void
-  /** True if the peer is connected and supports probes (deliveries.ts). If absent, no peer does. */
+  /** True if the peer is connected and echoes delivery probes (deliveries.ts). Default: false. */
   returnsProbes?(to: NodeId): boolean
   /** Returns the first bytes of each partly received message that has grown since the last call. */
   arriving?(): readonly { readonly from: NodeId; readonly head: Uint8Array }[]
@@ -41,7 +41,7 @@ export interface CommunicatorPort {
   fetchSnapshot?(from: NodeId, target: SnapshotMeta, failed: () => void): void
 }
 
-/** The state machine and its snapshots on disk. All work is done strictly in the order of the calls. */
+/** The state machine and its snapshots on disk. Work runs strictly in the order of the calls. */
 export interface MachinePort {
   /** `results[i][j]` is the response to request j of entry i. */
   apply(
@@ -49,14 +49,14 @@ export interface MachinePort {
     done: (results: readonly (readonly Uint8Array[])[]) => void,
   ): void
   /**
-   * Captures the state at this point. Calls back with digest and length of the file, or with null
-   * if it failed.
+   * Writes a snapshot of the state after all earlier work. Calls back with the file's digest and
+   * length, or with null if the write failed.
    */
   takeSnapshot(snapshot: SnapshotMeta, done: (written: SnapshotMeta | null) => void): void
   /** Returns the number of bytes written so far of the snapshot in progress. */
   snapshotBytes?(): number
   restore(snapshot: SnapshotMeta, done: () => void): void
-  /** Computes the digest of the state at this point, including sessions, time and configuration. */
+  /** Computes the digest of the state, including sessions, time and configuration. */
   takeCheckpoint(done: (digest: string) => void): void
   /** Runs `task` after all earlier work. */
   inOrder(task: () => void): void
@@ -77,7 +77,7 @@ export interface CommitMarkPort {
 }
 
 export interface SchedulerPort {
-  /** Runs the task once, soon: with setImmediate in production, as a simulated event in the simulator. */
+  /** Schedules the task with setImmediate in production, and as an event in the simulator. */
   soon(task: () => void): void
   after(ms: number, task: () => void): void
 }

@@ -8,7 +8,7 @@ import type { ReadDone, ReadOutcome } from './outcomes.js'
 interface ReadWaiter {
   readonly deadline: number
   readonly done: ReadDone
-  /** Whether it waits while there is no leader, instead of being rejected. */
+  /** Whether the read waits while there is no leader, instead of being rejected. */
   readonly waitsForLeader: boolean
 }
 
@@ -18,10 +18,10 @@ export class Reads {
   /** Reads that wait for a leader. */
   #parked: ReadWaiter[] = []
   readonly #asked = new PassingMap<ReadWaiter[]>()
-  /** Number of waiting reads. */
+  /** Number of pending reads. */
   size = 0
   #lastNumber = 0
-  /** No deadline is earlier than this one. */
+  /** A lower bound of all pending deadlines, so that most ticks need not scan the reads. */
   #earliest = Number.POSITIVE_INFINITY
 
   constructor(max: number) {

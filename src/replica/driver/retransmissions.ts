@@ -1,22 +1,23 @@
 /**
  * Suppresses retransmissions on a link that is slow but not lossy. A core resends a payload
- * whenever a peer seems to lack it, and cannot know that it is in flight. The copy waits here for a
- * receipt, and is sent only if that shows a loss. The core just sees a dropped or delayed message.
+ * whenever a peer seems to lack it, and cannot know that the first copy is still in flight. The
+ * retransmission waits here for a delivery receipt (deliveries.ts), and is sent only if the receipt
+ * shows a loss. The core just sees a dropped or delayed message.
  */
 import { keepNewest } from '../../base/oldest.js'
 import type { NodeId } from '../../consensus/ids.js'
 import type { Deliveries } from './deliveries.js'
 
-/** Smaller messages are not tracked: resending one costs little more than a probe and a receipt. */
+/** Delivery of smaller messages is not tracked, as resending costs little more than checking. */
 export const TRACKED_BYTES_MIN = 1024
-/** Payloads tracked per peer. Beyond this the oldest is forgotten, and may be resent at once. */
+/** Maximum payloads tracked per peer. Beyond it the oldest is forgotten, and may be resent. */
 const PAYLOADS_MAX = 512
-/** Copies withheld per peer. Beyond this the oldest is dropped, and the core resends it. */
+/** Maximum retransmissions withheld per peer. The oldest is dropped, and the core resends it. */
 const WITHHELD_MAX = 32
 /** Bounds of the exponential backoff for resending a delivered payload, in election timeouts. */
 const BACKOFF_MIN = 1 / 8
 const BACKOFF_MAX = 8
-/** Without receipts, a payload counts as in flight for its transfer time at this rate. */
+/** If a peer sends no receipts, a payload counts as in flight for as long as this rate needs. */
 const ASSUMED_BYTES_PER_MS = 1_600
 
 interface Sent {
@@ -29,7 +30,7 @@ interface Sent {
 
 interface Peer {
   readonly sent: Map<string, Sent>
-  /** Functions that send the copies which wait for a receipt. */
+  /** The retransmissions that wait for a delivery receipt, as send functions by payload. */
   readonly withheld: Map<string, () => void>
 }
 
@@ -45,7 +46,10 @@ export class Retransmissions {
     this.#now = now
   }
 
-  /** Calls `send` now, or when a receipt shows that the previous copy was lost, or never. */
+  /**
+   * Calls `send` now, unless the payload was sent recently. In that case `send` runs only if a
+   * delivery receipt shows that the previous copy was lost.
+   */
   offer(to: NodeId, payload: string, send: () => void): void {
     const { sent, withheld } = this.#peerOf(to)
     const last = sent.get(payload)
@@ -55,7 +59,7 @@ export class Retransmissions {
     this.#deliveries.probe(to)
   }
 
-  /** A message with this payload is about to be sent. */
+  /** Starts to track the delivery of a payload that is about to be sent. */
   record(to: NodeId, payload: string, bytes: number): void {
     const { sent, withheld } = this.#peerOf(to)
     const last = sent.get(payload)

@@ -1,6 +1,6 @@
 /**
- * Feeds the state machine in serving.ts, which decides when stale reads and watches may start. Also
- * records in the commit mark how much of the log clients may have seen.
+ * Decides when a restarted node may serve stale reads and watches, by the rules in serving.ts. Also
+ * writes the commit mark, a file that records how much of the log clients may have seen.
  */
 import type { CommitMark } from '../../consensus/commit-mark.js'
 import type { CoreStatus } from '../../consensus/contract.js'
@@ -22,7 +22,7 @@ export class ServedState {
   readonly #setup: ServedStateSetup
   /** True while the read from `#askCommitted` is in flight. */
   #asksCommitted = false
-  /** The last mark that was written. */
+  /** The last commit mark that was written. */
   #commitMark: CommitMark
   /** True once a commit mark has been written since startup. */
   #hasMark = false
@@ -49,8 +49,8 @@ export class ServedState {
   }
 
   /**
-   * Sends an empty linearizable read. When it is ready, this node has applied all that the leader
-   * knew to be committed.
+   * Sends an empty linearizable read. Once that read is ready, this node has applied all that the
+   * leader knew to be committed.
    */
   #askCommitted(): void {
     this.#asksCommitted = true
@@ -65,7 +65,7 @@ export class ServedState {
   #serve(input: ServingInput): void {
     const wasOpen = this.#serving.isOpen
     stepServing(this.#serving, input, this.#setup.electionTimeoutMs)
-    // Entries applied while the gate was closed may be served from now on, and need a mark.
+    // Write the commit mark now, because clients can now see the entries applied so far.
     if (!wasOpen && this.#serving.isOpen) this.markCommitted()
   }
 
@@ -73,7 +73,7 @@ export class ServedState {
    * Writes the commit mark before the state machine applies this turn's entries, and thus before a
    * client can see them. A node that has no mark from its previous run writes none until it starts
    * serving. Otherwise:
-   * 1. It starts without a mark, finds no leader, and marks its snapshot's index.
+   * 1. It starts without a mark, finds no leader, and writes its snapshot's index as the mark.
    * 2. It restarts, still isolated.
    * 3. It trusts the mark, and serves a state older than one that it has served before.
    */
@@ -84,7 +84,7 @@ export class ServedState {
     const { index, term } = settled.index > last.index ? settled : last
     const shown = Math.max(last.shown, appliedIndex)
     const isSame = index === last.index && shown === last.shown
-    // A node that serves its state needs a mark even if nothing new is committed.
+    // Skip an unchanged commit mark, except the first one after the node starts to serve reads.
     if (isSame && (this.#hasMark || !this.#serving.isOpen)) return
     this.#hasMark = true
     this.#commitMark = { index, term, shown }

@@ -19,20 +19,26 @@ import type { Index } from '../../consensus/ids.js'
 
 export interface Serving {
   isOpen: boolean
-  /** The index to apply first: the highest that recovery found committed or that was served. */
+  /**
+   * The index that must be applied before reads are served: the highest that recovery found
+   * committed, or that clients saw before the restart.
+   */
   readonly target: Index
   applied: Index
-  /** True if the previous run left a commit mark, and the log has every entry up to it. */
+  /** True if the previous run left a commit mark, and the log has every entry up to that mark. */
   readonly isMarked: boolean
   /** The entry in the commit mark found at startup. Later marks never go below it. */
   readonly marked: EntryId
-  /** PBFT: the log itself proves what is committed, so it needs no mark. */
+  /** True with PBFT, whose log holds commit certificates and so needs no commit mark. */
   provesItself: boolean
-  /** PBFT: the lowest executed index reported. On a busy cluster the latest is a moving target. */
+  /**
+   * PBFT: the lowest executed index that the peers' reports have shown since startup. A busy
+   * cluster might always stay ahead of the latest report.
+   */
   reported?: Index
-  /** True if the gate opened without confirmation, so the cluster may have committed more. */
+  /** True if reads are served without the cluster's confirmation, so it may have committed more. */
   mayBeStale?: boolean
-  /** Time at which a leader was last known, or of the first tick (ms). Null before that. */
+  /** When a leader was last known, or else the time of the first tick (ms). Initially null. */
   ledAt: number | null
 }
 
@@ -54,7 +60,8 @@ export function closedGate(recovered: Index, mark: FoundMark | null): Serving {
   const { index, term, shown, isOfLastStart } = mark ?? NO_MARK
   return {
     isOpen: false,
-    // Use `shown` even if the mark is older than the previous run:
+    // Wait for the last index that clients saw (`shown`), even if the commit mark is older than the
+    // previous run:
     // 1. A PBFT replica serves entry 28, which is not on its disk yet, and is killed.
     // 2. Its next run fails before it has written a mark.
     // 3. In the run after that, its log proves only entry 27, and it must not serve that state.
@@ -103,12 +110,12 @@ export function isConfirmed(s: Serving): boolean {
   return s.isOpen && s.mayBeStale !== true
 }
 
-/** Returns why the gate is closed, or null if it is open. `committed` is the known commit index. */
+/** Returns why stale reads are not served yet, or null. `committed` is the known commit index. */
 export function whyClosed(s: Serving, committed: Index): string | null {
   return s.isOpen ? null : whyUnconfirmed(s, committed)
 }
 
-/** Like `whyClosed`, but also returns a reason if the gate opened without confirmation. */
+/** Returns why the cluster has not confirmed this node's state since startup, or null if it has. */
 export function whyUnconfirmed(s: Serving, committed: Index): string | null {
   if (isConfirmed(s)) return null
   const needed = Math.max(s.target, s.reported ?? 0, committed)

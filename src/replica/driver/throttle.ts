@@ -6,7 +6,7 @@
 import type { NodeId } from '../../consensus/ids.js'
 import type { Ports } from './setup.js'
 
-/** The longest delay. Shorter periods would wake the process as often as the messages do. */
+/** The longest delay of a message. A shorter one would wake the process as often as sending. */
 const PERIOD_MS = 4
 
 export class Throttle<M extends { readonly type: string }> {
@@ -34,7 +34,7 @@ export class Throttle<M extends { readonly type: string }> {
     this.#send(to, message)
   }
 
-  /** Call before sending `next`. Flushes the delayed message, or drops it if of the same type. */
+  /** Sends the peer's delayed message before `next`, or drops it if `next` has the same type. */
   makeWay(to: NodeId, next: M | null): void {
     const peer = this.#peers.get(to)
     if (peer === undefined || peer.waiting === null) return

@@ -6,9 +6,9 @@ import type { Limits } from './limits.js'
 export class Ticks {
   readonly #tickMs: number
   readonly #catchUpMax: number
-  /** ms, monotonic: deadlines are on this clock. */
+  /** The monotonic time (ms), which is the clock for request deadlines. */
   now = 0
-  /** The clock from which the protocol takes agreed time (ms). */
+  /** The clock reading from which the protocol derives the cluster's agreed time (ms). */
   time = 0
   #nextAt: number | null = null
   #due = 0
@@ -24,7 +24,7 @@ export class Ticks {
     return this.#nextAt !== null
   }
 
-  /** False when no tick is due yet. */
+  /** Updates both clocks, and returns whether a new tick has become due. */
   advance(now: number, time: number): boolean {
     assert(now >= this.now, 'the clock is monotonic')
     this.now = now
@@ -49,7 +49,7 @@ export class Ticks {
 
   /**
    * Makes the next tick due now, unless one is already due or logical time is already a tick ahead.
-   * That limit keeps a peer from speeding up logical time by closing connections.
+   * The second condition keeps a peer from speeding up logical time by closing connections.
    */
   bringForward(): void {
     if (this.#due > 0 || this.#nextAt === null || this.#nextAt > this.now + this.#tickMs) return
@@ -58,8 +58,8 @@ export class Ticks {
   }
 
   /**
-   * Makes a tick due if the last one is old by the wall clock, even if the monotonic one stood
-   * still:
+   * Makes a tick due if the last tick is old by the wall clock, even if the monotonic clock stood
+   * still. Otherwise:
    * 1. A backup's machine is suspended for a minute.
    * 2. It resumes and handles a proposal before its timer fires.
    * 3. It would accept a minute-old timestamp for a lease that was just requested.

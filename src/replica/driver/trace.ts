@@ -10,8 +10,8 @@ export interface Trace<M, R> {
 }
 
 /**
- * Writes one line of JSON for each: `> ` before an input, `< ` before an effect. Bytes are hex, and
- * keys keep their order.
+ * Returns a trace that writes one line of JSON per event, prefixed with `> ` for an input and `< `
+ * for an effect. Bytes are hex, and keys keep their order.
  */
 export function lineTrace<M, R>(write: (line: string) => void): Trace<M, R> {
   return {

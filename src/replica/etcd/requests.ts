@@ -10,7 +10,7 @@ import { isReadOnly } from '../../machine/kv/txn.js'
 import type { ReadOutcome } from '../driver/outcomes.js'
 
 export interface MemberView {
-  /** False while it is starting, forming or stopping. */
+  /** False while the member is starting, bootstrapping or stopping. */
   serving(): boolean
   /**
    * False until the member has caught up after startup. Until then, its state may be older than
@@ -23,9 +23,9 @@ export interface MemberView {
 
 export type Step =
   | { readonly type: 'Unavailable' }
-  /** `readOnly`: a query that is ordered like a command. */
+  /** Submit the request through the log. `readOnly` is true if it is only a query. */
   | { readonly type: 'Order'; readonly readOnly: boolean }
-  /** The result of a linearizable read determines the next step (`stepAfterRead`). */
+  /** Confirm the commit index with a linearizable read, then continue with `stepAfterRead`. */
   | { readonly type: 'Confirm' }
   | { readonly type: 'Query' }
   | { readonly type: 'Failed'; readonly outcome: Exclude<ReadOutcome, { readonly type: 'Ready' }> }

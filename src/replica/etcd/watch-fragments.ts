@@ -7,7 +7,7 @@ import { encodeEvents } from './watch-response.js'
 
 /** Maximum size of a response to a watch that accepts fragments, unless one event is larger. */
 export const FRAGMENT_BYTES: number = 1.5 * 1024 * 1024
-/** Changes that are checked in one step. */
+/** The maximum number of changes that one call of `Fragments.next` examines. */
 const STEP_CHANGES = 1_000
 
 export class Fragments {
@@ -32,7 +32,10 @@ export class Fragments {
     this.#changes = source.partOf === undefined ? changes : []
   }
 
-  /** Returns the next response's fields, or null to be called again. The revision must exist. */
+  /**
+   * Returns the fields of the next watch response, or null if the caller must call again. The
+   * revision must not have been compacted.
+   */
   next(): { readonly encodedEvents: Uint8Array[]; readonly fragment: boolean } | null {
     const [from, encodedEvents] = [this.#checked, this.#held]
     const changes =

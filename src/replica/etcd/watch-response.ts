@@ -7,7 +7,7 @@ import { Writer } from '../../base/varint.js'
 import { type ResponseHeader, WatchResponse } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import type { Event } from '../../gen/etcd/api/mvccpb/kv.js'
 
-/** A response with so many events that some of them were encoded in advance. */
+/** A watch response whose events are so many that some were encoded in advance. */
 export interface LargeWatchResponse extends WatchResponse {
   readonly encodedEvents?: readonly Uint8Array[]
 }
@@ -43,7 +43,7 @@ const last: { header: ResponseHeader | undefined; bytes: Uint8Array } = {
 
 export function encodeWatchResponse(response: LargeWatchResponse): Uint8Array {
   const { header, watchId, events, encodedEvents, fragment, created, canceled } = response
-  // The events are the last field.
+  // The encoded events can simply be appended, because they are the response's last field.
   if (encodedEvents !== undefined)
     return concat([WatchResponse.encode(response).finish(), ...encodedEvents])
   if (events.length === 0 || watchId < 0 || fragment || created || canceled)
@@ -55,7 +55,7 @@ export function encodeWatchResponse(response: LargeWatchResponse): Uint8Array {
   return out.raw(rest).finish()
 }
 
-/** Returns the fields of a response that has only these events. */
+/** Returns the protobuf encoding of a response's `events` field, cached for each array. */
 export function encodeEvents(events: Event[]): Uint8Array {
   let bytes = ENCODED.get(events)
   if (bytes === undefined) {

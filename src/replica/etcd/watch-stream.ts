@@ -20,15 +20,15 @@ export interface WatchStreamParts {
   readonly hub: WatchHub
   readonly source: WatchSource
   readonly headers: { of(revision: number): ResponseHeader }
-  /** Returns why the stream's client may not watch a range, or null. Absent if it may always. */
+  /** Returns why the client may not watch a range, or null. If absent, all ranges are allowed. */
   readonly refuses?: (range: KeyRange) => string | null
 }
 
-/** Receives the responses. */
+/** The connection to which a watch stream writes its responses. */
 export interface WatchOutput {
-  /** Returns false if the stream is full. `drained` is called when it is not any more. */
+  /** Returns false if the connection is full. Call `WatchStream.drained` once it has space. */
   write(response: LargeWatchResponse): boolean
-  /** A response is too large to be sent, so the stream ends with this error. */
+  /** Ends the stream with an error, because a response or the backlog is too large. */
   tooLarge(message: string): void
 }
 
@@ -39,13 +39,13 @@ export interface WatchQuota {
 
 /** Maximum number of watches per stream. */
 const WATCHES_MAX = 100_000
-/** Maximum number of responses that wait behind fragments. With more, the stream ends. */
+/** Maximum number of responses queued behind a fragmented revision. With more, the stream ends. */
 const BACKLOG_MAX = 10_000
-/** Maximum size of a revision that is sent in one go. No stream could queue a larger one. */
+/** Maximum size of a revision's events that are written at once. No stream could queue more. */
 const RESPONSE_BYTES_MAX = 48 * 1024 * 1024
-/** The id for no watch, or for all of them. */
+/** The watch id of a response that concerns no watch, or all watches of the stream. */
 const NO_WATCH = -1
-/** Quorate's client requests this id, whose rejection identifies the server. */
+/** Quorate's client requests this watch id, and recognizes a Quorate server by the rejection. */
 const IDENTIFYING_ID = Number.MAX_SAFE_INTEGER
 const NOPUT = 0
 const NODELETE = 1
@@ -55,7 +55,7 @@ export class WatchStream implements WatchSink {
   readonly #parts: WatchStreamParts
   readonly #quota: WatchQuota
   readonly #watchers = new Map<number, Watcher>()
-  /** First revisions of watches that begin in the future. */
+  /** The start revisions of the watches that begin at a future revision. */
   readonly #future = new Map<Watcher, number>()
   /** Watches with `progressNotify` that have had events since the last progress notification. */
   readonly #notified = new Set<Watcher>()
@@ -71,8 +71,9 @@ export class WatchStream implements WatchSink {
   #nextId = 0
   #writable = true
   /**
-   * Quorate's client resumes after the reported revision, so it may get progress one revision before
-   * a watch starts. Some of etcd's clients resume at that revision.
+   * True if the client is Quorate's, which resumes after the reported revision. It may therefore be
+   * sent progress for the revision before a watch starts. Some of etcd's clients resume at the
+   * reported revision instead.
    */
   #isOwnClient = false
   /** Set while a progress request is pending. Unsubscribes its hub callback. */
@@ -95,7 +96,7 @@ export class WatchStream implements WatchSink {
       case 'cancelRequest':
         return this.#cancel(requestUnion.value.watchId)
       case 'progressRequest':
-        // Without watches there is no progress.
+        // Ignore a progress request on a stream without watches.
         if (this.#watchers.size === 0) return
         this.#awaited ??= this.#parts.hub.onStep(() => this.#answerProgress())
         return this.#answerProgress()
@@ -136,7 +137,8 @@ export class WatchStream implements WatchSink {
   part(watcher: Watcher, events: readonly Version[], isFirst: boolean): void {
     if (isFirst) this.#large = { watcher, parts: [], bytes: 0 }
     const large = this.#large
-    // Too large: `events` will reject the revision, or read it again in fragments.
+    // Stop encoding a revision that is too large. `events` will reject it, or read it again in
+    // fragments.
     if (large === null || large.bytes > RESPONSE_BYTES_MAX) return
     const { compactRevision } = this.#parts.source
     const some = events.map((version) => eventOf(version, watcher.prevKv, compactRevision))
@@ -212,7 +214,7 @@ export class WatchStream implements WatchSink {
       const fields = fragments.next()
       return fields && { ...responseWith(headers.of(revision), watcher.id, []), ...fields }
     }
-    // The rest is compacted, or an older snapshot has replaced the store.
+    // Cancel the watch: the revision was compacted, or an older snapshot has replaced the store.
     if (this.#watchers.get(watcher.id) === watcher) this.#forget(watcher)
     hub.remove(watcher)
     const why = revision < compactRevision ? { compactRevision } : {}
@@ -276,7 +278,7 @@ export class WatchStream implements WatchSink {
     const { end, key } = range
     if (end !== '' && end !== null && key >= end) return 'mvcc: watcher range is empty'
     if (request.startRevision < 0) return 'mvcc: required revision is negative'
-    // 0 requests a new id, even if a watch with the id 0 exists.
+    // The id 0 asks the server to assign an id, even if a watch with the id 0 exists.
     const taken = request.watchId !== 0 && this.#watchers.has(request.watchId)
     if (request.watchId === NO_WATCH || taken)
       return 'mvcc: duplicate watch ID provided on the WatchStream'
@@ -322,7 +324,8 @@ export class WatchStream implements WatchSink {
   }
 
   /**
-   * True once the watch's start revision is reached. Earlier progress would rewind the client:
+   * True once the watch's start revision is reached. An earlier progress report would rewind the
+   * client:
    * 1. It watches from revision 1,000, while the store is at 7.
    * 2. It gets a progress report for 7.
    * 3. It reconnects, resumes after 7, and receives events that it did not ask for.
@@ -340,7 +343,7 @@ export class WatchStream implements WatchSink {
   }
 }
 
-/** Divides events, or encoded ones, into fragments. */
+/** Splits events, or encoded groups of events, into fragments of about FRAGMENT_BYTES. */
 function parted<T>(events: readonly T[], size: (version: T) => number): readonly T[][] {
   const parts: T[][] = []
   let bytes = Number.POSITIVE_INFINITY

@@ -1,11 +1,11 @@
-/** Explains from the recordings why a node was silent. It claims only what they show. */
+/** Explains from an incident's recordings why a node was silent, claiming only what they show. */
 import type { NodeId } from '../../consensus/ids.js'
 import type { History } from './history.js'
 import { type Apply, type Burst, coveredMs, cpuShareIn, type Sync } from './slowness.js'
 import { includes, lengthOf, overlapOf, type Span } from './spans.js'
 import { duration, listed } from './words.js'
 
-/** The nodes of an incident. */
+/** The cluster in which an incident occurred, with the recorded history of each node. */
 export interface Cluster {
   readonly protocol: 'raft' | 'pbft'
   readonly electionTimeoutMs: number
@@ -16,11 +16,11 @@ export interface Cause extends Span {
   readonly kind: 'disk' | 'link' | 'ended' | 'stall' | 'apply' | 'transfer' | 'state' | 'unknown'
   /** The node at fault. For a link: the sender, followed by the nodes that it did not reach. */
   readonly nodes: readonly History[]
-  /** A few words, for a heading. */
+  /** The cause in a few words, for a heading. */
   readonly title: string
   /** A clause that can follow "because", or a semicolon if `kind` is `unknown`. */
   readonly clause: string
-  /** If several nodes were at fault together, the cause of each. */
+  /** If several nodes were at fault together, the separate cause at each of those nodes. */
   readonly parts?: readonly Cause[]
 }
 
@@ -37,7 +37,7 @@ function longApply(node: History, { index, ...span }: Apply): Cause {
   return { ...span, kind: 'apply', nodes: [node], title: `long apply at ${node.name}`, clause }
 }
 
-/** Explains an event loop stall, by a long apply if one took most of that time. */
+/** Returns the cause of an event loop stall: a slow apply, if one covers most of the stall. */
 function stalled(node: History, stall: Span | Burst): Cause {
   const apply = explaining(node.longApplies, stall)
   if (apply !== undefined) return longApply(node, apply)
@@ -67,7 +67,7 @@ export function slowProcess(node: History): Cause[] {
   return [...applies, ...stalls.filter(({ kind }) => kind !== 'apply')]
 }
 
-/** Combines the causes of several nodes. The result has the span of the one that began last. */
+/** Combines the causes at several nodes. The result has the time span of the latest to begin. */
 export function together(causes: readonly [Cause, ...Cause[]]): Cause {
   const parts = [...new Map(causes.map((one) => [one.title, one])).values()]
   const [last = causes[0]] = [...parts].sort((a, b) => b.fromMs - a.fromMs)
@@ -84,7 +84,7 @@ export function together(causes: readonly [Cause, ...Cause[]]): Cause {
   }
 }
 
-/** Returns the one of `spans` that covers most of `span`, if it covers half of it. */
+/** Returns the element of `spans` that overlaps `span` most, if it covers at least half of it. */
 export function explaining<S extends Span>(spans: readonly S[], span: Span): S | undefined {
   const [best] = [...spans].sort((a, b) => overlapOf(b, span) - overlapOf(a, span))
   return best !== undefined && 2 * overlapOf(best, span) >= lengthOf(span) ? best : undefined
@@ -96,13 +96,14 @@ export function whySilent(c: Cluster, sender: History, receiver: History, silenc
   const early = { ...silence, toMs: Math.min(silence.toMs, silence.fromMs + c.electionTimeoutMs) }
   const middleMs = (early.fromMs + early.toMs) / 2
   for (const node of [sender, receiver]) {
-    // Short delays explain a silence only if they have left the node little time to send and read.
+    // Blame a burst of short delays only if the node ran for less than an election timeout during
+    // the silence, and so had little time to send and read.
     const awakeMs = lengthOf(silence) - coveredMs(silence, node.delays)
     const bursts = awakeMs < c.electionTimeoutMs ? node.bursts : []
     const stall = explaining(node.stalls, early) ?? explaining(bursts, early)
     if (stall !== undefined) return stalled(node, stall)
   }
-  // Only Raft's followers fall silent when their disks hang.
+  // Blame the disk only at a Raft follower, since no other role falls silent when its disk hangs.
   const waitsForDisk = sender.standingAt(middleMs)?.role === 'follower'
   const sync = waitsForDisk ? explaining(sender.slowSyncs, early) : undefined
   if (sync !== undefined) return slowDisk(sender, sync)
@@ -127,7 +128,7 @@ function cutLink(sender: History, deaf: readonly History[], silence: Span): Caus
   }
 }
 
-/** Returns the node's exit as the cause, or null if nothing shows one when the silence began. */
+/** Returns the node's exit as the cause of its silence, or null if there is no sign of an exit. */
 export function ended(c: Cluster, node: History, silence: Span): Cause | null {
   const { fromMs } = silence
   const around = { fromMs: fromMs - c.electionTimeoutMs, toMs: fromMs + c.electionTimeoutMs }
@@ -138,7 +139,7 @@ export function ended(c: Cluster, node: History, silence: Span): Cause | null {
   const hasFailed = node
     .all('alarm')
     .some((one) => one.reason === 'error' && includes(around, one.atMs))
-  // A much later restart is no evidence, since a hung or partitioned node is often killed.
+  // Only a prompt restart indicates a crash: a hung or partitioned node is often killed later.
   const hasStarted = startMs !== undefined && includes(around, startMs)
   if (closedAt.length === 0 && !hasStarted && !hasFailed) return null
   const signs = [
@@ -147,10 +148,10 @@ export function ended(c: Cluster, node: History, silence: Span): Cause | null {
       : [`${listed(closedAt.map(({ name }) => name))} saw its connection close`]),
     ...(startMs === undefined ? [] : [`it started again ${duration(startMs - fromMs)} later`]),
   ]
-  // One sign alone has other explanations: a firewall resets a connection, or a partitioned node is
-  // restarted.
+  // Say "probably" if there is only one sign of a crash. A firewall may have reset the connection,
+  // or a partitioned node may have been restarted.
   const surely = closedAt.length + (startMs === undefined ? 0 : 1) > 1 ? '' : ' probably'
-  // A leader that is stopped cleanly transfers its leadership first.
+  // If the node was the leader, it did not stop cleanly: a clean stop transfers leadership first.
   const wasLeader = c.nodes.some((other) => other.standingAt(fromMs - 1)?.leader === node.id)
   const how = hasFailed
     ? 'exited with an error'
@@ -163,8 +164,8 @@ export function ended(c: Cluster, node: History, silence: Span): Cause | null {
 }
 
 /**
- * Returns the silence during which a failed probe made the node abandon its leader at `atMs`. A
- * closed connection leaves the same note, but is not preceded by such a silence.
+ * Returns the leader's silence if a failed probe made `node` abandon that leader at `atMs`. A
+ * closed connection is recorded as the same event, but no long silence precedes it.
  */
 export function probedSilence(
   c: Cluster,
@@ -177,7 +178,7 @@ export function probedSilence(
   return node.silencesOf(leader).find((one) => includes(one, atMs) && isLong(one))
 }
 
-/** Returns when a node saw its connection with the peer close. */
+/** Returns the times at which `node` saw its connection with the given peer close. */
 function closings(c: Cluster, node: History, { id }: History): number[] {
   const alarms = node
     .all('note')
@@ -189,7 +190,7 @@ function closings(c: Cluster, node: History, { id }: History): number[] {
   ].map(({ atMs }) => atMs)
 }
 
-/** Returns an unknown cause, and mentions events that came too late to explain the silence. */
+/** Returns an unknown cause for a silence, and mentions signs of an exit that came too late. */
 function notEnded(c: Cluster, node: History, silence: Span): Cause {
   const cause = unknown([node], silence)
   const first = (times: readonly number[], what: string): string[] => {

@@ -1,6 +1,7 @@
 /**
  * Aligns the nodes' clocks by the messages that they exchanged. A message arrives after it was
- * sent, so the fastest message in each direction bounds the offset of two clocks from both sides.
+ * sent, so the fastest messages in the two directions give an upper and a lower bound of the
+ * offset.
  */
 import type { NodeId } from '../../consensus/ids.js'
 
@@ -8,16 +9,16 @@ import type { NodeId } from '../../consensus/ids.js'
 const SAMPLES_MAX = 8_192
 /** Only this many of the latest send/receive pairs are used, because clocks drift. */
 const PAIRS_MAX = 200
-/** The fraction of pairs to discard, as they may be two different messages with equal keys. */
+/** The fraction of send/receive pairs to discard, as two different messages may have equal keys. */
 const OUTLIERS = 0.1
-/** A longer round trip means that one direction has only false matches, or no fast message. */
+/** With a longer round trip, one direction is ignored: it has false matches or no fast message. */
 const ROUND_TRIP_MS_MAX = 500
 
-/** When each message was first seen. Sampling is by key, so both ends keep the same messages. */
+/** When each message was first seen. Messages are sampled by hash, so both ends keep the same. */
 class Samples {
-  /** Null if the key is ambiguous: the other end may have seen another message, or a resend. */
+  /** The time by message key. Null if the peer may have seen another message with that key. */
   readonly firstMs = new Map<number, number | null>()
-  /** When the connection to the peer last closed. The peer may have started again since. */
+  /** When the connection to the peer last closed. The peer may have restarted since. */
   closedMs = Number.NEGATIVE_INFINITY
   #mask = 0
 
@@ -32,7 +33,7 @@ class Samples {
   }
 }
 
-/** The messages of one recording, by peer. A key is the same at both ends of a message. */
+/** Samples of the messages in one recording, by peer. Both ends give a message the same key. */
 export class Exchange {
   readonly to = new Map<NodeId, Samples>()
   readonly from = new Map<NodeId, Samples>()
@@ -64,16 +65,16 @@ export interface NodeClock {
   readonly node: NodeId
   readonly incarnation: number
   readonly exchange: Exchange
-  /** Earlier messages may be resends of messages from before the recording began. */
+  /** Messages before this time are ignored: they may be retransmissions of unrecorded ones. */
   readonly trustedFromMs: number
   /** The node's wall clock minus its monotonic clock. */
   readonly wallOffsetMs: number
 }
 
 export interface Alignment {
-  /** To be added to the times of the recording. */
+  /** The offset to add to the recording's times, to put them on the common clock. */
   readonly offsetMs: number
-  /** `wall` means that no message links it to an earlier recording, so its wall clock is used. */
+  /** How the offset was found. `wall` means that no message links to an earlier recording. */
   readonly by: 'wall' | 'messages'
 }
 
@@ -83,7 +84,7 @@ interface Estimate {
   readonly pairs: number
 }
 
-/** Returns for each recording the offset that maps its times to the first one's wall clock. */
+/** Returns each recording's offset from the first recording's wall clock. */
 export function align(clocks: readonly NodeClock[]): Alignment[] {
   const found = new Map<NodeClock, Alignment>()
   const ways: (Estimate & { readonly to: NodeClock })[] = []
@@ -122,6 +123,6 @@ function fastest(from: NodeClock, to: NodeClock): Estimate | null {
   }
   const last = differences.slice(-PAIRS_MAX).sort((a, b) => a - b)
   const ms = last[Math.floor(OUTLIERS * last.length)]
-  // Require three pairs, since one could match a message of another incarnation of the node.
+  // Require three send/receive pairs, since a single match may come from another run of the node.
   return ms === undefined || last.length < 3 ? null : { ms, pairs: last.length }
 }

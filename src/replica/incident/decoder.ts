@@ -11,11 +11,11 @@ import type { NodeId } from '../../consensus/ids.js'
 import { decodeKeyChange } from '../../consensus/key-change.js'
 import { HAS, PLAIN, VOTES, type Vote } from './encoder.js'
 
-/** Larger than any message between nodes. */
+/** A limit on recorded lengths, which is larger than any message between nodes. */
 const BYTES_MAX = 16 * 1024 * 1024
 const SHORT_BYTES_MAX = 64 * 1024
 
-/** The methods throw RangeError for malformed input. */
+/** Decodes the values in a recording. Its methods throw RangeError for malformed input. */
 export class Decoder {
   r = new Reader(EMPTY)
   readonly #names: readonly NodeId[]
@@ -152,7 +152,8 @@ export class Decoder {
   #manifest(): Uint8Array {
     const marked = this.r.varint()
     const number = Math.floor(marked / 2)
-    // The manifest is unknown only after a corrupted block, where nothing is replayed.
+    // An even number refers to an earlier manifest. That can be unknown only after a corrupted
+    // block, where nothing is replayed.
     if (marked % 2 === 0) return this.#manifests.get(number) ?? EMPTY
     const manifest = new Uint8Array(this.#length(SHORT_BYTES_MAX))
     const content = this.r.varint()

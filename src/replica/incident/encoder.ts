@@ -45,11 +45,11 @@ export const PLAIN = {
   keyChange: 16,
 } as const
 
-/** Bits of a request's first byte. */
+/** Flags in the first byte of a recorded request, which say which optional fields it has. */
 export const HAS = {
   user: 1,
   auth: 2,
-  /** The request has a different client than the previous one, so its public key follows. */
+  /** The client's public key follows, because it differs from that of the previous request. */
   principal: 4,
   manifest: 8,
   readOnly: 16,
@@ -61,19 +61,30 @@ export const HAS = {
 /** Fields that hold a digest in any format. A custom state machine's hash can be any string. */
 const DIGEST_FIELDS: ReadonlySet<string> = new Set(['digest', 'hash', 'tokenHash'])
 const SHA256 = /^[0-9a-f]{64}$/i
-/** Size of the name table. Later names are inlined, as a faulty replica can invent any number. */
+/**
+ * Maximum size of the node name table. Further names are inlined: a faulty replica can invent many.
+ */
 const NAMES_MAX = 256
-/** Manifests are compared by this many bytes at each end: a signature, and a request digest. */
+/**
+ * Signed request lists (manifests) are compared by this many bytes at each end, which belong to a
+ * signature and to a request digest.
+ */
 const MANIFEST_END_BYTES = 16
 
-/** Its tables grow with what is written, so a recorder takes a new encoder for each state. */
+/**
+ * Encodes the values in a recording. Its digest tables only grow, so the recorder creates a new
+ * encoder whenever it records the core's state.
+ */
 export class Encoder {
   w: Output
   readonly #names: Map<NodeId, number>
   readonly #digests = new Map<string, number>()
   #lastDigest = ''
   #lastDigestNumber = 0
-  /** PBFT deduplicates manifests by identity in some places and by content in others: keep both. */
+  /**
+   * Numbers the signed request lists (manifests) both by object identity and by content, because
+   * PBFT compares them in both ways.
+   */
   readonly #lists = new WeakMap<Uint8Array, number>()
   readonly #listContents = new Map<number, number>()
   #manifestCount = 0
@@ -96,7 +107,7 @@ export class Encoder {
     else this.w.varint(number)
   }
 
-  /** 0 stands for the empty digest. */
+  /** Writes a digest as its number in order of first appearance. The empty digest is 0. */
   digest(digest: string): void {
     if (digest !== this.#lastDigest) {
       this.#lastDigest = digest
@@ -134,7 +145,7 @@ export class Encoder {
     }
   }
 
-  /** Writes plain data of any shape, so that new fields of a state are included. */
+  /** Writes plain data of any shape, so that fields added to a core's state are recorded too. */
   plain(value: unknown, field = ''): void {
     const { w } = this
     if (value === undefined) w.byte(PLAIN.undefined)
@@ -197,7 +208,8 @@ export class Encoder {
     const number = ++this.#manifestCount
     this.#lastManifest = number
     if (isShared) this.#lists.set(manifest, number)
-    // A single request's signature fits no other request, so compare it only with the previous one.
+    // This manifest is the signature of a single request. No other request can share it, so compare
+    // it only with the previous request's.
     else if (before === undefined || !equalBytes(manifest, before)) this.#lastSignature++
     const content = isShared ? numberIn(this.#listContents, endsOf(manifest)) : this.#lastSignature
     this.w.varint(2 * number + 1)
@@ -227,7 +239,7 @@ function fieldsOf(request: Request, before: Request | undefined): number {
   if (manifest !== undefined) has |= HAS.manifest
   if (readOnly === true) has |= HAS.readOnly
   if (enables !== true) return has
-  // An administrative change names users and keys, which a recording must not contain.
+  // Omit the command of a change of users or roles: a recording must not contain names or keys.
   const isKept = isClusterCommand(command) && decodeAdminChange(command) === null
   return has | HAS.enables | (isKept ? HAS.command : 0)
 }

@@ -6,7 +6,7 @@ import { type Episode, type Occurrence, ranked } from './ranking.js'
 import { joined, lengthOf, overlapOf, type Span } from './spans.js'
 import { duration } from './words.js'
 
-/** After a restart, this many silent election timeouts are normal while peers connect. */
+/** After a restart, silence for this many election timeouts is normal while the peers connect. */
 const CONNECT_TIMEOUTS = 5
 
 /** Returns one episode for each cause, worst first. */
@@ -27,7 +27,7 @@ export function episodesIn(c: Cluster): Episode[] {
   return ranked(c, episodes, leaderships)
 }
 
-/** True if a fault is part of one that is already described. */
+/** True if `fault` is part of the cause `known`, which is already described. */
 function explains(c: Cluster, known: Cause, fault: Cause, span: Span): boolean {
   if (known.parts?.some((part) => explains(c, part, fault, span))) return true
   if (fault.kind === 'state')
@@ -71,7 +71,7 @@ function leaderChanges(c: Cluster, leaderships: readonly Leadership[]): Occurren
   })
 }
 
-/** Yields all faults, with or without a leader change. Those that explain others come first. */
+/** Yields all faults, with or without a leader change. A fault precedes those that it explains. */
 function* faultsIn(
   c: Cluster,
   leaderships: readonly Leadership[],
@@ -117,7 +117,7 @@ function* silences(
   }
 }
 
-/** True if a silence is explained by a member that was not added yet, or already removed. */
+/** True if a membership change explains a silence: the member was not added yet, or removed. */
 function isNoMember(c: Cluster, receiver: History, silence: Span): boolean {
   const wasNeverHeard = receiver.covered.some(({ fromMs }) => fromMs === silence.fromMs)
   const fromMs = silence.fromMs - c.electionTimeoutMs

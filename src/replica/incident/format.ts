@@ -14,7 +14,7 @@ import type { Index, NodeId } from '../../consensus/ids.js'
 
 /** Increase this whenever an encoding in this folder changes. */
 export const FORMAT = 2
-/** The format of 0.3.0, which is still readable. It lacks event loop delays and long applies. */
+/** The recording format of 0.3.0. It is still readable, but lacks loop delays and long applies. */
 export const FIRST_FORMAT = 1
 export const EXTENSION = '.incident'
 /** Times in blocks are tenths of a millisecond on the node's monotonic clock. */
@@ -29,14 +29,14 @@ export const TAG = {
   persisted: 4,
   read: 5,
   otherInput: 6,
-  /** A digest that the core computed while handling the preceding input. It has no time. */
+  /** A digest that the core computed for the preceding input. This record has no timestamp. */
   digest: 7,
   observation: 8,
 } as const
 
 export interface Frame {
   readonly kind: number
-  /** Blocks are counted from the start of the node. */
+  /** The block's sequence number, counted from the node's startup. */
   readonly number: number
   readonly payload: Uint8Array
 }
@@ -52,7 +52,7 @@ export interface Header {
   readonly node: NodeId
   readonly incarnation: number
   readonly members: readonly { readonly id: NodeId; readonly name: string; readonly uid: string }[]
-  /** Blocks refer to nodes by their position in this list. */
+  /** The node ids that the recording mentions. Blocks refer to them by position in this list. */
   readonly names: readonly NodeId[]
   readonly electionTimeoutMs: number
   readonly heartbeatMs: number
@@ -71,13 +71,13 @@ export interface Standing {
   readonly commitIndex: Index
 }
 
-/** What the node saw beside the inputs of its core. It can be read without running the core. */
+/** An event that a node records besides its core's inputs. It is readable without a replay. */
 export type Observation =
   | ({ readonly type: 'standing' } & Standing)
   | ({ readonly type: 'note' } & Note)
   /**
-   * A slow log sync has ended or, at the end of a recording, is still running. `loopMs` is the part
-   * of it during which the event loop was delayed.
+   * A slow log sync has ended, or is still running at the end of the recording. `loopMs` is the
+   * part of the sync during which the event loop was delayed.
    */
   | {
       readonly type: 'sync'
@@ -85,7 +85,7 @@ export type Observation =
       readonly isOver: boolean
       readonly loopMs?: number
     }
-  /** The event loop was delayed until now. `cpuMs` is the process's CPU time meanwhile. */
+  /** The event loop was delayed for the last `ms`, in which the process used `cpuMs` of CPU. */
   | { readonly type: 'delay'; readonly ms: number; readonly cpuMs?: number }
   /** An entry took long to apply. It finished `agoMs` before this record. */
   | { readonly type: 'apply'; readonly index: Index; readonly ms: number; readonly agoMs: number }

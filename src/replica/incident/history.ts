@@ -1,4 +1,4 @@
-/** Merges all recordings of one node into a history on the common clock. */
+/** Merges all recordings of one node into a history, on the clock that all nodes are aligned to. */
 import type { NodeId } from '../../consensus/ids.js'
 import { FIRST_FORMAT, type Observation, type Standing } from './format.js'
 import { SLOW_SHARE } from './observer.js'
@@ -15,7 +15,7 @@ import {
 import { gapsIn, includes, joined, lengthOf, overlapOf, type Span, shifted } from './spans.js'
 import { type Observed, type Survey, usualGapMs } from './survey.js'
 
-/** A recording, and the offset from its clock to the common clock. */
+/** A recording, and the offset from its clock to the incident's common timeline. */
 export interface Track<M extends { readonly type: string }, C> {
   readonly survey: Survey<M, C>
   readonly offsetMs: number
@@ -26,7 +26,7 @@ type Of<T extends Observation['type']> = Extract<Observation, { type: T }> & { a
 export class History {
   readonly id: NodeId
   readonly name: string
-  /** The intervals that have records. Empty if the node has no recording. */
+  /** The intervals that the node's recordings cover. Empty if the node has no recording. */
   readonly covered: readonly Span[]
   /** The intervals in which the process ran no timer and read no message. */
   readonly stalls: readonly Span[]
@@ -57,7 +57,7 @@ export class History {
     )
     this.observed = onceEach(tracks)
     const slowMs = SLOW_SHARE * (tracks[0]?.survey.recording.header.electionTimeoutMs ?? 0)
-    // The first format has no delay records, so use the pauses between inputs instead.
+    // Recordings of 0.3.0 have no delay records, so use the pauses between inputs instead.
     const pauses = all(({ recording, covered, running }) =>
       recording.header.format === FIRST_FORMAT ? gapsIn(covered, running.spans, 0) : [],
     )
@@ -99,7 +99,7 @@ export class History {
     )
   }
 
-  /** Returns the last note of this event within the span. */
+  /** Returns the node's last recorded note with this event name within the span. */
   noted(event: string, span: Span): Of<'note'> | undefined {
     return this.all('note').findLast((note) => note.event === event && includes(span, note.atMs))
   }
@@ -113,7 +113,7 @@ export class History {
     return last?.seen.type === 'standing' ? last.seen : null
   }
 
-  /** Returns the intervals without a message from the peer. These are normal between followers. */
+  /** Returns the intervals without a message from the peer. Between followers they are normal. */
   silencesOf(peer: NodeId): Span[] {
     return gapsIn(this.covered, this.#heard.get(peer) ?? [], this.#gapMs)
   }

@@ -22,7 +22,7 @@ export interface IncidentFile {
 }
 
 export interface OpenOptions {
-  /** Also replay recordings of other builds. Comparing the states shows whether they agree. */
+  /** Also replays recordings of other builds. The replayed states may then differ. */
   readonly replaysAll?: boolean
 }
 
@@ -31,23 +31,23 @@ export class UnreadableError extends Error {}
 
 export type AnyTrack = Track<{ readonly type: string }, unknown>
 
-/** Times are those of the first recording's wall clock. */
+/** The analysis of a cluster's recordings. Times are on the first recording's wall clock. */
 export interface Incident extends Cluster, Span {
   readonly tracks: readonly AnyTrack[]
-  /** Worst first. */
+  /** The faults and leader changes, grouped by cause, worst first. */
   readonly episodes: readonly Episode[]
-  /** Each node's fault in each occurrence of the episodes. */
+  /** The individual faults behind the episodes, one for each node and occurrence. */
   readonly faults: readonly Cause[]
-  /** The summary to show if there are no episodes. */
+  /** The summary to show if the recordings contain no fault or leader change. */
   readonly calm: string
-  /** What is missing or uncertain, in sentences. */
+  /** Sentences that say what the recordings lack or leave uncertain. */
   readonly caveats: readonly string[]
   /** Descriptions of safety violations between nodes, or null. */
   readonly twoLeaders: string | null
   readonly twoEntries: string | null
 }
 
-/** Throws UnreadableError. */
+/** Replays, aligns and explains recordings. Throws UnreadableError if none is readable. */
 export function openIncident(files: readonly IncidentFile[], options: OpenOptions = {}): Incident {
   const caveats: string[] = []
   const applied = new Map<Index, string>()
@@ -87,7 +87,7 @@ export function replayableOf(protocol: Header['protocol']): Replayable<{ type: s
   return protocol === 'raft' ? replayableRaft : replayablePbft
 }
 
-/** Returns how the replay of a recording went, in a sentence without a subject. */
+/** Describes the result of a recording's replay, in a sentence without a subject. */
 export function replayWords({ survey, offsetMs }: AnyTrack): string {
   const { comparisons, isReplayed, inputs, replayedInputs } = survey
   if (!isReplayed) return 'not replayed'
@@ -101,7 +101,7 @@ export function replayWords({ survey, offsetMs }: AnyTrack): string {
   return `${steps} replayed to the recorded ${states}, hash ${last.recorded.slice(0, 12)}`
 }
 
-/** Returns the readable recordings of the same cluster as the first. */
+/** Returns the readable recordings that are from the same cluster as the first readable one. */
 function ofOneCluster(files: readonly IncidentFile[], caveats: string[]): Recording[] {
   const recordings: Recording[] = []
   for (const { name, bytes } of files) {
@@ -116,7 +116,7 @@ function ofOneCluster(files: readonly IncidentFile[], caveats: string[]): Record
 }
 
 function isSameCluster(a: Header, b: Header): boolean {
-  // A member that has just been added knows no others yet.
+  // Accept an empty member list, because a member that has just been added knows no others yet.
   const isNew = a.members.length === 0 || b.members.length === 0
   const shares = a.members.some(({ uid }) => uid !== '' && b.members.some((one) => one.uid === uid))
   return a.protocol === b.protocol && (isNew || shares)

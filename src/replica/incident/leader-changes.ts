@@ -30,7 +30,7 @@ export interface Ending {
   readonly sentence: string
 }
 
-/** Returns the leaderships, sorted by term. */
+/** Returns the leader of each term or view that the recordings show, sorted by term. */
 export function leadershipsIn({ nodes }: Cluster): Leadership[] {
   const byTerm = new Map<number, Leadership>()
   for (const { term, leader: id, atMs } of nodes.flatMap((node) => node.all('standing'))) {
@@ -39,11 +39,11 @@ export function leadershipsIn({ nodes }: Cluster): Leadership[] {
       byTerm.set(term, { term, leader, atMs })
   }
   const all = [...byTerm.values()].sort((a, b) => a.term - b.term)
-  // Drop stale entries: a restarted replica initially reports its old view.
+  // Drop views that were first seen after a later view. A restarted replica reports its old view.
   return all.filter((one, i) => all.slice(i + 1).every((later) => one.atMs <= later.atMs))
 }
 
-/** Returns when the node last ceased to follow this leader within the span, if it did. */
+/** Returns the last time within the span at which `node` stopped following `leader`, if it did. */
 function leftAt(node: History, leader: NodeId, span: Span): number | undefined {
   const standings = node.all('standing')
   return standings.findLast(
@@ -52,7 +52,7 @@ function leftAt(node: History, leader: NodeId, span: Span): number | undefined {
   )?.atMs
 }
 
-/** Returns when the leader itself ceased to lead, or the end of the tenure if that is not recorded. */
+/** Returns when the leader saw itself step down, or else the end of `tenure`. */
 export function ownEndOf(leader: History, tenure: Span): number {
   return leftAt(leader, leader.id, tenure) ?? tenure.toMs
 }
@@ -61,7 +61,7 @@ export function because({ kind, clause }: Cause): string {
   return kind === 'unknown' ? `; ${clause}` : `, because ${clause}`
 }
 
-/** `tenure` lasts until the next leader was elected, or the recordings end. */
+/** Explains why a leader lost leadership. `tenure` ends with the next election or the records. */
 export function endOf(c: Cluster, leader: History, tenure: Span, next: History | null): Ending {
   return (
     bySlowDisk(c, leader, tenure) ??
@@ -93,13 +93,13 @@ function bySlowDisk(c: Cluster, leader: History, tenure: Span): Ending | null {
   return unexplained(leader, note.atMs, sentence)
 }
 
-/** Returns the last cause that had begun at this time, and had ended at most `withinMs` before. */
+/** Returns the latest cause that had begun by `atMs`, and had ended at most `withinMs` earlier. */
 function lastBefore(causes: readonly Cause[], atMs: number, withinMs: number): Cause | undefined {
   const recent = causes.filter(({ fromMs, toMs }) => fromMs <= atMs && atMs <= toMs + withinMs)
   return recent.sort((a, b) => b.fromMs - a.fromMs)[0]
 }
 
-/** The leader transferred its leadership because it measured that it was repeatedly slow. */
+/** Explains a leadership transfer that the leader started because it was repeatedly slow. */
 function bySlowness(c: Cluster, leader: History, atMs: number, isDisk: boolean): Ending {
   const { name } = leader
   const causes = isDisk ? leader.slowSyncs.map((one) => slowDisk(leader, one)) : slowProcess(leader)
@@ -176,7 +176,8 @@ function bySilence(c: Cluster, leader: History, tenure: Span, next: History | nu
       if (atMs === undefined) return []
       const probed = probedSilence(c, node, leader.id, atMs)
       const silence = probed ?? silenceAt(c, node, leader, atMs)
-      // A leader that has stepped down sends nothing, so that silence needs no other cause.
+      // Count only a silence that began while the leader still led. After stepping down it sends
+      // nothing anyway.
       const ledMsMin = c.electionTimeoutMs / (probed === undefined ? 2 : 4)
       const isLeading = silence !== undefined && silence.fromMs + ledMsMin < ownEndMs
       return isLeading ? [{ node, silence }] : []
@@ -186,7 +187,7 @@ function bySilence(c: Cluster, leader: History, tenure: Span, next: History | nu
   const why = ({ node, silence }: typeof first): Cause => whySilent(c, leader, node, silence)
   const own = why(first)
   const isAtLeader = own.nodes[0] === leader
-  // Prefer the leader's own record of which followers have failed.
+  // If the leader is not at fault, prefer its own record of which followers have failed.
   const lostQuorum = isAtLeader ? null : byLostQuorum(c, leader, tenure)
   if (lostQuorum !== null) return lostQuorum
   const cause = isAtLeader ? own : together([own, ...others.map(why)])
@@ -197,7 +198,7 @@ function bySilence(c: Cluster, leader: History, tenure: Span, next: History | nu
   return { cause, fromMs, sentence }
 }
 
-/** Followers do not wait for a leader whose connections have closed. */
+/** Explains a leader change by closed connections, after which followers await no timeout. */
 function byDisconnection(c: Cluster, leader: History, tenure: Span): Ending | null {
   const lateTenure = { ...tenure, toMs: tenure.toMs + c.electionTimeoutMs }
   const witnesses = c.nodes.flatMap((node) => {
@@ -243,7 +244,7 @@ function byLostQuorum(c: Cluster, leader: History, tenure: Span): Ending | null 
   return { cause, fromMs: cause.fromMs, sentence: `${stepped}${because(cause)}.` }
 }
 
-/** PBFT: the primary was heard, but did not get requests executed. */
+/** Explains a PBFT view change in which the primary was reachable, but a request timed out. */
 function bySlowPrimary(c: Cluster, leader: History, tenure: Span): Ending | null {
   const notes = c.nodes.flatMap((node) => node.noted('request-timed-out', tenure) ?? [])
   const atMs = notes.map((note) => note.atMs).sort((a, b) => b - a)[0]
@@ -255,7 +256,7 @@ function bySlowPrimary(c: Cluster, leader: History, tenure: Span): Ending | null
     const cause = explaining([...syncs, ...slowProcess(node)], waited)
     return cause === undefined ? [] : [cause]
   }
-  // Up to f slow backups cannot delay a quorum.
+  // Blame slow backups only if there are more than f, since fewer cannot delay a quorum.
   const backups = c.nodes.filter((node) => node !== leader).flatMap(slownessOf)
   const [first, ...others] = [
     ...slownessOf(leader),
@@ -268,7 +269,7 @@ function bySlowPrimary(c: Cluster, leader: History, tenure: Span): Ending | null
   return unexplained(leader, waited.fromMs, `${slow}. The recordings do not show why.`)
 }
 
-/** Returns the silence that made the node act at this time. */
+/** Returns the peer's last silence that covers half of the election timeout before `atMs`. */
 function silenceAt(c: Cluster, node: History, peer: History, atMs: number): Span | undefined {
   const before = { fromMs: atMs - c.electionTimeoutMs, toMs: atMs }
   return node.silencesOf(peer.id).findLast((one) => 2 * overlapOf(one, before) >= lengthOf(before))

@@ -1,4 +1,4 @@
-/** Records observations besides a core's inputs, and decides what counts as an incident. */
+/** Records what a node observes besides its core's inputs, and decides what is an incident. */
 import type { Note } from '../../consensus/contract.js'
 import type { Index, NodeId } from '../../consensus/ids.js'
 import type { Delays } from '../delays.js'
@@ -7,14 +7,14 @@ import type { Recordable } from './recordable.js'
 
 /** A sync, an apply or a request is slow if it takes this fraction of the election timeout. */
 export const SLOW_SHARE = 1 / 4
-/** Event loop delays are recorded from this smaller fraction, since many short ones add up. */
+/** Loop delays from this fraction of the election timeout are recorded, as short ones add up. */
 const DELAY_SHARE = 1 / 25
 /** After a slow sync, the disk counts as slow for this many election timeouts. */
 const RECOVERY_TIMEOUTS = 5
 /** How often a growing commit index is recorded. */
 const COMMIT_EVERY_MS = 1_000
 
-/** Notes that are recorded, so that an incident can be explained without a replay. */
+/** The core's events (notes) that are recorded, to explain an incident without a replay. */
 const RECORDED_NOTES: ReadonlySet<string> = new Set([
   ...['became-follower', 'became-pre-candidate', 'became-candidate', 'became-leader'],
   ...['stepped-down-without-quorum', 'stepped-down-slow-disk', 'stepped-down-removed'],
@@ -31,7 +31,7 @@ const RECORDED_NOTES: ReadonlySet<string> = new Set([
 export interface ObserverSetup<M> {
   readonly core: Recordable<M>
   readonly timing: Record<'heartbeatMs' | 'electionTimeoutMs', number>
-  /** Absent: the event loop is never delayed. */
+  /** The measurements of event loop delay. If absent, the loop counts as never delayed. */
   readonly delays?: Pick<Delays, 'loopMsTotal'>
   /** Returns the CPU time of the process so far (ms). */
   readonly cpuMs?: (() => number) | undefined
@@ -48,10 +48,10 @@ export class Observer<M> {
   readonly #slowMs: number
   #standing: Standing | null = null
   #standingAtMs = Number.NEGATIVE_INFINITY
-  /** Whether there may be something to record after this step. */
+  /** Whether there may be an observation to record after the core's current step. */
   #hasNews = true
   readonly #connections = new Map<NodeId, boolean>()
-  /** The last batch that something waits for, and when the running sync began, if any. */
+  /** The last WAL batch that needs a prompt sync, and when the running sync began, if any. */
   #urgentBatch = 0
   #syncSinceMs = Number.POSITIVE_INFINITY
   #slowSyncAtMs = Number.NEGATIVE_INFINITY
@@ -61,7 +61,7 @@ export class Observer<M> {
   #cpuMsAtTick: number
   /** The long applies since the last tick. */
   readonly #applies: { readonly index: Index; readonly ms: number; readonly endMs: number }[] = []
-  /** To be recorded after this step. */
+  /** Finished delays, applies and syncs, which are recorded after the core's current step. */
   readonly #ended: Observation[] = []
   #waits = { count: 0, ms: 0 }
 
@@ -102,7 +102,7 @@ export class Observer<M> {
   }
 
   persists(batch: number): void {
-    // Effects of the recovery come before the first input, and have no time.
+    // Ignore the writes of recovery, which precede the first input and so have no timestamp.
     if (this.#standing === null) return
     this.#urgentBatch = batch
     if (this.nowMs < this.#syncSinceMs) this.#beginSync()
@@ -115,7 +115,10 @@ export class Observer<M> {
     if (note.event === 'state-diverged') this.#setup.triggered('corrupt')
   }
 
-  /** Call this between steps. No record may come between an input and its step's digests. */
+  /**
+   * Records pending observations. Call it only between the core's steps, because no record may
+   * separate an input from the digests that its step computed.
+   */
   stepped(): void {
     if (this.#hasNews) this.flush()
   }
@@ -125,14 +128,14 @@ export class Observer<M> {
     this.#recordWaits()
     this.#recordConnections()
     const [before, now] = [this.#standing, this.#setup.core.standing()]
-    // A follower learns of its leader without a note.
+    // Check again after each step while no leader is known, as a follower learns of one silently.
     this.#hasNews = now.leader === null
     const isSame = before?.role === now.role && before.term === now.term
     if (isSame && before.leader === now.leader) {
       const isRecent = this.nowMs < this.#standingAtMs + COMMIT_EVERY_MS
       if (isRecent || before.commitIndex === now.commitIndex) return
     }
-    // A node that has just started knows no leader, so its first election is no incident.
+    // Save a recording only if a leader was known. The election at startup is no incident.
     else if (before?.leader != null && !this.#setup.core.isRotating?.())
       this.#setup.triggered(before.role === 'leader' ? 'stepdown' : 'election')
     this.#recordStanding(now)
@@ -145,14 +148,14 @@ export class Observer<M> {
     if (ms > this.#setup.timing.electionTimeoutMs) this.#setup.triggered('wait')
   }
 
-  /** Records the current status and connections again, because older records will be dropped. */
+  /** Records the role and connections again, because the older records of them will be dropped. */
   repeat(): void {
     this.#recordStanding(this.#setup.core.standing())
     this.#connections.clear()
     this.#recordConnections()
   }
 
-  /** Returns the sync that is running, if it is slow. */
+  /** Returns an observation of the running WAL sync if that is slow, and otherwise null. */
   runningSync(nowMs: number): Extract<Observation, { type: 'sync' }> | null {
     const ms = Math.round(nowMs - this.#syncSinceMs)
     if (ms < this.#slowMs) return null

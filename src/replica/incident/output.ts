@@ -6,12 +6,12 @@ import { assert } from '../../base/assert.js'
 import { utf8Encode } from '../../base/utf8.js'
 
 const VARINT_BYTES_MAX = 8
-/** The range of a varint's first four bytes. */
+/** The smallest number that does not fit in the first four bytes of a varint. */
 const LOW = 2 ** 28
 
 export class Output {
   #bytes: Uint8Array
-  /** Set this to 0 to reuse the buffer. */
+  /** The number of bytes written. Set it to 0 to reuse the buffer. */
   length = 0
 
   constructor(capacity = 4_096) {
@@ -55,7 +55,7 @@ export class Output {
     return this
   }
 
-  /** Returns a copy of the first bytes. */
+  /** Returns a copy of the first `length` bytes. */
   copy(length = this.length): Uint8Array {
     return this.#bytes.slice(0, length)
   }

@@ -19,9 +19,9 @@ import type { Decoder } from './decoder.js'
 import { type Encoder, isVote, type Vote } from './encoder.js'
 import type { Recordable, Replayable } from './recordable.js'
 
-/** Frequent messages have a short form. */
+/** The tags of recorded PBFT messages. Frequent types have a compact encoding. */
 const FORM = { plain: 0, vote: 1, prePrepare: 2, forward: 3 } as const
-/** How a batch is written. */
+/** The tags that say whether a recorded batch is absent, complete, or reduced to its size. */
 const BATCH = { null: 0, whole: 1, size: 2 } as const
 /** This many batches below the stable checkpoint are written in full, for the log viewer. */
 const STABLE_BATCHES_SHOWN = 16
@@ -34,7 +34,7 @@ export function recordablePbft({ state: s }: Pbft): Recordable<Message> {
     protocol: 'pbft',
     writeMessage,
     writeState: (e) => {
-      // The cluster's id is a hash of its token.
+      // Omit the cluster id, because it is a hash of the cluster's token.
       e.plain({ ...s, options: { ...s.options, crypto: null, clusterId: '' }, slots: null })
       e.w.varint(s.slots.size)
       for (const slot of s.slots.values()) {
@@ -89,7 +89,7 @@ export const replayablePbft: Replayable<Message, Pbft> = {
     `${time} ${requests.map(({ session, seq, command }) => [session, seq, command.length])}`,
 }
 
-/** Adds the lockstep state that earlier builds lack, as their primary waited for no client. */
+/** Adds the `lockstep` fields, with that feature off, to a state recorded by an earlier build. */
 function withLockstep(s: State): State {
   if (s.options.lockstepClientsMin !== undefined) return s
   return {
@@ -99,7 +99,7 @@ function withLockstep(s: State): State {
   }
 }
 
-/** Releases up to 0.7.0 recorded no flows. */
+/** Adds the fair queueing fields (`flows`, `leads`) that recordings up to 0.7.0 lack. */
 function withFlows(s: State): State {
   for (const [key, waiting] of s.waiting)
     s.waiting.set(key, { ...waiting, flows: waiting.flows ?? [waiting.payer ?? s.id] })
@@ -107,7 +107,7 @@ function withFlows(s: State): State {
   return { ...s, primary: p === null ? null : { ...p, leads: p.leads ?? new Map() } }
 }
 
-/** The options may be shared with other cores, so this one gets a copy. */
+/** Replaces the core's crypto functions in a copy of its options, which other cores may share. */
 function setCrypto(s: State, crypto: Crypto): void {
   Object.assign(s, { options: { ...s.options, crypto } })
 }
@@ -143,8 +143,8 @@ function readMessage(d: Decoder): Message {
 }
 
 /**
- * With `sizes`, only the size of each batch is written. An executed and stable batch is only sent to
- * replicas that are behind, and the core counts its bytes then.
+ * Writes a log slot. With `sizes`, only the size of each batch is written. That suffices for an
+ * executed and stable batch, which the core only measures and sends to lagging replicas.
  */
 function writeSlot(e: Encoder, slot: Slot, sizes: WeakMap<Uint8Array, number> | null): void {
   const { w } = e
@@ -209,7 +209,7 @@ function readBatch(d: Decoder): Batch | null {
   return { time: 0, requests: [{ ...empty, command: d.zeros(bytes - sizeOf(empty)) }] }
 }
 
-/** Unlike `decodeBatch`, it copies no command. */
+/** Decodes a batch without copying its commands, unlike `decodeBatch`. */
 function unpacked(bytes: Uint8Array): Batch {
   const r = new Reader(bytes)
   return { time: r.varint(), requests: present(readRequests(r, Number.POSITIVE_INFINITY)) }

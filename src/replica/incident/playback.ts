@@ -18,20 +18,20 @@ export type Played<M, C> = { readonly atMs: number } & (
   | {
       readonly type: 'input'
       readonly input: Input<M>
-      /** Null: it was not replayed. */
+      /** The core's effects for this input, or null if the input was not replayed. */
       readonly effects: readonly Effect<M, unknown>[] | null
     }
-  /** The core threw at an input. */
+  /** The core threw an exception while it replayed an input. */
   | { readonly type: 'thrown'; readonly message: string }
   | { readonly type: 'observation'; readonly seen: Observation }
   | {
       readonly type: 'state'
-      /** The core that was replayed up to here, and the one of the recorded state. */
+      /** The core as replayed up to this point, and a core restored from the recorded state. */
       readonly replayed: Restored<M, C> | null
       readonly recorded: Restored<M, C> | null
       readonly isTooLarge: boolean
     }
-  /** Records are missing here. `isInvalid` means that they are malformed despite their checksum. */
+  /** Records are missing here. With `isInvalid`, they were malformed despite their checksum. */
   | { readonly type: 'gap'; readonly isInvalid: boolean }
 )
 
@@ -65,13 +65,13 @@ export function hashOf(core: Pick<Recordable<never>, 'writeState'>): string {
 }
 
 export class Playback<M, C> {
-  /** Null before the first state, after a gap, and without a replay. */
+  /** The replayed core. Null before the first recorded state, after a gap, or if replay is off. */
   core: Restored<M, C> | null = null
   readonly #recording: Recording
   readonly #protocol: Replayable<M, C>
   readonly #replays: boolean
   #decoder: Decoder
-  /** The position of the next block, and its expected number. */
+  /** The index of the next block in the recording, and the block number that it should have. */
   #block: number
   #number: number | null = null
   #at = 0
@@ -92,7 +92,7 @@ export class Playback<M, C> {
     return this.#ahead?.atMs ?? Number.POSITIVE_INFINITY
   }
 
-  /** Returns null at the end. */
+  /** Plays the next record. Returns null at the end of the recording. */
   next(): Played<M, C> | null {
     if (this.#ahead === null) return null
     const played = this.#play(this.#ahead)

@@ -13,7 +13,7 @@ import type { Decoder } from './decoder.js'
 import type { Encoder } from './encoder.js'
 import type { Recordable, Replayable } from './recordable.js'
 
-/** Frequent messages have a short form. */
+/** The tags of recorded Raft messages. Frequent types have a compact encoding. */
 const FORM = { plain: 0, append: 1, accepted: 2, forward: 3, read: 4, readReply: 5 } as const
 const SOME_REQUEST: Request = { session: 0, seq: 0, ackedThrough: 0, command: EMPTY }
 const ENTRY_REQUESTS_MAX = 65_536
@@ -104,7 +104,10 @@ function readMessage(d: Decoder): Message {
   return { type: 'ReadIndexReply', term, id, index: r.varint() }
 }
 
-/** Writes indices and times as deltas. The time can decrease, because a hole has none. */
+/**
+ * Writes log entries, with indices and times as deltas. A decreasing time is written in full: the
+ * placeholder of a lost entry has no time.
+ */
 function writeEntries(e: Encoder, entries: readonly LogEntry[]): void {
   const { w } = e
   w.varint(entries.length)

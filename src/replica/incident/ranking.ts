@@ -1,4 +1,4 @@
-/** Attributes delayed requests to faults, groups these by cause, and sorts them worst first. */
+/** Attributes delayed requests to faults, groups the faults by cause, and ranks them. */
 import type { Cause, Cluster } from './causes.js'
 import type { History } from './history.js'
 import type { Leadership } from './leader-changes.js'
@@ -6,18 +6,18 @@ import { coveredMs } from './slowness.js'
 import { joined, lengthOf, overlapOf, type Span } from './spans.js'
 import { counted, duration, listed, timeOfDay } from './words.js'
 
-/** A change of the leader, or a fault without one. */
+/** A leader change, or a fault that did not change the leader. */
 export interface Occurrence extends Span {
   readonly cause: Cause
-  /** The leader afterwards, or null if the recordings show none. */
+  /** The leader after the fault or leader change, or null if the recordings show none. */
   readonly leadership: Leadership | null
   readonly isLeaderChange: boolean
   readonly text: string
 }
 
-/** The worst occurrence of a cause. Its text also summarizes the other occurrences. */
+/** The worst of the faults that share a cause. Its text also summarizes the other faults. */
 export interface Episode extends Occurrence {
-  /** The causes of all occurrences. */
+  /** The causes of all the faults that this episode summarizes. */
   readonly causes: readonly Cause[]
 }
 
@@ -50,7 +50,10 @@ export function ranked(
   })
 }
 
-/** Groups long applies across nodes, which run the same entries, and all stalls of one node. */
+/**
+ * Returns the key by which causes are grouped. Long applies form one group, because all nodes run
+ * the same entries. The stalls of one node form a group too.
+ */
 function keyOf({ kind, nodes, title, parts }: Cause): string {
   if (parts !== undefined) return title
   if (kind === 'apply') return kind
@@ -64,7 +67,7 @@ function harmOf(c: Cluster, one: Weighed): number {
   return Math.max(longestOf(one.waits), isFailover ? c.electionTimeoutMs + lengthOf(one) : 0)
 }
 
-/** Waits that no occurrence explains become occurrences without a text. */
+/** Attributes delayed requests to faults. Unexplained delays are added as faults without a text. */
 function withWaits(
   c: Cluster,
   occurrences: readonly Occurrence[],
@@ -89,7 +92,7 @@ function withWaits(
   return [...all, ...others]
 }
 
-/** Returns the occurrence that explains most of a wait, if the candidates cover half of it. */
+/** Returns the fault that best explains a delayed request, if faults cover half of the delay. */
 function holdingUp(wait: Wait, all: readonly Weighed[]): Weighed | undefined {
   // On the faulty node itself, a fault may outlast the election that it caused.
   const spanOf = ({ fromMs, toMs, cause }: Weighed): Span => ({

@@ -11,26 +11,26 @@ export interface Recordable<M> {
   writeState(e: Encoder): void
   standing(): Standing
   configuration(): Configuration
-  /** Passes each digest that the core computes to `computed`. Absent if it computes none. */
+  /** Passes each digest that the core computes to `computed`. Absent if the core computes none. */
   watchDigests?(computed: (digest: string) => void): void
   /** True during a scheduled leader rotation, which is not an incident. */
   isRotating?(): boolean
 }
 
-/** A core that was made from a recorded state. */
+/** A core that was restored from a recorded state, for a replay. */
 export interface Restored<M, C> extends Recordable<M> {
   readonly core: C
-  /** `digests` are those that the core computed in this step, in order. */
+  /** Replays an input. `digests` are those that the recorded core computed for it, in order. */
   step(input: Input<M>, digests: readonly string[]): readonly Effect<M, unknown>[]
-  /** Returns the first violated invariant of the state in words, or null. */
+  /** Describes the first invariant that the core's state violates, or returns null. */
   check(): string | null
 }
 
 export interface Replayable<M, C> {
   readMessage(d: Decoder): M
   restore(d: Decoder): Restored<M, C>
-  /** Returns numbers that distinguish a message from most others, and are equal at both ends. */
+  /** Returns numbers that distinguish a message from most others, at sender and receiver alike. */
   numbersOf(message: M): readonly number[]
-  /** Returns what two nodes must agree on if both apply an entry of this index. */
+  /** Returns a summary of an entry, which must be equal on all nodes that apply that index. */
   contentOf(entry: Entry): string
 }

@@ -1,6 +1,7 @@
 /**
  * Records a core's inputs, and periodically its state, from which a replay can start. The driver
- * calls it as its trace. After an error it stops recording, and the node keeps running.
+ * calls the recorder through the `Trace` interface. After an error the recorder stops, and the node
+ * keeps running.
  */
 import { utf8Encode } from '../../base/utf8.js'
 import type { Effect, Input, Self, Tick } from '../../consensus/contract.js'
@@ -21,9 +22,9 @@ import { Observer, type ObserverSetup } from './observer.js'
 import { Output } from './output.js'
 import { RingBuffer } from './ring-buffer.js'
 
-/** Longer than the minimum interval between two files, so that they leave no gap. */
+/** How long records are kept: longer than the minimum interval between files, to avoid gaps. */
 const KEEP_MS = 12 * 60_000
-/** A state is recorded at this interval, or when the records since the last fill a section. */
+/** The core's state is recorded at this interval, or when records fill 1/SECTIONS of the buffer. */
 const STATE_EVERY_MS = 2 * 60_000
 const SECTIONS = 8
 const BLOCK_BYTES_MAX = 32 * 1024
@@ -43,14 +44,14 @@ export class Recorder<M, R> implements Trace<M, R> {
   readonly #observer: Observer<M>
   readonly #names = new Map<NodeId, number>()
   readonly #blockBytes: number
-  /** Writes the open block. */
+  /** Encodes records into the current block. */
   #encoder: Encoder
   /** The time of the last record, in tenths of a millisecond. */
   #at = 0
-  /** The next state is due at this time, or after this many more bytes. */
+  /** The core's state is next recorded at this time, or after this many more bytes of records. */
   #stateDueMs = Number.NEGATIVE_INFINITY
   #stateDueBytes = 0
-  /** The features of the last tick in this section. */
+  /** The features in the last recorded tick, or null if none has followed the last core state. */
   #features: Tick['features'] | null = null
   #hasFailed = false
 
@@ -116,7 +117,7 @@ export class Recorder<M, R> implements Trace<M, R> {
     this.#setup.triggered(reason)
   }
 
-  /** Returns the frames of a file that ends with the current state. Call it between steps. */
+  /** Returns the frames of a recording file, up to now. Call it between the core's steps. */
   capture(): Frame[] {
     const { clock } = this.#setup
     const endMs = clock.now()
@@ -191,7 +192,7 @@ export class Recorder<M, R> implements Trace<M, R> {
           e.plain({ ...input, now: Math.max(0, Math.floor(input.now)) })
           return this.#observer.ticked()
         }
-        // Both cores round the time down.
+        // Record whole milliseconds, since both Raft and PBFT round a tick's time down.
         w.byte(TAG.tick).varint(elapsed)
         w.varint(Math.max(0, Math.floor(input.now)))
         e.plain(input.nextDeadline)

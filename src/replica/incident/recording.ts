@@ -3,12 +3,12 @@ import { utf8Decode } from '../../base/utf8.js'
 import { decodeFrames, FIRST_FORMAT, FORMAT, FRAME, type Frame, type Header } from './format.js'
 
 export interface Recording {
-  /** The name of its file. */
+  /** The name of the recording's file. */
   readonly file: string
   readonly header: Header
   /** The intact blocks, in order. */
   readonly blocks: readonly Frame[]
-  /** What is missing, as a phrase that follows the file name, or null. */
+  /** Which blocks are missing, as a phrase that follows the file name. Null if none is. */
   readonly damage: string | null
 }
 

@@ -1,10 +1,10 @@
 /**
- * The blocks that a recorder keeps. They are immutable byte arrays, so the garbage collector has
- * little to trace, and saving a recording copies nothing.
+ * The ring buffer of the incident recorder. Its blocks are immutable byte arrays, so the garbage
+ * collector has little to trace, and saving a recording copies nothing.
  */
 import type { Frame } from './format.js'
 
-/** A state and the records up to the next one. They are dropped together. */
+/** A recorded core state and the records up to the next state. They are dropped together. */
 interface Section {
   readonly fromMs: number
   readonly blocks: Frame[]

@@ -1,16 +1,16 @@
 /**
  * Distinguishes three causes of a slow node: its event loop, its disk, and an entry that is slow to
- * apply. By duration alone, each would look like the others.
+ * apply. By duration alone, the three cannot be told apart.
  */
 import { joined, lengthOf, overlapOf, type Span } from './spans.js'
 
 /** An interval in which the event loop ran no timer. */
 export interface Delay extends Span {
-  /** The part of it in which the process used a CPU, from 0 to 1. Null: not recorded. */
+  /** The fraction of the delay in which the process used a CPU, or null if not recorded. */
   readonly cpuShare: number | null
 }
 
-/** Delays that follow each other closely. */
+/** A series of event loop delays that follow each other closely. */
 export interface Burst extends Span {
   readonly delayedMs: number
   readonly longestMs: number
@@ -19,7 +19,7 @@ export interface Burst extends Span {
 export type Sync = Span & { readonly isOver: boolean }
 export type Apply = Span & { readonly index: number }
 
-/** Returns how much of the span the others cover, each with its weight. */
+/** Returns the sum of each other span's overlap with `span`, multiplied by its weight. */
 export function coveredMs<S extends Span>(
   span: Span,
   others: readonly S[],
@@ -28,7 +28,7 @@ export function coveredMs<S extends Span>(
   return others.reduce((ms, one) => ms + Math.max(0, overlapOf(one, span)) * weightOf(one), 0)
 }
 
-/** Groups delays into bursts that are at least half delay, and total at least `slowMs`. */
+/** Groups delays into bursts. A burst's delays total at least `slowMs`, and half of its length. */
 export function burstsOf(delays: readonly Span[], slowMs: number): Burst[] {
   return joined(delays, slowMs).flatMap((span) => {
     const own = delays.filter((one) => overlapOf(one, span) > 0)
@@ -41,7 +41,7 @@ export function burstsOf(delays: readonly Span[], slowMs: number): Burst[] {
   })
 }
 
-/** A delayed event loop notices the end of a sync late, so only the rest is the disk's fault. */
+/** True if a sync was slow even without the event loop's delay, which made its end seem later. */
 export function isDiskAtFault(sync: Span, delayedMs: number, slowMs: number): boolean {
   return lengthOf(sync) - delayedMs >= Math.max(slowMs, delayedMs)
 }

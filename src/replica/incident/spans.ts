@@ -1,4 +1,4 @@
-/** Intervals of time, in ms. Lists of them ascend and do not overlap. */
+/** Intervals of time, in ms. Lists of spans are sorted, and their spans do not overlap. */
 
 export interface Span {
   readonly fromMs: number
@@ -33,7 +33,7 @@ export function joined(spans: readonly Span[], gapMs = 0): Span[] {
   return all
 }
 
-/** Returns the parts of `within` that `spans` leave out, if they are longer than `gapMs`. */
+/** Returns the parts of `within` that `spans` do not cover, if they are longer than `gapMs`. */
 export function gapsIn(within: readonly Span[], spans: readonly Span[], gapMs: number): Span[] {
   return within.flatMap((whole) => {
     const inside = spans.filter((span) => overlapOf(span, whole) >= 0)

@@ -1,4 +1,4 @@
-/** Reads a recording once, and keeps what is needed to explain it. Times are the node's own. */
+/** Scans a recording once, and keeps what is needed to explain it. Times use the node's clock. */
 import type { Effect, Entry } from '../../consensus/contract.js'
 import type { Index, NodeId } from '../../consensus/ids.js'
 import { Exchange } from './clocks.js'
@@ -13,19 +13,19 @@ export interface Observed {
   readonly seen: Observation
 }
 
-/** A recorded state, and the one that the replay had reached there. */
+/** The hash of a recorded core state, and the hash that the replay had reached at that point. */
 export interface Comparison {
   readonly atMs: number
   readonly recorded: string
   readonly replayed: string
 }
 
-/** Returns the longest normal pause between two inputs, or two messages of a peer. */
+/** Returns the longest normal pause between two of a core's inputs, or two messages of a peer. */
 export function usualGapMs({ electionTimeoutMs, heartbeatMs }: Header): number {
   return Math.max(electionTimeoutMs / 2, 3 * heartbeatMs)
 }
 
-/** A tighter bound for inputs alone: even an idle node ticks in each heartbeat interval. */
+/** Returns the longest normal pause between inputs. Even an idle node ticks once per heartbeat. */
 function tickGapMs({ heartbeatMs }: Header): number {
   return 1.5 * heartbeatMs
 }
@@ -33,7 +33,7 @@ function tickGapMs({ heartbeatMs }: Header): number {
 export class Survey<M extends { readonly type: string }, C> {
   readonly recording: Recording
   readonly isReplayed: boolean
-  /** The intervals that have records. */
+  /** The intervals that the recording covers. */
   readonly covered: Span[] = []
   /** When the core received any input, and when it received messages from each peer. */
   readonly running: SpanCollector
@@ -41,13 +41,13 @@ export class Survey<M extends { readonly type: string }, C> {
   readonly observed: Observed[] = []
   readonly comparisons: Comparison[] = []
   readonly exchange = new Exchange()
-  /** The first invariant that a state violated. */
+  /** The first invariant that a recorded core state violated. */
   violation: string | null = null
   /** The core's first exception during the replay. */
   thrown: { readonly atMs: number; readonly message: string } | null = null
   hasInvalid = false
   hasTooLargeState = false
-  /** The number of inputs, and of those that were replayed. */
+  /** The number of recorded inputs, and how many of them were replayed. */
   inputs = 0
   replayedInputs = 0
   readonly #protocol: Replayable<M, C>

@@ -1,8 +1,8 @@
 /**
  * Sends and receives a checkpoint for a member that is far behind: first its snapshot file, then
  * each page file that it lists. The files are sent as they are, so neither side converts or buffers
- * the state, and the receiver starts from them as after a restart. Files that the receiver kept
- * from an earlier transfer, even an interrupted one, are skipped.
+ * the state, and the receiver starts from them as after a restart. The sender skips files that the
+ * receiver kept from an earlier transfer, even an interrupted one.
  */
 import { concat, EMPTY } from '../../base/bytes.js'
 import type { FileError } from '../../wal/file-system.js'
@@ -17,14 +17,14 @@ type Ended = (error: FileError | null) => void
 /** Reads a checkpoint from start to end, with one page file open at a time. */
 export class CheckpointSource {
   readonly bytesTotal: number
-  /** The page file that is being read, or null while the snapshot file is. */
+  /** The page file that is being read, or null while the snapshot file is being read. */
   file: SnapshotFile | null = null
   readonly #store: SnapshotStore
   readonly #snapshot: SnapshotReader
   readonly #waiting: SnapshotFile[]
   readonly #release: () => void
   #reader: SnapshotReader
-  /** Offset of the reader's first byte in the transfer. */
+  /** The offset of the current file's first byte within the whole transfer. */
   #from = 0
   #isClosed = false
 
@@ -37,7 +37,7 @@ export class CheckpointSource {
     this.#release = store.pages.hold(files.map(({ index }) => index))
   }
 
-  /** Returns fewer bytes than requested at the end of each file. Whole files may be skipped. */
+  /** Reads from the transfer. Returns fewer bytes at the end of a file. `offset` may skip files. */
   read(offset: number, length: number, done: Parameters<SnapshotReader['readAt']>[2]): void {
     let end = this.#from + this.#reader.snapshot.bytes
     let next = offset < end ? undefined : this.#waiting.shift()
@@ -64,7 +64,7 @@ export class CheckpointSource {
   }
 }
 
-/** Keeps an interrupted transfer's complete files, which the next one probably needs too. */
+/** Keeps the complete files of an interrupted transfer, since a retry probably needs them too. */
 export class InterruptedTransfer {
   readonly #pages: PageFiles
   readonly #swept: Ended
@@ -76,7 +76,7 @@ export class InterruptedTransfer {
     this.#swept = swept
   }
 
-  /** Takes over a hold that protects files from deletion. */
+  /** Keeps the transfer's files on disk. `release` ends their protection from deletion. */
   keep(release: () => void): void {
     this.discard()
     this.#release = release
@@ -94,7 +94,7 @@ export class InterruptedTransfer {
 interface TargetSetup {
   readonly store: SnapshotStore
   readonly interrupted: InterruptedTransfer
-  /** Absent if the sender cannot skip files. */
+  /** The snapshot's sender, if it can skip the files that this node already has. */
   readonly sender: SkippingSender | undefined
 }
 
@@ -139,7 +139,7 @@ export class CheckpointTarget implements Pick<Receiving, 'write' | 'finish' | 'a
       this.abort()
       return done(UNLIKE_ITS_LIST, null)
     }
-    // This also syncs the directory entries of the page files.
+    // Finishing the snapshot file also syncs the directory entries of the page files.
     this.#snapshot.finish(expected, (error, file) => {
       this.#hasFailed = error !== null
       if (error === null) this.#release?.()
@@ -211,7 +211,10 @@ export class CheckpointTarget implements Pick<Receiving, 'write' | 'finish' | 'a
     })
   }
 
-  /** Verifies each local file, since its corruption may be why this node needs a snapshot. */
+  /**
+   * Finds the page files that must be sent. Local files are verified first, since their corruption
+   * may be why this node needs a snapshot.
+   */
   #findMissing(files: SnapshotFile[], done: (missing: SnapshotFile[]) => void): void {
     const sender = this.#sender
     if (sender === undefined) return done(files)
@@ -230,7 +233,7 @@ export class CheckpointTarget implements Pick<Receiving, 'write' | 'finish' | 'a
   }
 }
 
-/** Has the same code as a digest mismatch, so the node does not stop. */
+/** The error for a transfer that differs from its file list. Its code does not stop the node. */
 const UNLIKE_ITS_LIST: FileError = {
   code: 'DIGEST',
   operation: 'receive',

@@ -15,13 +15,13 @@ import { InterruptedTransfer } from './checkpoint-transfer.js'
 
 export interface SnapshotFilesSetup extends Surroundings {
   readonly store: SnapshotStore
-  /** A snapshot that has already been read and verified. It serves the first read. */
+  /** The snapshot that recovery has already read and verified. The first `read` reuses it. */
   readonly loaded?: Loaded | null
-  /** Whether the machine has pages, so that snapshots may be checkpoints. */
+  /** Whether the state machine has page files, so that snapshots may be incremental. */
   readonly mayHavePages?: boolean
 }
 
-/** True if an unfinished file was deleted. That is harmless: the core requests another. */
+/** True if a snapshot was deleted while being written. That is harmless: the core retries. */
 export function isDeleted(error: FileError | null): boolean {
   return error?.code === 'ENOENT' && error.operation === 'rename'
 }
@@ -65,8 +65,8 @@ export class SnapshotFiles {
   }
 
   /**
-   * `done` receives the verified chunks, which can be iterated once, and the pages of a checkpoint.
-   * If they cannot be read, the node stops.
+   * Reads a snapshot. `done` receives the verified chunks, which can be iterated once, and the
+   * pages if it is a checkpoint. If the snapshot cannot be read, the node stops.
    */
   read(
     snapshot: SnapshotMeta,
@@ -112,15 +112,15 @@ export class SnapshotFiles {
     )
   }
 
-  /** Stops the node. A corrupted snapshot needs an operator; other errors may pass on restart. */
+  /** Stops the node. A corrupted snapshot needs an operator, but a restart may fix other errors. */
   fail(error: FileError | null): void {
     const isDamaged = error?.code === SNAPSHOT_CORRUPT && error.operation === 'read'
     this.#around.events.failed(isDamaged ? damaged(error.message, false) : fileFailed(error))
   }
 
   /**
-   * Yields the chunks and releases each one afterwards, so that a restored state does not need its
-   * memory twice.
+   * Yields a snapshot's chunks and releases each one afterwards, so that restoring does not hold
+   * the state in memory twice.
    */
   *#usedUp(chunks: Uint8Array[]): Iterable<Uint8Array> {
     chunks.reverse()

@@ -29,7 +29,7 @@ export class IncomingSnapshots {
     return this.#sink?.isActive(this.#setup.limits.fullPeerPauseMs) === true
   }
 
-  /** Missing bytes of the snapshot that a peer is sending, or null if none is. */
+  /** The number of bytes still to come of an incoming snapshot, or null if there is no transfer. */
   get bytesMissing(): number | null {
     return this.#sink?.bytesMissing ?? null
   }
@@ -43,12 +43,12 @@ export class IncomingSnapshots {
   ): SnapshotSink | string {
     const snapshot = decodeSnapshotMeta(meta)
     if (snapshot === null || snapshot.bytes > bytesTotal) return 'malformed description'
-    // A file at or below the commit index could replace one of this node's own that has another
-    // digest.
+    // Refuse a snapshot at or below the commit index. Its file could replace this node's own
+    // snapshot of that index, which has another digest.
     const covered = (): boolean => snapshot.index <= this.#setup.owner.status().commitIndex
     if (covered()) return COVERED
-    // During a repair every peer may send a snapshot of its own index, and one is enough. Otherwise
-    // only leaders send, and a new one should not wait for its predecessor.
+    // While lost entries are being repaired, every peer may send a snapshot, so accept only one at
+    // a time. Otherwise only leaders send, and a new leader should not wait for its predecessor.
     if (this.isReceiving && this.#setup.owner.status().missing > 0) return this.#refuseLater()
     if (!this.isReceiving) this.#sink?.abort()
     if (this.#files.isBeingWritten(snapshot.index)) return this.#refuseLater()
@@ -64,8 +64,8 @@ export class IncomingSnapshots {
   }
 
   /**
-   * Rejects a second sender only after a delay, since the first transfer may take minutes. A leader
-   * that is rejected at once would start over with each heartbeat.
+   * Returns a sink that rejects a second sender only after a delay, since the first transfer may
+   * take minutes. A leader that is rejected at once would start over with each heartbeat.
    */
   #refuseLater(): SnapshotSink {
     const hold = (done: () => void): void => {
@@ -122,7 +122,7 @@ export class IncomingSnapshots {
     return {
       write: (content, done) =>
         receiving.write(content, (error) => {
-          // The file may have been closed during a write that a slow disk had not begun.
+          // Ignore errors after an abort, which may close the file before a queued write begins.
           if (error !== null && !isAborted) this.#unreceived(error)
           done(error === null)
         }),
@@ -140,7 +140,7 @@ export class IncomingSnapshots {
     }
   }
 
-  /** Handles a failed receive. With a full disk this node stays behind, but it still votes. */
+  /** Handles a failure to store a peer's snapshot. On a full disk the node lags, but votes. */
   #unreceived(error: FileError | null): void {
     // A digest mismatch is the sender's fault, and no reason to stop.
     if (error?.code === 'DIGEST') return

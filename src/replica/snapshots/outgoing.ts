@@ -14,7 +14,7 @@ export interface SnapshotSource {
   /** The encoded snapshot metadata, which the transport does not interpret. */
   readonly meta: Uint8Array
   readonly bytesTotal: number
-  /** The offset of the page files, which the receiver may partly have. Absent if none exist. */
+  /** Where the page files begin in the transfer. The receiver may already have some of them. */
   readonly filesAt?: number
   /** Reads sequentially. May return fewer bytes, or null if the file cannot be read. */
   read(offset: number, length: number, done: (bytes: Uint8Array | null) => void): void
@@ -30,7 +30,7 @@ export class OutgoingSnapshots {
     this.#files = files
   }
 
-  /** `done` receives null if the file cannot be read. */
+  /** Opens a snapshot to stream it to a peer. `done` receives null if the file cannot be read. */
   openToSend(snapshot: SnapshotMeta, done: (source: SnapshotSource | null) => void): void {
     this.#files.store.openToSend(snapshot.index, (unopened, reader) => {
       if (reader === null) return done(this.#files.logged(unopened, null))

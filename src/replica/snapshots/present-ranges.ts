@@ -1,4 +1,4 @@
-/** The byte ranges of a transfer that the receiver already has. Both sides skip them. */
+/** The byte ranges of a snapshot transfer that the receiver already has. Both sides skip them. */
 export class PresentRanges {
   /** The length of each range, by its offset. */
   readonly #lengths = new Map<number, number>()
@@ -7,7 +7,7 @@ export class PresentRanges {
     this.#lengths.set(offset, bytes)
   }
 
-  /** Returns the first offset from this one on that has to be sent. */
+  /** Returns the first offset at or after `offset` that the receiver does not have. */
   skip(offset: number): number {
     let at = offset
     for (let bytes = this.#lengths.get(at); bytes; bytes = this.#lengths.get(at)) at += bytes

@@ -9,24 +9,25 @@ export interface SnapshotOwner {
     CoreStatus,
     'commitIndex' | 'snapshotIndex' | 'isLogFull' | 'snapshotBytesExpected' | 'missing'
   >
-  /** A snapshot from a peer is on disk and verified. */
+  /** Reports that a snapshot from a peer is on disk and verified. */
   received(from: NodeId, snapshot: SnapshotMeta): void
 }
 
 export interface SnapshotLimits {
   /**
-   * Limits one slice of snapshot writing, which blocks the event loop for some milliseconds and
-   * takes several of its turns. Time is limited too, since keys that changed after the last
-   * compaction are visited twice but written once.
+   * The size and time limits of one slice of snapshot writing. A slice blocks the event loop for
+   * some milliseconds, and writing it takes several loop iterations. Time needs its own limit,
+   * since keys that changed after the last compaction are visited twice but written once.
    */
   readonly write: { readonly bytes: number; readonly ms: number }
-  /** The larger limits that apply while clients wait for the snapshot. */
+  /** The larger limits of one slice of snapshot writing while a full log blocks clients. */
   readonly awaitedWrite: SnapshotLimits['write']
-  /** The retry delay after the disk was full, since each attempt briefly fills it again. */
+  /** The delay before a snapshot is retried on a full disk, as each attempt fills it again. */
   readonly fullPauseMs: number
   /**
-   * The retry delay for a peer's snapshot. Also the longest wait of a second sender, and the
-   * silence after which it replaces the first. Shorter than a sender's timeout (`snapshotStallMs`).
+   * The delay before a peer's snapshot is received again after a full disk. A second sender also
+   * waits at most this long, and replaces a first sender that has been silent for this long. It
+   * must be shorter than a sender's timeout (`snapshotStallMs`).
    */
   readonly fullPeerPauseMs: number
 }

@@ -6,15 +6,15 @@ import { concat } from '../../base/bytes.js'
 import type { TargetFile } from '../state-transfer/fetcher.js'
 import type { PresentRanges } from './present-ranges.js'
 
-/** Receives one snapshot. Chunks come in order and were checked. */
+/** Receives one snapshot from a peer. Its chunks arrive in order, and have been checked. */
 export interface SnapshotSink {
   /** Why the sink rejects every chunk, if that is known from the start. */
   readonly refusal?: string
-  /** The bytes are valid until `done` is called, and the next chunk comes after that. */
+  /** Stores a chunk. `bytes` stays valid, and the next chunk waits, until `done` is called. */
   chunk(offset: number, bytes: Uint8Array, done: (ok: boolean) => void): void
   /**
-   * All bytes have arrived: verify and sync. Reports null when done, otherwise the reason for
-   * refusing it.
+   * Verifies and syncs the snapshot once all bytes have arrived. `done` receives null on success,
+   * and otherwise the reason for refusing the snapshot.
    */
   finish(done: (problem: string | null) => void): void
   /**
@@ -26,11 +26,11 @@ export interface SnapshotSink {
 
 /** The sender of a snapshot, if it can skip the files that this node has. */
 export interface SkippingSender {
-  /** All ranges that were reported to `present`. */
+  /** The byte ranges to skip: all that were passed to `present`. */
   readonly ranges: PresentRanges
-  /** Reports a range to skip. Called before the chunk that ends the file list is acknowledged. */
+  /** Tells the sender to skip a range. Called before the file list's last chunk is acknowledged. */
   present(offset: number, bytes: number): void
-  /** A keep-alive while local files are verified, which may outlast the sender's timeout. */
+  /** Sends a keep-alive while local files are verified, which may outlast the sender's timeout. */
   verifying(): void
 }
 
@@ -74,13 +74,13 @@ export class Sink implements SnapshotSink {
     })
   }
 
-  /** Whether the transfer is in progress, and its sender has been silent for less than this time. */
+  /** Whether the transfer is in progress, and its sender was active within `silentMsMax`. */
   isActive(silentMsMax: number): boolean {
     if (this.#isOver) return this.#isFinishing
     return this.#idleSince === null || this.#now() - this.#idleSince < silentMsMax
   }
 
-  /** Null once the transfer has ended. */
+  /** The number of bytes still to come, or null once the transfer has ended. */
   get bytesMissing(): number | null {
     return this.#isOver ? null : this.#bytesTotal - this.#bytes
   }
@@ -107,8 +107,8 @@ export class Sink implements SnapshotSink {
       this.#waiting = () => this.finish(done)
       return
     }
-    // By now this node may have written a snapshot of its own with this name, which the log
-    // refers to.
+    // Check the commit index again. By now this node may have written its own snapshot with the
+    // same file name, and the log refers to that file.
     if (this.#isCovered()) {
       this.abort()
       return done(COVERED)

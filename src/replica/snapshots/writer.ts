@@ -12,7 +12,7 @@ import type { SnapshotSetup } from './setup.js'
 export class SnapshotWriter {
   /** The last snapshot that failed for lack of disk space, if none has succeeded since. */
   lastUnwritten: { readonly index: Index; readonly at: number } | null = null
-  /** Reports that failure to the core, which then retries. */
+  /** Ends the pause after a full disk: reports the failed snapshot to the core, which retries. */
   #resume: (() => void) | null = null
   readonly #files: SnapshotFiles
   readonly #setup: SnapshotSetup
@@ -24,10 +24,11 @@ export class SnapshotWriter {
     this.#setup = setup
   }
 
-  /** How much of this node's own snapshot is complete, in bytes. */
+  /** The number of bytes written so far of the snapshot in progress. */
   get bytesWritten(): number {
     if (this.#pages === null) return this.#files.store.bytesWritten
-    // Estimate by fraction, since a checkpoint's size is unrelated to that of the last one.
+    // Scale the checkpoint's progress to the size that the core expects, since a checkpoint's real
+    // size is unrelated to that of the last one.
     return Math.floor(this.#pages.share * (this.#setup.owner.status().snapshotBytesExpected ?? 0))
   }
 
@@ -39,8 +40,8 @@ export class SnapshotWriter {
   }
 
   /**
-   * `done` receives the description with digest and size once it is on disk, or null if that failed.
-   * With `pages` it is a checkpoint.
+   * Writes a snapshot, or with `pages` an incremental checkpoint. `done` receives its metadata with
+   * digest and size once it is on disk, or null if the write failed.
    */
   write(
     snapshot: SnapshotMeta,
@@ -50,19 +51,20 @@ export class SnapshotWriter {
   ): void {
     const { clock, events } = this.#setup
     if (this.#files.isBeingWritten(snapshot.index)) {
-      // Releases what was captured for this snapshot.
+      // Release the state that was captured for this snapshot.
       chunks.return?.()
       pages?.end(null)
       return clock.soon(() => done(null))
     }
     this.#files.beginWriting(snapshot.index)
-    // This node has advanced without the interrupted transfer, and needs its disk space.
+    // Delete the files of an interrupted incoming transfer. This node has advanced without them,
+    // and needs the disk space.
     this.#files.interrupted.discard()
     const from = clock.now()
     const ended: Done<SnapshotFile> = (error, file) => {
       this.#files.endWriting(snapshot.index)
-      // Continue without a snapshot. All members write theirs at the same entry, so full disks
-      // would otherwise stop them all at once, and again after each restart.
+      // On a full disk, continue without a snapshot. All members take a snapshot at the same entry,
+      // so full disks would otherwise stop them all at once, and again after each restart.
       if (error !== null && DISK_FULL.has(error.code)) {
         this.#files.logFull(error, 'no snapshot can be written, and the log keeps growing')
         const resume = (): void => done(null)
@@ -85,7 +87,7 @@ export class SnapshotWriter {
     else this.#writeCheckpoint(snapshot.index, chunks, pages, ended)
   }
 
-  /** The snapshot is written last, so that none ever lists a file which is not on disk. */
+  /** Writes the page file before the snapshot file, so that no snapshot lists a missing file. */
   #writeCheckpoint(
     index: Index,
     chunks: Iterator<Uint8Array>,
@@ -113,7 +115,7 @@ export class SnapshotWriter {
     store.write(index, this.#joined(pages.content), written, 'pages')
   }
 
-  /** Lets the core try again now, after a snapshot for which there was no space. */
+  /** Lets the core retry at once a snapshot that failed for lack of disk space. */
   endPause(): void {
     const resume = this.#resume
     this.#resume = null
@@ -121,8 +123,8 @@ export class SnapshotWriter {
   }
 
   /**
-   * Joins chunks in a reused buffer. This is not a generator, because one that was never started
-   * would not release the captured state.
+   * Merges small chunks into slices in a reused buffer. This is not a generator, because a
+   * generator that never starts would not close `source` and release the captured state.
    */
   #joined(source: Iterator<Uint8Array>, first?: Uint8Array): Iterable<Uint8Array> {
     const { write, awaitedWrite } = this.#setup.limits

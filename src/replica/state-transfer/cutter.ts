@@ -6,15 +6,15 @@
 import { nextUint32, seededRandom } from '../../base/random.js'
 
 /**
- * How content is divided, and the number of parts under one node. It determines the digest, so it
- * is the same on all replicas.
+ * The parameters for chunking a snapshot and building its hash tree. They determine the snapshot's
+ * digest, so they must be the same on all replicas.
  */
 export interface Cutting {
   readonly chunkBytesMin: number
   readonly chunkBytesMax: number
-  /** After the minimum there is a boundary every 2^bits bytes on average. */
+  /** Beyond the minimum chunk size, a boundary occurs every 2^bits bytes on average. */
   readonly bits: number
-  /** Parts under one node of the tree. */
+  /** The maximum number of children of a node in the hash tree. */
   readonly fanOut: number
 }
 
@@ -27,11 +27,11 @@ export const CUTTING: Cutting = {
   fanOut: 256,
 }
 
-/** Number of bytes that determine a boundary. The hash has shifted out earlier ones. */
+/** The window of the rolling hash: only this many preceding bytes determine a chunk boundary. */
 const WINDOW_BYTES = 32
 const GEAR = gear(0x71756f)
 
-/** Returns a random number for each byte value. Like the seed they are part of the format. */
+/** Returns the Gear hash's table of one random number per byte value. It is part of the format. */
 function gear(seed: number): Int32Array {
   const random = seededRandom(seed)
   return Int32Array.from({ length: 256 }, () => nextUint32(random) | 0)
@@ -40,7 +40,7 @@ function gear(seed: number): Int32Array {
 export class Cutter {
   readonly #min: number
   readonly #max: number
-  /** Selects the high bits, which depend on all bytes of the window. */
+  /** Selects the rolling hash's high bits, which depend on all bytes of its window. */
   readonly #mask: number
   #hash = 0
   /** Length of the current chunk. */
@@ -53,15 +53,15 @@ export class Cutter {
   }
 
   /**
-   * Returns where the chunk ends within `bytes`, which continue it from `at` on, or null if it does
-   * not end there.
+   * Scans `bytes` from `at` as the continuation of the current chunk. Returns the offset at which
+   * the chunk ends, or null if it continues beyond `bytes`.
    */
   next(bytes: Uint8Array, at: number): number | null {
     const begin = at - this.#length
     const last = Math.min(bytes.length, begin + this.#max)
     const mask = this.#mask
     let hash = this.#hash
-    // Bytes far below the minimum have no influence.
+    // Skip the bytes that leave the hash's window before the chunk reaches its minimum size.
     let i = Math.max(at, begin + this.#min - WINDOW_BYTES)
     for (const free = Math.min(last, begin + this.#min); i < free; i++)
       hash = ((hash << 1) + (GEAR[bytes[i] as number] as number)) | 0

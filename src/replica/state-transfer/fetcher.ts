@@ -1,18 +1,18 @@
 /**
  * Fetches a certified snapshot part by part from one source at a time. If a source is faulty,
- * silent or slow, the next one continues with the missing parts. Parts that are in this node's own
- * last snapshot are read from there. Every part is verified before it is written, and the whole
- * file again before it is renamed.
+ * silent or slow, the next source continues with the missing parts. Parts that are in this node's
+ * own last snapshot are read from there. Every part is verified before it is written, and the whole
+ * file is verified again before it is renamed.
  */
 import type { SnapshotMeta } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
 import { Plan } from './plan.js'
 import type { Hashing, PartName } from './tree.js'
 
-/** The file that is being written. */
+/** The file to which a fetched snapshot is written. */
 export interface TargetFile {
   write(content: Uint8Array, done: (ok: boolean) => void): void
-  /** Verifies the whole file, syncs it and gives it its name. */
+  /** Verifies the whole file, syncs it and renames it into place. */
   finish(done: (ok: boolean) => void): void
   abort(): void
 }
@@ -28,23 +28,22 @@ export interface FetcherPorts {
   received(from: NodeId, target: SnapshotMeta): void
   /** Monotonic time (ms). */
   now(): number
-  /** Runs a task once, later. */
   after(ms: number, task: () => void): void
 }
 
 export interface FetcherLimits {
   /**
-   * Maximum number of requested parts that are not written. Multiplied by the largest chunk it is
-   * the memory that a transfer uses.
+   * The maximum number of parts that are requested but not yet written. A transfer needs at most
+   * this many times the largest chunk in memory.
    */
   readonly window: number
   /** Time after which a part is requested again. */
   readonly againMs: number
-  /** Longest wait for one part. Like `turnMs`, it excludes the time of this node's own work. */
+  /** The longest wait for one snapshot part, not counting this node's own disk work. */
   readonly sourceTimeoutMs: number
-  /** Total wait after which the source is replaced, which bounds the cost of a slow, faulty one. */
+  /** The total wait after which a source is replaced, so a faulty peer cannot stall a transfer. */
   readonly turnMs: number
-  /** Time for which received parts are kept for another attempt. */
+  /** How long the parts of an unfinished snapshot are kept for an attempt with another source. */
   readonly keepMs: number
 }
 
@@ -56,7 +55,7 @@ export const FETCHER_LIMITS: FetcherLimits = {
   keepMs: 60_000,
 }
 
-/** Why an attempt with one source failed. */
+/** Why an attempt to fetch a snapshot from one peer failed. */
 export type FetchProblem =
   'wrong content' | 'silent' | 'slow' | 'not available' | 'not written' | 'replaced'
 
@@ -65,7 +64,7 @@ interface SourceAttempt {
   readonly failed: (why: FetchProblem) => void
   /** The outstanding parts, oldest first, each with `waitedMs` at the time of its request. */
   readonly asked: Map<PartName, number>
-  /** Whether a part has arrived since the last check for lost ones. */
+  /** Whether a part has arrived since the last check for lost requests. */
   isDelivering: boolean
   /** Time for which the transfer could do nothing but wait for this source. */
   waitedMs: number
@@ -76,7 +75,7 @@ interface SourceAttempt {
 interface Transfer {
   readonly target: SnapshotMeta
   readonly plan: Plan
-  /** The last source. */
+  /** The peer that the snapshot was last requested from. */
   from: NodeId
   file: TargetFile | null
   /** Whether files are being opened, read or written. One operation runs at a time. */
@@ -97,7 +96,7 @@ export class Fetcher {
   readonly counts: FetchCounts = { fetched: 0, ours: 0, wrong: 0 }
   #transfer: Transfer | null = null
   #attempt: SourceAttempt | null = null
-  /** Number of abandoned attempts. Received parts are kept for a time after the last one. */
+  /** Counts abandoned attempts, so that only the latest one's timer discards the received parts. */
   #givenUp = 0
   #closed = false
 
@@ -107,7 +106,7 @@ export class Fetcher {
     this.#limits = limits
   }
 
-  /** Fetches a snapshot. Calls `failed` once, later, unless the snapshot is received. */
+  /** Fetches a snapshot from a peer. On failure, calls `failed` once and asynchronously. */
   fetch(from: NodeId, target: SnapshotMeta, failed: (why: FetchProblem) => void): void {
     this.#giveUp('replaced')
     if (this.#transfer !== null && this.#transfer.target.digest !== target.digest) this.#drop()
@@ -128,7 +127,7 @@ export class Fetcher {
     this.#watch(attempt)
   }
 
-  /** Handles a response. A null `part` means that the peer does not have it. */
+  /** Handles a peer's response. `part` is null if the peer does not have the requested part. */
   answered(from: NodeId, name: PartName, part: Uint8Array | null): void {
     const { file, plan } = this.#transfer ?? {}
     const attempt = this.#attempt
@@ -188,7 +187,7 @@ export class Fetcher {
     if (wanted === undefined) return
     this.#busy(transfer, (then) =>
       this.#ports.own(wanted, (part) => {
-        // Local parts are verified like a peer's.
+        // `take` verifies a part from the local snapshot just like a part from a peer.
         if (part !== null && plan.take(wanted, part)) this.counts.ours++
         else this.#ask(transfer, wanted)
         then()
@@ -224,7 +223,7 @@ export class Fetcher {
       if (asked.size > 0 && waitedMs >= turnMs) return this.#giveUp('slow')
       if (waitedMs - oldest >= sourceTimeoutMs) return this.#giveUp('silent')
       const target = this.#transfer?.target
-      // Do not resend while parts arrive, since the others are behind them on the same stream.
+      // Do not repeat requests while parts are arriving: the missing parts are queued behind them.
       if (target !== undefined && !attempt.isDelivering && waitedMs - oldest >= againMs / 2)
         for (const name of asked.keys()) this.#ports.ask(from, target.digest, name)
       attempt.isDelivering = false
@@ -233,8 +232,9 @@ export class Fetcher {
   }
 
   /**
-   * Charges the source with the time since the last call, unless this node was busy with its files.
-   * `#watch` calls this in each period, so any longer time is a stall of this process.
+   * Adds the time since the last call to the wait for the source, unless this node was busy with
+   * its own files. `#watch` calls this every `againMs`, so a longer gap is a local stall and is
+   * capped.
    */
   #countWait(): void {
     const attempt = this.#attempt

@@ -6,12 +6,12 @@ import type { Index } from '../../consensus/ids.js'
 import { chunkPart, type PartName, type Tree, TreeHasher } from './tree.js'
 import type { TreeCache } from './tree-cache.js'
 
-/** An open snapshot file. Its content is verified against the file's checksums before it is returned. */
+/** An open snapshot file. Reads are verified against the file's checksums. */
 export interface OpenFile {
   /** The digest in the file's header. */
   readonly digest: PartName
   readonly bytes: number
-  /** `done` gets null if the bytes cannot be read. */
+  /** Reads a range of the snapshot. `done` gets null if the bytes cannot be read. */
   readAt(offset: number, length: number, done: (bytes: Uint8Array | null) => void): void
   close(): void
 }
@@ -26,16 +26,16 @@ export interface PartServerPorts {
 
 interface ServedSnapshot {
   readonly index: Index
-  /** Null until its tree is built. */
+  /** The snapshot's open file and hash tree. Null until the tree is built. */
   held: { readonly file: OpenFile; readonly tree: Tree } | null
-  /** Callbacks that wait for the tree; null once it is built. */
+  /** The requests that wait for the hash tree. Null once the tree is built. */
   waiting: (() => void)[] | null
 }
 
-/** The newest snapshot, and an older one that a peer may still be fetching. */
+/** At most two snapshots are kept open: the newest, and one that a peer may still be fetching. */
 const SNAPSHOTS_MAX = 2
 const PIECE_BYTES = 64 * 1024
-/** Requests that may wait while a tree is being built. */
+/** The maximum number of requests that wait while a snapshot's hash tree is being built. */
 const WAITING_MAX = 256
 
 /**
@@ -49,7 +49,7 @@ type PartDone = (part: Uint8Array | null) => void
 export class PartServer {
   readonly #ports: PartServerPorts
   readonly #trees: TreeCache
-  /** Least recently used first. */
+  /** The open snapshots, least recently used first. */
   #snapshots: ServedSnapshot[] = []
   #unreadable: { readonly index: Index; requests: number } | null = null
 
@@ -58,7 +58,7 @@ export class PartServer {
     this.#trees = trees
   }
 
-  /** Calls `done` with a part of the snapshot with this digest, or with null if it is not available. */
+  /** Calls `done` with a part of the snapshot with this digest, or null if it is unavailable. */
   partOf(snapshot: PartName, name: PartName, done: PartDone): void {
     const known = this.#snapshots.find(({ held }) => held?.file.digest === snapshot)
     this.#whenMade(known ?? this.#newest(), (held) => {
@@ -107,7 +107,7 @@ export class PartServer {
 
   #make(snapshot: ServedSnapshot, file: OpenFile): void {
     const end = (tree: Tree | null): void => {
-      // The content does not match the digest in the header, or the snapshot is not served any more.
+      // Serve the file only if its content matches its header's digest, and it was not evicted.
       if (tree?.digest === file.digest && this.#snapshots.includes(snapshot))
         return this.#made(snapshot, { file, tree })
       file.close()
@@ -148,7 +148,7 @@ export class PartServer {
     })
   }
 
-  /** Closes a corrupted file, since an open handle would never see its rewritten version. */
+  /** Closes a corrupted snapshot file, since an open handle would never see the rewritten file. */
   #drop(file: OpenFile): void {
     const others = this.#snapshots.filter(({ held }) => held?.file !== file)
     if (others.length < this.#snapshots.length) file.close()

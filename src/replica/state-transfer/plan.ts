@@ -14,15 +14,15 @@ import {
   type PartRef,
 } from './tree.js'
 
-/** The certified snapshot. */
+/** The snapshot to fetch, as a checkpoint certificate describes it. */
 export interface Target {
   readonly digest: PartName
-  /** Length of the content. */
+  /** The size of the snapshot's content. */
   readonly bytes: number
 }
 
 interface Wanted extends PartRef {
-  /** Null for the topmost node, whose level is unknown. */
+  /** The part's level in the hash tree. Null for the root, whose level is unknown. */
   readonly level: number | null
 }
 
@@ -30,9 +30,9 @@ export class Plan {
   readonly #newHasher: () => Hasher
   readonly #cutting: Cutting
   readonly #window: number
-  /** In the reverse order of the content: the next part is the last. */
+  /** The parts that are not yet written, in reverse order, so the next part is the last element. */
   readonly #wanted: Wanted[]
-  /** Received chunks that come later in the content. */
+  /** The chunks that have arrived but are not yet written, by their hashes. */
   readonly #held = new Map<PartName, Uint8Array>()
 
   /** `window`: how many of the next parts may be received out of order. */
@@ -47,7 +47,7 @@ export class Plan {
     return this.#wanted.length === 0
   }
 
-  /** Returns the missing parts in the window, next first. */
+  /** Returns which of the next `window` parts have not arrived, in content order. */
   missing(): readonly PartName[] {
     const near = this.#wanted.slice(-this.#window).reverse()
     return [...new Set(near.map(({ name }) => name))].filter((name) => !this.#held.has(name))
@@ -58,7 +58,7 @@ export class Plan {
     if (nameOf(part, this.#newHasher) !== name) return false
     const at = this.#wanted.findLastIndex((wanted) => wanted.name === name)
     const wanted = this.#wanted[at]
-    // It was requested and has arrived twice.
+    // Accept a duplicate response for a part that is no longer needed.
     if (wanted === undefined) return true
     return part[0] === CHUNK_LEVEL ? this.#hold(wanted, part) : this.#open(at, wanted, part)
   }

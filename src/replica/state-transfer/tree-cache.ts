@@ -1,17 +1,17 @@
 /**
- * Keeps the hash trees that were computed while snapshots were written, received or read. To compute one
- * again, a source would have to read its whole file before it could send the first part.
+ * Caches the hash trees that were computed while snapshots were written, received or read. Without
+ * its tree, a replica would have to read a whole snapshot before it could send the first part.
  */
 import { EMPTY, fromHex } from '../../base/bytes.js'
 import type { Hasher } from '../../base/sha256.js'
 import { type Hashing, type PartName, type Tree, TreeHasher } from './tree.js'
 
-/** The current snapshot, one that is being written, and one that is being received. */
+/** The cache size: the current snapshot, one being written, and one being received. */
 const TREES_MAX = 3
 
 export class TreeCache {
   readonly hashing: Hashing
-  /** Newest first. */
+  /** The cached hash trees, newest first. */
   #trees: Tree[] = []
 
   constructor(hashing: Hashing) {

@@ -1,21 +1,21 @@
 /**
  * A hash tree over a snapshot's content (Merkle 1987). A part is either a chunk of the content or a
- * node that lists the parts under it. Its name is the hash of its bytes, the first of which is its
- * level, so that it cannot pass for a part of another level. The name of the topmost node is the
- * snapshot's digest. With it each part can be verified, whoever sends it.
+ * node that lists the parts under it. A part's name is the hash of its bytes. The first byte is its
+ * level, so that it cannot pass for a part of another level. The root's name is the snapshot's
+ * digest, against which each part can be verified, whoever sends it.
  */
 import { concat, fromHex, toHex } from '../../base/bytes.js'
 import type { Hasher } from '../../base/sha256.js'
 import { Reader, Writer } from '../../base/varint.js'
 import { Cutter, type Cutting } from './cutter.js'
 
-/** The name of a part: the hex of its hash. */
+/** The name of a chunk or tree node: its hash in hex. */
 export type PartName = string
 
-/** A part as listed in its parent. */
+/** A chunk or tree node, as its parent in the hash tree lists it. */
 export interface PartRef {
   readonly name: PartName
-  /** Bytes of the content that it covers. */
+  /** The number of snapshot bytes that the part covers. */
   readonly bytes: number
 }
 
@@ -25,7 +25,7 @@ export interface Hashing {
 }
 
 export const CHUNK_LEVEL = 0
-/** With 256 parts per node this is enough for any content. */
+/** The maximum height of a hash tree. With 256 children per node it suffices for any snapshot. */
 export const LEVELS_MAX = 8
 const HASH_BYTES = 32
 
@@ -41,7 +41,7 @@ export function encodeNode(level: number, parts: readonly PartRef[]): Uint8Array
   return out.finish()
 }
 
-/** Returns null if the bytes are not a valid node. */
+/** Decodes an inner node of the hash tree. Returns null if the bytes are invalid. */
 export function decodeNode(
   part: Uint8Array,
   { fanOut }: Cutting,
@@ -58,7 +58,7 @@ export function decodeNode(
   return reader.ok ? { level, parts } : null
 }
 
-/** Builds the tree over content. Its digest is the name of the topmost node. */
+/** Builds the hash tree of a snapshot's content. The digest is the hash of the tree's root. */
 export class TreeHasher implements Hasher {
   readonly #hashing: Hashing
   readonly #cutter: Cutter

@@ -6,20 +6,20 @@ import { offsetsOf, type Passage } from './offsets.js'
 import { CLIENT, type CommandTrace, type Delivery, type RequestTrace, type Step } from './trace.js'
 import { type Context, textOf } from './words.js'
 
-/** Copies of a message that leave within this time are one step. */
+/** Copies of a message that are sent within this time are shown as one broadcast. */
 const BROADCAST_MS = 5
 
 export type Part = 'opening' | 'command'
 export const PARTS: readonly Part[] = ['opening', 'command']
 
-/** What one node or the client has recorded, on its own clock. */
+/** The steps that one node or the client has recorded, with times on its own clock. */
 export interface Lane extends Record<Part, readonly RecordedStep[]> {
   readonly id: NodeId
   readonly name: string
   unknown: string | null
-  /** The wall clock time at which this lane's clock was 0. */
+  /** The wall clock time at which the recording clock of this node or client was 0. */
   originMs: number
-  /** Readings of this lane's clock, each between two readings of the client's clock. */
+  /** Readings of this node's clock, each taken between two readings of the client's clock. */
   readonly readings: { askedMs: number; nowMs: number; answeredMs: number }[]
 }
 
@@ -29,7 +29,7 @@ export interface Recordings extends Pick<CommandTrace, 'protocol' | 'error'> {
   readonly nodes: readonly Lane[]
 }
 
-/** A step on the client's clock, with names in place of ids. */
+/** A recorded step, with its time on the client's clock and with node names in place of ids. */
 export interface Placed extends RecordedStep {
   readonly node: string
 }
@@ -70,7 +70,10 @@ export function assemble(recordings: Recordings): CommandTrace {
   return { protocol, error, nodes, ...parts }
 }
 
-/** Lists the clock readings first, so that a faulty replica cannot shift a clock beyond them. */
+/**
+ * Returns the messages that bound the clock offsets. The client's clock readings come first, so
+ * that a faulty replica's steps cannot shift a clock beyond those bounds.
+ */
 function passagesOf(lanes: readonly Lane[]): Passage[] {
   const passages = lanes.flatMap(({ readings }, i) =>
     readings.flatMap(({ askedMs, nowMs, answeredMs }) => [
@@ -89,7 +92,7 @@ function passagesOf(lanes: readonly Lane[]): Passage[] {
   return passages
 }
 
-/** Whether a step of the sender has to precede this one of the receiver. */
+/** Whether the sender's step `sent` caused the receiver's `step`, and so must precede it. */
 function isCause(sent: RecordedStep, step: RecordedStep, receiver: string): boolean {
   if (step.kind === 'reply') return step.detail === '' && sent.kind === 'applied'
   if (sent.kind !== 'sent' || sent.peer !== receiver || sent.detail !== '') return false
@@ -112,7 +115,7 @@ function requestOf(all: readonly Placed[], cluster: Cluster): RequestTrace | nul
   const isKnown = (node: string) => cluster.nodes.some((one) => one.name === node && !one.unknown)
   const arrivals = arrivalsOf(all, cluster)
   const paired = new Set(arrivals.values())
-  // Drop other arrivals, which are votes for a different batch at the same index.
+  // Drop unmatched arrivals, which are votes for a different batch at the same index.
   const placed = all.filter(
     (one) => one.kind !== 'arrived' || paired.has(one) || (!isKnown(one.peer) && isHeld(one, all)),
   )
@@ -126,7 +129,8 @@ function requestOf(all: readonly Placed[], cluster: Cluster): RequestTrace | nul
     if (row !== last) rows.push(row)
     if (step.kind !== 'sent') continue
     const copy = { node: step.peer, sentMs: since(step) }
-    // A node records no request that it rejects as invalid, or answers from a stored reply.
+    // The fate of a client's request without a recorded arrival is unknown, because a node records
+    // no request that it rejects as invalid or answers from a stored reply.
     const fate =
       step.detail || (isKnown(step.peer) && step.node !== CLIENT ? 'not-arrived' : 'unknown')
     if (arrival !== undefined) row.to.push({ ...copy, fate: 'arrived', arrivedMs: since(arrival) })
@@ -144,14 +148,15 @@ function requestOf(all: readonly Placed[], cluster: Cluster): RequestTrace | nul
   return { steps, missing: missingOf(placed, cluster) }
 }
 
-/** Returns the step of the receiver for each message that has arrived. */
+/** Maps each sending step to the receiver's step for that message, if the message arrived. */
 function arrivalsOf(steps: readonly Placed[], { nodes }: Cluster): Map<Placed, Placed> {
   const arrivals = new Map<Placed, Placed>()
   for (const step of steps) {
     if (step.kind !== 'arrived' && step.kind !== 'received') continue
     const sender = step.kind === 'received' ? CLIENT : step.peer
     const copies = steps.filter((one) => one.node === sender && isCause(one, step, step.node))
-    // Only the client sends several copies. A node reports a later one if its role has changed.
+    // Match the arrival to the latest copy sent before it. Only the client sends several copies,
+    // and a node records a later copy only if its role has changed.
     const latestMs = step.atMs + (nodes.find(({ name }) => name === step.node)?.clockErrorMs ?? 0)
     const isAgain = copies.some((one) => arrivals.has(one))
     const sent =
@@ -171,7 +176,7 @@ function isRepeated(step: Placed, steps: readonly Placed[]): boolean {
   return steps.find((one) => fields.every((field) => one[field] === step[field])) !== step
 }
 
-/** Whether the step is a further copy of a broadcast, or a further record of one sync. */
+/** Whether `step` continues `last`, as another copy of a broadcast or a record of the same sync. */
 function isPartOf(step: Placed, last: Placed): boolean {
   const fields = ['kind', 'message', 'index', 'term'] as const
   if (fields.some((field) => last[field] !== step[field])) return false

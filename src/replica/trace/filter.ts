@@ -1,4 +1,4 @@
-/** Selects some requests' steps from a node's recorded events, and drops duplicates. */
+/** Selects the traced requests' steps from a node's recorded events, and drops duplicates. */
 import type { Index } from '../../consensus/ids.js'
 import type { RecordedStep, TraceFilter } from '../../gen/quorate/v1/incidents.js'
 import type { Event } from './step-recorder.js'
@@ -9,18 +9,18 @@ export const BLANK_STEP: RecordedStep = {
   ...{ quorum: [], waitedMs: 0, seq: 0 },
 }
 
-/** Works incrementally, so that a long recording can be filtered in slices. */
+/** Filters events one at a time, so that a long recording can be processed in time slices. */
 export class StepFilter {
   readonly #filter: TraceFilter
   readonly #steps = new Map<string, RecordedStep>()
-  /** The indices of the entries with the requests, on this node or on others. */
+  /** The log indices that hold the traced requests, on this node or on others. */
   readonly #indices: Set<Index>
-  /** The indices of those entries in this node's log, with their terms. */
+  /** The terms of the entries in this node's log that hold the traced requests, by index. */
   readonly #held = new Map<Index, number>()
   readonly #digests = new Set<string>()
-  /** PBFT can commit an index before it has the batch. Such commits wait here, by digest. */
+  /** Commit events that PBFT recorded before it had the committed batch, by the batch's digest. */
   readonly #early = new Map<string, Event>()
-  /** The peers to which the requests were sent. */
+  /** The peers to which the traced requests were sent. */
   readonly #addressed = new Set<string | undefined>()
   #unsynced: { readonly event: Event; readonly index: Index }[] = []
 
@@ -67,13 +67,16 @@ export class StepFilter {
     if (committed !== undefined) this.#add(committed, index)
   }
 
-  /** A leader sends no entries to a silent follower, so show why its probes were dropped. */
+  /**
+   * Records a dropped probe for a silent follower. A leader sends such a follower no entries, so
+   * only the probe shows why the request did not reach it.
+   */
   #dropped(event: Event): void {
     if (this.#addressed.has(event.peer)) return
     for (const index of this.#held.keys()) this.#add(event, index, { message: 'probe' })
   }
 
-  /** Raft acknowledges and commits all entries up to an index at once. */
+  /** Applies a Raft acknowledgement or commit to each traced entry up to the index `through`. */
   #covers(event: Event, through: Index): void {
     const { message, matches, term } = event.fact
     for (const index of this.#indices) {
@@ -112,7 +115,10 @@ export class StepFilter {
     this.#unsynced = this.#unsynced.filter(({ index }) => index < from)
   }
 
-  /** Raft's snapshot replaces the whole log. PBFT finds its later entries by their digests. */
+  /**
+   * Handles an installed snapshot. With Raft it replaces the whole log. PBFT's later entries are
+   * still recognized by their digests.
+   */
   #restored(event: Event, through: Index): void {
     for (const index of this.#indices) if (index <= through) this.#add(event, index)
     this.#held.clear()

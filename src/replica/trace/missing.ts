@@ -1,4 +1,4 @@
-/** Describes how far a request got on each node that has not applied it, and who is awaited. */
+/** Describes how far a request got on each node that has not applied it, and who has not voted. */
 import { listed } from '../incident/words.js'
 import type { Cluster, Placed } from './assemble.js'
 import type { Missing } from './trace.js'
@@ -10,7 +10,7 @@ export function missingOf(steps: readonly Placed[], cluster: Cluster): Missing[]
   return cluster.nodes.flatMap(({ name: node, unknown }): Missing[] => {
     if (unknown !== null) return [{ node, state: 'unknown', text: `unknown: ${unknown}` }]
     if (appended.length === 0) return [{ node, state: 'absent', text: 'has no entry with it' }]
-    // A request that was sent again may be in several entries. One of them is enough.
+    // A retried request may be in several entries. It is finished once any of them is applied.
     const applied = steps.filter((step) => step.node === node && step.kind === 'applied')
     const open = appended.filter(({ seq }) => !applied.some((step) => step.seq === seq))
     const absent: string[] = []
@@ -28,7 +28,7 @@ export function missingOf(steps: readonly Placed[], cluster: Cluster): Missing[]
   })
 }
 
-/** `own` has one node's steps for the entry that it has appended. */
+/** Describes what an appended entry still waits for. `own` has the node's steps for the entry. */
 function findingOf(appended: Placed, own: readonly Placed[], cluster: Cluster): Finding {
   const entry = `entry ${appended.index}`
   if (own.some(({ kind }) => kind === 'committed'))

@@ -1,12 +1,13 @@
 /**
  * Puts the clocks of a trace on one timeline. Each message arrives after it was sent, which bounds
- * the offset between two clocks. The calls that read the trace bound it from both sides, and use no
- * link between nodes. So a link that is slow in one direction does not look half as slow in both.
+ * the offset between two clocks. The client's calls that collect the trace bound each offset from
+ * both sides, without using a link between nodes. So a link that is slow in only one direction is
+ * shown as such.
  */
 
 const ROUNDING_MS = 1e-6
 
-/** A message between two clocks, given by their indices. Each time is on its own clock. */
+/** A message with its send and arrival times. `from` and `to` are the indices of the two clocks. */
 export interface Passage {
   readonly from: number
   readonly sentMs: number
@@ -15,19 +16,19 @@ export interface Passage {
 }
 
 export interface Offset {
-  /** To be added to the times of the clock. */
+  /** The offset to add to this clock's times, to put them on the first clock. */
   readonly ms: number
   readonly errorMs: number
 }
 
 /**
- * Returns each clock's offset from the first. `guessesMs` come from the wall clocks, and each is
- * used if the bounds allow it. A message that contradicts earlier ones is ignored.
+ * Returns each clock's offset from the first clock. `guessesMs` are the offsets by the wall clocks,
+ * which are used where the messages allow them. A message that contradicts earlier ones is ignored.
  */
 export function offsetsOf(guessesMs: readonly number[], passages: readonly Passage[]): Offset[] {
   const n = guessesMs.length
   const bounds = new Float64Array(n * n).fill(Number.POSITIVE_INFINITY)
-  /** The most by which the offset of `a` can exceed that of `b`. */
+  /** Returns the upper bound of clock `a`'s offset minus clock `b`'s offset. */
   const most = (a: number, b: number) => (a === b ? 0 : (bounds[a * n + b] ?? 0))
   const limit = (from: number, to: number, ms: number): void => {
     if (!(ms < most(from, to)) || ms + most(to, from) < -ROUNDING_MS) return

@@ -48,7 +48,8 @@ function ofRecord(s: State, record: WalRecord): Fact[] {
       return [{ kind: 'appended', ...slotOf(proposed), ids: idsIn(proposed.index, batch), detail }]
     }
     case 'Body': {
-      // A replica stores a fetched batch only if it is the committed one, or else the proposed one.
+      // The record has no digest. A replica stores a fetched batch only if it matches the committed
+      // digest or else the proposed digest, so look for it under those two.
       const slot = s.slots.get(record.index)
       const wanted = [slot?.committed?.[0], slot?.proposed]
       const named = wanted.find((one) => one != null && slot?.batches.has(one.digest))

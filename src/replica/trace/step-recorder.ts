@@ -1,6 +1,6 @@
 /**
  * Records what a node does with all requests while a trace is open. `filter.ts` selects the traced
- * request's steps afterwards, because its client may not have a session id yet at the start.
+ * request's steps afterwards, because its client may not have a session id when the trace begins.
  *
  * A replay of the incident recorder cannot give these steps. It shows what a correct core decided,
  * but not when a message left, whether it was dropped, or when the machine applied an entry.
@@ -15,39 +15,39 @@ import type { DropReason, RecordedKind } from './trace.js'
 const EVENT_BYTES = 160
 const NUMBER_BYTES = 8
 
-/** A step that may concern many requests. */
+/** One thing that a node did, such as sending or appending. It may concern many requests. */
 export interface Fact extends Partial<Omit<RecordedStep, 'atMs'>> {
   readonly kind: RecordedKind
   /** A flat list of each request's session, seq and log index. The index is 0 if unassigned. */
   readonly ids?: readonly number[]
-  /** Raft: the fact applies to all entries up to this index. */
+  /** Raft: the acknowledgement or commit covers all entries up to this index. */
   readonly through?: Index
   /** Raft: how much of the log the leader knows to be on each voter's disk. */
   readonly matches?: readonly (readonly [NodeId, Index])[]
-  /** PBFT: distinguishes the batches of one index. It never leaves the node. */
+  /** PBFT: the batch digest, which tells batches of one index apart. It never leaves the node. */
   readonly digest?: string
 }
 
 export interface Event {
   readonly atMs: number
   readonly fact: Fact
-  /** The other end of a message. */
+  /** The receiver of a sent message, or the sender of an arrived one. */
   readonly peer?: NodeId
   readonly isArrival?: true
-  /** The WAL batch that contains the fact, or that was synced. */
+  /** The WAL batch that contains the recorded entry or certificate, or that was synced. */
   readonly batch?: number
   dropped?: DropReason
 }
 
-/** What a trace shows of a protocol. */
+/** Converts a protocol's messages, log records and notes into the facts that a trace shows. */
 export interface Traceable<M, R> {
   readonly protocol: 'raft' | 'pbft'
   ofMessage(message: M): Fact | null
   ofRecord(record: R): readonly Fact[]
   ofNote(note: Note): Fact | null
-  /** Decodes a message as it was sent. Needed only if the host strips parts before the core. */
+  /** Decodes a whole message. Needed only if the host filters messages for the core. */
   decode?(bytes: Uint8Array): M | null
-  /** The role is `view-change` while a replica is in no view. */
+  /** Returns the core's role and term. During a PBFT view change the role is `view-change`. */
   standing(): { readonly role: string; readonly term: number }
 }
 
@@ -66,7 +66,7 @@ export class StepRecorder<M, R> {
   readonly #now: () => number
   readonly #outgoing = new WeakMap<Uint8Array, { fact: Fact; sent: Map<NodeId, Event> }>()
   #bytesLeft: number
-  /** The time of the core's current step, and where in `events` its next decision goes. */
+  /** The time of the core's current step, and the position in `events` for its next decision. */
   #step = { atMs: 0, position: 0 }
 
   constructor(core: Traceable<M, R>, now: () => number, bytesMax: number) {
@@ -75,19 +75,19 @@ export class StepRecorder<M, R> {
     this.#bytesLeft = bytesMax
   }
 
-  /** A full recorder keeps what it has, and adds nothing. */
+  /** True once the memory limit is reached. The recorder then adds no more events. */
   get isFull(): boolean {
     return this.#bytesLeft <= 0
   }
 
-  /** Frees the memory of older events. Not to be called within a step. */
+  /** Drops the events before `atMs`. Do not call this during a step of the core. */
   forgetBefore(atMs: number): void {
     if (this.isFull) return
     for (const event of this.events) if (event.atMs < atMs) this.#bytesLeft += sizeOf(event)
     this.events = this.events.filter((event) => event.atMs >= atMs)
   }
 
-  /** Returns a callback that records the outcome, and passes it to `done`. */
+  /** Records a request's arrival. Returns `done`, wrapped so that it also records the outcome. */
   received({ session, seq }: RequestId, done: SubmitDone): SubmitDone {
     const { role, term } = this.#core.standing()
     const ids = [session, seq, 0]
@@ -100,7 +100,7 @@ export class StepRecorder<M, R> {
     }
   }
 
-  /** A PBFT replica also replies to requests that the client has sent to another one. */
+  /** Records a PBFT reply. A replica also replies to requests that another replica received. */
   replied({ session, seq }: RequestId): void {
     this.#record({ kind: 'answered', ids: [session, seq, 0] })
   }
@@ -109,7 +109,7 @@ export class StepRecorder<M, R> {
     this.#record({ kind: 'waiting', ids: [session, seq, 0], seq: awaitedSeq })
   }
 
-  /** Records an arrival. `admitted` is the part that reaches the core, or null. */
+  /** Records a peer's message. `admitted` is the part of it that reaches the core, or null. */
   arrived(peer: NodeId, bytes: Uint8Array, admitted: M | null): void {
     const message = this.#core.decode?.(bytes) ?? admitted
     const fact = message === null ? null : this.#core.ofMessage(message)
@@ -160,7 +160,7 @@ export class StepRecorder<M, R> {
     this.#record({ kind: 'applied', ids: idsOf([entry]) })
   }
 
-  /** Inserts a decision at the start of the step, since a core emits its records last. */
+  /** Records a decision before the step's messages, although the core emits its records last. */
   #decided(fact: Fact, batch: number): void {
     this.#add({ atMs: this.#step.atMs, fact, batch }, this.#step.position++)
   }

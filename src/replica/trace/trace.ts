@@ -1,13 +1,13 @@
 /** The trace of one command, as the command line prints it and the dashboard draws it. */
 
-/** The lane of the client. No node can have this name. */
+/** The name of the client in a trace. No node can have this name. */
 export const CLIENT = '(client)'
-/** An AppendEntries that reports the entry as committed, and does not carry it. */
+/** The label of an AppendEntries that reports the traced entry as committed without carrying it. */
 export const COMMIT_INDEX = 'commit index'
 
-/** Maximum number of steps for one node and one filter. */
+/** The maximum number of steps that one node returns for one `TraceFilter`. */
 export const STEPS_MAX = 500
-/** Maximum length of each list in a filter. */
+/** The maximum length of each list of numbers in a `TraceFilter`. */
 export const FILTER_NUMBERS_MAX = 32
 
 export const RECORDED_KINDS = [
@@ -18,7 +18,7 @@ export type RecordedKind = (typeof RECORDED_KINDS)[number]
 
 export type DropReason = 'blocked' | 'lost' | 'disconnected' | 'full'
 
-/** The words for each event of an election or a view change. The term or view follows them. */
+/** The phrase that describes each election or view change event. The term or view is appended. */
 export const ELECTION_EVENTS: ReadonlyMap<string, string> = new Map([
   ['became-pre-candidate', 'has no leader, and asked for pre-votes for term'],
   ['became-candidate', 'began the election of term'],
@@ -38,7 +38,7 @@ export interface CommandTrace {
   /** Why the command failed, or null. */
   readonly error: string | null
   readonly nodes: readonly TracedNode[]
-  /** The request that opened the client's session. Null if it already had one. */
+  /** The trace of the request that opened the client's session, or null if it had a session. */
   readonly opening: RequestTrace | null
   /** Null if the command was never sent. */
   readonly command: RequestTrace | null
@@ -46,7 +46,7 @@ export interface CommandTrace {
 
 export interface TracedNode {
   readonly name: string
-  /** Why some or all of its steps are unknown, or null. */
+  /** Why some or all of the node's steps could not be collected, or null. */
   readonly unknown: string | null
   /** The maximum error of the node's timestamps, or null if it has none. */
   readonly clockErrorMs: number | null

@@ -20,7 +20,7 @@ export function milliseconds(ms: number): string {
   return `${Math.max(0, ms).toFixed(ms < 99.95 ? 1 : 0)} ms`
 }
 
-/** Returns the sections to show. The session's opening is shown only if a fault affected it. */
+/** Returns a trace's titled sections. Opening the session is shown only if a fault affected it. */
 export function sectionsOf({ opening, command }: CommandTrace): [title: string, RequestTrace][] {
   const sections: [string, RequestTrace][] = command === null ? [] : [['The command', command]]
   if (opening === null) return sections

@@ -1,6 +1,3 @@
-/**
- * The formats of etcdctl's `-w`. In a separate file, because it is loaded before a command is
- * known.
- */
+/** The formats of etcdctl's `-w`. This file is separate so that parsing flags loads little code. */
 export const WRITE_OUTS = ['simple', 'json', 'fields', 'table'] as const
 export type WriteOut = (typeof WRITE_OUTS)[number]

@@ -26,7 +26,7 @@ export function writeOut(flags: WriteOutFlag, printers: Printers): void {
   }
   if (format === 'table' && table !== undefined) {
     const { head, rows } = table()
-    // An escaped cell is wider, so it is escaped before the columns are measured.
+    // Escape the cells before the columns are measured, because escaping makes them wider.
     const cells = rows.map((row) => row.map((text) => escapedFor(process.stdout, text)))
     return print(boxed(head, cells))
   }
@@ -35,7 +35,7 @@ export function writeOut(flags: WriteOutFlag, printers: Printers): void {
   throw usageError(`-w ${format}: not supported for this command`)
 }
 
-/** A name and its value. */
+/** One line of `-w fields`: a name and its value. */
 export type Field = readonly [name: string, value: string | number | bigint | boolean]
 
 /** An empty line between several results. */
@@ -50,7 +50,7 @@ export type Json =
   | readonly Json[]
   | { readonly [name: string]: Json | undefined }
 
-/** Formats 64-bit ids as digits, which JSON.stringify cannot do. */
+/** Serializes JSON with 64-bit ids as plain numbers, which JSON.stringify cannot do. */
 export function jsonText(value: Json): string {
   if (typeof value === 'bigint') return value.toString()
   if (value === null || typeof value !== 'object') return JSON.stringify(value)
@@ -78,7 +78,7 @@ export function filled(fields: { readonly [name: string]: Json | undefined }): {
   return kept
 }
 
-/** Centers the headings and aligns the cells to the right. */
+/** Draws a table like etcdctl, with centered headings and right-aligned cells. */
 function boxed(head: readonly string[], rows: readonly string[][]): string {
   const widths = head.map((text, i) => Math.max(text.length, ...rows.map((row) => width(row[i]))))
   const line = `+${widths.map((one) => '-'.repeat(one + 2)).join('+')}+`
