@@ -1,7 +1,7 @@
 // Checks blocks of shell commands, and runs none of them.
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { plainArguments } from '../../dist/cli/parse/arguments.js'
+import { normalizeArguments } from '../../dist/cli/parse/arguments.js'
 import { buildProgram } from '../../dist/cli/program/program.js'
 import { ROOT } from './read.mjs'
 
@@ -69,7 +69,7 @@ async function quorateProblem(words) {
   prepare(program)
   try {
     const given = args.at(-1) === '...' && !args.at(-2).startsWith('--') ? args.slice(0, -1) : args
-    await program.parseAsync(plainArguments(program, given), { from: 'user' })
+    await program.parseAsync(normalizeArguments(program, given), { from: 'user' })
   } catch (error) {
     if (error !== PARSED && error.exitCode !== 0) return error.message.replace(/^error: /, '')
   }

@@ -2,18 +2,18 @@
 import { replicaAt } from '../client/pbft/call-signer.js'
 import type { Trust } from '../client/pbft/trust.js'
 import { weakQuorum } from '../consensus/pbft/quorum.js'
-import type { Seen } from './cluster-view.js'
+import type { StatusResult } from './cluster-view.js'
 import { CliError, EXIT } from './errors.js'
 
 /** Returns the values that occur in at least `needed` of the lists. */
-export function agreed<T>(lists: readonly (readonly T[])[], needed: number): T[] {
+export function agreedValues<T>(lists: readonly (readonly T[])[], needed: number): T[] {
   const sets = lists.map((list) => new Set(list))
   return [...new Set(lists.flat())].filter(
     (value) => sets.filter((set) => set.has(value)).length >= needed,
   )
 }
 
-export function tooFewAnswers(answers: number, needed: number, why: string): CliError {
+export function tooFewResponsesError(answers: number, needed: number, why: string): CliError {
   return new CliError(
     EXIT.unavailable,
     `${needed} replicas must agree, but ${answers} responded: ${why}`,
@@ -24,9 +24,9 @@ export function tooFewAnswers(answers: number, needed: number, why: string): Cli
  * Checks statuses against the cluster file, so that a faulty replica cannot report under another's
  * name, or invent or rename members.
  */
-export function withTrueNames(seen: readonly Seen[], cluster: Trust): Seen[] {
+export function withVerifiedNames(seen: readonly StatusResult[], cluster: Trust): StatusResult[] {
   const lists = seen.map((one) => ('status' in one ? one.status.peers.map(({ name }) => name) : []))
-  const added = agreed(lists, weakQuorum(cluster.replicas.length))
+  const added = agreedValues(lists, weakQuorum(cluster.replicas.length))
   const members = new Set([...cluster.replicas.map(({ name }) => name), ...added])
   return seen.map((one) => {
     if (!('status' in one)) return one

@@ -125,7 +125,7 @@ function orUsage<T>(flag: string, read: () => T): T {
 }
 
 /** Converts errors in a key file into usage errors. */
-export function asUsage<T>(work: () => T): T {
+export function withUsageErrors<T>(work: () => T): T {
   try {
     return work()
   } catch (error) {

@@ -3,25 +3,25 @@
 import { messageOf } from '../base/error-code.js'
 import type { Client } from '../client/client.js'
 import type { DiagnoseResponse, StatusResponse } from '../gen/quorate/v1/quorate.js'
-import { withTrueNames } from './agreement.js'
-import { CliError, EXIT, whenUnreachable } from './errors.js'
-import { type ClientFlags, comparedCluster, endpointsOf } from './session.js'
+import { withVerifiedNames } from './agreement.js'
+import { CliError, EXIT, unreachableAdvice } from './errors.js'
+import { type ClientFlags, clusterToCompare, endpointsOf } from './session.js'
 
-export type Seen =
+export type StatusResult =
   | { readonly endpoint: string; readonly status: StatusResponse }
   /** An endpoint without a status. `diagnosed` has the problems that it reports without a login. */
   | { readonly endpoint: string; readonly error: string; readonly diagnosed?: DiagnoseResponse }
 
-export interface Answered {
+export interface EndpointStatus {
   readonly endpoint: string
   readonly status: StatusResponse
 }
 
 /** Returns each endpoint's status, or its error if it fails or times out, in endpoint order. */
-export async function lookAround(client: Client, flags: ClientFlags): Promise<Seen[]> {
+export async function fetchStatuses(client: Client, flags: ClientFlags): Promise<StatusResult[]> {
   // Use the shorter timeout. Running nodes respond quickly, so a longer one would only add delay.
   const timeoutMs = Math.min(flags.commandTimeout, flags.dialTimeout)
-  const cluster = await comparedCluster(flags)
+  const cluster = await clusterToCompare(flags)
   const seen = await Promise.all(
     endpointsOf(flags).map(async (endpoint) => {
       try {
@@ -31,15 +31,15 @@ export async function lookAround(client: Client, flags: ClientFlags): Promise<Se
       }
     }),
   )
-  return cluster === null ? seen : withTrueNames(seen, cluster)
+  return cluster === null ? seen : withVerifiedNames(seen, cluster)
 }
 
-export function answered(seen: readonly Seen[]): Answered[] {
-  return seen.filter((one): one is Answered => 'status' in one)
+export function successfulStatuses(seen: readonly StatusResult[]): EndpointStatus[] {
+  return seen.filter((one): one is EndpointStatus => 'status' in one)
 }
 
 /** Returns the error for a cluster in which no node responds, with each endpoint's reason. */
-export function silence(seen: readonly Seen[]): CliError {
+export function noResponseError(seen: readonly StatusResult[]): CliError {
   const { cause, next } = whySilent(seen)
   const isRunning = seen.some((one) => 'error' in one && (one.diagnosed?.problems ?? []).length > 0)
   const text = isRunning
@@ -48,17 +48,17 @@ export function silence(seen: readonly Seen[]): CliError {
   return new CliError(EXIT.unavailable, text)
 }
 
-export function whySilent(seen: readonly Seen[]): {
+export function whySilent(seen: readonly StatusResult[]): {
   readonly cause: string
   readonly next: string
 } {
   const reasons = seen.flatMap((one) => ('error' in one ? `${one.endpoint}: ${reasonOf(one)}` : []))
   const cause = reasons.join(', ')
-  return { cause, next: whenUnreachable(cause) }
+  return { cause, next: unreachableAdvice(cause) }
 }
 
 /** Why a node has not reported its status, in a few words and without its address. */
-export function reasonOf(one: Exclude<Seen, Answered>): string {
+export function reasonOf(one: Exclude<StatusResult, EndpointStatus>): string {
   const { endpoint, error, diagnosed } = one
   const [problem] = diagnosed?.problems ?? []
   if (problem !== undefined)
@@ -67,8 +67,8 @@ export function reasonOf(one: Exclude<Seen, Answered>): string {
 }
 
 /** Returns the leader of the highest term that a node reports. */
-export function leaderOf(seen: readonly Seen[]): Answered | null {
-  const leaders = answered(seen).filter(
+export function leaderOf(seen: readonly StatusResult[]): EndpointStatus | null {
+  const leaders = successfulStatuses(seen).filter(
     ({ status }) => status.role === 'leader' || status.role === 'primary',
   )
   return leaders.sort((a, b) => b.status.term - a.status.term)[0] ?? null
@@ -78,9 +78,9 @@ export function leaderOf(seen: readonly Seen[]): Answered | null {
 export class MemberNames {
   readonly #names = new Map<string, string>()
 
-  constructor(seen: readonly Seen[]) {
+  constructor(seen: readonly StatusResult[]) {
     for (const id of membersOf(seen)) this.#names.set(id, id)
-    for (const { status } of answered(seen))
+    for (const { status } of successfulStatuses(seen))
       for (const { name: id, label } of [...status.peers, status])
         if (label !== undefined) this.#names.set(id, label)
   }
@@ -108,9 +108,9 @@ export class MemberNames {
 }
 
 /** Returns the ids of all members that the nodes know, sorted. */
-export function membersOf(seen: readonly Seen[]): string[] {
+export function membersOf(seen: readonly StatusResult[]): string[] {
   const names = new Set<string>()
-  for (const { status } of answered(seen)) {
+  for (const { status } of successfulStatuses(seen)) {
     if (status.name !== '') names.add(status.name)
     for (const peer of status.peers) names.add(peer.name)
     for (const member of status.configuration?.members ?? []) names.add(member.name)

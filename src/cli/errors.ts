@@ -103,7 +103,7 @@ function nextOf(kind: ClientErrorKind, message: string): string {
 }
 
 /** Returns what to check if no node can be reached, depending on the reasons in the message. */
-export function whenUnreachable(reasons: string): string {
+export function unreachableAdvice(reasons: string): string {
   if (WITHOUT_USER.test(reasons)) return NAME_USER
   if (NOT_JOINED.test(reasons)) return 'quorate status shows what the node needs in order to start'
   if (/has not formed yet/.test(reasons)) return 'the first start needs all initial members'
@@ -134,7 +134,7 @@ export function whenUnreachable(reasons: string): string {
 export function lineOf(error: unknown): string {
   if (isClientError(error)) {
     const { kind, message } = error
-    const next = kind === 'Unavailable' ? whenUnreachable(message) : nextOf(kind, message)
+    const next = kind === 'Unavailable' ? unreachableAdvice(message) : nextOf(kind, message)
     return next === '' ? message : `${message}; ${next}`
   }
   return messageOf(error)

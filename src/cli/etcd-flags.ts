@@ -4,7 +4,7 @@
  * proxy are refused.
  */
 import { usageError } from './errors.js'
-import type { Written } from './serve-written.js'
+import type { RawSetting } from './serve-written.js'
 import { readSwitch } from './switches.js'
 
 const V2_DISCOVERY = 'there is no v2 API: use --discovery-token or --discovery-srv'
@@ -121,7 +121,7 @@ export function isEtcdFlag(name: string): boolean {
 }
 
 /** Returns the current name of a flag that may be given by an older name. */
-export function plainName(name: string): string {
+export function currentFlagName(name: string): string {
   return RENAMED[name] ?? name
 }
 
@@ -129,7 +129,7 @@ export function plainName(name: string): string {
  * Returns the warning for an ignored etcd flag, or null if it is off or empty. Throws CliError for
  * a flag that is rejected.
  */
-export function judge(name: string, { value, from }: Written): string | null {
+export function checkEtcdFlag(name: string, { value, from }: RawSetting): string | null {
   if (isOff(value) || (name === 'logger' && value === 'zap')) return null
   const refusal = REFUSED[name]
   if (refusal !== undefined) throw usageError(`${from}: not supported: ${refusal}`)

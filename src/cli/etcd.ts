@@ -3,7 +3,7 @@
 import { VERSION } from '../base/version.js'
 import { ETCD_VERSION } from '../server/etcd/version.js'
 import { report, usageError } from './errors.js'
-import { plainArguments } from './parse/arguments.js'
+import { normalizeArguments } from './parse/arguments.js'
 import { buildProgram } from './program/program.js'
 import { outliveTerminal } from './signals.js'
 import { ignoreEmptyVariables } from './variables.js'
@@ -38,5 +38,5 @@ async function serve(): Promise<void> {
   // Pass --insecure to listen on any address, as etcd does. A warning says who can connect.
   const words = ['serve', '--insecure', '--etcd-defaults', ...args]
   const program = buildProgram(() => {}, words)
-  await program.parseAsync(plainArguments(program, words), { from: 'user' })
+  await program.parseAsync(normalizeArguments(program, words), { from: 'user' })
 }

@@ -1,6 +1,6 @@
 /** The command line. Loads nothing large before the command is known, so that `--help` is quick. */
 import { complain, report } from './errors.js'
-import { plainArguments } from './parse/arguments.js'
+import { normalizeArguments } from './parse/arguments.js'
 import { buildProgram } from './program/program.js'
 import { outliveTerminal } from './signals.js'
 import { ignoreEmptyVariables, takeEtcdctlVariables } from './variables.js'
@@ -34,7 +34,7 @@ async function run(): Promise<void> {
     const program = buildProgram((code) => {
       exitCode = code
     }, args)
-    await program.parseAsync(plainArguments(program, args), { from: 'user' })
+    await program.parseAsync(normalizeArguments(program, args), { from: 'user' })
   } catch (error) {
     exitCode = report(error)
   }

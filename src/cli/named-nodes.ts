@@ -3,20 +3,20 @@ import type { Client } from '../client/client.js'
 import { followsHint } from '../client/endpoints.js'
 import { Code } from '../rpc/status.js'
 import {
-  type Answered,
-  answered,
-  lookAround,
+  type EndpointStatus,
+  fetchStatuses,
   MemberNames,
   membersOf,
-  type Seen,
-  silence,
+  noResponseError,
+  type StatusResult,
+  successfulStatuses,
 } from './cluster-view.js'
 import { CliError, complain, exitCodeOf, lineOf, usageError } from './errors.js'
 import { type ClientFlags, endpointsOf, withMember } from './session.js'
 
 /** The nodes that a command names. */
 interface NamedNodes {
-  readonly here: readonly Answered[]
+  readonly here: readonly EndpointStatus[]
   readonly known: MemberNames
   /** Names of the nodes that do not respond. */
   readonly left: readonly string[]
@@ -37,9 +37,11 @@ export async function findNodes(
   names: readonly string[],
   flags: ClientFlags,
 ): Promise<NamedNodes> {
-  const seen = await lookAround(client, flags)
+  const seen = await fetchStatuses(client, flags)
   const ids = memberIds(names, seen)
-  const here = answered(seen).filter(({ status }) => ids.length === 0 || ids.includes(status.name))
+  const here = successfulStatuses(seen).filter(
+    ({ status }) => ids.length === 0 || ids.includes(status.name),
+  )
   const reached = new Set(here.map(({ status }) => status.name))
   const all = ids.length > 0 ? ids : membersOf(seen)
   const known = new MemberNames(seen)
@@ -47,9 +49,12 @@ export async function findNodes(
 }
 
 /** Gets the status of the endpoints and, if members are missing, of their listed client URLs. */
-export async function findAll(client: Client, flags: ClientFlags): Promise<Seen[]> {
-  const seen = await lookAround(client, flags)
-  const found = new Set(answered(seen).map(({ status }) => status.name))
+export async function fetchMemberStatuses(
+  client: Client,
+  flags: ClientFlags,
+): Promise<StatusResult[]> {
+  const seen = await fetchStatuses(client, flags)
+  const found = new Set(successfulStatuses(seen).map(({ status }) => status.name))
   if (membersOf(seen).every((id) => found.has(id))) return seen
   const brief = { ...flags, commandTimeout: Math.min(flags.commandTimeout, flags.dialTimeout) }
   // Ignore a failure, because a PBFT replica without a client key serves no member list.
@@ -62,12 +67,12 @@ export async function findAll(client: Client, flags: ClientFlags): Promise<Seen[
   if (endpoints === '') return seen
   const others = endpointsOf({ ...flags, endpoints }).filter((one) => !asked.includes(one))
   if (others.length === 0) return seen
-  return [...seen, ...(await lookAround(client, { ...flags, endpoints: others.join() }))]
+  return [...seen, ...(await fetchStatuses(client, { ...flags, endpoints: others.join() }))]
 }
 
 /** Resolves member ids or names to ids. Throws CliError if no node responds or one is unknown. */
-export function memberIds(texts: readonly string[], seen: readonly Seen[]): string[] {
-  if (answered(seen).length === 0) throw silence(seen)
+export function memberIds(texts: readonly string[], seen: readonly StatusResult[]): string[] {
+  if (successfulStatuses(seen).length === 0) throw noResponseError(seen)
   const known = new MemberNames(seen)
   return texts.map((text) => {
     const id = known.idOf(text)
@@ -77,9 +82,9 @@ export function memberIds(texts: readonly string[], seen: readonly Seen[]): stri
 }
 
 /** Sends the request to every node, even if one rejects it, and reports the first error. */
-export async function tellAll(
-  nodes: readonly Answered[],
-  tell: (node: Answered) => Promise<void>,
+export async function callEachNode(
+  nodes: readonly EndpointStatus[],
+  tell: (node: EndpointStatus) => Promise<void>,
 ): Promise<void> {
   const failures = await Promise.all(
     nodes.map(async (node) => {

@@ -1,5 +1,5 @@
 /** Prints data to stdout and everything else to stderr. */
-import { visible, visibleBytes, visibleJson } from './format/visible.js'
+import { escapeBytes, escapeControls, escapeJsonControls } from './format/visible.js'
 
 export function print(line: string): void {
   write(process.stdout, line)
@@ -8,12 +8,12 @@ export function print(line: string): void {
 /** Prints bytes and a newline, like etcdctl. Control characters are escaped for a terminal. */
 export function printBytes(bytes: Uint8Array): void {
   const { stdout } = process
-  stdout.write(stdout.isTTY ? visibleBytes(bytes) : bytes)
+  stdout.write(stdout.isTTY ? escapeBytes(bytes) : bytes)
   stdout.write('\n')
 }
 
 export function printJson(value: unknown): void {
-  print(visibleJson(JSON.stringify(value)))
+  print(escapeJsonControls(JSON.stringify(value)))
 }
 
 export function note(line: string): void {
@@ -22,7 +22,7 @@ export function note(line: string): void {
 
 /** Escapes control characters for a terminal. A pipe or file gets the text unchanged. */
 export function escapedFor(to: NodeJS.WriteStream, text: string): string {
-  return to.isTTY ? visible(text) : text
+  return to.isTTY ? escapeControls(text) : text
 }
 
 function write(to: NodeJS.WriteStream, line: string): void {

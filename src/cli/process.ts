@@ -1,7 +1,7 @@
 /** The signal handling of processes that run until they are stopped. */
 import type { ProcessLog } from './log/open-log.js'
 import { serviceManager } from './service-manager.js'
-import { STOP_SIGNALS, takeSignals } from './signals.js'
+import { handleSignals, STOP_SIGNALS } from './signals.js'
 
 /** Signals within this time count as one, because terminals and npm send them twice. */
 const SIGNALS_ARE_ONE_MS = 500
@@ -12,7 +12,7 @@ const STOP_MS_MAX = 10_000
  * Installs the handlers for uncaught errors and stop signals. A stop signal runs the action that
  * was passed to the result's `whenAsked`.
  */
-export function stopper(log: ProcessLog) {
+export function installStopHandlers(log: ProcessLog) {
   const die = (error: unknown): never => {
     log.fatal({ err: error }, 'an error that nothing handles: the process stops at once')
     process.exit(1)
@@ -44,7 +44,7 @@ export function stopper(log: ProcessLog) {
     }, STOP_MS_MAX).unref()
     begin()
   }
-  takeSignals(STOP_SIGNALS, (name) => ask(name, true))
+  handleSignals(STOP_SIGNALS, (name) => ask(name, true))
   // Stop when the parent process exits or closes the IPC channel, which may already have happened.
   if (process.connected)
     process.once('disconnect', () => ask('the process that started this node has ended', false))

@@ -8,13 +8,13 @@ import { callerOf } from '../client/pbft/call-signer.js'
 import { weakQuorum } from '../consensus/pbft/quorum.js'
 import type { Member, MemberListResponse } from '../gen/etcd/api/etcdserverpb/rpc.js'
 import { Code, RpcError } from '../rpc/status.js'
-import { agreed, tooFewAnswers } from './agreement.js'
+import { agreedValues, tooFewResponsesError } from './agreement.js'
 import { CliError, EXIT } from './errors.js'
-import { type ClientFlags, dialOf, endpointsOf, signingOf } from './session.js'
+import { type ClientFlags, dialOf, endpointsOf, signingOptionsOf } from './session.js'
 
 /** Lists the members that f+1 replicas report. Needs a cluster file and a key. Throws CliError. */
 export async function listReplicas(flags: ClientFlags): Promise<MemberListResponse> {
-  const { pbft } = await signingOf(flags)
+  const { pbft } = await signingOptionsOf(flags)
   const { length: replicas } = present(pbft?.cluster).replicas
   const needed = weakQuorum(replicas)
   const timeoutMs = Math.min(flags.commandTimeout, flags.dialTimeout)
@@ -35,7 +35,7 @@ export async function listReplicas(flags: ClientFlags): Promise<MemberListRespon
   const why = failures.sort().join(', ')
   if (lists.length < needed)
     throw denials < needed
-      ? tooFewAnswers(lists.length, needed, why)
+      ? tooFewResponsesError(lists.length, needed, why)
       : new CliError(EXIT.notPermitted, why)
   return agreedList(lists, needed)
 }
@@ -51,7 +51,7 @@ export function agreedList(
 ): MemberListResponse {
   const namesIn = ({ members }: MemberListResponse) =>
     JSON.stringify(members.map(({ ID, name }) => [name, ID]).sort())
-  const [names, other] = agreed(
+  const [names, other] = agreedValues(
     lists.map((list) => [namesIn(list)]),
     needed,
   )
@@ -61,7 +61,7 @@ export function agreedList(
   const members = list.members.map(({ ID, name }): Member => {
     const reports = lists.flatMap((one) => one.members.find((member) => member.ID === ID) ?? [])
     const urls = (kind: 'peerURLs' | 'clientURLs') =>
-      agreed(
+      agreedValues(
         reports.map((one) => one[kind]),
         needed,
       )
@@ -73,7 +73,7 @@ export function agreedList(
       isLearner: false,
     }
   })
-  const [clusterId = '0'] = agreed(
+  const [clusterId = '0'] = agreedValues(
     lists.map(({ header }) => [header?.clusterId]),
     needed,
   )

@@ -1,6 +1,6 @@
 /** The settings of `serve` as flags. */
 import { type Command, Option } from 'commander'
-import { ETCD_FLAGS, plainName } from './etcd-flags.js'
+import { currentFlagName, ETCD_FLAGS } from './etcd-flags.js'
 import { SETTINGS, type Setting } from './settings.js'
 
 export interface ServeFlag extends Setting {
@@ -28,7 +28,7 @@ export function envNameOf(flag: string, prefix = 'QUORATE'): string {
 }
 
 function etcdOption(name: string): Option {
-  const today = plainName(name)
+  const today = currentFlagName(name)
   const option = new Option(`--${name} [value]`, `older name for --${today}`)
   if (today !== name) option.env(envNameOf(name))
   return option.hideHelp(today === name || name.startsWith('experimental-'))
@@ -48,7 +48,8 @@ export function addServeOptions(command: Command, args: readonly string[]): Comm
   const given = new Set(args.map((word) => word.split('=', 1)[0]))
   // The value of each etcd flag is optional, because etcd's boolean flags need none.
   for (const name of ETCD_FLAGS)
-    if (plainName(name) !== name || given.has(`--${name}`)) command.addOption(etcdOption(name))
+    if (currentFlagName(name) !== name || given.has(`--${name}`))
+      command.addOption(etcdOption(name))
   command.addOption(new Option('--etcd-defaults', 'set by bin/etcd').hideHelp())
   command.option('--check-config', 'validate the configuration and exit, without changing anything')
   command.addHelpText(

@@ -3,9 +3,9 @@ import { resolve } from 'node:path'
 import { present } from '../base/assert.js'
 import type { RawSettings } from '../node/rules/raw-settings.js'
 import { usageError } from './errors.js'
-import { isEtcdFlag, judge, plainName } from './etcd-flags.js'
+import { checkEtcdFlag, currentFlagName, isEtcdFlag } from './etcd-flags.js'
 import { type Reader, text } from './parse/values.js'
-import type { Written } from './serve-written.js'
+import type { RawSetting } from './serve-written.js'
 import { SETTINGS, type Section, type Setting } from './settings.js'
 
 /** All settings. The join token has no flag, since other users could see it in the process list. */
@@ -42,17 +42,17 @@ export function sectionOf<S extends Section>(values: Values, section: S): RawSet
  * Parses the settings, and returns them with warnings about etcd flags that have no effect. Throws
  * CliError for the first invalid value.
  */
-export function valuesOf(written: ReadonlyMap<string, Written>): {
+export function valuesOf(written: ReadonlyMap<string, RawSetting>): {
   readonly values: Values
   readonly warnings: readonly string[]
 } {
   const values: Record<string, unknown> = {}
   const warnings: string[] = []
   for (const [key, { value, from }] of written) {
-    const name = plainName(key)
+    const name = currentFlagName(key)
     if (name !== key && written.has(name)) continue
     if (isEtcdFlag(name)) {
-      const warning = judge(name, { value, from })
+      const warning = checkEtcdFlag(name, { value, from })
       if (warning !== null) warnings.push(warning)
       continue
     }

@@ -132,7 +132,7 @@ export async function withClient<T>(
 }
 
 /** Returns the PBFT cluster if the flags have its file, and enough endpoints for f+1 to agree. */
-export async function comparedCluster(flags: ClientFlags): Promise<ClusterKeys | null> {
+export async function clusterToCompare(flags: ClientFlags): Promise<ClusterKeys | null> {
   if (flags.clusterFile === undefined || flags.directory !== undefined) return null
   const cluster = (await import('./cluster-keys.js')).pbftClusterOf(flags.clusterFile)
   return cluster && endpointsOf(flags).length >= weakQuorum(cluster.replicas.length)
@@ -141,7 +141,7 @@ export async function comparedCluster(flags: ClientFlags): Promise<ClusterKeys |
 }
 
 /** Returns the PBFT keys for signing calls to single replicas, if given. Throws CliError. */
-export async function signingOf(flags: ClientFlags): Promise<{ readonly pbft?: PbftTrust }> {
+export async function signingOptionsOf(flags: ClientFlags): Promise<{ readonly pbft?: PbftTrust }> {
   if (flags.clusterFile === undefined || flags.user !== undefined) return {}
   const { pbftClusterOf, signerOf, signingKeyOf } = await import('./cluster-keys.js')
   const key = signingKeyOf(flags)
@@ -154,13 +154,13 @@ export async function withOperator<T>(
   flags: ClientFlags,
   work: (client: Client) => Promise<T>,
 ): Promise<T> {
-  return withClient(flags, work, await signingOf(flags))
+  return withClient(flags, work, await signingOptionsOf(flags))
 }
 
 /** Whether a command of etcd's API accepts only what f+1 PBFT replicas agree on. */
-export async function isConfirmed(flags: ClientFlags): Promise<boolean> {
+export async function needsAgreement(flags: ClientFlags): Promise<boolean> {
   if (flags.mustConfirm === true) return true
-  return 'pbft' in (await signingOf(flags)) && (await comparedCluster(flags)) !== null
+  return 'pbft' in (await signingOptionsOf(flags)) && (await clusterToCompare(flags)) !== null
 }
 
 /** Runs `work` with an etcd client. With a cluster file and a key it trusts no single replica. */
@@ -168,19 +168,20 @@ export async function withEtcd<T>(
   flags: ClientFlags,
   work: (client: EtcdClient) => Promise<T>,
 ): Promise<T> {
-  if (await isConfirmed(flags)) return (await import('./own-gateway.js')).withGateway(flags, work)
-  await noteSingleAnswer(flags)
+  if (await needsAgreement(flags))
+    return (await import('./own-gateway.js')).withGateway(flags, work)
+  await warnIfUnconfirmed(flags)
   return withMember(flags, work)
 }
 
 /** Warns if a command has to trust a single node although a PBFT cluster file was given. */
-export async function noteSingleAnswer(flags: ClientFlags): Promise<void> {
+export async function warnIfUnconfirmed(flags: ClientFlags): Promise<void> {
   const { clusterFile, directory, ignoresClusterFile } = flags
   if (directory !== undefined) return
   if (ignoresClusterFile === true)
     return note('QUORATE_CLUSTER_FILE is not used without --signing-key: one answer counts')
   if (clusterFile === undefined) return
-  if ((await comparedCluster(flags)) !== null)
+  if ((await clusterToCompare(flags)) !== null)
     return note('the replicas are not compared without --signing-key: one answer counts')
   if ((await import('./cluster-keys.js')).pbftClusterOf(clusterFile) !== null)
     note('--endpoints names too few replicas to compare: one answer counts')

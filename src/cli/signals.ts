@@ -6,7 +6,7 @@ import { isatty } from 'node:tty'
  * Makes `listener` the handler of these signals, and removes the earlier SIGINT handlers. It adds
  * `listener` first, because Node drops signals while they have no listener.
  */
-export function takeSignals(
+export function handleSignals(
   names: readonly NodeJS.Signals[],
   listener: (signal: NodeJS.Signals) => void,
 ): void {

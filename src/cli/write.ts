@@ -31,7 +31,7 @@ export async function runWrite<T>(flags: WriteFlags, write: Write<T>): Promise<T
     else write.print(result)
     return result
   }
-  const { outcome, trace } = await (await import('./trace/traced.js')).traced(flags, send)
+  const { outcome, trace } = await (await import('./trace/traced.js')).runTraced(flags, send)
   const isDone = outcome.status === 'fulfilled'
   if (flags.json === true) printJson({ ...(isDone && write.json(outcome.value)), trace })
   else {

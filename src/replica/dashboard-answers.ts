@@ -104,7 +104,7 @@ export interface LeaseEntry {
 }
 
 /** The holder of a lock or election: the client with the oldest key under the lock's prefix. */
-export interface Claim {
+export interface LockHolder {
   /** Base64. */
   readonly name: string
   /** The value that the leader of an election has proclaimed, in base64; empty for a lock. */
@@ -118,5 +118,5 @@ export interface Claim {
 export interface LeasesAnswer {
   readonly leases: readonly LeaseEntry[]
   readonly leasesTotal: number
-  readonly claims: readonly Claim[]
+  readonly claims: readonly LockHolder[]
 }

@@ -112,7 +112,7 @@ export interface JobEntry {
   readonly failure: Failure | null
 }
 
-export interface MendedAnswer {
+export interface JobsChangedAnswer {
   /** How many jobs were retried or cancelled. */
   readonly count: number
 }

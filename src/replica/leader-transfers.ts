@@ -1,13 +1,13 @@
 /**
  * Starts a leader's voluntary leadership transfers: on request, before shutdown, and when the
- * policy in succession.ts prefers another voter. Also advertises whether this node offers to lead.
+ * policy in leader-transfer-policy.ts prefers another voter. Also advertises whether this node offers to lead.
  */
 import type { HandOverReason } from '../consensus/contract.js'
 import type { Index, NodeId } from '../consensus/ids.js'
 import { voteResult } from '../consensus/quorum.js'
 import type { Delays } from './delays.js'
 import type { Driver } from './driver/driver.js'
-import { Succession } from './succession.js'
+import { LeaderTransferPolicy } from './leader-transfer-policy.js'
 import type { Clock, Peers } from './surroundings.js'
 
 /** How often a node that is shutting down checks whether another node has become leader. */
@@ -32,7 +32,7 @@ interface LeaderTransfersSetup {
 
 export class LeaderTransfers {
   readonly #setup: LeaderTransfersSetup
-  readonly #policy: Succession
+  readonly #policy: LeaderTransferPolicy
   /** When the policy's current measurement period ends, and the commit index at its start. */
   #period = { endsAt: 0, commitIndex: 0 }
   #isLeaving = false
@@ -40,7 +40,7 @@ export class LeaderTransfers {
 
   constructor(setup: LeaderTransfersSetup) {
     this.#setup = setup
-    this.#policy = new Succession(setup.priority, setup.electionTimeoutMs)
+    this.#policy = new LeaderTransferPolicy(setup.priority, setup.electionTimeoutMs)
   }
 
   /** Transfers leadership to the eligible, connected voter with the longest log, and returns it. */

@@ -13,7 +13,7 @@ import { Delays } from './delays.js'
 import { Driver } from './driver/driver.js'
 import { DEFAULT_LIMITS, type Limits } from './driver/limits.js'
 import type { CommunicatorPort, WalPort } from './driver/ports.js'
-import { closedGate } from './driver/serving.js'
+import { initialServingState } from './driver/serving.js'
 import type { Trace } from './driver/trace.js'
 import { dataRefused } from './errors.js'
 import { Recorder, type RecorderSetup } from './incident/recorder.js'
@@ -172,7 +172,7 @@ export class Replica<M extends { readonly type: string }, R> {
         notes: { note: (note) => this.#note(note) },
       },
       lastBatch: storage.wal.lastBatch,
-      serving: closedGate(appliedIndex, storage.commitFile.found),
+      serving: initialServingState(appliedIndex, storage.commitFile.found),
       readClocks: () => this.#readClocks(),
       wallClock: this.#setup.consensus.wallClock,
       onSilence: createLeaderProbe({

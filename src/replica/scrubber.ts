@@ -63,9 +63,9 @@ export class Scrubber {
   /** When the next read, pass over all files, directory listing and repair request are due. */
   readonly #dueAt = { part: 0, pass: 0, list: 0, request: 0 }
   /** Bytes still to verify at full speed, without rate limiting. */
-  #owedBytes = 0
+  #urgentBytes = 0
   readonly #budget = { bytes: BUDGET_BYTES_MAX, at: 0 }
-  /** True from `hurry()` until the snapshot's files are listed and `#owedBytes` is set. */
+  /** True from `hurry()` until the snapshot's files are listed and `#urgentBytes` is set. */
   #hurries = false
   #isBusy = false
   #stopped = false
@@ -82,7 +82,7 @@ export class Scrubber {
 
   /** True while files are verified without rate limiting. */
   get isHurrying(): boolean {
-    return this.#hurries || this.#owedBytes > 0 || this.#queue[0]?.hasFailed === true
+    return this.#hurries || this.#urgentBytes > 0 || this.#queue[0]?.hasFailed === true
   }
 
   /** Verifies the next LAST_BYTES of the snapshot without rate limiting, before shutdown. */
@@ -111,12 +111,12 @@ export class Scrubber {
     }
     if (this.#hurries) {
       this.#hurries = false
-      this.#owedBytes = Math.min(
+      this.#urgentBytes = Math.min(
         LAST_BYTES,
         this.#files.reduce((sum, file) => sum + file.bytes, 0),
       )
     }
-    const isOwed = this.#owedBytes > 0
+    const isOwed = this.#urgentBytes > 0
     if (this.#queue.length === 0 && (isOwed || now >= dueAt.pass)) {
       dueAt.pass = now + this.#limits.passMs
       this.#queue = this.#files.map((file) => ({ file, at: 0 }))
@@ -140,7 +140,7 @@ export class Scrubber {
         else if (pages !== null) this.#files = [...pages, own]
         const suspects = this.#files.filter(({ name }) => names?.includes(name) === false)
         for (const file of error === null ? suspects : [own, ...suspects]) this.#suspect(file)
-        this.#goOn()
+        this.#continue()
       })
     if (snapshots.mayHavePages) store.verifier.pageFilesOf(snapshot, listed)
     else listed(null, [])
@@ -151,7 +151,7 @@ export class Scrubber {
     const isListed = (file: NamedFile): boolean => pages.some(({ name }) => name === file.name)
     // Verify the reused files at once, except after a repair. Otherwise a disk that corrupts every
     // file would never be idle.
-    if (this.#damaged.length === 0) this.#owe(this.#files.filter(isListed))
+    if (this.#damaged.length === 0) this.#addUrgentBytes(this.#files.filter(isListed))
     this.#snapshot = snapshot
     this.#files = [...pages, ownFileOf(snapshot)]
     if (this.#queue.length > 0) this.#leave(this.#queue.filter(({ file }) => isListed(file)))
@@ -169,14 +169,14 @@ export class Scrubber {
     this.#damaged = this.#damaged.filter(remains)
   }
 
-  #owe(kept: readonly NamedFile[]): void {
+  #addUrgentBytes(kept: readonly NamedFile[]): void {
     const budget = this.#budget
     const now = this.#setup.clock.now()
     const grown = budget.bytes + (now - budget.at) * BUDGET_BYTES_PER_MS
     const available = Math.min(BUDGET_BYTES_MAX, grown)
     const keptBytes = kept.reduce((sum, file) => sum + file.bytes, 0)
-    const bytes = Math.min(CHECKPOINT_BYTES, available, Math.max(0, keptBytes - this.#owedBytes))
-    this.#owedBytes += bytes
+    const bytes = Math.min(CHECKPOINT_BYTES, available, Math.max(0, keptBytes - this.#urgentBytes))
+    this.#urgentBytes += bytes
     budget.bytes = available - bytes
     budget.at = now
   }
@@ -198,7 +198,7 @@ export class Scrubber {
       const rest = this.#queue.slice(1)
       if (bytes !== null) {
         this.counts.bytes += bytes
-        this.#owedBytes -= Math.min(this.#owedBytes, bytes)
+        this.#urgentBytes -= Math.min(this.#urgentBytes, bytes)
         this.#leave(at + bytes < file.bytes ? [{ file, at: at + bytes }, ...rest] : rest)
       } else if (hasFailed === true && error !== null) {
         this.#failed(file, error)
@@ -206,7 +206,7 @@ export class Scrubber {
       }
       // Read the file once more, unless a new snapshot makes it obsolete first.
       else next.hasFailed = true
-      this.#goOn()
+      this.#continue()
     })
   }
 
@@ -217,7 +217,7 @@ export class Scrubber {
 
   #failed(file: NamedFile, { code, message }: FileError): void {
     const { snapshots, log } = this.#setup
-    this.#owedBytes = 0
+    this.#urgentBytes = 0
     if (code !== SNAPSHOT_CORRUPT)
       return log.warn({ code, file: file.name }, `cannot verify a file: ${message}`)
     if (this.#damaged.some(({ name }) => name === file.name)) return
@@ -230,7 +230,7 @@ export class Scrubber {
     )
   }
 
-  #goOn(): void {
+  #continue(): void {
     this.#isBusy = false
     this.advance()
   }

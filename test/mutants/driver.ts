@@ -62,7 +62,7 @@ export const BUGS: Bugs = {
     caughtBy: { mode: 'raft' },
   },
   'mark-of-a-node-that-does-not-know': {
-    file: 'replica/driver/served-state.ts',
+    file: 'replica/driver/stale-read-gate.ts',
     find: '    if (!this.#serving.isOpen && !this.#serving.isMarked) return\n',
     replace: '',
     why: 'A node that does not know what is committed writes a mark, and its next start serves old data because of it.',
@@ -89,7 +89,7 @@ export const BUGS: Bugs = {
   },
   'one-peer-fills-the-inbox': {
     file: 'replica/driver/inbox.ts',
-    find: 'own: () => line }',
+    find: 'own: () => queue }',
     replace: 'own: () => null }',
     why: 'One peer can fill the whole inbox, so the messages of all others are dropped.',
     caughtBy: {
@@ -178,7 +178,7 @@ export const BUGS: Bugs = {
     caughtBy: { mode: 'raft' },
   },
   'shown-state-not-marked': {
-    file: 'replica/driver/served-state.ts',
+    file: 'replica/driver/stale-read-gate.ts',
     find: 'const shown = Math.max(last.shown, appliedIndex)',
     replace: 'const shown = last.shown',
     why: 'A node does not record how far it has served its state, so after a restart it can serve an older one.',
@@ -232,7 +232,7 @@ export const BUGS: Bugs = {
   },
   'who-sends-most-is-read-most': {
     file: 'replica/driver/inbox.ts',
-    find: '    line.read += MESSAGE_COST_BYTES + length\n',
+    find: '    queue.read += MESSAGE_COST_BYTES + length\n',
     replace: '',
     why: 'Messages are read without regard to how much each peer sent, so all others wait behind a peer that floods.',
     caughtBy: {

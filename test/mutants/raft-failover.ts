@@ -105,15 +105,15 @@ export const BUGS: Bugs = {
     caughtBy: { test: { file: 'node-sim/lost-machine.test.ts', title: 'a large message arrives' } },
   },
   'equal-priorities-swing': {
-    file: 'replica/succession.ts',
+    file: 'replica/leader-transfer-policy.ts',
     find: 'priority > this.#priority',
     replace: 'priority >= this.#priority',
     why: 'Members of equal priority pass the lead back and forth.',
     caughtBy: { mode: 'raft' },
   },
   'slow-leader-returns': {
-    file: 'replica/succession.ts',
-    find: ' && this.#calm >= 0',
+    file: 'replica/leader-transfer-policy.ts',
+    find: ' && this.#quietPeriods >= 0',
     replace: '',
     why: 'A preferred member that is slow only as a leader gets the lead back again and again.',
     caughtBy: {
@@ -121,7 +121,7 @@ export const BUGS: Bugs = {
     },
   },
   'slow-members-offer-to-lead': {
-    file: 'replica/succession.ts',
+    file: 'replica/leader-transfer-policy.ts',
     find: ' && !this.#wasOften(UNHEALTHY)',
     replace: '',
     why: 'The lead moves on although all members are slow.',

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { toServeConfig } from '../../src/cli/serve-config.js'
-import { gather } from '../../src/cli/serve-written.js'
+import { gatherSettings } from '../../src/cli/serve-written.js'
 import { EtcdClient } from '../../src/client/etcd/client.js'
 import { KvMachine } from '../../src/machine/kv/kv-machine.js'
 import type { ApplyContext } from '../../src/machine/state-machine.js'
@@ -32,7 +32,7 @@ it('members detect the one whose state differs, and the cluster rejects further 
         initialCluster,
         corruptCheckTime: '1s',
       }
-      const { node } = toServeConfig(gather(flags, () => 'cli'))
+      const { node } = toServeConfig(gatherSettings(flags, () => 'cli'))
       return startNode(node, { machine: i === 2 ? new ForgetfulMachine() : new KvMachine() })
     }),
   )

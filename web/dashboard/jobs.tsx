@@ -4,7 +4,7 @@ import type {
   JobEntry,
   JobState,
   JobsAnswer,
-  MendedAnswer,
+  JobsChangedAnswer,
   QueueEntry,
 } from '../../src/replica/dashboard-tables.js'
 import { Panel } from '../shared/components.js'
@@ -186,7 +186,7 @@ function useMending(place: { prefix: string; queue: string; state: JobState }) {
     status.current?.focus({ preventScroll: true })
     try {
       const fields = { ...place, id, isAll: id === undefined }
-      const { count } = await post<MendedAnswer>(`${verb}-jobs`, fields, batches?.signal)
+      const { count } = await post<JobsChangedAnswer>(`${verb}-jobs`, fields, batches?.signal)
       const busy = verb === 'retry' ? ', or a newer job has its id' : ''
       if (id === undefined) setOutcome(`${done} ${counted(count, 'job')}.`)
       else if (count > 0) setOutcome(`${done} ${line(id)}.`)

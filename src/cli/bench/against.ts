@@ -9,7 +9,7 @@ import { CliError, EXIT } from '../errors.js'
 import { LocalCluster } from '../local/cluster.js'
 import { BenchCluster, READY_MS_MAX } from './cluster.js'
 import { runLoad } from './load.js'
-import { type Measured, measured } from './report.js'
+import { type Measurement, toMeasurement } from './report.js'
 
 export const RIVALS = ['etcd', 'quorate'] as const
 export type Rival = (typeof RIVALS)[number]
@@ -44,11 +44,11 @@ const WORKS: readonly Work[] = [true, false].flatMap((writes) =>
 const WARM_UP: Work = { name: 'warm-up', writes: true, concurrency: 100 }
 const WARM_UP_MS = 4_000
 
-export interface Compared {
+export interface Comparison {
   readonly name: string
   /** The best round of measurements on each cluster. */
-  readonly etcd: Measured
-  readonly quorate: Measured
+  readonly etcd: Measurement
+  readonly quorate: Measurement
   /** Quorate's operations per second divided by etcd's. */
   readonly ratio: number
 }
@@ -58,7 +58,7 @@ interface Times {
   readonly measureMs: number
 }
 
-export class Rivals {
+export class ComparedClusters {
   readonly #etcd: LocalCluster
   readonly #quorate: BenchCluster
 
@@ -67,10 +67,10 @@ export class Rivals {
     this.#quorate = quorate
   }
 
-  static async start(parentDir: string | null): Promise<Rivals> {
+  static async start(parentDir: string | null): Promise<ComparedClusters> {
     const etcd = await startEtcd(parentDir)
     try {
-      return new Rivals(etcd, await BenchCluster.start('raft', parentDir))
+      return new ComparedClusters(etcd, await BenchCluster.start('raft', parentDir))
     } catch (error) {
       await etcd.close()
       throw error
@@ -81,12 +81,12 @@ export class Rivals {
    * Measures each workload on both clusters. Throws CliError if an operation fails on either,
    * because the measurement would be invalid.
    */
-  async compare(times: Times, report: (row: Compared) => void): Promise<Compared[]> {
-    const rows: Compared[] = []
+  async compare(times: Times, report: (row: Comparison) => void): Promise<Comparison[]> {
+    const rows: Comparison[] = []
     const warming = { warmUpMs: 0, measureMs: WARM_UP_MS }
     for (const rival of RIVALS) await this.#measure(rival, WARM_UP, warming, 0)
     for (const work of WORKS) {
-      const best = new Map<Rival, Measured>()
+      const best = new Map<Rival, Measurement>()
       for (let round = 0; round < ROUNDS; round++)
         for (const rival of RIVALS) {
           const seen = await this.#measure(rival, work, times, round)
@@ -106,7 +106,7 @@ export class Rivals {
     await Promise.all([this.#etcd.close(), this.#quorate.stop()])
   }
 
-  async #measure(rival: Rival, work: Work, times: Times, round: number): Promise<Measured> {
+  async #measure(rival: Rival, work: Work, times: Times, round: number): Promise<Measurement> {
     const { endpoints } = rival === 'etcd' ? this.#etcd : this.#quorate
     const clients = Array.from({ length: CLIENTS }, () => new EtcdClient({ endpoints }))
     const clientOf = (n: number): EtcdClient => {
@@ -131,7 +131,7 @@ export class Rivals {
           EXIT.generic,
           `${work.name} on ${rival}: ${[...result.errors].map(([kind, count]) => `${count} times ${kind}`).join(', ')}`,
         )
-      return measured(`${rival}-${work.name}`, result, null, [])
+      return toMeasurement(`${rival}-${work.name}`, result, null, [])
     } finally {
       for (const client of clients) client.close()
     }
@@ -163,8 +163,8 @@ export const COMPARED_HEAD = [
   'ratio',
 ] as const
 
-export function comparedCells({ name, etcd, quorate, ratio }: Compared): string[] {
-  const figures = (one: Measured) => [
+export function comparedCells({ name, etcd, quorate, ratio }: Comparison): string[] {
+  const figures = (one: Measurement) => [
     one.opsPerSecond.toLocaleString('en-US'),
     one.p50Ms.toFixed(2),
     one.p99Ms.toFixed(2),

@@ -5,14 +5,14 @@ import type { StatusResponse } from '../../gen/quorate/v1/quorate.js'
 import { PACKAGE } from '../entry.js'
 import { type LoadResult, percentile } from './load.js'
 
-export interface NodeWork {
+export interface NodeWalUsage {
   readonly name: string
   /** The node's WAL syncs and bytes during the measurement, or null if it does not count them. */
   readonly fdatasyncs: number | null
   readonly walBytes: number | null
 }
 
-export interface Measured {
+export interface Measurement {
   readonly name: string
   readonly opsPerSecond: number
   readonly p50Ms: number
@@ -23,15 +23,15 @@ export interface Measured {
   /** Increase of the store's revision, or null if nothing is written. */
   readonly revisions: number | null
   readonly clientCpu: number
-  readonly nodes: readonly NodeWork[]
+  readonly nodes: readonly NodeWalUsage[]
 }
 
-export function measured(
+export function toMeasurement(
   name: string,
   result: LoadResult,
   revisions: number | null,
-  nodes: readonly NodeWork[],
-): Measured {
+  nodes: readonly NodeWalUsage[],
+): Measurement {
   return {
     name,
     opsPerSecond: Math.round(result.latenciesMs.length / (result.elapsedMs / 1_000)),
@@ -46,10 +46,10 @@ export function measured(
   }
 }
 
-export function workBetween(
+export function walUsageBetween(
   before: readonly StatusResponse[],
   after: readonly StatusResponse[],
-): NodeWork[] {
+): NodeWalUsage[] {
   return after.map((status, i) => {
     const difference = (name: string) => {
       const end = counter(status, name)
@@ -83,7 +83,7 @@ export const BENCH_HEAD = [
   'WAL MB a node',
 ] as const
 
-export function benchCells(row: Measured): string[] {
+export function benchCells(row: Measurement): string[] {
   return [
     row.name,
     row.opsPerSecond.toLocaleString('en-US'),
@@ -98,7 +98,7 @@ export function benchCells(row: Measured): string[] {
   ]
 }
 
-export function benchJson(results: readonly Measured[]): Record<string, unknown> {
+export function benchJson(results: readonly Measurement[]): Record<string, unknown> {
   return { commit: commit(), cpus: availableParallelism(), node: process.version, results }
 }
 

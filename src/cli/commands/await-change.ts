@@ -2,7 +2,7 @@
 
 import { messageOf } from '../../base/error-code.js'
 import { weakQuorum } from '../../consensus/pbft/quorum.js'
-import type { Answered } from '../cluster-view.js'
+import type { EndpointStatus } from '../cluster-view.js'
 import { CliError, EXIT, exitCodeOf } from '../errors.js'
 import { note } from '../output.js'
 import { workProgress } from '../progress.js'
@@ -18,8 +18,8 @@ export interface AwaitedChange {
   readonly replicas: readonly string[]
   readonly commandTimeoutMs: number
   submit(timeoutMs: number): Promise<void>
-  poll(): Promise<readonly Answered[]>
-  isInForce(seen: readonly Answered[]): boolean
+  poll(): Promise<readonly EndpointStatus[]>
+  isInForce(seen: readonly EndpointStatus[]): boolean
 }
 
 /**
@@ -55,7 +55,8 @@ export async function submitAndAwait(change: AwaitedChange): Promise<void> {
       }
       const isCommitted = pausedAt !== null
       if (!isCommitted && failure !== null && exitCodeOf(failure) !== EXIT.unknown) throw failure
-      if (now > deadline) throw unfinished(failure ?? 'the change has not taken effect yet')
+      if (now > deadline)
+        throw unknownOutcomeError(failure ?? 'the change has not taken effect yet')
       if (isAnnounced || now - startedAt > change.commandTimeoutMs)
         progress ??= workProgress('waiting for the change to take effect')
     }
@@ -69,7 +70,10 @@ export async function submitAndAwait(change: AwaitedChange): Promise<void> {
  * Each fact needs f+1 reports, so a faulty replica can neither prolong the command nor blame
  * others.
  */
-function missingReplicas(seen: readonly Answered[], replicas: readonly string[]): string[] | null {
+function missingReplicas(
+  seen: readonly EndpointStatus[],
+  replicas: readonly string[],
+): string[] | null {
   const needed = weakQuorum(replicas.length)
   const reports = replicas.flatMap(
     (name) => seen.find(({ status }) => status.name === name)?.status.pbft?.pendingChange ?? [],
@@ -87,6 +91,6 @@ function announcePause(missing: readonly string[]): void {
 }
 
 /** The error for an unknown outcome. A rerun is safe: it first checks if the change is in force. */
-export function unfinished(error: unknown): CliError {
+export function unknownOutcomeError(error: unknown): CliError {
   return new CliError(EXIT.unknown, `${messageOf(error)}; repeat the command to resume`)
 }

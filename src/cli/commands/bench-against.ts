@@ -1,10 +1,10 @@
 /** `bench --against etcd`: compares the throughput and latency of Quorate and an installed etcd. */
-import { COMPARED_HEAD, comparedCells, Rivals } from '../bench/against.js'
+import { COMPARED_HEAD, ComparedClusters, comparedCells } from '../bench/against.js'
 import { benchJson } from '../bench/report.js'
 import { complain, EXIT } from '../errors.js'
 import { printTable } from '../format/table.js'
 import { note, printJson } from '../output.js'
-import { takeSignals } from '../signals.js'
+import { handleSignals } from '../signals.js'
 
 export interface AgainstFlags {
   readonly seconds?: number
@@ -19,8 +19,8 @@ const AGAINST_MS_MAX = 300_000
 
 export async function benchAgainst(flags: AgainstFlags): Promise<number> {
   // Exiting this process also stops the clusters.
-  takeSignals(['SIGINT', 'SIGTERM'], () => process.exit(EXIT.interrupted))
-  const rivals = await Rivals.start(flags.dir ?? null)
+  handleSignals(['SIGINT', 'SIGTERM'], () => process.exit(EXIT.interrupted))
+  const rivals = await ComparedClusters.start(flags.dir ?? null)
   const limit = setTimeout(() => {
     complain(`the benchmark timed out after ${AGAINST_MS_MAX / 1_000} s`)
     process.exit(EXIT.unknown)

@@ -5,9 +5,9 @@ import {
   BENCH_HEAD,
   benchCells,
   benchJson,
-  type Measured,
-  measured,
-  workBetween,
+  type Measurement,
+  toMeasurement,
+  walUsageBetween,
 } from '../bench/report.js'
 import {
   commandOf,
@@ -21,7 +21,7 @@ import { CliError, complain, EXIT, usageError } from '../errors.js'
 import { printTable } from '../format/table.js'
 import { note, printJson } from '../output.js'
 import { progressBar } from '../progress.js'
-import { takeSignals } from '../signals.js'
+import { handleSignals } from '../signals.js'
 
 export interface BenchFlags {
   readonly protocol: BenchProtocol
@@ -54,8 +54,8 @@ export async function bench(flags: BenchFlags): Promise<number> {
     complain(`the benchmark timed out after ${benchMsMax / 1_000} s`)
     process.exit(EXIT.unknown)
   }, benchMsMax)
-  takeSignals(['SIGINT', 'SIGTERM'], () => process.exit(EXIT.interrupted))
-  const results: Measured[] = []
+  handleSignals(['SIGINT', 'SIGTERM'], () => process.exit(EXIT.interrupted))
+  const results: Measurement[] = []
   const bar = progressBar('measurements', scenarios.length)
   try {
     for (const scenario of scenarios) {
@@ -65,7 +65,7 @@ export async function bench(flags: BenchFlags): Promise<number> {
       }
       results.push(await measure(cluster, scenario, times))
       bar?.increment()
-      if (bar === null) note(benchCells(results.at(-1) as Measured).join('  '))
+      if (bar === null) note(benchCells(results.at(-1) as Measurement).join('  '))
     }
   } finally {
     bar?.stop()
@@ -88,7 +88,11 @@ function chosen({ protocol, only }: BenchFlags): readonly Scenario[] {
   })
 }
 
-async function measure(cluster: BenchCluster, scenario: Scenario, times: Times): Promise<Measured> {
+async function measure(
+  cluster: BenchCluster,
+  scenario: Scenario,
+  times: Times,
+): Promise<Measurement> {
   const before = await cluster.status()
   const revisionBefore = await cluster.revision()
   const result = await load(cluster, scenario, times)
@@ -106,7 +110,7 @@ async function measure(cluster: BenchCluster, scenario: Scenario, times: Times):
       throw new CliError(EXIT.generic, `${scenario.name}: two writes got the same revision`)
   }
   for (const [kind, count] of result.errors) note(`${scenario.name}: ${count} times ${kind}`)
-  return measured(scenario.name, result, revisions, workBetween(before, after))
+  return toMeasurement(scenario.name, result, revisions, walUsageBetween(before, after))
 }
 
 async function load(cluster: BenchCluster, scenario: Scenario, of: Times): Promise<LoadResult> {

@@ -12,7 +12,7 @@ import { encodeKeyChange } from '../../consensus/key-change.js'
 import { addClients, encodeClusterFile, parseClusterFile } from '../../crypto/cluster-file.js'
 import { readTextFile } from '../../crypto/text-file.js'
 import { replaceFileSync } from '../../node/host/small-file.js'
-import { asUsage, clusterOf } from '../cluster-keys.js'
+import { clusterOf, withUsageErrors } from '../cluster-keys.js'
 import { usageError } from '../errors.js'
 import { printTable } from '../format/table.js'
 import { writeNewFile } from '../new-file.js'
@@ -42,7 +42,7 @@ export function create(file: string, flags: CreateFlags): void {
     allowAnonymousClients: false,
     genesis: newGenesis(root && toHex(root.publicKey), flags.enableAuth),
   })
-  asUsage(() => writeNewFile(file, checked(file, text)))
+  withUsageErrors(() => writeNewFile(file, checked(file, text)))
   show(file, flags)
 }
 

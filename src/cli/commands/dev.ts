@@ -2,7 +2,7 @@
 import { join, resolve } from 'node:path'
 import type { PbftTrust } from '../../client/index.js'
 import { DirectoryLock, requireUnlocked } from '../../node/directory/lock.js'
-import { Child, type Death } from '../dev/child.js'
+import { Child, type ChildExit } from '../dev/child.js'
 import {
   CLUSTER_FILE,
   type Cluster,
@@ -15,12 +15,12 @@ import {
 } from '../dev/folder.js'
 import { withKeys } from '../dev/keys.js'
 import { pickPorts, requireFree } from '../dev/ports.js'
-import { newRestarts, onDeath } from '../dev/restarts.js'
-import { ClusterWatch, type Leadership } from '../dev/watch.js'
+import { newRestartState, nextRestartDelay } from '../dev/restarts.js'
+import { ClusterWatch, type LeaderInfo } from '../dev/watch.js'
 import { CliError, EXIT } from '../errors.js'
 import { note, print } from '../output.js'
-import { DEFAULT_ENDPOINTS, NODES_HERE_MAX } from '../program/options.js'
-import { STOP_SIGNALS, takeSignals } from '../signals.js'
+import { DEFAULT_ENDPOINTS, LOCAL_NODES_MAX } from '../program/options.js'
+import { handleSignals, STOP_SIGNALS } from '../signals.js'
 
 /** npm forwards a Ctrl-C, so it arrives twice. Signals within this time count as one. */
 const SIGNALS_ARE_ONE_MS = 500
@@ -28,7 +28,7 @@ const SIGNALS_ARE_ONE_MS = 500
 const STOP_MS_MAX = 10_000
 const LAST_LINES = 10
 /** A cluster normally has a leader within two seconds. After this time, print a hint. */
-const PATIENCE_MS = 15_000
+const LEADER_HINT_MS = 15_000
 
 /** Runs a development cluster until it is stopped. Throws CliError if it cannot continue. */
 export async function dev(flags: DevFlags): Promise<void> {
@@ -38,7 +38,7 @@ export async function dev(flags: DevFlags): Promise<void> {
   const first = planCluster(
     flags,
     found,
-    flags.basePort === 0 ? Array(2 * NODES_HERE_MAX).fill(1) : null,
+    flags.basePort === 0 ? Array(2 * LOCAL_NODES_MAX).fill(1) : null,
   )
   const picked = flags.basePort === 0 ? await pickPorts(2 * first.nodes.length) : null
   const planned = planCluster(flags, found, picked)
@@ -80,39 +80,44 @@ class DevCluster {
     const finished = new Promise<void>((resolve) => {
       this.#finish = resolve
     })
-    this.#takeSignals()
-    for (const seat of this.#cluster.nodes) this.#children.push(this.#makeChild(seat))
+    this.#handleSignals()
+    for (const member of this.#cluster.nodes) this.#children.push(this.#makeChild(member))
     for (const child of this.#children) child.start()
-    const nodes = this.#children.map(({ seat, endpoint }) => ({ name: seat.name, endpoint }))
+    const nodes = this.#children.map(({ member, endpoint }) => ({ name: member.name, endpoint }))
     const { protocol } = this.#cluster
     const trust = protocol === 'pbft' ? await trustIn(this.#dir) : null
     this.#watch = new ClusterWatch(nodes, (leader) => this.#onLeader(leader), trust)
-    const impatient = setTimeout(() => this.#tellWaiting(), PATIENCE_MS)
+    const impatient = setTimeout(() => this.#printWaitingHint(), LEADER_HINT_MS)
     await finished
     clearTimeout(impatient)
     for (const child of this.#children) child.close()
     if (this.#failure !== null) throw this.#failure
   }
 
-  #makeChild(seat: Cluster['nodes'][number]): Child {
-    const restarts = newRestarts()
+  #makeChild(member: Cluster['nodes'][number]): Child {
+    const restarts = newRestartState()
     const child: Child = new Child({
       dir: this.#dir,
       cluster: this.#cluster,
-      seat,
+      member,
       onDeath: (death) => {
         if (this.#stopping) this.#finishIfDown()
-        else this.#mourn(child, death, onDeath(restarts, performance.now(), death.livedMs))
+        else
+          this.#handleExit(
+            child,
+            death,
+            nextRestartDelay(restarts, performance.now(), death.livedMs),
+          )
       },
     })
     return child
   }
 
-  #mourn(child: Child, death: Death, delayMs: number | null): void {
-    const { name } = child.seat
+  #handleExit(child: Child, death: ChildExit, delayMs: number | null): void {
+    const { name } = child.member
     const how = death.signal ?? `exit code ${death.code}`
     const log = `${this.#dir}/${name}/quorate.log`
-    const lasting = death.code !== null && LASTING.includes(death.code)
+    const lasting = death.code !== null && PERMANENT_EXIT_CODES.includes(death.code)
     if (lasting || !this.#restart) {
       const last = child.lastLines(1)[0]?.replace(/^quorate: /, '') ?? 'see its log'
       const why = lasting ? `: ${last}` : ''
@@ -139,7 +144,7 @@ class DevCluster {
     this.#timers.add(timer)
   }
 
-  #onLeader({ leader, term }: Leadership): void {
+  #onLeader({ leader, term }: LeaderInfo): void {
     if (this.#stopping) return
     const { nodes, protocol } = this.#cluster
     const leads =
@@ -152,25 +157,25 @@ class DevCluster {
     const count = nodes.length === 1 ? '1 node' : `${nodes.length} nodes`
     print(`quorate: cluster ready: ${count} on ${protocol}, ${leads}`)
     for (const child of this.#children)
-      print(`  ${child.seat.name}  ${child.endpoint}  pid ${child.pid ?? '-'}`)
+      print(`  ${child.member.name}  ${child.endpoint}  pid ${child.pid ?? '-'}`)
     print(`  dashboard: http://${this.#children[0]?.endpoint}/`)
     print(`  playground: http://${this.#children[0]?.endpoint}/playground/`)
     print(`  data in ${this.#dir}`)
     print(`  try, in a second terminal:`)
     for (const line of suggestions(this.#dir, this.#cluster)) print(`    ${line}`)
-    const leading = this.#children.find(({ seat }) => seat.name === leader) ?? this.#children[0]
+    const leading = this.#children.find(({ member }) => member.name === leader) ?? this.#children[0]
     print('  or with any gRPC client:')
     print(
       `    grpcurl -plaintext -d '{"put":{"key":"x","value":"1"}}' ${leading?.endpoint} quorate.v1.Quorate/SubmitCommand`,
     )
   }
 
-  #tellWaiting(): void {
+  #printWaitingHint(): void {
     if (this.#ready || this.#stopping) return
-    const down = this.#children.filter((child) => !child.running).map((child) => child.seat.name)
+    const down = this.#children.filter((child) => !child.running).map((child) => child.member.name)
     const who = down.length === 0 ? 'all nodes are running' : `${down.join(', ')} down`
     print(
-      `quorate: no leader after ${PATIENCE_MS / 1_000} s (${who}); logs: ${this.#dir}/*/quorate.log`,
+      `quorate: no leader after ${LEADER_HINT_MS / 1_000} s (${who}); logs: ${this.#dir}/*/quorate.log`,
     )
   }
 
@@ -179,7 +184,7 @@ class DevCluster {
     this.#stop()
   }
 
-  #takeSignals(): void {
+  #handleSignals(): void {
     let firstAt: number | null = null
     const onSignal = () => {
       const now = performance.now()
@@ -190,7 +195,7 @@ class DevCluster {
       firstAt ??= now
       this.#stop()
     }
-    takeSignals([...STOP_SIGNALS, 'SIGHUP'], onSignal)
+    handleSignals([...STOP_SIGNALS, 'SIGHUP'], onSignal)
   }
 
   #stop(): void {
@@ -221,14 +226,19 @@ async function trustIn(dir: string): Promise<PbftTrust> {
  * Exit codes after which a restart would fail in the same way: invalid flags, refused by the
  * cluster, refused data, or a failed disk.
  */
-const LASTING: readonly number[] = [EXIT.usage, EXIT.unavailable, EXIT.dataRefused, EXIT.disk]
+const PERMANENT_EXIT_CODES: readonly number[] = [
+  EXIT.usage,
+  EXIT.unavailable,
+  EXIT.dataRefused,
+  EXIT.disk,
+]
 
 function suggestions(dir: string, cluster: Cluster): string[] {
   const endpoints = cluster.nodes.map(endpointOf).join(',')
   const flag = endpoints === DEFAULT_ENDPOINTS ? '' : ` --endpoints ${endpoints}`
   // Suggest `npx` under npm, because `quorate` is not on the PATH in a clone.
   const command = process.env['npm_lifecycle_event'] === undefined ? 'quorate' : 'npx quorate'
-  const [first, ...others] = cluster.nodes.map((seat) => seat.name)
+  const [first, ...others] = cluster.nodes.map((member) => member.name)
   const isPbft = cluster.protocol === 'pbft'
   // With PBFT, pass the cluster file, which has the replicas' addresses as well as their keys.
   const at = isPbft ? ` --cluster-file ${quoted(join(dir, CLUSTER_FILE))}` : flag

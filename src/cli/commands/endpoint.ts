@@ -9,7 +9,13 @@ import type { EtcdClient } from '../../client/etcd/client.js'
 import { complain, EXIT, lineOf } from '../errors.js'
 import { headerLines } from '../format/etcd/fields.js'
 import { headerFields } from '../format/etcd/json.js'
-import { type Field, filled, GAP, type WriteOutFlag, writeOut } from '../format/etcd/write-out.js'
+import {
+  type Field,
+  GAP,
+  omitEmpty,
+  type WriteOutFlag,
+  writeOut,
+} from '../format/etcd/write-out.js'
 import { print } from '../output.js'
 import { hexId } from '../parse/lease-id.js'
 import { type ClientFlags, endpointsOf, withMember } from '../session.js'
@@ -57,7 +63,7 @@ export async function status(flags: Flags): Promise<number> {
         Endpoint: endpoint,
         Status: {
           header: headerFields(answer.header),
-          ...filled({
+          ...omitEmpty({
             version: answer.version,
             dbSize: answer.dbSize,
             leader: BigInt(answer.leader),
@@ -103,7 +109,7 @@ export async function hashKv(flags: Flags & { readonly rev?: number }): Promise<
         Endpoint: endpoint,
         HashKV: {
           header: headerFields(answer.header),
-          ...filled({ hash: answer.hash, compact_revision: answer.compactRevision }),
+          ...omitEmpty({ hash: answer.hash, compact_revision: answer.compactRevision }),
         },
       })),
     fields: () =>
@@ -147,7 +153,7 @@ export async function health(flags: Flags): Promise<number> {
         endpoint,
         health: error === '',
         took,
-        ...filled({ error }),
+        ...omitEmpty({ error }),
       })),
     fields: () =>
       seen.flatMap((one): Field[] => [

@@ -8,7 +8,7 @@ import type { TargetFaults } from '../../gen/quorate/v1/faults.js'
 import type { MemberNames } from '../cluster-view.js'
 import { CliError, EXIT, usageError } from '../errors.js'
 import { faultsText } from '../format/status.js'
-import { findNodes, namesIn, tellAll } from '../named-nodes.js'
+import { callEachNode, findNodes, namesIn } from '../named-nodes.js'
 import { print } from '../output.js'
 import { type ClientFlags, withOperator } from '../session.js'
 
@@ -110,7 +110,7 @@ async function onNodes(
   const wanted = namesIn(texts)
   await withOperator(flags, async (client) => {
     const { here, known, left } = await findNodes(client, wanted, flags)
-    await tellAll(here, async ({ endpoint, status }) => {
+    await callEachNode(here, async ({ endpoint, status }) => {
       print(`${known.of(status.name)}: ${await tell(client, endpoint, known)}`)
     })
     if (left.length > 0)

@@ -11,7 +11,7 @@ import { checkKey, clusterOf, type KeyFlag, signerOf } from '../cluster-keys.js'
 import { complain, usageError } from '../errors.js'
 import { openLog } from '../log/open-log.js'
 import { parseUrl } from '../parse/urls.js'
-import { stopper } from '../process.js'
+import { installStopHandlers } from '../process.js'
 import { missingFlags, tlsOf } from '../serve-tls.js'
 
 /** Bounds of `--watch-interval`. Each poll for changes goes through consensus like a command. */
@@ -44,7 +44,7 @@ export interface GatewayFlags {
 export async function gateway(flags: GatewayFlags): Promise<void> {
   const config = toGatewayConfig(flags)
   const log = openLog({ node: 'gateway' })
-  const stop = stopper(log)
+  const stop = installStopHandlers(log)
   const { Gateway } = await import('../../node/gateway/gateway.js')
   const running = await Gateway.start(config, log)
   log.info({ client: running.endpoint, replicas: config.endpoints }, 'listening')

@@ -8,7 +8,7 @@ import { rangeFields } from '../format/etcd/json.js'
 import { type HexFlag, printPair } from '../format/etcd/pair.js'
 import { type WriteOutFlag, writeOut } from '../format/etcd/write-out.js'
 import { type ClientFlags, withEtcd } from '../session.js'
-import { takeSignals } from '../signals.js'
+import { handleSignals } from '../signals.js'
 
 /** Exit code of shells for a missing command. */
 const NO_SUCH_COMMAND = 127
@@ -125,7 +125,7 @@ async function runUnder(
 /** Returns an AbortSignal that SIGINT or SIGTERM aborts. A second signal exits the process. */
 function stopSignal(): AbortSignal {
   const stop = new AbortController()
-  takeSignals(['SIGINT', 'SIGTERM'], () => {
+  handleSignals(['SIGINT', 'SIGTERM'], () => {
     if (stop.signal.aborted) process.exit(EXIT.interrupted)
     stop.abort(new CliError(EXIT.interrupted, 'stopped while waiting'))
   })

@@ -4,15 +4,15 @@ import { basename, join } from 'node:path'
 import { systemCode } from '../../base/error-code.js'
 import { EXTENSION } from '../../replica/incident/format.js'
 import {
+  describeReplay,
   type Incident,
   type IncidentFile,
   openIncident,
-  replayWords,
   UnreadableError,
 } from '../../replica/incident/incident.js'
 import { timeOfDay } from '../../replica/incident/words.js'
 import { CliError, EXIT, lineOf, usageError } from '../errors.js'
-import { visible } from '../format/visible.js'
+import { escapeControls } from '../format/visible.js'
 import { print } from '../output.js'
 import { servePlayground } from '../playground.js'
 
@@ -28,10 +28,10 @@ export async function openIncidentFiles(paths: readonly string[], flags: OpenFla
   const files = await readFiles(paths)
   const replaysAll = flags.replayAll === true
   try {
-    for (const line of linesOf(openIncident(files, { replaysAll }))) print(visible(line))
+    for (const line of linesOf(openIncident(files, { replaysAll }))) print(escapeControls(line))
   } catch (error) {
     throw error instanceof UnreadableError
-      ? new CliError(EXIT.usage, visible(error.message))
+      ? new CliError(EXIT.usage, escapeControls(error.message))
       : error
   }
   if (flags.text === true) return
@@ -50,7 +50,7 @@ function linesOf({ episodes, calm, caveats, tracks, twoLeaders, twoEntries }: In
   return [
     ...(told.length === 0 ? [calm] : told),
     '',
-    ...tracks.map((track) => `${track.survey.recording.file}: ${replayWords(track)}`),
+    ...tracks.map((track) => `${track.survey.recording.file}: ${describeReplay(track)}`),
     ...violations.flatMap((one) => (one === null ? [] : [`An invariant is violated: ${one}`])),
     ...caveats,
   ]

@@ -3,11 +3,17 @@ import type { Client } from '../../client/client.js'
 import { makeDirectorySync, replaceFile } from '../../node/host/small-file.js'
 import { EXTENSION } from '../../replica/incident/format.js'
 import { Code } from '../../rpc/status.js'
-import { type Answered, answered, MemberNames, membersOf, silence } from '../cluster-view.js'
+import {
+  type EndpointStatus,
+  MemberNames,
+  membersOf,
+  noResponseError,
+  successfulStatuses,
+} from '../cluster-view.js'
 import { CliError, complain, exitCodeOf, lineOf, usageError } from '../errors.js'
 import { printTable } from '../format/table.js'
-import { visible } from '../format/visible.js'
-import { findAll } from '../named-nodes.js'
+import { escapeControls } from '../format/visible.js'
+import { fetchMemberStatuses } from '../named-nodes.js'
 import { note, print } from '../output.js'
 import { type ClientFlags, withOperator, withPassword } from '../session.js'
 
@@ -53,7 +59,7 @@ export async function listIncidents(flags: ClientFlags): Promise<void> {
   await askEach(flags, async (client, { endpoint }, node) => {
     for (const { atMs, reason, bytes, name } of await client.incidents(endpoint)) {
       const time = new Date(Math.min(atMs, 8.64e15)).toISOString().replace(/T(.*)\..*/, ' $1')
-      rows.push([time, node, reason, `${Math.ceil(bytes / 1024)} KiB`, name].map(visible))
+      rows.push([time, node, reason, `${Math.ceil(bytes / 1024)} KiB`, name].map(escapeControls))
     }
   })
   if (rows.length === 0) print('no node has written an incident')
@@ -63,14 +69,14 @@ export async function listIncidents(flags: ClientFlags): Promise<void> {
 /** Calls `ask` for each node, and reports those that fail. Throws CliError if all fail. */
 async function askEach(
   given: ClientFlags,
-  ask: (client: Client, node: Answered, name: string) => Promise<void>,
+  ask: (client: Client, node: EndpointStatus, name: string) => Promise<void>,
 ): Promise<void> {
   const flags = await withPassword(given)
   return withOperator(flags, async (client) => {
-    const seen = await findAll(client, flags)
+    const seen = await fetchMemberStatuses(client, flags)
     const names = new MemberNames(seen)
-    const nodes = new Map(answered(seen).map((node) => [node.status.name, node]))
-    if (nodes.size === 0) throw silence(seen)
+    const nodes = new Map(successfulStatuses(seen).map((node) => [node.status.name, node]))
+    if (nodes.size === 0) throw noResponseError(seen)
     const failures: CliError[] = []
     await Promise.all(
       [...nodes].map(([id, node]) =>

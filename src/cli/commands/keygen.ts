@@ -1,7 +1,7 @@
 /** `quorate keygen`: creates a key for a replica or a client. */
 import { toHex } from '../../base/bytes.js'
 import { generateKey, readKeyFile } from '../../crypto/key-file.js'
-import { asUsage } from '../cluster-keys.js'
+import { withUsageErrors } from '../cluster-keys.js'
 import { writeKeyFile } from '../new-file.js'
 import { print, printJson } from '../output.js'
 
@@ -12,7 +12,9 @@ interface KeygenFlags {
 
 /** Writes the private key and prints the public one. With `--public` it reads an existing file. */
 export function keygen(file: string, flags: KeygenFlags): void {
-  const publicKey = toHex(asUsage(() => (flags.public === true ? publicOf(file) : make(file))))
+  const publicKey = toHex(
+    withUsageErrors(() => (flags.public === true ? publicOf(file) : make(file))),
+  )
   if (flags.json === true) printJson({ file, publicKey })
   else print(publicKey)
 }

@@ -2,7 +2,13 @@
 import { usageError } from '../errors.js'
 import { headerLines } from '../format/etcd/fields.js'
 import { headerFields } from '../format/etcd/json.js'
-import { type Field, filled, GAP, type WriteOutFlag, writeOut } from '../format/etcd/write-out.js'
+import {
+  type Field,
+  GAP,
+  omitEmpty,
+  type WriteOutFlag,
+  writeOut,
+} from '../format/etcd/write-out.js'
 import { print } from '../output.js'
 import { type ClientFlags, withEtcd } from '../session.js'
 
@@ -35,8 +41,8 @@ export async function alarm(
     json: () => ({
       // Omit the header if the response has none, as etcd's does not.
       ...(header === undefined ? {} : { header: headerFields(header) }),
-      ...filled({
-        alarms: alarms.map((one) => filled({ ...one, memberID: BigInt(one.memberID) })),
+      ...omitEmpty({
+        alarms: alarms.map((one) => omitEmpty({ ...one, memberID: BigInt(one.memberID) })),
       }),
     }),
     fields: () => [

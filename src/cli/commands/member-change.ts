@@ -10,19 +10,25 @@ import type { Member } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import type { StatusResponse } from '../../gen/quorate/v1/quorate.js'
 import { Code } from '../../rpc/status.js'
 import { UNREADABLE_CHANGE } from '../../server/etcd/member-changes.js'
-import { answered, leaderOf, lookAround, type Seen, silence } from '../cluster-view.js'
+import {
+  fetchStatuses,
+  leaderOf,
+  noResponseError,
+  type StatusResult,
+  successfulStatuses,
+} from '../cluster-view.js'
 import { CliError, EXIT, usageError } from '../errors.js'
 import { timeLeft } from '../format/status.js'
 import { note, print } from '../output.js'
 import { hexId, memberIdOf } from '../parse/lease-id.js'
 import { type ClientFlags, endpointsOf, withClient, withMember, withPassword } from '../session.js'
-import { upgradeOf, waitsFor } from './upgrade.js'
+import { upgradeBlockers, upgradeOf } from './upgrade.js'
 
 interface PeerUrlsFlag {
   readonly peerUrls?: string
 }
 
-const LOOK_MS = 500
+const POLL_INTERVAL_MS = 500
 /** How long to keep retrying a change once all members have been upgraded. */
 const UPGRADED_MS_MAX = 15_000
 
@@ -136,8 +142,8 @@ async function addedAs(
 ): Promise<Member[]> {
   const unstarted = members.filter((one) => one.name === '')
   if (unstarted.length === 0) return []
-  const seen = await withClient(flags, (client) => lookAround(client, flags))
-  const peers = answered(seen).flatMap(({ status }) => status.peers)
+  const seen = await withClient(flags, (client) => fetchStatuses(client, flags))
+  const peers = successfulStatuses(seen).flatMap(({ status }) => status.peers)
   const addresses = peers.filter(({ label }) => label === name).map(({ address }) => address)
   return unstarted.filter(({ peerURLs }) =>
     peerURLs.some((url) => addresses.includes(url.replace(/^https?:\/\//, ''))),
@@ -149,26 +155,26 @@ async function changing(
   change: (client: EtcdClient, withLogin: ClientFlags) => Promise<void>,
 ): Promise<void> {
   const known = await withPassword(flags)
-  await onceReadable(known, () => withMember(known, (client) => change(client, known)))
+  await retryUntilUpgraded(known, () => withMember(known, (client) => change(client, known)))
 }
 
 /**
  * Retries a membership change that was rejected because a member runs an earlier release, until all
  * members are upgraded. They may then need a moment to reconnect and elect a leader.
  */
-async function onceReadable<T>(flags: ClientFlags, change: () => Promise<T>): Promise<T> {
+async function retryUntilUpgraded<T>(flags: ClientFlags, change: () => Promise<T>): Promise<T> {
   let before = ''
   let until = Number.NEGATIVE_INFINITY
-  for (let tries = 1; ; tries++, await sleep(LOOK_MS))
+  for (let tries = 1; ; tries++, await sleep(POLL_INTERVAL_MS))
     try {
       return await change()
     } catch (error) {
       if (!isUnreadable(error) && !(isUntouched(error) && performance.now() < until)) throw error
       const all = await withMembers(flags)
-      const seen = await withClient(all, (client) => lookAround(client, all))
+      const seen = await withClient(all, (client) => fetchStatuses(client, all))
       const upgrade = upgradeOf(seen)
-      const isPbft = answered(seen).some(({ status }) => status.protocol === 'pbft')
-      const waits = upgrade === null ? [] : waitsFor(upgrade, FEATURES.memberChanges)
+      const isPbft = successfulStatuses(seen).some(({ status }) => status.protocol === 'pbft')
+      const waits = upgrade === null ? [] : upgradeBlockers(upgrade, FEATURES.memberChanges)
       const now = waits.join(', ')
       // Also retry after the first failure, as the last member may have been upgraded since.
       if (waits.length > 0 || (tries === 1 && upgrade !== null))
@@ -198,7 +204,7 @@ function isUntouched(error: unknown): boolean {
 export async function replace(old: string, flags: ClientFlags & PeerUrlsFlag): Promise<void> {
   const peerUrls = urlsOf(flags)
   const all = await withMembers(await withPassword(flags))
-  const id = await onceReadable(all, () =>
+  const id = await retryUntilUpgraded(all, () =>
     withClient(all, async (client) => {
       await leaderKnown(client, all)
       return await client.replaceMember(old, peerUrls)
@@ -210,14 +216,14 @@ export async function replace(old: string, flags: ClientFlags & PeerUrlsFlag): P
   await tokenIfNeeded(peerUrls, all)
   print('')
   let before = ''
-  const hasReplaced = replacementBy(id)
+  const hasReplaced = newPromotionCheck(id)
   for (let known = all; ; known = await withMembers(known)) {
-    const seen = await withClient(known, (client) => lookAround(client, known))
-    if (answered(seen).some(({ status }) => hasReplaced(status))) break
+    const seen = await withClient(known, (client) => fetchStatuses(client, known))
+    if (successfulStatuses(seen).some(({ status }) => hasReplaced(status))) break
     const now = progressOf(seen, id)
     if (now !== before) note(now)
     before = now
-    await sleep(LOOK_MS)
+    await sleep(POLL_INTERVAL_MS)
   }
   print(`The new member has taken the place of ${old}`)
 }
@@ -226,19 +232,19 @@ export async function replace(old: string, flags: ClientFlags & PeerUrlsFlag): P
 async function leaderKnown(client: Client, flags: ClientFlags): Promise<void> {
   const until = performance.now() + flags.commandTimeout
   for (;;) {
-    const seen = await lookAround(client, flags)
+    const seen = await fetchStatuses(client, flags)
     if (leaderOf(seen) !== null || isLedByOther(seen)) return
     if (performance.now() >= until) {
-      if (answered(seen).length === 0) throw silence(seen)
+      if (successfulStatuses(seen).length === 0) throw noResponseError(seen)
       throw new CliError(EXIT.unavailable, `no leader among ${endpointsOf(flags).join()}`)
     }
-    await sleep(LOOK_MS)
+    await sleep(POLL_INTERVAL_MS)
   }
 }
 
 /** Whether some member is connected to a leader. That leader may have no client port to ask. */
-function isLedByOther(seen: readonly Seen[]): boolean {
-  return answered(seen).some(({ status: { leader, peers } }) =>
+function isLedByOther(seen: readonly StatusResult[]): boolean {
+  return successfulStatuses(seen).some(({ status: { leader, peers } }) =>
     peers.some(({ name, connected }) => name === leader && connected),
   )
 }
@@ -259,7 +265,7 @@ async function withMembers<T extends ClientFlags>(flags: T): Promise<T> {
  * before it commits, and without its index. So the test waits until the commit index reaches the
  * last index of the term's first status that showed the promotion.
  */
-export function replacementBy(id: string): (status: StatusResponse) => boolean {
+export function newPromotionCheck(id: string): (status: StatusResponse) => boolean {
   const shownAt = new Map<number, number>()
   return ({ configuration, term, lastIndex, commitIndex }) => {
     if (!configuration?.voters.includes(id) || configuration.votersOutgoing.length > 0) return false
@@ -269,14 +275,14 @@ export function replacementBy(id: string): (status: StatusResponse) => boolean {
   }
 }
 
-function progressOf(seen: readonly Seen[], id: string): string {
+function progressOf(seen: readonly StatusResult[], id: string): string {
   const leader = leaderOf(seen)
   if (leader === null)
     return isLedByOther(seen) ? 'waiting for the new member to start and catch up' : 'no leader'
   const peer = leader.status.peers.find(({ name }) => name === id)
   if (peer?.connected !== true) return 'waiting for the new member to start'
   if (peer.lag === 0) return 'it has caught up'
-  const own = answered(seen).find(({ status }) => status.name === id)?.status
+  const own = successfulStatuses(seen).find(({ status }) => status.name === id)?.status
   return `it lacks ${peer.lag} entries${own === undefined ? '' : timeLeft(own)}`
 }
 

@@ -7,12 +7,12 @@ import type { ClusterKeys } from '../../crypto/cluster-file.js'
 import { dropInvalidSignatures, keysOf } from '../../crypto/key-change-file.js'
 import { ADMIN_CHANGES_DISABLED, adminRejection } from '../../machine/admin-changes.js'
 import { pathExists } from '../../node/host/small-file.js'
-import { tooFewAnswers } from '../agreement.js'
+import { tooFewResponsesError } from '../agreement.js'
 import { adminChangeOf, readChangeFile, signersOf, writeChangeFile } from '../change-file.js'
 import { clusterOf } from '../cluster-keys.js'
-import { answered, lookAround, whySilent } from '../cluster-view.js'
+import { fetchStatuses, successfulStatuses, whySilent } from '../cluster-view.js'
 import { CliError, EXIT, usageError } from '../errors.js'
-import { visible } from '../format/visible.js'
+import { escapeControls } from '../format/visible.js'
 import { note, print } from '../output.js'
 import { isUpgrade, joinWords, splitWords, type Words } from '../parse/admin-command.js'
 import { type ClientFlags, withClient, withSubmitter } from '../session.js'
@@ -70,8 +70,8 @@ function verified(file: string, change: AdminChange, cluster: ClusterKeys): Admi
   if (problem === null) return change
   const valid = dropInvalidSignatures(change, cluster.clusterId, keys)
   if (valid.signatures.length === change.signatures.length)
-    throw usageError(`${file}: ${visible(problem)}`)
-  note(`${file}: ${visible(problem)}; the valid signatures suffice`)
+    throw usageError(`${file}: ${escapeControls(problem)}`)
+  note(`${file}: ${escapeControls(problem)}; the valid signatures suffice`)
   return valid
 }
 
@@ -101,14 +101,14 @@ function resolveNames(words: Words, { clients }: ClusterKeys): Words {
  * abandoned it.
  */
 async function nextNumber(cluster: ClusterKeys, flags: ClientFlags): Promise<number> {
-  const seen = await withClient(flags, (client) => lookAround(client, flags))
-  const reports = answered(seen).flatMap(({ status }) =>
+  const seen = await withClient(flags, (client) => fetchStatuses(client, flags))
+  const reports = successfulStatuses(seen).flatMap(({ status }) =>
     status.clusterId === cluster.clusterId ? (status.pbft ?? []) : [],
   )
   const needed = weakQuorum(cluster.replicas.length)
   if (reports.length < needed) {
     const cause = whySilent(seen).cause || 'too few endpoints belong to this cluster'
-    throw tooFewAnswers(reports.length, needed, cause)
+    throw tooFewResponsesError(reports.length, needed, cause)
   }
   const reached = (values: number[]) => values.sort((a, b) => a - b).at(-needed)
   if ((reached(reports.map((one) => one.keyChanges.length)) ?? 0) > keysOf(cluster).epoch)

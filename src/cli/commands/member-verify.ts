@@ -3,29 +3,29 @@ import { toHex } from '../../base/bytes.js'
 import { type ClusterKeys, parseClusterFile, withKeyChange } from '../../crypto/cluster-file.js'
 import { successionProblem } from '../../crypto/key-change-file.js'
 import { readTextFile } from '../../crypto/text-file.js'
-import { asUsage, clusterOf } from '../cluster-keys.js'
+import { clusterOf, withUsageErrors } from '../cluster-keys.js'
 import { CliError, EXIT, usageError } from '../errors.js'
-import { visible } from '../format/visible.js'
+import { escapeControls } from '../format/visible.js'
 import { print } from '../output.js'
 
 export function verify(file: string, { clusterFile }: { readonly clusterFile?: string }): void {
   if (clusterFile === undefined)
     throw usageError('--cluster-file: expected the trusted cluster file, got none')
   const [newer, trusted] = [clusterOf(file), clusterOf(clusterFile)]
-  const why = asUsage(() => successionProblem(trusted, newer))
+  const why = withUsageErrors(() => successionProblem(trusted, newer))
   if (why !== null)
     throw new CliError(EXIT.generic, `${file} does not follow ${clusterFile}: ${why}`)
   const signed = newer.changes?.slice(trusted.changes?.length) ?? []
   const expected = signed.reduce(withKeyChange, readTextFile(clusterFile))
   const unsigned = differences(
-    asUsage(() => parseClusterFile(expected)),
+    withUsageErrors(() => parseClusterFile(expected)),
     newer,
   )
   print(`${file} follows ${clusterFile}: the replicas have signed for its replica keys`)
   print('Signatures do not show that a change was made: use only a file that its command wrote.')
   if (unsigned.length === 0) return
   print('WARNING: no signature covers these differences. Confirm each before you use the file:')
-  for (const line of unsigned) print(`  ${visible(line)}`)
+  for (const line of unsigned) print(`  ${escapeControls(line)}`)
 }
 
 function differences(expected: ClusterKeys, found: ClusterKeys): string[] {

@@ -3,18 +3,24 @@
 import { CliError, EXIT } from '../errors.js'
 import { headerLines } from '../format/etcd/fields.js'
 import { headerFields } from '../format/etcd/json.js'
-import { type Field, filled, GAP, type WriteOutFlag, writeOut } from '../format/etcd/write-out.js'
+import {
+  type Field,
+  GAP,
+  omitEmpty,
+  type WriteOutFlag,
+  writeOut,
+} from '../format/etcd/write-out.js'
 import { print } from '../output.js'
 import { hexId, memberIdOf } from '../parse/lease-id.js'
 import { listReplicas } from '../replica-list.js'
-import { type ClientFlags, endpointsOf, isConfirmed, withEtcd, withMember } from '../session.js'
+import { type ClientFlags, endpointsOf, needsAgreement, withEtcd, withMember } from '../session.js'
 
 const HEAD = ['ID', 'STATUS', 'NAME', 'PEER ADDRS', 'CLIENT ADDRS', 'IS LEARNER']
 
 export async function list(
   flags: ClientFlags & WriteOutFlag & { readonly hex?: boolean },
 ): Promise<void> {
-  const { header, members } = (await isConfirmed(flags))
+  const { header, members } = (await needsAgreement(flags))
     ? await listReplicas(flags)
     : await withEtcd(flags, (client) => client.memberList())
   const id = (text: string) => (flags.hex === true ? hexId(text) : BigInt(text))
@@ -32,7 +38,7 @@ export async function list(
     },
     json: () => ({
       header: headerFields(header),
-      members: members.map((member) => ({ ...filled({ ...member, ID: id(member.ID) }) })),
+      members: members.map((member) => ({ ...omitEmpty({ ...member, ID: id(member.ID) }) })),
     }),
     fields: () => [
       ...headerLines(header),

@@ -3,9 +3,14 @@
  * configured on the nodes of every group.
  */
 import type { Client } from '../../client/client.js'
-import { type Answered, answered, lookAround, MemberNames } from '../cluster-view.js'
+import {
+  type EndpointStatus,
+  fetchStatuses,
+  MemberNames,
+  successfulStatuses,
+} from '../cluster-view.js'
 import { CliError, EXIT, usageError } from '../errors.js'
-import { findNodes, memberIds, namesIn, tellAll } from '../named-nodes.js'
+import { callEachNode, findNodes, memberIds, namesIn } from '../named-nodes.js'
 import { note, print } from '../output.js'
 import { type ClientFlags, withOperator } from '../session.js'
 
@@ -48,16 +53,16 @@ export async function partition(texts: readonly string[], flags: PartitionFlags)
   const groups = parseGroups(texts)
   const oneWay = flags.oneWay ?? false
   await withOperator(flags, async (client) => {
-    const seen = await lookAround(client, flags)
+    const seen = await fetchStatuses(client, flags)
     const known = new MemberNames(seen)
     const blocks = plan(
       groups.map((group) => memberIds(group, seen)),
       oneWay,
     )
     const missing = [...blocks.keys()].filter(
-      (name) => !answered(seen).some((one) => one.status.name === name),
+      (name) => !successfulStatuses(seen).some((one) => one.status.name === name),
     )
-    await setAll(client, answered(seen), (name) => blocks.get(name) ?? [], flags)
+    await setAll(client, successfulStatuses(seen), (name) => blocks.get(name) ?? [], flags)
     if (missing.length > 0)
       throw new CliError(
         EXIT.unavailable,
@@ -89,12 +94,12 @@ export async function heal(names: readonly string[], flags: ClientFlags): Promis
 
 async function setAll(
   client: Client,
-  nodes: readonly Answered[],
+  nodes: readonly EndpointStatus[],
   blockedBy: (name: string) => readonly string[],
   flags: PartitionFlags,
 ): Promise<void> {
   const options = { ttlMs: flags.ttl ?? 0, timeoutMs: flags.commandTimeout }
-  await tellAll(nodes, async ({ endpoint, status }) => {
+  await callEachNode(nodes, async ({ endpoint, status }) => {
     await client.setPartition(endpoint, blockedBy(status.name), options)
   })
 }

@@ -6,7 +6,7 @@ import { addClients } from '../../crypto/cluster-file.js'
 import { generateKey } from '../../crypto/key-file.js'
 import { readTextFile } from '../../crypto/text-file.js'
 import { pathExists, replaceFileSync } from '../../node/host/small-file.js'
-import { asUsage, clusterOf } from '../cluster-keys.js'
+import { clusterOf, withUsageErrors } from '../cluster-keys.js'
 import { usageError } from '../errors.js'
 import { print, printJson } from '../output.js'
 import {
@@ -51,7 +51,7 @@ export async function addToPki(flags: AddFlags): Promise<void> {
   const clients = machines.filter(({ role }) => role === 'client')
   const listed = isPbft && clients.length > 0 ? listing(dir, clients) : null
   files.push(...(listed?.keys ?? []))
-  asUsage(() => writeAll(dir, files))
+  withUsageErrors(() => writeAll(dir, files))
   if (listed !== null) replaceFileSync(join(dir, CLUSTER_FILE), listed.text, CLUSTER_FILE_MODE)
   const written = files.map(({ name }) => join(dir, name))
   if (flags.json === true) return printJson(written)

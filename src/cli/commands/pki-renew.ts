@@ -11,7 +11,7 @@ import { type Authority, endOf, renew, renewAuthority } from '../../crypto/certi
 import { readPrivateFile } from '../../crypto/private-file.js'
 import { pemOrDer, textOf } from '../../crypto/text-file.js'
 import { replaceFileSync } from '../../node/host/small-file.js'
-import { asUsage } from '../cluster-keys.js'
+import { withUsageErrors } from '../cluster-keys.js'
 import { usageError } from '../errors.js'
 import { print, printJson } from '../output.js'
 import { type NamedHosts, parseNamedHosts } from '../parse/hosts.js'
@@ -64,7 +64,7 @@ export async function renewPki(names: readonly string[], flags: RenewFlags): Pro
 /** Loads the CA's certificate and key from `dir`, and checks that they match. Throws CliError. */
 export function authorityIn(dir: string): Authority {
   const file = join(dir, CA_KEY)
-  const key = asUsage(() =>
+  const key = withUsageErrors(() =>
     textOf(
       readPrivateFile(file, 'it is required to sign new certificates: set --dir to its directory'),
     ),

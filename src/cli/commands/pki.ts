@@ -23,7 +23,7 @@ import { generateSecret } from '../../crypto/cluster-secret.js'
 import { generateKey } from '../../crypto/key-file.js'
 import { DEFAULT_CLUSTER_TOKEN } from '../../node/config.js'
 import { makeDirectorySync, removeIfExistsSync } from '../../node/host/small-file.js'
-import { asUsage } from '../cluster-keys.js'
+import { withUsageErrors } from '../cluster-keys.js'
 import { usageError } from '../errors.js'
 import { writeKeyFile, writeNewFile } from '../new-file.js'
 import { print, printJson } from '../output.js'
@@ -103,7 +103,7 @@ export async function pki(flags: PkiFlags): Promise<void> {
       ? signingFilesOf(machines, token, flags)
       : [{ name: SECRET_FILE, text: generateSecret(), isPrivate: true }]),
   ]
-  asUsage(() => writeAll(dir, files))
+  withUsageErrors(() => writeAll(dir, files))
   if (flags.json === true) printJson(listing(dir, { token, protocol, machines }))
   else for (const line of explain(dir, protocol, machines, flags)) print(line)
 }

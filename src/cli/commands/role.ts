@@ -6,7 +6,7 @@ import { prefixEnd } from '../../client/kv.js'
 import { type Permission, Permission_Type } from '../../gen/etcd/api/authpb/auth.js'
 import { writeChange } from '../format/etcd/change.js'
 import { base64, headerFields } from '../format/etcd/json.js'
-import { filled, type WriteOutFlag, writeOut } from '../format/etcd/write-out.js'
+import { omitEmpty, type WriteOutFlag, writeOut } from '../format/etcd/write-out.js'
 import { print } from '../output.js'
 import { permissionRange, permissionType, type RangeFlags } from '../parse/user.js'
 import { type ClientFlags, withEtcd } from '../session.js'
@@ -32,9 +32,9 @@ export async function get(name: string, flags: Flags): Promise<void> {
     },
     json: () => ({
       header: headerFields(header),
-      ...filled({
+      ...omitEmpty({
         perm: perm.map(({ permType, key, rangeEnd }) =>
-          filled({ permType, key: base64(key), range_end: base64(rangeEnd) }),
+          omitEmpty({ permType, key: base64(key), range_end: base64(rangeEnd) }),
         ),
       }),
     }),
@@ -47,7 +47,7 @@ export async function list(flags: Flags): Promise<void> {
     simple: () => {
       for (const name of roles) print(name)
     },
-    json: () => ({ header: headerFields(header), ...filled({ roles }) }),
+    json: () => ({ header: headerFields(header), ...omitEmpty({ roles }) }),
   })
 }
 

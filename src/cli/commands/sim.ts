@@ -49,7 +49,7 @@ import { CHECKPOINT_MARKS } from '../../sim/marks/raft-table.js'
 import { simProtocols } from '../../sim/protocols.js'
 import { EXIT, usageError } from '../errors.js'
 import { print, printJson } from '../output.js'
-import { NODES_HERE_MAX } from '../program/options.js'
+import { LOCAL_NODES_MAX } from '../program/options.js'
 import { simProgress } from '../progress.js'
 import { Doublecheck } from '../sim/doublecheck.js'
 import { historyLines } from '../sim/history-lines.js'
@@ -66,13 +66,13 @@ import {
 import { runPool } from '../sim/pool.js'
 import {
   addReport,
-  idleKinds,
-  isGood,
+  hasPassed,
   measuresOf,
   newSummary,
   rareChecks,
   type Summary,
   summaryLines,
+  uninjectedFaultKinds,
   unreachedMarks,
 } from '../sim/summary.js'
 
@@ -145,7 +145,7 @@ export async function sim(flags: SimFlags): Promise<number> {
   if (flags.tables === true && ownLoad !== undefined)
     throw usageError(`--tables: not together with the fault ${ownLoad}`)
   if (flags.shrink === true || flags.recipe !== undefined || flags.diagram !== undefined)
-    return (await import('../sim/small.js')).small(flags)
+    return (await import('../sim/shrink.js')).shrinkOrReplay(flags)
   const plan = planned(flags)
   if (flags.open === true) return (await import('../sim/open.js')).openJob(plan.job(plan.first))
   const ofNodes = plan.protocol === 'raft' ? RAFT_NODE_MARKS : PBFT_NODE_MARKS
@@ -204,7 +204,7 @@ export async function sim(flags: SimFlags): Promise<number> {
     if (count === 1) print(`trace hash ${traceHash}`)
     for (const line of summaryLines(nameOf(plan, isWhole), summary)) print(line)
   }
-  return isGood(summary) ? EXIT.ok : EXIT.generic
+  return hasPassed(summary) ? EXIT.ok : EXIT.generic
 }
 
 function nameOf({ protocol, machine }: Plan, isWhole: boolean): string {
@@ -274,7 +274,7 @@ function planned(flags: SimFlags): Plan {
     flags.faults === undefined
       ? null
       : (wholeNodes ? parseNodeFaults : parseFaults)(flags.faults, protocol)
-  const nodes = flags.nodes ?? NODES_HERE_MAX
+  const nodes = flags.nodes ?? LOCAL_NODES_MAX
   const liars = flags.liars === undefined ? null : parseLiars(flags.liars, protocol, nodes)
   const forMs = parseFor(
     flags.for ?? (wholeNodes ? WHOLE_NODES_FOR[protocol] : undefined),
@@ -367,7 +367,7 @@ function asJson(summary: Summary, { first, last }: Plan, flags: SimFlags): objec
     checks: Object.fromEntries([...summary.checks].sort()),
     rareChecks: rareChecks(summary),
     measures: Object.fromEntries(measuresOf(summary)),
-    idleKinds: idleKinds(summary),
+    idleKinds: uninjectedFaultKinds(summary),
   }
 }
 

@@ -26,7 +26,7 @@ import { print } from '../output.js'
 import { parseInitialCluster } from '../parse/urls.js'
 import { warnIfNotServed } from '../serve-directory.js'
 import { settingOf, valuesOf } from '../serve-values.js'
-import { gather } from '../serve-written.js'
+import { gatherSettings } from '../serve-written.js'
 
 interface TakeOverFlags {
   readonly walDir?: string
@@ -47,7 +47,7 @@ export async function takeOver(
   }: Readonly<Record<string, unknown>> & TakeOverFlags,
   sourceOf: (option: string) => string,
 ): Promise<void> {
-  const { values } = valuesOf(gather(options, sourceOf))
+  const { values } = valuesOf(gatherSettings(options, sourceOf))
   const from = findEtcdDirectory(resolve(path))
   const dataDir = resolve(values['data-dir'] ?? from)
   if (undo) return await undoTakeOver(dataDir)

@@ -1,17 +1,22 @@
 /** `transfer-leader`: requests the transfer and waits until it has happened. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { answered, lookAround, MemberNames, type Seen } from '../cluster-view.js'
+import {
+  fetchStatuses,
+  MemberNames,
+  type StatusResult,
+  successfulStatuses,
+} from '../cluster-view.js'
 import { CliError, EXIT, usageError } from '../errors.js'
 import { print } from '../output.js'
 import { type ClientFlags, withClient } from '../session.js'
 
 /** How often to check whether the leadership has moved. */
-const LOOK_MS = 50
+const POLL_INTERVAL_MS = 50
 
 export async function transfer(name: string, flags: ClientFlags): Promise<void> {
   await withClient(flags, async (client) => {
     const end = performance.now() + flags.commandTimeout
-    const before = await lookAround(client, flags)
+    const before = await fetchStatuses(client, flags)
     const members = new MemberNames(before)
     const id = members.idOf(name)
     if (id === null && members.all.length > 0)
@@ -20,13 +25,13 @@ export async function transfer(name: string, flags: ClientFlags): Promise<void> 
       )
     if (reportedLeader(before) !== id) {
       await client.transferLeadership(id ?? name)
-      while (reportedLeader(await lookAround(client, flags)) !== (id ?? name)) {
+      while (reportedLeader(await fetchStatuses(client, flags)) !== (id ?? name)) {
         if (performance.now() > end)
           throw new CliError(
             EXIT.unknown,
             `${name} did not become the leader in time; check with quorate status whether it is connected and caught up`,
           )
-        await sleep(LOOK_MS)
+        await sleep(POLL_INTERVAL_MS)
       }
     }
     print(`${name} leads`)
@@ -34,7 +39,7 @@ export async function transfer(name: string, flags: ClientFlags): Promise<void> 
 }
 
 /** Returns the leader that any node reports, since the leader itself may not be an endpoint. */
-function reportedLeader(seen: readonly Seen[]): string | undefined {
-  const statuses = answered(seen).map(({ status }) => status)
+function reportedLeader(seen: readonly StatusResult[]): string | undefined {
+  const statuses = successfulStatuses(seen).map(({ status }) => status)
   return statuses.filter(({ leader }) => leader !== '').sort((a, b) => b.term - a.term)[0]?.leader
 }

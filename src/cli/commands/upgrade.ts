@@ -5,13 +5,13 @@ import { FEATURES } from '../../consensus/features.js'
 import { weakQuorum } from '../../consensus/pbft/quorum.js'
 import type { MachineStatus } from '../../gen/quorate/v1/quorate.js'
 import { type ProblemKind, problemsIn, warningOf } from '../../replica/problems.js'
-import { agreed, tooFewAnswers } from '../agreement.js'
+import { agreedValues, tooFewResponsesError } from '../agreement.js'
 import {
-  answered,
-  lookAround,
+  fetchStatuses,
   MemberNames,
-  type Seen,
-  silence,
+  noResponseError,
+  type StatusResult,
+  successfulStatuses,
   whySilent,
 } from '../cluster-view.js'
 import { CliError, EXIT } from '../errors.js'
@@ -19,8 +19,8 @@ import { printTable } from '../format/table.js'
 import { note, print, printJson } from '../output.js'
 import {
   type ClientFlags,
-  comparedCluster,
-  noteSingleAnswer,
+  clusterToCompare,
+  warnIfUnconfirmed,
   withClient,
   withSubmitter,
 } from '../session.js'
@@ -54,8 +54,8 @@ export interface Upgrade {
 }
 
 /** Returns the upgrade's state, or null if no node responds. Each fact needs `needed` reports. */
-export function upgradeOf(seen: readonly Seen[], needed = 1): Upgrade | null {
-  const statuses = answered(seen).map(({ status }) => status)
+export function upgradeOf(seen: readonly StatusResult[], needed = 1): Upgrade | null {
+  const statuses = successfulStatuses(seen).map(({ status }) => status)
   if (statuses.length === 0) return null
   const members = new Map<string, Member>()
   for (const { name, reads } of statuses.flatMap(({ peers }) => peers))
@@ -69,7 +69,7 @@ export function upgradeOf(seen: readonly Seen[], needed = 1): Upgrade | null {
   // Accept a release that this CLI knows from one replica, but an unknown one only from `needed`.
   const known = new Set<string>([
     ...Object.values(FEATURES),
-    ...agreed(
+    ...agreedValues(
       own.map(({ reads }) => [reads]),
       needed,
     ),
@@ -89,7 +89,7 @@ export function upgradeOf(seen: readonly Seen[], needed = 1): Upgrade | null {
     newest,
     // Do not require all members to report this, as a lagging one has not applied the entry yet.
     finished: ofNewest.filter(({ finished }) => finished).length >= needed,
-    features: agreed(
+    features: agreedValues(
       ofNewest.map(({ readable }) => readable),
       needed,
     ),
@@ -117,7 +117,7 @@ function newestOf(releases: readonly string[], needed = 1): string {
 }
 
 /** Returns the members' reasons why the release's features cannot be enabled yet, if any. */
-export function waitsFor({ members, newest }: Upgrade, release = newest): string[] {
+export function upgradeBlockers({ members, newest }: Upgrade, release = newest): string[] {
   return members.flatMap(({ name, reads }) => {
     if (reads === null) return [`${name} has not reported its release`]
     return newestOf([reads, release]) === reads ? [] : [`${name} runs an earlier release`]
@@ -134,7 +134,7 @@ function wayBack({ writes, formedBy = writes }: Upgrade): string {
 
 export function summary(upgrade: Upgrade, wasFinished = upgrade.finished): string {
   const { formedBy, newest, finished } = upgrade
-  const waits = waitsFor(upgrade)
+  const waits = upgradeBlockers(upgrade)
   const behind = wayBack(upgrade)
   if (waits.length > 0 && !finished)
     return `${behind} Not ready for ${newest}: ${waits.join(', ')}.`
@@ -154,7 +154,7 @@ export async function upgradeStatus(
   const upgrade = await withClient(flags, (client) =>
     look(client, flags, ['upgrade-unfinished', 'store-almost-full']),
   )
-  if (flags.json === true) return printJson({ ...upgrade, waitsFor: waitsFor(upgrade) })
+  if (flags.json === true) return printJson({ ...upgrade, waitsFor: upgradeBlockers(upgrade) })
   const rows = upgrade.members.map((one) => [one.name, one.version ?? '-', one.reads ?? '-'])
   printTable(['member', 'version', 'reads up to'], rows)
   print(summary(upgrade))
@@ -168,7 +168,7 @@ export async function upgradeStatus(
 export async function finishUpgrade(flags: ClientFlags): Promise<void> {
   await withSubmitter(flags, async (client) => {
     const upgrade = await look(client, flags, ['store-almost-full'])
-    const isWaiting = waitsFor(upgrade).length > 0
+    const isWaiting = upgradeBlockers(upgrade).length > 0
     if (isWaiting && !upgrade.finished) throw new CliError(EXIT.generic, summary(upgrade))
     // Enable the features even if the upgrade is reported as finished, as that is idempotent.
     const { features, heldMachine: held } = upgrade
@@ -190,20 +190,20 @@ async function look(
   flags: ClientFlags,
   kinds: readonly ProblemKind[],
 ): Promise<Upgrade> {
-  const seen = await lookAround(client, flags)
-  const cluster = await comparedCluster(flags)
-  if (cluster === null) await noteSingleAnswer(flags)
+  const seen = await fetchStatuses(client, flags)
+  const cluster = await clusterToCompare(flags)
+  if (cluster === null) await warnIfUnconfirmed(flags)
   const needed = cluster === null ? 1 : weakQuorum(cluster.replicas.length)
   const upgrade = upgradeOf(seen, needed)
-  if (upgrade === null) throw silence(seen)
-  const { length } = answered(seen)
-  if (length < needed) throw tooFewAnswers(length, needed, whySilent(seen).cause)
+  if (upgrade === null) throw noResponseError(seen)
+  const { length } = successfulStatuses(seen)
+  if (length < needed) throw tooFewResponsesError(length, needed, whySilent(seen).cause)
   if (!upgrade.finished) warn(seen, kinds)
   return upgrade
 }
 
-function warn(seen: readonly Seen[], kinds: readonly ProblemKind[]): void {
-  const problems = answered(seen).flatMap(({ status }) => problemsIn(status))
+function warn(seen: readonly StatusResult[], kinds: readonly ProblemKind[]): void {
+  const problems = successfulStatuses(seen).flatMap(({ status }) => problemsIn(status))
   const warnings = problems.filter((one) => kinds.some((kind) => kind === one.kind)).map(warningOf)
   for (const warning of new Set(warnings)) note(`warning: ${warning}`)
 }

@@ -7,11 +7,11 @@ import { AUTH_ERRORS } from '../../machine/auth/errors.js'
 import { usageError } from '../errors.js'
 import { writeChange } from '../format/etcd/change.js'
 import { headerFields } from '../format/etcd/json.js'
-import { filled, type WriteOutFlag, writeOut } from '../format/etcd/write-out.js'
+import { omitEmpty, type WriteOutFlag, writeOut } from '../format/etcd/write-out.js'
 import { print } from '../output.js'
 import { splitUser } from '../parse/user.js'
 import { askPassword } from '../password.js'
-import { type ClientFlags, isConfirmed, readStdin, withEtcd } from '../session.js'
+import { type ClientFlags, needsAgreement, readStdin, withEtcd } from '../session.js'
 import { readSwitch } from '../switches.js'
 
 type Flags = ClientFlags & WriteOutFlag
@@ -29,7 +29,7 @@ export async function enable(flags: ClientFlags): Promise<void> {
     } catch (error) {
       const isMissing =
         error instanceof ClientError && error.message === AUTH_ERRORS.noRootRole.message
-      if (!isMissing || (await isConfirmed(flags))) throw error
+      if (!isMissing || (await needsAgreement(flags))) throw error
       await giveRootRole(client)
       await client.authEnable()
     }
@@ -56,14 +56,14 @@ export async function status(flags: Flags): Promise<void> {
       print(`Authentication Status: ${enabled}`)
       print(`AuthRevision: ${authRevision}`)
     },
-    json: () => ({ header: headerFields(header), ...filled({ enabled, authRevision }) }),
+    json: () => ({ header: headerFields(header), ...omitEmpty({ enabled, authRevision }) }),
   })
 }
 
 /** Adds a user. `text` is NAME, or NAME:PASSWORD. */
 export async function add(text: string, flags: Flags & PasswordFlags): Promise<void> {
   const hasNoPassword =
-    flags.noPassword === true || (!text.includes(':') && (await isConfirmed(flags)))
+    flags.noPassword === true || (!text.includes(':') && (await needsAgreement(flags)))
   const given = hasNoPassword ? { name: text, password: null } : splitUser(text)
   if (given.name === '') throw usageError('user add: expected a name')
   const password = hasNoPassword ? null : (given.password ?? (await newPassword(given.name, flags)))
@@ -105,7 +105,7 @@ export async function get(name: string, flags: Flags): Promise<void> {
       print(`User: ${name}`)
       print(['Roles:', ...roles].join(' '))
     },
-    json: () => ({ header: headerFields(header), ...filled({ roles }) }),
+    json: () => ({ header: headerFields(header), ...omitEmpty({ roles }) }),
   })
 }
 
@@ -115,7 +115,7 @@ export async function list(flags: Flags): Promise<void> {
     simple: () => {
       for (const name of users) print(name)
     },
-    json: () => ({ header: headerFields(header), ...filled({ users }) }),
+    json: () => ({ header: headerFields(header), ...omitEmpty({ users }) }),
   })
 }
 

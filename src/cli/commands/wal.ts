@@ -6,15 +6,15 @@ import { CliError, EXIT } from '../errors.js'
 import { note, print, printJson } from '../output.js'
 import { type VerifiedSnapshots, verifySnapshots } from '../wal-view/snapshot-view.js'
 import {
-  decoded,
-  type Inspected,
+  detectFormatter,
+  formatRecord,
+  type InspectedWal,
   inspect,
   lostRecord,
-  machineBeside,
+  readMachineName,
   walFolder,
-  wordsOf,
 } from '../wal-view/wal-view.js'
-import type { LogWords } from '../wal-view/words.js'
+import type { RecordFormatter } from '../wal-view/words.js'
 
 interface WalFlags {
   readonly json?: boolean
@@ -27,14 +27,14 @@ export async function dump(dir: string, flags: WalFlags): Promise<number> {
   const { recovered, identity, refusal } = await inspect(folder)
   if (flags.json !== true && identity !== null)
     note(`node ${identity.nodeId} of cluster ${identity.clusterId}, directory ${identity.uid}`)
-  const machine = machineBeside(folder)
+  const machine = readMachineName(folder)
   if (flags.json !== true && machine === undefined)
     note('no node.json names the state machine: commands are read as those of the key-value store')
   const view = {
     isOwnMachine: (machine ?? STORE.name) !== STORE.name,
     showsValues: flags.values === true,
   }
-  const words = wordsOf(recovered.items)
+  const words = detectFormatter(recovered.items)
   for (const item of recovered.items) {
     if (item.kind === 'lost') {
       const lost = lostRecord(item, words)
@@ -43,7 +43,7 @@ export async function dump(dir: string, flags: WalFlags): Promise<number> {
       continue
     }
     const { file, offset, batch, durableBatch, kind } = item
-    const records = decoded(item, words, view)
+    const records = formatRecord(item, words, view)
     if (flags.json === true)
       printJson({
         file,
@@ -71,8 +71,8 @@ export async function verify(dir: string, flags: WalFlags): Promise<number> {
   const inspected = await inspect(folder)
   const { recovered, identity, refusal } = inspected
   const records = recovered.items.flatMap((item) => (item.kind === 'lost' ? [] : [item]))
-  const words = wordsOf(recovered.items)
-  for (const record of records) decoded(record, words)
+  const words = detectFormatter(recovered.items)
+  for (const record of records) formatRecord(record, words)
   const { damage } = recovered
   const snapshots = await verifySnapshots(folder, inspected)
   const isIntact = damage === null && snapshots?.damage.some((one) => one.isNeeded) !== true
@@ -129,7 +129,7 @@ const OUTCOMES = {
   hopeless: 'cannot be healed: nothing behind it tells what was there',
 } as const
 
-function damageLines(recovered: Inspected['recovered'], words: LogWords): string[] {
+function damageLines(recovered: InspectedWal['recovered'], words: RecordFormatter): string[] {
   const outcomes = { ...OUTCOMES, lost: words.healing }
   return (recovered.damage?.stretches ?? []).map(({ file, offset, outcome, error }) => {
     const { problem, entries } = error.refusal

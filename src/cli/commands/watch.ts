@@ -12,7 +12,7 @@ import { headerFields, kvFields } from '../format/etcd/json.js'
 import { type HexFlag, printPair } from '../format/etcd/pair.js'
 import { type Field, type Json, type WriteOutFlag, writeOut } from '../format/etcd/write-out.js'
 import { print } from '../output.js'
-import { parseWatchLine, splitCommand, type WatchAsk } from '../parse/watch-line.js'
+import { parseWatchLine, splitCommand, type WatchArguments } from '../parse/watch-line.js'
 import { type ClientFlags, withEtcd } from '../session.js'
 
 interface WatchFlags extends ClientFlags, WriteOutFlag, HexFlag {
@@ -63,7 +63,7 @@ async function interactive(client: EtcdClient, flags: WatchFlags): Promise<void>
   failed.signal.throwIfAborted()
 }
 
-async function follow(client: EtcdClient, ask: WatchAsk, flags: WatchFlags): Promise<void> {
+async function follow(client: EtcdClient, ask: WatchArguments, flags: WatchFlags): Promise<void> {
   // Reports a lost connection once until the next change. Otherwise an unreachable cluster would
   // look like a key that does not change.
   let isLossReported = false

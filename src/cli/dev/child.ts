@@ -4,10 +4,10 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { closeSync, fstatSync, mkdirSync, openSync, renameSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import { MAIN } from '../entry.js'
-import { CLUSTER_FILE, type Cluster, endpointOf, HOST, type Seat } from './folder.js'
+import { CLUSTER_FILE, type Cluster, type DevNode, endpointOf, HOST } from './folder.js'
 import { keyFileOf, nodeClientOf, secretFileOf } from './keys.js'
 
-export interface Death {
+export interface ChildExit {
   readonly code: number | null
   readonly signal: NodeJS.Signals | null
   readonly livedMs: number
@@ -16,8 +16,8 @@ export interface Death {
 export interface ChildOptions {
   readonly dir: string
   readonly cluster: Cluster
-  readonly seat: Seat
-  readonly onDeath: (death: Death) => void
+  readonly member: DevNode
+  readonly onDeath: (death: ChildExit) => void
 }
 
 /**
@@ -28,21 +28,21 @@ export const EXEC_ARGV = ['--max-semi-space-size=32', '--min-semi-space-size=4']
 export const TUNABLES = { GLIBC_TUNABLES: 'glibc.malloc.hugetlb=1' }
 
 export class Child {
-  readonly seat: Seat
+  readonly member: DevNode
   readonly #options: ChildOptions
   readonly #log: LogFile
   #process: ChildProcess | null = null
 
   constructor(options: ChildOptions) {
-    this.seat = options.seat
+    this.member = options.member
     this.#options = options
-    const dataDir = join(options.dir, options.seat.name)
+    const dataDir = join(options.dir, options.member.name)
     mkdirSync(dataDir, { recursive: true })
     this.#log = new LogFile(join(dataDir, 'quorate.log'))
   }
 
   get endpoint(): string {
-    return endpointOf(this.seat)
+    return endpointOf(this.member)
   }
 
   get pid(): number | null {
@@ -100,19 +100,19 @@ export class Child {
   }
 }
 
-function serveArguments({ dir, cluster, seat }: ChildOptions): string[] {
+function serveArguments({ dir, cluster, member }: ChildOptions): string[] {
   const members = cluster.nodes.map((one) => `${one.name}=http://${HOST}:${one.peerPort}`)
   return [
     'serve',
-    ...['--name', seat.name],
-    ...['--data-dir', join(dir, seat.name)],
-    ...['--listen-client-urls', `http://${HOST}:${seat.clientPort}`],
-    ...['--listen-peer-urls', `http://${HOST}:${seat.peerPort}`],
+    ...['--name', member.name],
+    ...['--data-dir', join(dir, member.name)],
+    ...['--listen-client-urls', `http://${HOST}:${member.clientPort}`],
+    ...['--listen-peer-urls', `http://${HOST}:${member.peerPort}`],
     ...['--initial-cluster', members.join(',')],
     ...['--initial-cluster-token', cluster.token],
     ...['--protocol', cluster.protocol],
     ...(cluster.protocol === 'pbft'
-      ? keyArguments(dir, seat.name)
+      ? keyArguments(dir, member.name)
       : ['--cluster-secret-file', secretFileOf(dir)]),
     ...['--dashboard', 'write'],
     '--enable-fault-injection',

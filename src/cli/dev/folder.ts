@@ -9,7 +9,7 @@ import { newGenesis } from '../../consensus/genesis.js'
 import { KeyChangeJson } from '../../crypto/key-change-file.js'
 import { makeDirectorySync, readIfExists, replaceFileSync } from '../../node/host/small-file.js'
 import { CliError, EXIT, usageError } from '../errors.js'
-import { NODES_HERE_MAX } from '../program/options.js'
+import { LOCAL_NODES_MAX } from '../program/options.js'
 
 const Port = z.int().min(1).max(65_535)
 
@@ -27,7 +27,7 @@ const ClusterSchema = z.object({
       }),
     )
     .min(1)
-    .max(NODES_HERE_MAX),
+    .max(LOCAL_NODES_MAX),
   /**
    * PBFT: the permitted clients, and whether others are permitted as well (see
    * crypto/cluster-file.ts).
@@ -42,7 +42,7 @@ const ClusterSchema = z.object({
 })
 
 export type Cluster = z.output<typeof ClusterSchema>
-export type Seat = Cluster['nodes'][number]
+export type DevNode = Cluster['nodes'][number]
 
 export const HOST = '127.0.0.1'
 export const CLUSTER_FILE = 'cluster.json'
@@ -117,7 +117,7 @@ export function planCluster(
     throw usageError(
       `--nodes: ${flags.dataDir} holds a cluster of ${found.nodes.length}, not ${count}: omit --nodes to continue it, or use another folder with --data-dir`,
     )
-  const names = found?.nodes.map((seat) => seat.name) ?? nodeNames(count)
+  const names = found?.nodes.map((member) => member.name) ?? nodeNames(count)
   const keep = flags.basePort === undefined && found !== null
   const nodes = keep
     ? found.nodes
@@ -162,6 +162,6 @@ function portsOf(i: number, basePort: number, picked: readonly number[] | null) 
   return { clientPort, peerPort }
 }
 
-export function endpointOf(seat: Seat): string {
-  return `${HOST}:${seat.clientPort}`
+export function endpointOf(member: DevNode): string {
+  return `${HOST}:${member.clientPort}`
 }

@@ -60,8 +60,8 @@ export function withKeys(
   const added = cluster.clients?.filter(({ name }) => !clients.includes(name)) ?? []
   return {
     ...cluster,
-    nodes: cluster.nodes.map((seat) =>
-      replaced.has(seat.name) ? seat : { ...seat, publicKey: publicKeyOf(seat.name) },
+    nodes: cluster.nodes.map((member) =>
+      replaced.has(member.name) ? member : { ...member, publicKey: publicKeyOf(member.name) },
     ),
     clients: [...clients.map((name) => ({ name, publicKey: publicKeyOf(name) })), ...added],
     allowAnonymousClients: cluster.allowAnonymousClients ?? true,

@@ -17,10 +17,10 @@ export interface PortRange {
  * (others) for outgoing connections, so any program could take such a port while its node restarts.
  * Browsers and `fetch` refuse port 10080.
  */
-export const PICKED: PortRange = { from: 10_100, end: 15_000 }
+export const DEV_PORTS: PortRange = { from: 10_100, end: 15_000 }
 
 /** Returns `count` consecutive free ports, searching from a random one. Throws CliError if none. */
-export async function pickPorts(count: number, range = PICKED): Promise<number[]> {
+export async function pickPorts(count: number, range = DEV_PORTS): Promise<number[]> {
   const starts = range.end - range.from - count + 1
   const first = starts > 0 ? randomInt(starts) : 0
   for (let tried = 0; tried < starts; ) {
@@ -47,10 +47,10 @@ export async function countFree(start: number, count: number): Promise<number> {
 
 /** Throws CliError for the first of the cluster's ports that is not available. */
 export async function requireFree(cluster: Cluster): Promise<void> {
-  for (const seat of cluster.nodes)
+  for (const member of cluster.nodes)
     for (const [port, use] of [
-      [seat.clientPort, 'clients'],
-      [seat.peerPort, 'peers'],
+      [member.clientPort, 'clients'],
+      [member.peerPort, 'peers'],
     ] as const) {
       try {
         await close(await listen(port))
@@ -58,7 +58,7 @@ export async function requireFree(cluster: Cluster): Promise<void> {
         const code = systemCode(error) ?? 'taken'
         const what = code === 'EADDRINUSE' ? 'is taken' : `is unavailable (${code})`
         throw usageError(
-          `port ${port} (${seat.name}, ${use}) ${what}: is a cluster running already? otherwise choose other ports with --base-port (0: free ones)`,
+          `port ${port} (${member.name}, ${use}) ${what}: is a cluster running already? otherwise choose other ports with --base-port (0: free ones)`,
         )
       }
     }

@@ -10,18 +10,22 @@ const RESET_AFTER_MS = 30_000
 const DEATHS_MAX = 5
 const DEATHS_WITHIN_MS = 10_000
 
-export interface Restarts {
+export interface RestartState {
   delayMs: number
   /** The times of the node's last DEATHS_MAX failures, oldest first. */
   deaths: number[]
 }
 
-export function newRestarts(): Restarts {
+export function newRestartState(): RestartState {
   return { delayMs: 0, deaths: [] }
 }
 
 /** Records a node's failure. Returns the delay until its restart, or null if it fails too often. */
-export function onDeath(restarts: Restarts, now: number, livedMs: number): number | null {
+export function nextRestartDelay(
+  restarts: RestartState,
+  now: number,
+  livedMs: number,
+): number | null {
   if (livedMs >= RESET_AFTER_MS) {
     restarts.delayMs = 0
     restarts.deaths = []

@@ -9,7 +9,7 @@ const FIRST_POLL_MS = 50
 const POLL_MS = 250
 const ASK_TIMEOUT_MS = 1_000
 
-export interface Leadership {
+export interface LeaderInfo {
   readonly leader: string
   readonly term: number
 }
@@ -21,10 +21,10 @@ interface WatchedNode {
 
 export class ClusterWatch {
   readonly #nodes: readonly WatchedNode[]
-  readonly #onLeader: (leadership: Leadership) => void
+  readonly #onLeader: (leadership: LeaderInfo) => void
   readonly #client: Client
   #timer: NodeJS.Timeout | null = null
-  #known: Leadership | null = null
+  #known: LeaderInfo | null = null
   /** True if authentication is enabled, so that this client's requests are rejected. */
   #refused = false
   #closed = false
@@ -32,7 +32,7 @@ export class ClusterWatch {
   /** Starts polling the nodes. With PBFT, `pbft` has the keys of the replicas to trust. */
   constructor(
     nodes: readonly WatchedNode[],
-    onLeader: (leadership: Leadership) => void,
+    onLeader: (leadership: LeaderInfo) => void,
     pbft: PbftTrust | null = null,
   ) {
     this.#nodes = nodes
@@ -53,14 +53,14 @@ export class ClusterWatch {
     if (this.#closed) return
     const pause = this.#known === null && !this.#refused ? FIRST_POLL_MS : POLL_MS
     this.#timer = setTimeout(() => {
-      this.#look().then(
+      this.#poll().then(
         () => this.#later(),
         () => this.#later(),
       )
     }, pause)
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const seen = await Promise.allSettled(this.#nodes.map((node) => this.#leadershipOf(node)))
     const [leader] = seen
       .flatMap((one) => (one.status === 'fulfilled' && one.value !== null ? [one.value] : []))
@@ -74,7 +74,7 @@ export class ClusterWatch {
   }
 
   /** Returns null if the node does not lead. Rejects if it does not respond. */
-  async #leadershipOf({ name, endpoint }: WatchedNode): Promise<Leadership | null> {
+  async #leadershipOf({ name, endpoint }: WatchedNode): Promise<LeaderInfo | null> {
     if (this.#refused) return publicLeadershipOf({ name, endpoint })
     try {
       const { role, term } = await this.#client.status(endpoint, { timeoutMs: ASK_TIMEOUT_MS })
@@ -89,7 +89,7 @@ export class ClusterWatch {
 const REFUSALS: readonly string[] = ['InvalidRequest', 'NotPermitted']
 
 /** Reads the leadership from HTTP pages that need no login. A ready leader has a quorum. */
-async function publicLeadershipOf({ name, endpoint }: WatchedNode): Promise<Leadership | null> {
+async function publicLeadershipOf({ name, endpoint }: WatchedNode): Promise<LeaderInfo | null> {
   const read = async (page: string): Promise<string> => {
     const signal = AbortSignal.timeout(ASK_TIMEOUT_MS)
     const response = await fetch(`http://${endpoint}/${page}`, { signal })

@@ -6,23 +6,23 @@ import { urlOf } from '../../node/directory/known.js'
 import { onDisk, pathExists, readIfExists, replaceFile } from '../../node/host/small-file.js'
 import { usageError } from '../errors.js'
 import { dataDirOf, settingOf, type Values } from '../serve-values.js'
-import type { Written } from '../serve-written.js'
-import { fromRecords } from './dns-records.js'
-import { fromService, serviceOf } from './service.js'
+import type { RawSetting } from '../serve-written.js'
+import { discoverInDns } from './dns-records.js'
+import { discoverByService, serviceOf } from './service.js'
 
 /** The file that stores the discovery result in two lines: this node's name, and the members. */
 const FILE = 'discovered'
 
-export interface Found {
+export interface DiscoveredMembers {
   /** This node's name among the members. */
   readonly name: string
   /** The initial members, in the format of `--initial-cluster`. */
   readonly cluster: string
 }
 
-export interface Discovered {
+export interface DiscoveryResult {
   /** The settings, including the discovered name and members. */
-  readonly written: ReadonlyMap<string, Written>
+  readonly written: ReadonlyMap<string, RawSetting>
   /** Saves the discovery result. Call it once the node has its data directory. Throws NodeError. */
   keep(): Promise<void>
 }
@@ -32,11 +32,11 @@ export interface Discovered {
  * `registers` is true. Throws CliError.
  */
 export async function discover(
-  given: ReadonlyMap<string, Written>,
+  given: ReadonlyMap<string, RawSetting>,
   values: Values,
   log: Log,
   { registers = true } = {},
-): Promise<Discovered> {
+): Promise<DiscoveryResult> {
   const ways = ['initial-cluster', 'discovery-srv', 'discovery-token'].flatMap(
     (flag) => given.get(flag)?.from ?? [],
   )
@@ -47,7 +47,7 @@ export async function discover(
   const contents = readContents(dataDir)
   const hasStarted = contents.type !== 'Empty'
   const keptAlready = () => Promise.resolve()
-  const withFound = ({ name, cluster }: Found, from: string) =>
+  const withFound = ({ name, cluster }: DiscoveredMembers, from: string) =>
     // Drop the advertised peer URL: DNS may list this node by host name, and the flag by address.
     new Map([...given].filter(([flag]) => flag !== 'initial-advertise-peer-urls'))
       .set('name', { value: name, from })
@@ -72,12 +72,12 @@ export async function discover(
   }
   const found =
     values['discovery-srv'] === undefined
-      ? await fromService(
+      ? await discoverByService(
           values,
           { name, cluster: own.map((one) => `${name}=${urlOf(one)}`).join() },
           log,
         )
-      : await fromRecords(values, own)
+      : await discoverInDns(values, own)
   log.info({ members: found.cluster }, 'discovered the initial members')
   if (found.name !== name)
     log.warn(

@@ -7,7 +7,7 @@ import type { Address, ListenAddress } from '../../node/config.js'
 import { urlOf } from '../../node/directory/known.js'
 import { usageError } from '../errors.js'
 import type { Values } from '../serve-values.js'
-import type { Found } from './discover.js'
+import type { DiscoveredMembers } from './discover.js'
 
 export interface Resolver {
   /** Resolves SRV records. Rejects with the code ENOTFOUND or ENODATA if there are none. */
@@ -24,11 +24,11 @@ const SYSTEM: Resolver = {
 }
 
 /** Returns the members in DNS, and the name of the one with the URLs `own`. Throws CliError. */
-export async function fromRecords(
+export async function discoverInDns(
   values: Values,
   own: readonly ListenAddress[],
   resolver: Resolver = SYSTEM,
-): Promise<Found> {
+): Promise<DiscoveredMembers> {
   const { domain, members } = await search(values, resolver)
   // Without a private CA, accept only hosts in the domain. A forged record could name any host that
   // has a certificate from a public authority.

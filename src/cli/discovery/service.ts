@@ -11,7 +11,7 @@ import { ClientError } from '../../client/errors.js'
 import { EtcdClient } from '../../client/etcd/client.js'
 import { usageError } from '../errors.js'
 import type { Values } from '../serve-values.js'
-import type { Found } from './discover.js'
+import type { DiscoveredMembers } from './discover.js'
 
 const PAUSE_MS = 500
 /** Errors after which the service is asked again. */
@@ -26,7 +26,11 @@ export function serviceOf(values: Values): { token: string; endpoints: readonly 
 }
 
 /** Registers this node (`own`), and waits until all members have registered. Throws CliError. */
-export async function fromService(values: Values, own: Found, log: Log): Promise<Found> {
+export async function discoverByService(
+  values: Values,
+  own: DiscoveredMembers,
+  log: Log,
+): Promise<DiscoveredMembers> {
   const { token, endpoints } = serviceOf(values)
   const client = clientOf(values, endpoints)
   let logged = ''
@@ -48,7 +52,11 @@ export async function fromService(values: Values, own: Found, log: Log): Promise
 }
 
 /** Returns the members, or why they are not known yet. */
-async function look(client: EtcdClient, prefix: string, own: Found): Promise<Found | string> {
+async function look(
+  client: EtcdClient,
+  prefix: string,
+  own: DiscoveredMembers,
+): Promise<DiscoveredMembers | string> {
   const sizeKey = `${prefix}/_config/size`
   const written = await client.get(sizeKey)
   const size = written === null ? 0 : Number(utf8Decode(written.value))

@@ -28,7 +28,7 @@ export function columnsOf(stream: NodeJS.WriteStream): number {
 }
 
 /** Wraps a text between words. A command in backticks stays on one line if it fits, for copying. */
-export function wrapped(text: string, columns: number, indent = '  '): string {
+export function wrapText(text: string, columns: number, indent = '  '): string {
   if (text.length <= columns) return text
   const words = (text.match(/ *(?:`[^`]*`|[^ ])+/g) ?? []).flatMap((word) =>
     indent.length + word.length > columns ? word.split(/(?<! )(?= )/) : word,
@@ -42,7 +42,7 @@ export function wrapped(text: string, columns: number, indent = '  '): string {
 }
 
 /** Returns the columns that fit, and text lines with the contents of the others. */
-export function narrowed(grid: Grid, columns: number): Grid & { readonly lines: string[] } {
+export function fitToWidth(grid: Grid, columns: number): Grid & { readonly lines: string[] } {
   const widthOf = ({ head, rows }: Grid, at: number): number =>
     GAP + Math.max(...[head, ...rows].map((row) => row[at]?.length ?? 0))
   if (grid.head.reduce((sum, _, at) => sum + widthOf(grid, at), -GAP) <= columns)

@@ -3,23 +3,29 @@ import colors from 'picocolors'
 import { voteResult } from '../../consensus/quorum.js'
 import type { Problem } from '../../gen/quorate/v1/quorate.js'
 import { mergeProblems, problemsIn, type SharedProblem } from '../../replica/problems.js'
-import { type Answered, answered, leaderOf, MemberNames, type Seen } from '../cluster-view.js'
+import {
+  type EndpointStatus,
+  leaderOf,
+  MemberNames,
+  type StatusResult,
+  successfulStatuses,
+} from '../cluster-view.js'
 import { escapedFor } from '../output.js'
-import { columnsOf, wrapped } from './narrow.js'
+import { columnsOf, wrapText } from './narrow.js'
 
 const PAGE = 'docs/something-is-wrong.md'
 /** The kinds of problem that no node can report, and that `status` finds by comparing the nodes. */
 const [NO_ANSWER, TWO_CLUSTERS, OTHER_HISTORY] = ['no-answer', 'two-clusters', 'other-history']
 const OF_THE_COMMAND = { severity: 'critical', member: '', seenBy: [] }
 
-export function problemsOf(one: Seen): readonly Problem[] {
+export function problemsOf(one: StatusResult): readonly Problem[] {
   return 'status' in one ? problemsIn(one.status) : (one.diagnosed?.problems ?? [])
 }
 
 /** Returns the problems of this node that `status` found by comparing it with the other nodes. */
-export function findingsAbout(
-  one: Seen,
-  seen: readonly Seen[],
+export function crossNodeProblemsOf(
+  one: StatusResult,
+  seen: readonly StatusResult[],
   all: readonly SharedProblem[],
 ): Problem[] {
   if (!('status' in one)) return []
@@ -32,7 +38,7 @@ export function findingsAbout(
     .map(({ seenBy: _, ...problem }) => problem)
 }
 
-export function problemsSeen(seen: readonly Seen[]): SharedProblem[] {
+export function collectProblems(seen: readonly StatusResult[]): SharedProblem[] {
   const names = new MemberNames(seen)
   const reported = mergeProblems(
     seen.map((one) => ({
@@ -44,9 +50,9 @@ export function problemsSeen(seen: readonly Seen[]): SharedProblem[] {
 }
 
 /** Detects endpoints of different clusters. Each may be healthy, and cannot notice the other. */
-function twoClusters(seen: readonly Seen[]): SharedProblem[] {
-  const clusters: Answered[][] = []
-  for (const one of answered(seen).filter(({ status }) => status.formed)) {
+function twoClusters(seen: readonly StatusResult[]): SharedProblem[] {
+  const clusters: EndpointStatus[][] = []
+  for (const one of successfulStatuses(seen).filter(({ status }) => status.formed)) {
     const own = clusters.find((all) => all.every((other) => isSameCluster(one, other)))
     if (own === undefined) clusters.push([one])
     else own.push(one)
@@ -68,18 +74,18 @@ function twoClusters(seen: readonly Seen[]): SharedProblem[] {
  * Finds Raft members that have committed beyond the end of their leader's log. It polls twice,
  * since the leader may have responded first, or have been replaced without knowing it.
  */
-export async function otherHistories(
-  seen: readonly Seen[],
-  lookAgain: (endpoints: readonly string[]) => Promise<readonly Seen[]>,
+export async function findDivergedMembers(
+  seen: readonly StatusResult[],
+  lookAgain: (endpoints: readonly string[]) => Promise<readonly StatusResult[]>,
 ): Promise<SharedProblem[]> {
-  const all = answered(seen).filter(({ status }) => status.protocol === 'raft')
-  const aheadOf = (leader: Answered): Answered[] =>
+  const all = successfulStatuses(seen).filter(({ status }) => status.protocol === 'raft')
+  const aheadOf = (leader: EndpointStatus): EndpointStatus[] =>
     all.filter(
       (one) => one.status.commitIndex > leader.status.lastIndex && isSameCluster(one, leader),
     )
   const presumed = leaderOf(all)
   if (presumed === null || aheadOf(presumed).length === 0) return []
-  const later = answered(await lookAgain(all.map(({ endpoint }) => endpoint)))
+  const later = successfulStatuses(await lookAgain(all.map(({ endpoint }) => endpoint)))
   const leader = leaderOf(later)
   if (leader === null || !hasQuorum(leader, later)) return []
   const names = new MemberNames(seen)
@@ -97,7 +103,7 @@ export async function otherHistories(
 }
 
 /** True if a quorum is in the leader's term, so no later leader was elected before the poll. */
-function hasQuorum(leader: Answered, all: readonly Answered[]): boolean {
+function hasQuorum(leader: EndpointStatus, all: readonly EndpointStatus[]): boolean {
   const { configuration, term } = leader.status
   if (configuration === undefined) return false
   const inTerm = all.filter((one) => one.status.term === term && isSameCluster(one, leader))
@@ -109,7 +115,7 @@ function hasQuorum(leader: Answered, all: readonly Answered[]): boolean {
  * Whether two nodes are in one cluster. Clusters with equal settings have equal ids, so with Raft
  * this also compares the uids of the members' directories.
  */
-function isSameCluster({ status: a }: Answered, { status: b }: Answered): boolean {
+function isSameCluster({ status: a }: EndpointStatus, { status: b }: EndpointStatus): boolean {
   const hasOtherDirectory = (one: { readonly name: string; readonly uid: string }) =>
     b.configuration?.members.some(
       ({ name, uid }) => name === one.name && ![uid, one.uid].includes('') && uid !== one.uid,
@@ -123,7 +129,7 @@ export function printProblems(problems: readonly SharedProblem[]): void {
   const { stdout, env } = process
   const { bold, red, yellow } = colors.createColors(stdout.isTTY === true && !env.NO_COLOR)
   const fitted = (text: string, indent: number): string =>
-    wrapped(escapedFor(stdout, text), columnsOf(stdout), ' '.repeat(indent))
+    wrapText(escapedFor(stdout, text), columnsOf(stdout), ' '.repeat(indent))
   for (const { kind, severity, what, cause, next, seenBy } of problems) {
     const [label, color] = severity === 'critical' ? ['CRITICAL', red] : ['WARNING', yellow]
     const details = [

@@ -4,7 +4,7 @@
  */
 import { epochOf, firstView } from '../../consensus/pbft/quorum.js'
 import type { PbftStatus, StatusResponse, Suspicion } from '../../gen/quorate/v1/quorate.js'
-import { type Answered, answered, type Seen } from '../cluster-view.js'
+import { type EndpointStatus, type StatusResult, successfulStatuses } from '../cluster-view.js'
 
 export const PBFT_STATUS_HEAD = [
   'name',
@@ -56,7 +56,7 @@ export function pbftFields(status: StatusResponse): Record<string, unknown> {
  * Returns an index that some correct replica has executed: the (f+1)th highest report, since f may
  * be false. Null if too few nodes respond.
  */
-export function honestProgress(answered: readonly Answered[]): number | null {
+export function trustedAppliedIndex(answered: readonly EndpointStatus[]): number | null {
   const f = answered[0]?.status.pbft?.faultyMax ?? 0
   const applied = answered.map(({ status }) => status.appliedIndex).sort((a, b) => b - a)
   return applied[f] ?? null
@@ -80,9 +80,9 @@ export function suspectsOf(pbft: PbftStatus | undefined): string {
 }
 
 /** Returns a line for each epoch above 0, to explain its surprisingly large view numbers. */
-export function epochLines(seen: readonly Seen[]): string[] {
+export function epochLines(seen: readonly StatusResult[]): string[] {
   const members = new Map<number, string[]>()
-  for (const { status } of answered(seen)) {
+  for (const { status } of successfulStatuses(seen)) {
     const epoch = status.pbft === undefined ? 0 : epochOf(status.term)
     if (epoch > 0) members.set(epoch, [...(members.get(epoch) ?? []), status.name])
   }
@@ -93,7 +93,7 @@ export function epochLines(seen: readonly Seen[]): string[] {
 }
 
 /** Returns a line for each detected equivocation, with the names of the nodes that report it. */
-export function suspicionLines(seen: readonly Seen[]): string[] {
+export function suspicionLines(seen: readonly StatusResult[]): string[] {
   const by = new Map<string, { readonly suspicion: Suspicion; readonly witnesses: string[] }>()
   for (const one of seen) {
     if ('error' in one) continue

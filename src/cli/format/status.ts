@@ -5,21 +5,21 @@ import { EVERY_PEER } from '../../consensus/fault-injection/link.js'
 import type { TargetFaults } from '../../gen/quorate/v1/faults.js'
 import type { SharedProblem } from '../../replica/problems.js'
 import {
-  type Answered,
-  answered,
+  type EndpointStatus,
   leaderOf,
   MemberNames,
   membersOf,
   reasonOf,
-  type Seen,
+  type StatusResult,
+  successfulStatuses,
 } from '../cluster-view.js'
-import { findingsAbout, problemsOf } from './problems.js'
+import { crossNodeProblemsOf, problemsOf } from './problems.js'
 import {
-  honestProgress,
   PBFT_STATUS_HEAD,
   pbftFields,
   roleOf,
   suspectsOf,
+  trustedAppliedIndex,
   windowOf,
 } from './status-pbft.js'
 
@@ -33,12 +33,12 @@ export interface StatusRow {
 }
 
 export function statusJson(
-  seen: readonly Seen[],
+  seen: readonly StatusResult[],
   found: readonly SharedProblem[] = [],
 ): StatusRow[] {
   const lagOf = lagIn(seen)
   return seen.map((one) => {
-    const problems = [...findingsAbout(one, seen, found), ...problemsOf(one)]
+    const problems = [...crossNodeProblemsOf(one, seen, found), ...problemsOf(one)]
     if ('error' in one) return { name: null, endpoint: one.endpoint, error: one.error, problems }
     const { status } = one
     const number = status.protocol === 'pbft' ? { view: status.term } : { term: status.term }
@@ -82,10 +82,10 @@ export function statusJson(
  * Returns a function that gives a node's lag in entries, or null if unknown. Raft compares with the
  * leader. PBFT trusts no single node, and compares with what some correct replica has executed.
  */
-function lagIn(seen: readonly Seen[]): (one: Answered) => number | null {
-  const all = answered(seen)
+function lagIn(seen: readonly StatusResult[]): (one: EndpointStatus) => number | null {
+  const all = successfulStatuses(seen)
   if (speaksPbft(all)) {
-    const progress = honestProgress(all)
+    const progress = trustedAppliedIndex(all)
     return ({ status }) => (progress === null ? null : Math.max(0, progress - status.appliedIndex))
   }
   const leader = leaderOf(seen)
@@ -93,7 +93,7 @@ function lagIn(seen: readonly Seen[]): (one: Answered) => number | null {
     leader === null ? null : Math.max(0, leader.status.lastIndex - status.lastIndex)
 }
 
-function speaksPbft(all: readonly Answered[]): boolean {
+function speaksPbft(all: readonly EndpointStatus[]): boolean {
   return all.some(({ status }) => status.protocol === 'pbft')
 }
 
@@ -131,11 +131,11 @@ function faultText(one: TargetFaults): string {
 }
 
 /** Returns a line for each member without a status, with what the others know of it. */
-export function unseenLines(seen: readonly Seen[]): string[] {
+export function missingMemberLines(seen: readonly StatusResult[]): string[] {
   const names = new MemberNames(seen)
-  const all = answered(seen)
+  const all = successfulStatuses(seen)
   const here = new Set(all.map(({ status }) => status.name))
-  const newest = all.reduce<Answered | null>(
+  const newest = all.reduce<EndpointStatus | null>(
     (a, b) => (a === null || b.status.term > a.status.term ? b : a),
     null,
   )
@@ -156,8 +156,8 @@ export function unseenLines(seen: readonly Seen[]): string[] {
 }
 
 /** Says how far the archive is behind, as the leader knows it. */
-export function archiveLines(seen: readonly Seen[]): string[] {
-  const all = answered(seen).flatMap(({ status }) => status.archive ?? [])
+export function archiveLines(seen: readonly StatusResult[]): string[] {
+  const all = successfulStatuses(seen).flatMap(({ status }) => status.archive ?? [])
   const archive = all.find(({ isSending }) => isSending) ?? all[0]
   if (archive === undefined) return []
   const { location, isSending, isWhole, behindMs, revision, backupAtMs } = archive
@@ -174,11 +174,11 @@ export function archiveLines(seen: readonly Seen[]): string[] {
 }
 
 /** Returns the headings and rows of the `status` table. */
-export function statusTable(seen: readonly Seen[]): {
+export function statusTable(seen: readonly StatusResult[]): {
   readonly head: readonly string[]
   readonly rows: string[][]
 } {
-  const pbft = speaksPbft(answered(seen))
+  const pbft = speaksPbft(successfulStatuses(seen))
   const head = pbft ? PBFT_STATUS_HEAD : STATUS_HEAD
   const lagOf = lagIn(seen)
   const names = new MemberNames(seen)
@@ -196,7 +196,7 @@ export function statusTable(seen: readonly Seen[]): {
 }
 
 function raftCells(
-  { endpoint, status }: Answered,
+  { endpoint, status }: EndpointStatus,
   lag: number | null,
   names: MemberNames,
 ): string[] {
@@ -219,7 +219,7 @@ function raftCells(
   ]
 }
 
-function pbftCells({ endpoint, status }: Answered, lag: number | null): string[] {
+function pbftCells({ endpoint, status }: EndpointStatus, lag: number | null): string[] {
   const { pbft } = status
   return [
     status.name,
@@ -241,14 +241,14 @@ function pbftCells({ endpoint, status }: Answered, lag: number | null): string[]
 }
 
 /** Formats the estimated catch-up time of a lagging member: `, 8 s left`. */
-export function timeLeft({ catchUpMs }: Pick<Answered['status'], 'catchUpMs'>): string {
+export function timeLeft({ catchUpMs }: Pick<EndpointStatus['status'], 'catchUpMs'>): string {
   if (catchUpMs === undefined) return ''
   const seconds = Math.ceil(catchUpMs / 1_000)
   return seconds < 120 ? `, ${seconds} s left` : `, ${Math.ceil(seconds / 60)} min left`
 }
 
 /** Size of the store and its quota. */
-function storeText({ storeBytes, quotaBytes }: Answered['status']): string {
+function storeText({ storeBytes, quotaBytes }: EndpointStatus['status']): string {
   return quotaBytes === undefined ? '-' : `${bytesText(storeBytes)} of ${bytesText(quotaBytes)}`
 }
 

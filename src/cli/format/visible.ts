@@ -6,22 +6,22 @@ import { equalBytes } from '../../base/bytes.js'
 import { utf8Decode, utf8Encode } from '../../base/utf8.js'
 
 /** Control characters except newline and tab, and characters that change the text direction. */
-const OBEYED = /[^\P{Cc}\n\t]|[\p{Bidi_Control}\u2028\u2029]/gu
+const CONTROLS = /[^\P{Cc}\n\t]|[\p{Bidi_Control}\u2028\u2029]/gu
 /** The bytes to escape in data that is not valid UTF-8. */
 const NO_TEXT = /[^\n\t -~]/g
 
-export function visible(text: string): string {
-  return text.replace(OBEYED, (one) => hexOf(utf8Encode(one)))
+export function escapeControls(text: string): string {
+  return text.replace(CONTROLS, (one) => hexOf(utf8Encode(one)))
 }
 
 /** Escapes control characters in a line of JSON as `\uXXXX`, so that it keeps its value. */
-export function visibleJson(line: string): string {
-  return line.replace(OBEYED, (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`)
+export function escapeJsonControls(line: string): string {
+  return line.replace(CONTROLS, (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`)
 }
 
-export function visibleBytes(bytes: Uint8Array): string {
+export function escapeBytes(bytes: Uint8Array): string {
   const text = utf8Decode(bytes)
-  if (equalBytes(utf8Encode(text), bytes)) return visible(text)
+  if (equalBytes(utf8Encode(text), bytes)) return escapeControls(text)
   return Buffer.from(bytes)
     .toString('latin1')
     .replace(NO_TEXT, (one) => hexOf([one.charCodeAt(0)]))

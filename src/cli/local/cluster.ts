@@ -26,7 +26,7 @@ import {
   CLUSTER_FILE,
   type Cluster,
   DEFAULT_NODES,
-  type Seat,
+  type DevNode,
   writeCluster,
 } from '../dev/folder.js'
 import { keyFileOf, secretFileOf, withKeys } from '../dev/keys.js'
@@ -111,14 +111,14 @@ export class LocalCluster {
     this.protocol = protocol
     this.#options = options
     this.#ports = ports
-    const seats: Seat[] = []
-    for (let i = 1; i <= nodes; i++) seats.push(this.#freeSeat(`n${i}`, seats))
+    const members: DevNode[] = []
+    for (let i = 1; i <= nodes; i++) members.push(this.#allocatePorts(`n${i}`, members))
     this.root = options.root ?? mkdtempSync(join(options.parentDir ?? tmpdir(), 'quorate-local-'))
     if (options.root !== undefined) mkdirSync(join(this.root, 'logs'), { recursive: true })
     this.tls = this.#tlsOf('client')
-    this.nodes = seats.map((seat) => this.#newNode(seat, seats, []))
+    this.nodes = members.map((member) => this.#newNode(member, members, []))
     process.once('exit', this.#destroy)
-    const plan = { version: 1 as const, protocol, token: PBFT_TOKEN, nodes: seats }
+    const plan = { version: 1 as const, protocol, token: PBFT_TOKEN, nodes: members }
     if (protocol === 'pbft') {
       if (keys === undefined) writeCluster(this.root, this.#withSigningKeys(plan))
       this.trust = readClusterFile(this.clusterFile)
@@ -173,8 +173,8 @@ export class LocalCluster {
 
   /** Creates a node on the lowest free ports. The caller adds it as a member and starts it. */
   add(name: string, flags: readonly string[] = []): LocalNode {
-    const seat = this.#freeSeat(name, this.nodes)
-    const node = this.#newNode(seat, [...this.nodes, seat], flags)
+    const member = this.#allocatePorts(name, this.nodes)
+    const node = this.#newNode(member, [...this.nodes, member], flags)
     this.nodes = [...this.nodes, node]
     return node
   }
@@ -320,17 +320,21 @@ export class LocalCluster {
     )
   }
 
-  #freeSeat(name: string, taken: readonly Seat[]): Seat {
+  #allocatePorts(name: string, taken: readonly DevNode[]): DevNode {
     for (let port = this.#ports.from; port + 1 < this.#ports.end; port += 2)
       if (!taken.some(({ clientPort }) => clientPort === port))
         return { name, clientPort: port, peerPort: port + 1 }
     throw new Error(`a local cluster has ports for ${taken.length} nodes`)
   }
 
-  #newNode(seat: Seat, initialCluster: readonly Seat[], flags: readonly string[]): LocalNode {
+  #newNode(
+    member: DevNode,
+    initialCluster: readonly DevNode[],
+    flags: readonly string[],
+  ): LocalNode {
     const options = this.#options
-    const { name } = seat
-    return new LocalNode(seat, {
+    const { name } = member
+    return new LocalNode(member, {
       ...options,
       initialCluster,
       dataDir: options.dataDirs?.[name] ?? join(this.root, name),

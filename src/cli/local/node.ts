@@ -5,7 +5,7 @@ import { get as httpsGet } from 'node:https'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { NodeTlsFiles } from '../../node/node-options.js'
-import { HOST, type Seat } from '../dev/folder.js'
+import { type DevNode, HOST } from '../dev/folder.js'
 import { PACKAGE } from '../entry.js'
 import { appendLog, LocalProcess, lastLines, POLL_MS, WAIT_MS_MAX } from './process.js'
 
@@ -37,7 +37,7 @@ export interface StartOptions extends ProgramOptions {
 interface NodeSetup extends ProgramOptions {
   readonly dataDir: string
   readonly logFile: string | null
-  readonly initialCluster: readonly Seat[]
+  readonly initialCluster: readonly DevNode[]
   /** The TLS files for a client of this node, or null for plaintext. */
   readonly tls: NodeTlsFiles | null
 }
@@ -58,7 +58,7 @@ export class LocalNode {
   log = ''
   readonly #setup: NodeSetup
 
-  constructor({ name, clientPort, peerPort }: Seat, setup: NodeSetup) {
+  constructor({ name, clientPort, peerPort }: DevNode, setup: NodeSetup) {
     const url = (port: number) => `${setup.tls === null ? 'http' : 'https'}://${HOST}:${port}`
     this.name = name
     this.clientPort = clientPort

@@ -1,14 +1,17 @@
 /** Reserves ports for a local cluster, so that no other cluster takes a stopped node's ports. */
 import { randomInt } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { countFree, listen, PICKED, type PortRange } from '../dev/ports.js'
+import { countFree, DEV_PORTS, listen, type PortRange } from '../dev/ports.js'
 import { POLL_MS, WAIT_MS_MAX } from './process.js'
 
 const BLOCKS = 64
 /** The size of a port block: one port that holds the reservation, and two for each of 15 nodes. */
 const BLOCK_PORTS = 31
 
-export const RESERVED: PortRange = { from: PICKED.end, end: PICKED.end + BLOCKS * BLOCK_PORTS }
+export const RESERVED: PortRange = {
+  from: DEV_PORTS.end,
+  end: DEV_PORTS.end + BLOCKS * BLOCK_PORTS,
+}
 
 export interface PortBlock extends PortRange {
   release(): void

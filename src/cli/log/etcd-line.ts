@@ -1,7 +1,7 @@
 /** A line of etcd's log, as JSON or in its console form. */
 import type { Level } from './settings.js'
 
-export interface Line {
+export interface LogLine {
   readonly level: Level
   readonly message: string
   readonly fields: object
@@ -12,7 +12,7 @@ export interface Line {
 /** Formats a log line as etcd does. `at` is in ms since 1970; `caller` is `folder/file:line`. */
 export function formatLine(
   format: 'json' | 'console',
-  { level, message: msg, fields, logger }: Line,
+  { level, message: msg, fields, logger }: LogLine,
   { at, caller }: { readonly at: number; readonly caller: string },
 ): string {
   const head = {

@@ -2,10 +2,10 @@
  * Translates a log line to etcd's message, level and fields where etcd logs the same event, because
  * alerts and scripts search for those. Other lines are unchanged.
  */
-import type { Line } from './etcd-line.js'
+import type { LogLine } from './etcd-line.js'
 
 type Fields = Readonly<Record<string, unknown>>
-type Wording = (fields: Fields) => Partial<Line>
+type Wording = (fields: Fields) => Partial<LogLine>
 
 const raft =
   (text: (fields: Fields) => string): Wording =>
@@ -91,7 +91,7 @@ const GO_WORDS: readonly (readonly [reason: RegExp, words: string])[] = [
   [/WRONG_VERSION_NUMBER|HTTP_REQUEST/, 'tls: first record does not look like a TLS handshake'],
 ]
 
-export function inEtcdWords(line: Line): Line {
+export function toEtcdWording(line: LogLine): LogLine {
   return { ...line, ...WORDINGS.get(line.message)?.({ ...line.fields }) }
 }
 
@@ -101,7 +101,7 @@ function withGoWords(reason: unknown): string {
   return words === undefined ? text : `${words} (${text})`
 }
 
-function refusal({ code }: Fields, subject: string): Partial<Line> {
+function refusal({ code }: Fields, subject: string): Partial<LogLine> {
   const message = `${subject} cluster ID mismatch`
   return code === 'cluster' ? { level: 'warn', message } : { level: 'warn' }
 }

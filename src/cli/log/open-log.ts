@@ -4,9 +4,9 @@ import { pino } from 'pino'
 import { messageOf } from '../../base/error-code.js'
 import type { Log } from '../../base/log.js'
 import { usageError } from '../errors.js'
-import { visibleJson } from '../format/visible.js'
+import { escapeJsonControls } from '../format/visible.js'
 import { formatLine } from './etcd-line.js'
-import { inEtcdWords } from './etcd-words.js'
+import { toEtcdWording } from './etcd-words.js'
 import { RotatingFile } from './rotating-file.js'
 import { JOURNAL, LEVELS, type Level, type LogSettings } from './settings.js'
 
@@ -43,7 +43,7 @@ export function openLog(
   const output: Output = (line, level) => {
     if (LEVELS.indexOf(level) >= LEVELS.indexOf(settings.level))
       // Escape control characters in files too, since they are read in a terminal later.
-      for (const one of outputs) one(visibleJson(line), level)
+      for (const one of outputs) one(escapeJsonControls(line), level)
   }
   const { format } = settings
   const write = format === 'quorate' ? ownLines(base, output) : etcdLines(format, output)
@@ -61,7 +61,7 @@ function ownLines(base: Readonly<Record<string, string>>, output: Output): Write
 function etcdLines(format: 'json' | 'console', output: Output): Write {
   return (level) =>
     function write(fields, message) {
-      const line = inEtcdWords({ level, fields, message })
+      const line = toEtcdWording({ level, fields, message })
       output(formatLine(format, line, { at: Date.now(), caller: callerOf(write) }), line.level)
     }
 }

@@ -29,7 +29,7 @@ const GLOBAL: ReadonlyMap<string, boolean> = new Map([
 const RUNS = 'lock'
 
 /** Rewrites `args`, without the program's name, for commander. Throws for an invalid boolean. */
-export function plainArguments(program: Command, args: readonly string[]): string[] {
+export function normalizeArguments(program: Command, args: readonly string[]): string[] {
   const { verb, flags, rest } = parted(program, args)
   const leaf = verb.reduce<Command>((at, name) => subcommand(at, name) ?? at, program)
   return [...verb, ...plain(leaf, [...flags, ...rest])]

@@ -1,7 +1,7 @@
 /** Parses the arguments of `watch`, from the command line or a line of `watch -i`. */
 import { usageError } from '../errors.js'
 
-export interface WatchAsk {
+export interface WatchArguments {
   readonly key: string
   /** The end of the key range, exclusive. */
   readonly end?: string
@@ -27,7 +27,7 @@ export function splitCommand(words: readonly string[]): {
  * Parses `watch [--prefix] [--prev-kv] [--rev N] KEY [END] [-- COMMAND...]`. Returns null for an
  * empty line.
  */
-export function parseWatchLine(line: string): WatchAsk | null {
+export function parseWatchLine(line: string): WatchArguments | null {
   const words = (line.match(/"(?:[^"\\]|\\.)*"|'[^']*'|\S+/g) ?? []).map(unquote)
   if (words.length === 0) return null
   const [verb, ...rest] = words

@@ -11,9 +11,9 @@ import {
   operatorOptions,
   peerOptions,
   probability,
-  reaching,
   type SetExitCode,
   submitterOptions,
+  withTarget,
 } from './options.js'
 
 export function addCluster(program: Command, setExitCode: SetExitCode): void {
@@ -35,7 +35,7 @@ export function addCluster(program: Command, setExitCode: SetExitCode): void {
     .action(async (options, command) => {
       const { status } = await import('../commands/status.js')
       // --check must fail while the application is down, so the CLI does not start the node for it.
-      setExitCode(await reaching(command, options.check === undefined, status))
+      setExitCode(await withTarget(command, options.check === undefined, status))
     })
   operatorOptions(
     program.command('partition').description('inject a network partition between groups of nodes'),
@@ -144,7 +144,7 @@ function addUpgrade(program: Command): void {
     .option('--json', 'print JSON')
     .addOption(dataDirOption())
     .action(async (_, command) => {
-      await reaching(command, false, (await import('../commands/upgrade.js')).upgradeStatus)
+      await withTarget(command, false, (await import('../commands/upgrade.js')).upgradeStatus)
     })
   const finish = upgrade
     .command('finish')
@@ -152,7 +152,7 @@ function addUpgrade(program: Command): void {
   submitterOptions(clientOptions(finish))
     .addOption(dataDirOption())
     .action(async (_, command) => {
-      await reaching(command, false, (await import('../commands/upgrade.js')).finishUpgrade)
+      await withTarget(command, false, (await import('../commands/upgrade.js')).finishUpgrade)
     })
 }
 

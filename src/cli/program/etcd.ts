@@ -11,11 +11,11 @@ import {
   nodesOptions,
   number,
   operatorOptions,
-  reaching,
   type SetExitCode,
   storeOptions,
   submitterOptions,
   targetFlags,
+  withTarget,
   writeOutOption,
 } from './options.js'
 import { addSignedChanges } from './signed-changes.js'
@@ -145,7 +145,7 @@ function addMembers(program: Command, setExitCode: SetExitCode): void {
     .addOption(archiveOption())
     .addOption(writeOutOption())
     .action(async (_, command) =>
-      reaching(command, true, (await import('../commands/member.js')).list),
+      withTarget(command, true, (await import('../commands/member.js')).list),
     )
   const changes = () => import('../commands/member-change.js')
   // Never run the node in the CLI for a membership change, since it would have no peer port.
@@ -153,7 +153,7 @@ function addMembers(program: Command, setExitCode: SetExitCode): void {
     command: Command,
     run: (word: string, flags: ClientFlags) => Promise<void>,
     word: string,
-  ) => reaching(command, false, (flags) => run(word, flags))
+  ) => withTarget(command, false, (flags) => run(word, flags))
   const peerUrls = () =>
     new Option('--peer-urls <urls>', 'peer URLs of the member, comma-separated')
   const keys = () => import('../commands/member-key.js')
@@ -275,7 +275,7 @@ function addSnapshot(program: Command): void {
     .action(async (file, _, command) => {
       const { save, saveStoppedReplica } = await import('../commands/snapshot-save.js')
       if (await saveStoppedReplica(file, targetFlags(command))) return
-      await reaching(command, true, (flags) => save(file, flags))
+      await withTarget(command, true, (flags) => save(file, flags))
     })
   snapshot
     .command('status')

@@ -11,7 +11,7 @@ export const DEFAULT_ENDPOINTS = '127.0.0.1:2379,127.0.0.1:2389,127.0.0.1:2399'
 export type SetExitCode = (code: number) => void
 
 /** Maximum number of nodes on one machine, real or simulated. */
-export const NODES_HERE_MAX = 31
+export const LOCAL_NODES_MAX = 31
 
 export function clientOptions(command: Command): Command {
   return command
@@ -113,7 +113,7 @@ export function archiveOption(): Option {
  * Runs a command's action with flags that connect to `--endpoints` or `--data-dir`. With `borrows`,
  * the command may run the node itself if no process has the directory open.
  */
-export async function reaching<F extends ClientFlags, T>(
+export async function withTarget<F extends ClientFlags, T>(
   command: Command,
   borrows: boolean,
   action: (flags: F) => Promise<T>,

@@ -9,7 +9,7 @@ import { addGateway } from './gateway.js'
 import { addHelp } from './help.js'
 import { addKeyValue } from './key-value.js'
 import { addKeys } from './keys.js'
-import { env, NODES_HERE_MAX, number, type SetExitCode } from './options.js'
+import { env, LOCAL_NODES_MAX, number, type SetExitCode } from './options.js'
 import { addTables } from './tables.js'
 import { addTools } from './tools.js'
 import { addUsers } from './users.js'
@@ -100,7 +100,7 @@ function addDev(program: Command): void {
   program
     .command('dev')
     .description('run a local development cluster')
-    .option('--nodes <n>', 'number of nodes', number('--nodes', 1, NODES_HERE_MAX))
+    .option('--nodes <n>', 'number of nodes', number('--nodes', 1, LOCAL_NODES_MAX))
     .option('--protocol <name>', 'raft or pbft')
     .option(
       '--base-port <port>',

@@ -4,7 +4,7 @@ import { usageError } from '../errors.js'
 import { parseDuration } from '../parse/duration.js'
 import type { ImportFlags } from '../tables/import.js'
 import type { TablesFlags } from '../tables/session.js'
-import { archiveOption, dataDirOption, env, number, reaching, storeOptions } from './options.js'
+import { archiveOption, dataDirOption, env, number, storeOptions, withTarget } from './options.js'
 
 const TIMEOUT_MS = 15_000
 const rows = () => import('../tables/rows.js')
@@ -30,7 +30,7 @@ export function addTables(program: Command): void {
         const names = command.commands.map((one) => one.name()).join(', ')
         throw usageError(`unknown command ${JSON.stringify(word)}; tables has ${names}`)
       }
-      await reaching(command, true, (await overview()).overview)
+      await withTarget(command, true, (await overview()).overview)
     })
   /** Adds a subcommand. `load` imports its action, which takes the flags and then the arguments. */
   const sub = <Flags extends TablesFlags>(
@@ -41,7 +41,7 @@ export function addTables(program: Command): void {
     const command = tables.command(name).description(description).allowExcessArguments(false)
     return command.action(async () => {
       const run = await load()
-      await reaching(command, true, (flags: Flags) =>
+      await withTarget(command, true, (flags: Flags) =>
         run(flags, ...(command.processedArgs as never[])),
       )
     })
@@ -150,7 +150,7 @@ export function addTables(program: Command): void {
       const keyField = flags.table === undefined ? undefined : takeKeyField(command)
       const { Import } = await import('../tables/import.js')
       const { run, prepare } = new Import({ ...flags, keyField }, file)
-      await reaching(command, true, run, prepare)
+      await withTarget(command, true, run, prepare)
     })
   sub(
     'dashboard',

@@ -1,7 +1,7 @@
 /** Commands that need no running cluster: logs, benchmarks, the simulator and the checkers. */
 import { type Command, Option } from 'commander'
 import { addPerf } from './etcd.js'
-import { duration, NODES_HERE_MAX, number, type SetExitCode } from './options.js'
+import { duration, LOCAL_NODES_MAX, number, type SetExitCode } from './options.js'
 
 export function addTools(program: Command, setExitCode: SetExitCode): void {
   addWal(program, setExitCode)
@@ -77,7 +77,7 @@ function addSim(program: Command, setExitCode: SetExitCode): void {
     .option(
       '--nodes <n>',
       'number of nodes (default: depends on the seed)',
-      number('--nodes', 1, NODES_HERE_MAX),
+      number('--nodes', 1, LOCAL_NODES_MAX),
     )
     .option('--seed <seed>', 'a single seed')
     .option(

@@ -27,17 +27,17 @@ const FOR_MS_MIN = 1_000
 const FOR_MS_MAX = 3_600_000
 
 /** Callbacks that observe a run's events and history. They do not affect the run. */
-export interface Watch {
+export interface RunObservers {
   readonly trace?: (line: string) => void
   readonly history?: (operations: readonly Recorded[]) => void
 }
 
-export function runJob(job: Job, watch: Watch = {}): SeedReport {
+export function runJob(job: Job, watch: RunObservers = {}): SeedReport {
   return simProtocols[job.protocol].runSeed({ ...runOptionsOf(job), ...watch })
 }
 
 /** Imports the whole-node simulator lazily, because it loads all of a node's code. */
-export async function runWholeNodes(job: Job, watch: Watch = {}): Promise<SeedReport> {
+export async function runWholeNodes(job: Job, watch: RunObservers = {}): Promise<SeedReport> {
   const { runNodes } = await import('../../node-sim/run.js')
   return await runNodes({ ...job, ...watch })
 }

@@ -94,7 +94,7 @@ export function seedsOf(summary: Summary): number {
  * Returns kinds of faults that were enabled in many seeds and never occurred, so that nothing was
  * tested with them.
  */
-export function idleKinds(summary: Summary): string[] {
+export function uninjectedFaultKinds(summary: Summary): string[] {
   if (seedsOf(summary) < KINDS_JUDGED_FROM_SEEDS) return []
   return [...summary.enabled.keys()].filter((kind) => !summary.struck.has(kind)).sort()
 }
@@ -146,9 +146,9 @@ function lacksMarks(summary: Summary): boolean {
 }
 
 /** Whether nothing failed, something was tested, and every kind of fault occurred. */
-export function isGood(summary: Summary): boolean {
+export function hasPassed(summary: Summary): boolean {
   if (summary.failed.length > 0 || summary.passed === 0) return false
-  return idleKinds(summary).length === 0 && !lacksMarks(summary)
+  return uninjectedFaultKinds(summary).length === 0 && !lacksMarks(summary)
 }
 
 export function summaryLines(name: string, summary: Summary): string[] {
@@ -169,7 +169,7 @@ export function summaryLines(name: string, summary: Summary): string[] {
   if (rare.length > 0) lines.push(`checks rarely applied: ${rare.join(', ')}`)
   const unreached = unreachedMarks(summary)
   if (unreached.length > 0) lines.push(`marks never reached: ${unreached.join(', ')}`)
-  const idle = idleKinds(summary)
+  const idle = uninjectedFaultKinds(summary)
   if (idle.length > 0) lines.push(`enabled but never struck: ${idle.join(', ')}`)
   lines.push(
     `${name}: ${summary.passed} passed, ${summary.failed.length} failed, ${summary.voided} skipped`,

@@ -5,8 +5,8 @@ import { pagesFolder } from '../../node/pages.js'
 import { serveTablesPage } from '../../server/dashboard/tables-page.js'
 import { CliError, complain, EXIT } from '../errors.js'
 import { note, print } from '../output.js'
-import { takeSignals } from '../signals.js'
-import { json, plain, type TablesFlags, withTables } from './session.js'
+import { handleSignals } from '../signals.js'
+import { escapeLine, json, type TablesFlags, withTables } from './session.js'
 
 interface Flags extends TablesFlags {
   readonly port: number
@@ -20,7 +20,7 @@ export function dashboard(flags: Flags): Promise<void> {
       ...{ tables, prefix, port, folder: pagesFolder() },
       place: dataDir === undefined ? endpoints : resolve(dataDir),
       mayWrite: flags.readOnly !== true,
-      onError: (error, path) => complain(`${path}: ${plain(messageOf(error))}`),
+      onError: (error, path) => complain(`${path}: ${escapeLine(messageOf(error))}`),
     }).catch((error: unknown) => {
       const why = systemCode(error) === 'EADDRINUSE' ? 'it is in use' : messageOf(error)
       throw new CliError(
@@ -28,7 +28,7 @@ export function dashboard(flags: Flags): Promise<void> {
         `cannot listen on port ${port}: ${why}; choose another --port`,
       )
     })
-    const stopped = new Promise((stop) => takeSignals(['SIGINT', 'SIGTERM'], () => stop(null)))
+    const stopped = new Promise((stop) => handleSignals(['SIGINT', 'SIGTERM'], () => stop(null)))
     print(flags.json === true ? json({ url: page.url }) : page.url)
     note('Open this address in a browser on this machine. Ctrl-C stops the server.')
     await stopped

@@ -4,7 +4,7 @@ import { resolve } from 'node:path'
 import { writeWhole } from '../../node/restore/write-backup.js'
 import { exportTables, noTotals, type Totals } from '../../tables/tools/export.js'
 import { CliError, complain, lineOf, usageError } from '../errors.js'
-import { visibleJson } from '../format/visible.js'
+import { escapeJsonControls } from '../format/visible.js'
 import { note, print } from '../output.js'
 import { workProgress } from '../progress.js'
 import {
@@ -65,7 +65,7 @@ export function exportAll(
         onForeign,
       })) {
         progress?.update(totals.rows + totals.jobs)
-        yield visibleJson(text)
+        yield escapeJsonControls(text)
       }
     }
     async function* bytes(): AsyncGenerator<Buffer> {

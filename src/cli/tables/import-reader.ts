@@ -20,12 +20,12 @@ import {
 import { usageError } from '../errors.js'
 import { asUtf8, linesOf, parseJson } from './input.js'
 import { objectsOf } from './objects.js'
-import { type Names, otherFormatOf } from './other-formats.js'
+import { conversionAdvice, type InputNames } from './other-formats.js'
 
 /** The number of leading bytes kept to recognize other file formats. */
 const HEAD_BYTES = 2_048
 
-export interface ReaderOptions extends Names {
+export interface ReaderOptions extends InputNames {
   /** With `table`: the fields of an object that make its key. */
   readonly fields: readonly string[]
   readonly present: Present
@@ -65,7 +65,7 @@ export class ImportReader {
           if ('path' in line) await take(position, line)
         }
     } catch (error) {
-      const cause = this.count === 0 ? otherFormatOf(String(this.#head), this.#options) : null
+      const cause = this.count === 0 ? conversionAdvice(String(this.#head), this.#options) : null
       throw cause === null ? error : usageError(cause)
     }
     // Reject an empty file, which usually means a failed export or query. `[]` is valid.

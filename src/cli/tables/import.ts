@@ -14,8 +14,8 @@ import { ImportReader } from './import-reader.js'
 import {
   codeOf,
   counted,
+  escapeLine,
   json,
-  plain,
   type Session,
   type TablesFlags,
   withTables,
@@ -61,9 +61,9 @@ export class Import {
       const db = openTables({ dataDir, log: { ...SILENT } }, {}, { onError() {} })
       await db.indexes({ timeoutMs: this.#flags.commandTimeout }).finally(() => db.close())
     } catch (error) {
-      throw new CliError(codeOf(error), plain(lineOf(error)))
+      throw new CliError(codeOf(error), escapeLine(lineOf(error)))
     }
-    note(plain(`Created a new store in ${resolve(dataDir)}`))
+    note(escapeLine(`Created a new store in ${resolve(dataDir)}`))
   }
 
   readonly run = (reached: TablesFlags): Promise<void> =>
@@ -154,11 +154,11 @@ export class Import {
     const code = codeOf(cause)
     const isInput = code === EXIT.generic && !('kind' in Object(cause))
     const message = `${this.#file ?? 'stdin'}: ${lineOf(error).replace(/\.$/, '')}. ${outcome}`
-    return new CliError(isInput ? EXIT.usage : code, plain(message))
+    return new CliError(isInput ? EXIT.usage : code, escapeLine(message))
   }
 }
 
-const warn = (text: string): void => complain(`warning: ${plain(text)}`)
+const warn = (text: string): void => complain(`warning: ${escapeLine(text)}`)
 const causeOf = (error: unknown): unknown => (error instanceof LineError ? error.cause : error)
 
 function written({ line, totals }: Importer, code: number): string {

@@ -2,14 +2,14 @@
 import type { JobState, ListedJob } from '../../tables/api/job-api.js'
 import { JOB_STATES } from '../../tables/format/job-states.js'
 import { CliError, EXIT, usageError } from '../errors.js'
-import { visibleJson } from '../format/visible.js'
+import { escapeJsonControls } from '../format/visible.js'
 import { note, print } from '../output.js'
 import { workProgress } from '../progress.js'
 import {
-  columns,
+  columnPrinter,
   counted,
+  escapeLine,
   json,
-  plain,
   requireKnown,
   type Session,
   type TablesFlags,
@@ -36,7 +36,7 @@ function countIn({ overview }: Session, queue: string, states: readonly JobState
 export function jobs(flags: JobFlags, queue: string): Promise<void> {
   return withTables(flags, async (session) => {
     requireKnown(session, queue, 'queue')
-    const show = columns(['STATE', 'ID', 'TIME', 'ATTEMPTS', 'DATA', 'ERROR'])
+    const show = columnPrinter(['STATE', 'ID', 'TIME', 'ATTEMPTS', 'DATA', 'ERROR'])
     const cut: string[] = []
     const states = statesIn(flags).length > 0 ? statesIn(flags) : JOB_STATES
     for (const state of states) {
@@ -63,12 +63,12 @@ function cellsOf(
   { id, dueAt, failedAt, attempts, data, error }: ListedJob,
 ): string[] {
   const time = (dueAt ?? failedAt)?.toJSON() ?? '-'
-  return [state, shownId(id), time, String(attempts), json(data), plain(String(error ?? ''))]
+  return [state, shownId(id), time, String(attempts), json(data), escapeLine(String(error ?? ''))]
 }
 
 /** Formats a job id. Ids are always strings, so it quotes only those that are hard to type. */
 const shownId = (id: string): string =>
-  /^[^\s\p{C}"][^\s\p{C}]*$/u.test(id) ? id : visibleJson(JSON.stringify(id))
+  /^[^\s\p{C}"][^\s\p{C}]*$/u.test(id) ? id : escapeJsonControls(JSON.stringify(id))
 
 function idOf(text: string): string {
   try {

@@ -5,14 +5,17 @@ const SQL =
 const OTHER_DUMP = /(PostgreSQL|MySQL|MariaDB)( database)? dump|^PGDMP/
 const SEPARATORS = [',', ';', '\t', '|']
 
-export interface Names {
+export interface InputNames {
   /** The input file's name. Absent for stdin. */
   readonly file?: string | undefined
   readonly table?: string | undefined
 }
 
 /** Given the start of a rejected input, returns advice for its format, or null if unrecognized. */
-export function otherFormatOf(start: string, { file = 'FILE', table }: Names): string | null {
+export function conversionAdvice(
+  start: string,
+  { file = 'FILE', table }: InputNames,
+): string | null {
   const head = start.trimStart()
   if (table === undefined && head.startsWith('['))
     return 'this is a JSON array: import its objects with --table NAME --key FIELD'

@@ -7,7 +7,7 @@ import { printTable } from '../format/table.js'
 import { note, print } from '../output.js'
 import { workProgress } from '../progress.js'
 import { shownKey } from './rows.js'
-import { counted, json, plain, type TablesFlags, withTables } from './session.js'
+import { counted, escapeLine, json, type TablesFlags, withTables } from './session.js'
 
 const timeOf = (date: Date | undefined): string => date?.toJSON() ?? '-'
 
@@ -24,7 +24,11 @@ export function overview(flags: TablesFlags): Promise<void> {
         (() =>
           printTable(
             ['TABLE', 'ROWS', 'INDEXES'],
-            tables.map(({ name, rows }) => [name, String(rows), plain(indexesOf(name).join(', '))]),
+            tables.map(({ name, rows }) => [
+              name,
+              String(rows),
+              escapeLine(indexesOf(name).join(', ')),
+            ]),
           )),
       queues.length > 0 &&
         (() =>
@@ -65,7 +69,7 @@ function printCrons(all: readonly ListedCron[]): void {
   ])
   printTable(
     ['CRON', 'PATTERN', 'TIME ZONE', 'NEXT', 'LAST', 'LAST FAILURE'],
-    rows.map((row) => row.map((cell) => plain(String(cell)))),
+    rows.map((row) => row.map((cell) => escapeLine(String(cell)))),
   )
 }
 
@@ -83,7 +87,9 @@ export function removeCron(flags: TablesFlags, name: string): Promise<void> {
 
 export function indexes(flags: TablesFlags): Promise<void> {
   const cellsOf = ({ table, name, on, unique, state }: StoredIndex) =>
-    [table, name, on.join(', '), unique ? 'yes' : 'no', state].map((cell) => plain(String(cell)))
+    [table, name, on.join(', '), unique ? 'yes' : 'no', state].map((cell) =>
+      escapeLine(String(cell)),
+    )
   return withTables(flags, async ({ overview }) => {
     if (flags.json === true) print(json(overview.indexes))
     else printTable(['TABLE', 'INDEX', 'ON', 'UNIQUE', 'STATE'], overview.indexes.map(cellsOf))

@@ -9,11 +9,11 @@ import { RowChanged } from '../../tables/tools/inspector.js'
 import type { RowQuery, ShownRow } from '../../tables/tools/inspector-api.js'
 import { keyOfText, textOfKey } from '../../tables/tools/typed-key.js'
 import { CliError, EXIT, usageError } from '../errors.js'
-import { visibleJson } from '../format/visible.js'
+import { escapeJsonControls } from '../format/visible.js'
 import { note, print } from '../output.js'
 import { asUtf8, parseJson } from './input.js'
 import {
-  columns,
+  columnPrinter,
   counted,
   json,
   requireKnown,
@@ -43,13 +43,13 @@ interface SetFlags extends TablesFlags {
   readonly create?: boolean
 }
 
-export const shownKey = (key: Key): string => visibleJson(textOfKey(key))
+export const shownKey = (key: Key): string => escapeJsonControls(textOfKey(key))
 
 export function list(flags: ListFlags, table: string): Promise<void> {
   return withTables(flags, async (session) => {
     requireKnown(session, table, 'table')
     const query = await queryOf(session, table, flags)
-    const show = columns(['KEY', 'ROW'])
+    const show = columnPrinter(['KEY', 'ROW'])
     let [after, left] = [flags.after, flags.limit || Number.POSITIVE_INFINITY]
     for (;;) {
       const { rows, next, count } = await session.tables.rows(table, {
@@ -123,7 +123,9 @@ export function get(flags: TablesFlags, table: string, text: string): Promise<vo
     if (found === undefined) throw absent(table, key)
     if (flags.json === true) return print(json(found))
     print(
-      found.text === undefined ? visibleJson(JSON.stringify(found.row, null, 2)) : shownRow(found),
+      found.text === undefined
+        ? escapeJsonControls(JSON.stringify(found.row, null, 2))
+        : shownRow(found),
     )
     if (found.expires !== undefined) note(`expires ${found.expires}`)
   })
@@ -182,6 +184,6 @@ async function rowOf(given: string | undefined): Promise<unknown> {
     return parseJson(bytes.toString().trim())
   } catch (error) {
     const example = `write an object as '{"name":"Ada"}', and a string as '"Ada"'`
-    throw usageError(`invalid row: ${visibleJson(messageOf(error))}; ${example}`)
+    throw usageError(`invalid row: ${escapeJsonControls(messageOf(error))}; ${example}`)
   }
 }

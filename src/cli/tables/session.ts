@@ -7,7 +7,7 @@ import { FORMAT } from '../../tables/format/paths.js'
 import { Inspector } from '../../tables/tools/inspector.js'
 import type { Overview } from '../../tables/tools/inspector-api.js'
 import { CliError, complain, EXIT, exitCodeOf, lineOf, usageError } from '../errors.js'
-import { visible, visibleJson } from '../format/visible.js'
+import { escapeControls, escapeJsonControls } from '../format/visible.js'
 import { suggest } from '../parse/suggest.js'
 import { type ClientFlags, withEtcd } from '../session.js'
 
@@ -34,7 +34,7 @@ export function withTables<T>(
 ): Promise<T> {
   return withEtcd(flags, async (client) => {
     const call = { timeoutMs: flags.commandTimeout }
-    const onError = (error: Error) => complain(plain(error.message))
+    const onError = (error: Error) => complain(escapeLine(error.message))
     const tables = new Inspector(client, { prefix: flags.tablesPrefix, onError })
     // Read through the client first: `tables` would wait out an outage, and report a vaguer error.
     const format = await client.get(flags.tablesPrefix + FORMAT.path)
@@ -49,7 +49,7 @@ export function withTables<T>(
     }
   }).catch((error: unknown) => {
     const line = lineOf(error).replace(/start one with quorate dev, or set --endpoints$/, WHERE)
-    throw new CliError(codeOf(error), plain(line))
+    throw new CliError(codeOf(error), escapeLine(line))
   })
 }
 
@@ -98,10 +98,10 @@ export function requireKnown(
 }
 
 /** Returns stored text as one line with control characters escaped, even for a pipe. */
-export const plain = (text: string): string =>
-  visible(text).replaceAll('\n', '\\n').replaceAll('\t', '\\t')
+export const escapeLine = (text: string): string =>
+  escapeControls(text).replaceAll('\n', '\\n').replaceAll('\t', '\\t')
 
-export const json = (value: unknown): string => visibleJson(JSON.stringify(value))
+export const json = (value: unknown): string => escapeJsonControls(JSON.stringify(value))
 
 export const counted = (count: number, one: string, many = `${one}s`): string =>
   `${count.toLocaleString('en')} ${count === 1 ? one : many}`
@@ -112,7 +112,7 @@ export async function write(text: string): Promise<void> {
 }
 
 /** Returns a printer for a list of any length, page by page. Its columns widen as needed. */
-export function columns(
+export function columnPrinter(
   head: readonly string[],
 ): (rows: readonly (readonly string[])[]) => Promise<void> {
   const widths = head.map(() => 0)

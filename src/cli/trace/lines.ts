@@ -2,7 +2,7 @@
 import type { CommandTrace, RequestTrace, Step } from '../../replica/trace/trace.js'
 import { milliseconds, sectionsOf } from '../../replica/trace/words.js'
 import { oneLine } from '../errors.js'
-import { visible } from '../format/visible.js'
+import { escapeControls } from '../format/visible.js'
 
 /** The pairs of step kinds that share a line if a node performs them within JOINED_MS. */
 const CONTINUED: Partial<Record<Step['kind'], Step['kind']>> = {
@@ -66,6 +66,6 @@ function continues({ kind, index }: Step, last: Step): boolean {
 function aligned(rows: readonly Row[]): string[] {
   const width = Math.max(...rows.map(([, node]) => node.length))
   return rows.map(([time, node, text]) =>
-    visible(`${time.padStart(9)}  ${oneLine(node).padEnd(width)}  ${oneLine(text)}`),
+    escapeControls(`${time.padStart(9)}  ${oneLine(node).padEnd(width)}  ${oneLine(text)}`),
   )
 }

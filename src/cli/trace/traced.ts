@@ -10,13 +10,19 @@ import { callerOf } from '../../client/pbft/call-signer.js'
 import { asUser } from '../../client/user-channel.js'
 import type { CommandTrace } from '../../replica/trace/trace.js'
 import { TraceCollector, type TraceTarget } from '../../server/trace-collector.js'
-import { answered, MemberNames, membersOf, reasonOf, type Seen } from '../cluster-view.js'
+import {
+  MemberNames,
+  membersOf,
+  reasonOf,
+  type StatusResult,
+  successfulStatuses,
+} from '../cluster-view.js'
 import { CliError, EXIT } from '../errors.js'
-import { findAll } from '../named-nodes.js'
+import { fetchMemberStatuses } from '../named-nodes.js'
 import {
   type ClientFlags,
   dialOf,
-  signingOf,
+  signingOptionsOf,
   withClient,
   withPassword,
   withSubmitter,
@@ -26,7 +32,7 @@ import { ClientSteps } from './client-steps.js'
 type CallsTo = (endpoint: string) => TraceTarget['call']
 
 /** Sends a command and collects its trace. Throws CliError beforehand if the user may not trace. */
-export async function traced<T>(
+export async function runTraced<T>(
   given: ClientFlags,
   send: (client: Client, onResult: () => void) => Promise<T>,
 ): Promise<{ readonly outcome: PromiseSettledResult<T>; readonly trace: CommandTrace }> {
@@ -35,11 +41,11 @@ export async function traced<T>(
   const dial = dialOf(flags)
   const login = name === undefined ? null : new Login({ name, password })
   const channels = new Channels((to) => (login ? asUser(dial(to), login) : dial(to)), timeoutMs)
-  const caller = callerOf(channels, (await signingOf(flags)).pbft)
+  const caller = callerOf(channels, (await signingOptionsOf(flags)).pbft)
   const callsTo: CallsTo = (endpoint) => (method, request) =>
     caller.call(channels.to(endpointOf(endpoint)), method, request, { timeoutMs })
   try {
-    const seen = await withClient(flags, (client) => findAll(client, flags))
+    const seen = await withClient(flags, (client) => fetchMemberStatuses(client, flags))
     const collector = new TraceCollector(targetsOf(seen, callsTo))
     await collector.start(flags.commandTimeout).catch((error: unknown) => {
       throw new CliError(EXIT.notPermitted, `--trace: ${messageOf(error)}`)
@@ -62,15 +68,15 @@ export async function traced<T>(
 }
 
 /** Returns the members to collect steps from, or the endpoints if none of them responds. */
-function targetsOf(seen: readonly Seen[], callsTo: CallsTo): TraceTarget[] {
+function targetsOf(seen: readonly StatusResult[], callsTo: CallsTo): TraceTarget[] {
   const failing = (why: string) => () => Promise.reject(new Error(why))
-  if (answered(seen).length === 0)
+  if (successfulStatuses(seen).length === 0)
     return seen.flatMap((one) =>
       'error' in one ? { id: one.endpoint, name: one.endpoint, call: failing(reasonOf(one)) } : [],
     )
   const names = new MemberNames(seen)
   return membersOf(seen).map((id) => {
-    const node = answered(seen).find(({ status }) => status.name === id)
+    const node = successfulStatuses(seen).find(({ status }) => status.name === id)
     const call = node === undefined ? failing('it does not answer') : callsTo(node.endpoint)
     return { id, name: names.of(id), call }
   })
@@ -79,7 +85,7 @@ function targetsOf(seen: readonly Seen[], callsTo: CallsTo): TraceTarget[] {
 /** Maps endpoints to node ids, including addresses that the client was redirected to. */
 async function idsAt(
   endpoints: readonly string[],
-  seen: readonly Seen[],
+  seen: readonly StatusResult[],
   callsTo: CallsTo,
 ): Promise<(endpoint: string) => string> {
   const ids = new Map<string, string | undefined>()

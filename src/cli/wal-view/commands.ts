@@ -17,7 +17,7 @@ import type { AuthRequest } from '../../machine/auth/requests.js'
 import { isBackupCommand } from '../../machine/kv/backup-command.js'
 import { type Command, decodeCommand } from '../../machine/kv/commands.js'
 import { PROBE } from '../dev/probe.js'
-import { visibleBytes } from '../format/visible.js'
+import { escapeBytes } from '../format/visible.js'
 
 export interface CommandView {
   /** True if the log is from a custom state machine, whose commands are opaque bytes. */
@@ -190,7 +190,7 @@ function quoted(field: NonNullable<Field>): string {
   const escaped = Buffer.from(field)
     .toString('latin1')
     .replace(/["\\\n\t]/g, (one) => JSON.stringify(one).slice(1, -1))
-  return `"${visibleBytes(Buffer.from(escaped, 'latin1'))}"`
+  return `"${escapeBytes(Buffer.from(escaped, 'latin1'))}"`
 }
 
 function jsonOf(operation: Operation, view: CommandView): Record<string, unknown> {

@@ -13,12 +13,12 @@ import type {
   ViewChange,
 } from '../../consensus/pbft/messages.js'
 import { type CommandView, commandJson, commandLines } from './commands.js'
-import type { LogWords, Shown } from './words.js'
+import type { FormattedRecord, RecordFormatter } from './words.js'
 
 /** The number of a digest's characters that a line shows. JSON has all of them. */
 const DIGEST_SHOWN = 12
 
-export const pbftWords: LogWords = {
+export const pbftFormatter: RecordFormatter = {
   protocol: 'pbft',
   decode: (payload, shows) => pbft.decodeRecords(payload)?.map((one) => shown(one, shows)) ?? null,
   lost: (shape) => {
@@ -28,7 +28,7 @@ export const pbftWords: LogWords = {
   healing: 'a replica that starts with it follows the others, and never votes again',
 }
 
-function shown(record: WalRecord, shows?: CommandView): Shown {
+function shown(record: WalRecord, shows?: CommandView): FormattedRecord {
   return {
     json: { type: record.type, ...jsonOf(record, shows) },
     line: `${record.type}${wordsOf(record)}`,

@@ -4,9 +4,9 @@ import { protocols } from '../../consensus/protocols.js'
 import { decodeRecords } from '../../consensus/raft/codec.js'
 import type { WalRecord } from '../../consensus/raft/records.js'
 import { type CommandView, commandJson, commandLines } from './commands.js'
-import type { LogWords, Shown } from './words.js'
+import type { FormattedRecord, RecordFormatter } from './words.js'
 
-export const raftWords: LogWords = {
+export const raftFormatter: RecordFormatter = {
   protocol: 'raft',
   decode: (payload, view) => decodeRecords(payload)?.map((one) => shown(one, view)) ?? null,
   lost: (shape) => {
@@ -16,7 +16,7 @@ export const raftWords: LogWords = {
   healing: 'a node with peers starts and asks them for what is missing',
 }
 
-function shown(record: WalRecord, view?: CommandView): Shown {
+function shown(record: WalRecord, view?: CommandView): FormattedRecord {
   const commands =
     view && 'entries' in record
       ? record.entries.flatMap(({ index, term, requests }) =>

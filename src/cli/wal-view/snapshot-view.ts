@@ -11,7 +11,7 @@ import { snapshotName } from '../../wal/snapshot-file.js'
 import { SNAPSHOT_CORRUPT } from '../../wal/snapshot-reader.js'
 import { ownFileOf, SnapshotVerifier } from '../../wal/snapshot-verifier.js'
 import { CliError, EXIT } from '../errors.js'
-import { type Inspected, inspect, recordsOf, wordsOf } from './wal-view.js'
+import { detectFormatter, type InspectedWal, inspect, recordsOf } from './wal-view.js'
 
 /** The maximum number of verification attempts, since a running node may replace its snapshots. */
 const ATTEMPTS_MAX = 5
@@ -26,9 +26,9 @@ export interface VerifiedSnapshots {
 }
 
 /** Returns the snapshots that the log names, newest first. */
-function namedSnapshots({ recovered }: Inspected): SnapshotMeta[] {
+function namedSnapshots({ recovered }: InspectedWal): SnapshotMeta[] {
   const records =
-    wordsOf(recovered.items).protocol === 'raft'
+    detectFormatter(recovered.items).protocol === 'raft'
       ? recordsOf(recovered, protocols.raft)
       : recordsOf(recovered, protocols.pbft)
   // If two records name a snapshot with the same index, keep the later one.
@@ -39,7 +39,7 @@ function namedSnapshots({ recovered }: Inspected): SnapshotMeta[] {
   return [...named.values()].sort((a, b) => b.index - a.index)
 }
 
-export function namedSnapshot(inspected: Inspected): SnapshotMeta | undefined {
+export function namedSnapshot(inspected: InspectedWal): SnapshotMeta | undefined {
   return namedSnapshots(inspected)[0]
 }
 
@@ -49,7 +49,7 @@ export function namedSnapshot(inspected: Inspected): SnapshotMeta | undefined {
  */
 export async function verifySnapshots(
   walFolder: string,
-  inspected: Inspected,
+  inspected: InspectedWal,
 ): Promise<VerifiedSnapshots | null> {
   const beside = (name: string): string => join(dirname(walFolder), name)
   const isDataDir = [SNAPSHOT_FOLDER, COMMIT_FILE].some((name) => existsSync(beside(name)))

@@ -13,15 +13,15 @@ import { type Inspection, inspectWal } from '../../wal/inspect.js'
 import { endLostBefore, REPLACE_MEMBER, WalError } from '../../wal/refusal.js'
 import { CliError, EXIT, usageError } from '../errors.js'
 import type { CommandView } from './commands.js'
-import { pbftWords } from './pbft.js'
-import { raftWords } from './raft.js'
-import type { LogWords, Shown } from './words.js'
+import { pbftFormatter } from './pbft.js'
+import { raftFormatter } from './raft.js'
+import type { FormattedRecord, RecordFormatter } from './words.js'
 
 type Item = Inspection['recovered']['items'][number]
 type Lost = Extract<Item, { readonly kind: 'lost' }>
 export type RecoveredRecord = Exclude<Item, Lost>
 
-export interface Inspected extends Inspection {
+export interface InspectedWal extends Inspection {
   /**
    * The error with which a node would refuse the log, or null if it would start, if necessary with
    * the help of its peers.
@@ -42,7 +42,7 @@ export function walFolder(dir: string): string {
  * Reads a WAL without changing it. Throws CliError with exit code 8 if the log cannot be read, 7 if
  * this version does not support it, and 2 if there is none.
  */
-export function inspect(dir: string): Promise<Inspected> {
+export function inspect(dir: string): Promise<InspectedWal> {
   // Read the commit mark before the log, or a running node could move it past the log's end.
   const mark = markBeside(dir)
   return new Promise((done, reject) => {
@@ -62,10 +62,10 @@ export function inspect(dir: string): Promise<Inspected> {
 }
 
 /** Reports corruption if the log lacks an entry that the file `committed` shows was committed. */
-function withMark(inspected: Inspected, mark: EntryId | null): Inspected {
+function withMark(inspected: InspectedWal, mark: EntryId | null): InspectedWal {
   const { recovered, refusal } = inspected
   if (refusal !== null || mark === null) return inspected
-  const error = lostEnd(recovered, wordsOf(recovered.items).protocol, mark)
+  const error = lostEnd(recovered, detectFormatter(recovered.items).protocol, mark)
   if (error === null) return inspected
   const { file, offset } = error.refusal
   const before = recovered.damage?.stretches ?? []
@@ -83,7 +83,7 @@ function markBeside(dir: string): EntryId | null {
 }
 
 /** Returns the state machine's name from the node.json next to the WAL folder, if readable. */
-export function machineBeside(dir: string): string | undefined {
+export function readMachineName(dir: string): string | undefined {
   try {
     const text = readFileSync(join(dirname(dir), IDENTITY_FILE), 'utf8')
     return identityIn(dirname(dir), text).machine?.name
@@ -141,15 +141,15 @@ function exitCodeOf(error: WalError): number {
   return error.refusal.code === 'WAL_IO' ? EXIT.disk : EXIT.dataRefused
 }
 
-const WORDS: readonly LogWords[] = [raftWords, pbftWords]
+const WORDS: readonly RecordFormatter[] = [raftFormatter, pbftFormatter]
 
 /**
  * Returns the formatter of the protocol that can decode the longest prefix of the log. The log does
  * not name its protocol, but no record is valid in both.
  */
-export function wordsOf(items: readonly Item[]): LogWords {
+export function detectFormatter(items: readonly Item[]): RecordFormatter {
   const records = items.filter(holdsRecords)
-  const understood = (words: LogWords): number => {
+  const understood = (words: RecordFormatter): number => {
     const first = records.findIndex((record) => words.decode(record.payload) === null)
     return first === -1 ? records.length : first
   }
@@ -162,11 +162,11 @@ function holdsRecords(item: Item): item is RecoveredRecord {
 }
 
 /** Decodes a record. Throws if its bytes are invalid. */
-export function decoded(
+export function formatRecord(
   record: RecoveredRecord,
-  words: LogWords,
+  words: RecordFormatter,
   view?: CommandView,
-): readonly Shown[] {
+): readonly FormattedRecord[] {
   if (!holdsRecords(record)) return []
   const shown = words.decode(record.payload, view)
   if (shown !== null) return shown
@@ -177,7 +177,7 @@ export function decoded(
 }
 
 /** Returns the record that is shown in place of a corrupted part. */
-export function lostRecord(item: Lost, words: LogWords): Shown {
+export function lostRecord(item: Lost, words: RecordFormatter): FormattedRecord {
   const lost = words.lost(item.shape)
   if (lost !== null) return lost
   throw new CliError(

@@ -41,7 +41,7 @@ const IDLE_MS = 2_000
  */
 const TIMEOUT_SHARE = 0.8
 
-export interface Applicant {
+export interface AdmissionRequest {
   readonly request: Request
   /** When the request was submitted, and when its last caller times out (ms). */
   readonly since: number
@@ -51,7 +51,7 @@ export interface Applicant {
    * may have received it much earlier, so a quick response does not indicate a fast link.
    */
   readonly isCopy: boolean
-  /** The request's rank in the backlog, or its `SendMark` while in flight. Set by `Admission`. */
+  /** The request's rank in the backlog, or its `SendMark` while in flight. Set by `AdmissionControl`. */
   admission: { readonly client: string; readonly rank: number } | SendMark | null
 }
 
@@ -60,11 +60,11 @@ interface AdmissionSetup<A> {
   readonly queueMs: number
   readonly backlogMax: Usage
   readonly leads: () => boolean
-  readonly admit: (applicant: A) => void
-  readonly reject: (applicant: A, reason: string) => void
+  readonly admit: (pending: A) => void
+  readonly reject: (pending: A, reason: string) => void
 }
 
-export class Admission<A extends Applicant> {
+export class AdmissionControl<A extends AdmissionRequest> {
   readonly #setup: AdmissionSetup<A>
   readonly #window = newSendWindow()
   #inFlightBytes = 0
@@ -78,11 +78,11 @@ export class Admission<A extends Applicant> {
    */
   #roundFromBytes = 0
   /** The longest queueing delay in the current round trip, as a fraction of the target delay. */
-  #queued = 0
+  #delayShare = 0
   #slowRounds = 0
   /** Throughput in bytes/ms, averaged over the last two round trips. */
   #rate = 0
-  #roundBefore: SendMark | null = null
+  #previousRound: SendMark | null = null
   #isShedding = false
   /** Whether the current round trip has shed a request, or seen one miss its deadline in flight. */
   #hasMissed = false
@@ -113,27 +113,27 @@ export class Admission<A extends Applicant> {
     return this.#slowRounds >= SLOW_ROUNDS_MIN
   }
 
-  offer(applicant: A): void {
+  offer(pending: A): void {
     const isIdle = this.#inFlightBytes === 0
     if (isIdle && this.#now - this.#window.acknowledgedAt > IDLE_MS) this.#endSaturation()
     const hasRoom = isIdle || (!this.#isSaturated && this.#inFlightBytes < this.#window.bytes)
-    if (hasRoom && this.waiting === 0) return this.#admit(applicant)
-    const [bytes, client] = [sizeOf(applicant.request), clientOf(applicant.request) ?? '']
+    if (hasRoom && this.waiting === 0) return this.#admit(pending)
+    const [bytes, client] = [sizeOf(pending.request), clientOf(pending.request) ?? '']
     const own = this.#usageOf.get(client) ?? NO_USAGE
     const quota = {
       max: this.#setup.backlogMax,
       all: this.#usage,
       own: () => (client === '' ? null : own),
     }
-    if (!fitsFairQuota(bytes, quota)) return this.#setup.reject(applicant, 'too many requests wait')
+    if (!fitsFairQuota(bytes, quota)) return this.#setup.reject(pending, 'too many requests wait')
     // Fair queueing among clients that sign their requests: a busy client delays only itself.
     const rank = this.#window.acknowledgedBytes + this.#inFlightBytes + own.bytes
     const after = this.#backlog.findLastIndex(
       ({ admission: one }) =>
         one !== null && 'rank' in one && (one.client === client || one.rank <= rank),
     )
-    this.#backlog.splice(after + 1, 0, applicant)
-    applicant.admission = { client, rank }
+    this.#backlog.splice(after + 1, 0, pending)
+    pending.admission = { client, rank }
     addUsage(this.#usageOf, client, bytes)
     this.#usage.pieces++
     this.#usage.bytes += bytes
@@ -157,35 +157,35 @@ export class Admission<A extends Applicant> {
     if (this.#backlog.length === 0) return
     let aheadBytes = this.#inFlightBytes
     // Iterate over a copy, because a rejected caller may resubmit from its callback.
-    for (const applicant of [...this.#backlog]) {
-      if (!isInBacklog(applicant)) continue
-      if (this.#isLate(applicant, aheadBytes)) this.#shed(applicant)
-      else aheadBytes += sizeOf(applicant.request)
+    for (const pending of [...this.#backlog]) {
+      if (!isInBacklog(pending)) continue
+      if (this.#isLate(pending, aheadBytes)) this.#shed(pending)
+      else aheadBytes += sizeOf(pending.request)
     }
     this.#backlog = this.#backlog.filter(isInBacklog)
   }
 
   /** Called when a request finishes. `isExecuted` is true if it has a result from the machine. */
-  ended(applicant: A, isExecuted: boolean): void {
-    const { admission } = applicant
+  ended(pending: A, isExecuted: boolean): void {
+    const { admission } = pending
     if (admission === null) return
-    if ('rank' in admission) this.#leaveBacklog(applicant)
+    if ('rank' in admission) this.#leaveBacklog(pending)
     else {
-      const bytes = sizeOf(applicant.request)
-      applicant.admission = null
+      const bytes = sizeOf(pending.request)
+      pending.admission = null
       this.#inFlightBytes -= bytes
       const before = this.#window.bytes
       if (isExecuted) this.#measure(admission, bytes)
-      if (applicant.isCopy && !this.#setup.leads())
+      if (pending.isCopy && !this.#setup.leads())
         this.#window.bytes = Math.min(this.#window.bytes, before)
-      if (this.#now > applicant.deadline) this.#missed()
+      if (this.#now > pending.deadline) this.#missed()
     }
   }
 
-  #admit(applicant: A): void {
-    applicant.admission = markSent(this.#window, this.#now, this.#inFlightBytes)
-    this.#inFlightBytes += sizeOf(applicant.request)
-    this.#setup.admit(applicant)
+  #admit(pending: A): void {
+    pending.admission = markSent(this.#window, this.#now, this.#inFlightBytes)
+    this.#inFlightBytes += sizeOf(pending.request)
+    this.#setup.admit(pending)
   }
 
   #missed(): void {
@@ -193,15 +193,15 @@ export class Admission<A extends Applicant> {
     this.#isShedding = this.#isSaturated
   }
 
-  #shed(applicant: A): void {
+  #shed(pending: A): void {
     this.#missed()
-    this.#setup.reject(applicant, 'the cluster cannot commit it within its timeout')
+    this.#setup.reject(pending, 'the cluster cannot commit it within its timeout')
   }
 
-  #leaveBacklog(applicant: A): void {
-    const bytes = sizeOf(applicant.request)
-    applicant.admission = null
-    removeUsage(this.#usageOf, clientOf(applicant.request) ?? '', bytes)
+  #leaveBacklog(pending: A): void {
+    const bytes = sizeOf(pending.request)
+    pending.admission = null
+    removeUsage(this.#usageOf, clientOf(pending.request) ?? '', bytes)
     this.#usage.pieces--
     this.#usage.bytes -= bytes
   }
@@ -211,10 +211,10 @@ export class Admission<A extends Applicant> {
     const { queueMs } = this.#setup
     acknowledge(window, sent, bytes, this.#now, queueMs)
     const queued = (this.#now - sent.acknowledgedAt - (window.baseMs ?? 0)) / queueMs
-    this.#queued = Math.max(this.#queued, queued)
+    this.#delayShare = Math.max(this.#delayShare, queued)
     if (sent.acknowledgedBytes >= this.#roundFromBytes) {
       this.#endRound(sent, queued)
-      this.#queued = 0
+      this.#delayShare = 0
     }
   }
 
@@ -229,14 +229,14 @@ export class Admission<A extends Applicant> {
   #endRound(sent: SendMark, queued: number): void {
     // Count half a slow round trip if its last request was fast, because one stall spans two round
     // trips.
-    if (this.#isSlow(this.#queued)) this.#slowRounds += this.#isSlow(queued) ? 1 : 1 / 2
+    if (this.#isSlow(this.#delayShare)) this.#slowRounds += this.#isSlow(queued) ? 1 : 1 / 2
     else this.#endSaturation()
     this.#roundFromBytes = this.#window.acknowledgedBytes
-    const from = this.#roundBefore ?? sent
+    const from = this.#previousRound ?? sent
     this.#rate =
       (this.#window.acknowledgedBytes - from.acknowledgedBytes) /
       Math.max(1, this.#now - from.acknowledgedAt)
-    this.#roundBefore = sent
+    this.#previousRound = sent
     this.#hasMissed = false
   }
 
@@ -262,6 +262,6 @@ export class Admission<A extends Applicant> {
   }
 }
 
-export function isInBacklog({ admission }: Applicant): boolean {
+export function isInBacklog({ admission }: AdmissionRequest): boolean {
   return admission !== null && 'rank' in admission
 }

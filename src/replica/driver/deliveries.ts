@@ -20,7 +20,7 @@ const PROBES_PER_TIMEOUT = 10
  * The status of a sent message. `lost`: a message that the same probe covers was lost, perhaps this
  * one. `unknown`: the peer is not connected, or runs release 0.6.0 or earlier.
  */
-export type Delivery = 'in-flight' | 'delivered' | 'lost' | 'unknown'
+export type DeliveryStatus = 'in-flight' | 'delivered' | 'lost' | 'unknown'
 
 interface Link {
   /** Protocol messages sent to and received from the peer since this node started. */
@@ -39,7 +39,7 @@ interface Link {
   probedAt: number
 }
 
-interface DeliveriesSetup {
+interface DeliveryTrackerSetup {
   readonly incarnation: number
   readonly electionTimeoutMs: number
   readonly communicator: CommunicatorPort
@@ -49,11 +49,11 @@ interface DeliveriesSetup {
   readonly onReceipt: (from: NodeId) => void
 }
 
-export class Deliveries {
-  readonly #setup: DeliveriesSetup
+export class DeliveryTracker {
+  readonly #setup: DeliveryTrackerSetup
   readonly #links = new Map<NodeId, Link>()
 
-  constructor(setup: DeliveriesSetup) {
+  constructor(setup: DeliveryTrackerSetup) {
     this.#setup = setup
   }
 
@@ -87,7 +87,7 @@ export class Deliveries {
     return ++this.#linkTo(to).position
   }
 
-  deliveryOf(to: NodeId, position: number): Delivery {
+  deliveryOf(to: NodeId, position: number): DeliveryStatus {
     const { lost, confirmed } = this.#linkTo(to)
     if (this.#setup.communicator.returnsProbes?.(to) !== true) return 'unknown'
     if (position > confirmed) return 'in-flight'

@@ -7,37 +7,37 @@ import { assert, unreachable } from '../../base/assert.js'
 import type { Effect, Entry, Gate, Input, Outcome, SnapshotMeta } from '../../consensus/contract.js'
 import type { Index, NodeId, ReadId, RequestId } from '../../consensus/ids.js'
 import type { StepRecorder } from '../trace/step-recorder.js'
-import type { Deliveries } from './deliveries.js'
+import type { DeliveryTracker } from './deliveries.js'
 import type { GroupCommit } from './group-commit.js'
-import type { Pending } from './pending.js'
-import type { Reads } from './reads.js'
-import { type Retransmissions, TRACKED_BYTES_MIN } from './retransmissions.js'
+import type { PendingRequests } from './pending.js'
+import type { PendingReads } from './reads.js'
+import { type RetransmissionFilter, TRACKED_BYTES_MIN } from './retransmissions.js'
 import type { DriverSetup, Ports } from './setup.js'
 import { Throttle } from './throttle.js'
 
 interface EffectsSetup<M extends { readonly type: string }, R> {
   readonly setup: DriverSetup<M, R>
   readonly commit: GroupCommit<M, R>
-  readonly pending: Pending
-  readonly reads: Reads
-  readonly deliveries: Deliveries
-  readonly retransmissions: Retransmissions
+  readonly pending: PendingRequests
+  readonly reads: PendingReads
+  readonly deliveries: DeliveryTracker
+  readonly retransmissions: RetransmissionFilter
   readonly complete: (input: Input<M>) => void
   /** Called when the machine has applied everything up to this index. */
   readonly applied: (index: Index) => void
 }
 
-export class Effects<M extends { readonly type: string }, R> {
+export class EffectExecutor<M extends { readonly type: string }, R> {
   steps: StepRecorder<M, R> | null = null
   readonly #setup: DriverSetup<M, R>
   readonly #ports: Ports
   readonly #commit: GroupCommit<M, R>
-  readonly #pending: Pending
-  readonly #reads: Reads
-  readonly #deliveries: Deliveries
-  readonly #retransmissions: Retransmissions
+  readonly #pending: PendingRequests
+  readonly #reads: PendingReads
+  readonly #deliveries: DeliveryTracker
+  readonly #retransmissions: RetransmissionFilter
   readonly #complete: (input: Input<M>) => void
-  readonly #atIndex: (index: Index) => void
+  readonly #onApplied: (index: Index) => void
   readonly #throttle: Throttle<M>
   #stopped = false
 
@@ -51,11 +51,11 @@ export class Effects<M extends { readonly type: string }, R> {
     this.#pending = pending
     this.#reads = reads
     this.#complete = complete
-    this.#atIndex = applied
+    this.#onApplied = applied
     this.#throttle = new Throttle(setup.ports.scheduler, (to, m) => this.#send(to, m, 'none'))
   }
 
-  carryOut(effects: readonly Effect<M, R>[]): void {
+  execute(effects: readonly Effect<M, R>[]): void {
     for (const effect of effects) {
       // A port may have stopped the driver between two effects, as when the disk fails.
       if (this.#stopped) return
@@ -81,7 +81,7 @@ export class Effects<M extends { readonly type: string }, R> {
         const { to, message, gate } = effect
         assert(to !== this.#setup.id, 'a node sends nothing to itself')
         if (effect.mayWait === true) return this.#throttle.offer(to, message)
-        this.#throttle.makeWay(to, message)
+        this.#throttle.flushBefore(to, message)
         const payload = this.#setup.protocol.payloadOf?.(message) ?? null
         if (payload === null) return this.#send(to, message, gate)
         this.#retransmissions.offer(to, payload, () => this.#send(to, message, gate, payload))
@@ -108,7 +108,7 @@ export class Effects<M extends { readonly type: string }, R> {
       case 'Restore':
         machine.restore(effect.snapshot, () => {
           if (this.#stopped) return
-          this.#atIndex(effect.snapshot.index)
+          this.#onApplied(effect.snapshot.index)
           this.#pending.restored((request) => machine.storedAnswer(request))
         })
         return
@@ -180,7 +180,7 @@ export class Effects<M extends { readonly type: string }, R> {
     if (this.#stopped) return
     this.#pending.applied(index)
     this.steps?.applied({ index, requests })
-    this.#atIndex(index)
+    this.#onApplied(index)
     if (this.#pending.size === 0) return
     assert(requests.length === answers.length, 'the machine answers every request')
     for (let i = 0; i < requests.length; i++) {

@@ -13,7 +13,7 @@ interface Wait {
 
 type WaitLimits = Pick<Limits, 'queuedRequestsMax' | 'queuedBytesMax'>
 
-export class FailoverWaits {
+export class FailoverQueue {
   readonly #limits: WaitLimits
   #waits: Wait[] = []
   #bytes = 0

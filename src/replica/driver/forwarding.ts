@@ -1,13 +1,13 @@
 /** Decides which node forwards a request, and when it does so again (docs/internals/overload.md). */
 import type { CoreStatus, Request } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
-import type { Delivery } from './deliveries.js'
+import type { DeliveryStatus } from './deliveries.js'
 
 /** The maximum backoff between two attempts to forward a request, in election timeouts. */
 const TIMEOUTS_MAX = 8
 const NO_TERM = -1
 
-export interface Moment {
+export interface ForwardingContext {
   /** The current term or view, whether or not this node leads in it. */
   readonly term: number
   readonly ms: number
@@ -16,25 +16,25 @@ export interface Moment {
 }
 
 /** The attempts to forward one request. */
-export class Forwarding {
+export class ForwardingAttempts {
   /** The term, time and delivery position of the last forwarded copy. */
   #term = NO_TERM
   #ms = 0
   #position = 0
   /** Number of copies forwarded in `#term`. */
   #copies = 0
-  #isRefused = false
+  #isRejected = false
 
   /** Records that the core has rejected the current attempt to forward the request. */
   refuse(): void {
-    this.#isRefused = true
+    this.#isRejected = true
     this.#term = NO_TERM
   }
 
   /** Records a forwarding attempt, and returns whether the core has accepted the request. */
-  attempted({ term, ms, position = 0 }: Moment): boolean {
-    if (this.#isRefused) {
-      this.#isRefused = false
+  attempted({ term, ms, position = 0 }: ForwardingContext): boolean {
+    if (this.#isRejected) {
+      this.#isRejected = false
       return false
     }
     this.#copies = this.#term === term ? this.#copies + 1 : 1
@@ -48,7 +48,11 @@ export class Forwarding {
    * True if the request must be forwarded again, because the last copy was sent in another term or
    * seems lost. `probe` asks the leader whether that copy has arrived.
    */
-  isDue(now: Moment, timeoutMs: number, probe: (position: number) => Delivery): boolean {
+  isDue(
+    now: ForwardingContext,
+    timeoutMs: number,
+    probe: (position: number) => DeliveryStatus,
+  ): boolean {
     if (this.#term !== now.term) return true
     const timeouts = (now.ms - this.#ms) / timeoutMs
     const wait = Math.min(2 ** (this.#copies - 1), TIMEOUTS_MAX)

@@ -1,6 +1,6 @@
 /**
  * Group commit: writes the core's records to the WAL. Batches are appended immediately. One sync
- * runs at a time, and covers everything appended before it began. `Gate` holds each durable message
+ * runs at a time, and covers everything appended before it began. `DurabilityGate` holds each durable message
  * until the earlier batches are on disk. Batch numbers here are the core's, not the WAL's.
  */
 
@@ -24,12 +24,12 @@ const REUSED_BYTES_MAX = 2 * 1024 * 1024
 
 export class GroupCommit<M extends { readonly type: string }, R> {
   steps: StepRecorder<M, R> | null = null
-  readonly gate: Gate<HeldItem>
+  readonly gate: DurabilityGate<HeldItem>
   readonly #setup: DriverSetup<M, R>
   readonly #limits: Limits
   /** The number and size of the messages that wait for a WAL sync, by peer. */
   readonly #held = new Map<NodeId, Usage>()
-  readonly #ended: () => void
+  readonly #onSynced: () => void
   readonly #send: CommunicatorPort['send']
   #batch = new Writer()
   #syncing = false
@@ -52,8 +52,8 @@ export class GroupCommit<M extends { readonly type: string }, R> {
     this.#send = send
     this.#setup = setup
     this.#limits = limits
-    this.#ended = ended
-    this.gate = new Gate((held) => this.#leave(held))
+    this.#onSynced = ended
+    this.gate = new DurabilityGate((held) => this.#leave(held))
   }
 
   /** Number of appended batches that are not on disk yet. */
@@ -142,7 +142,7 @@ export class GroupCommit<M extends { readonly type: string }, R> {
     this.#syncing = false
     this.#syncedBatch = Math.max(this.#syncedBatch, batch)
     this.gate.durable(batch)
-    this.#ended()
+    this.#onSynced()
   }
 
   #leave(held: HeldItem): void {
@@ -160,7 +160,7 @@ export class GroupCommit<M extends { readonly type: string }, R> {
  * sent: it is never changed or withdrawn, whatever the core decides later, and its delay is no
  * different from a slow network. Messages leave in the order of their emission.
  */
-export class Gate<T> {
+export class DurabilityGate<T> {
   readonly #leave: (item: T) => void
   /** The last batch that the core emitted, and the last one on disk. */
   emittedBatch = 0

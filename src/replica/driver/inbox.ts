@@ -15,7 +15,7 @@ export interface PeerMessage {
 /** Cost of handling a message, expressed in bytes. */
 const MESSAGE_COST_BYTES = 512
 
-interface Line extends Usage {
+interface PeerQueue extends Usage {
   messages: (PeerMessage & { readonly order: number })[]
   head: number
   /** Total cost of the messages read from this peer. An idle peer accumulates no credit. */
@@ -30,10 +30,10 @@ type InboxLimits = Pick<
 export class Inbox {
   readonly #max: Usage
   readonly #crowded: Usage
-  readonly #lines = new Map<NodeId, Line>()
+  readonly #queues = new Map<NodeId, PeerQueue>()
   readonly #all: Usage = { pieces: 0, bytes: 0 }
   /** The total cost (`read`) of the peer that was served last: the fair queue's virtual time. */
-  #read = 0
+  #virtualTime = 0
   #order = 0
 
   constructor(limits: InboxLimits) {
@@ -50,63 +50,63 @@ export class Inbox {
   }
 
   hasFrom(peer: NodeId): boolean {
-    return (this.#lines.get(peer)?.pieces ?? 0) > 0
+    return (this.#queues.get(peer)?.pieces ?? 0) > 0
   }
 
   /** Returns false if the inbox is full. The message is dropped, as it could be on the network. */
   push(message: PeerMessage): boolean {
     const { length } = message.bytes
-    const line = this.#lineOf(message.from)
-    if (!fitsFairQuota(length, { max: this.#max, all: this.#all, own: () => line })) return false
-    if (line.pieces === 0) line.read = Math.max(line.read, this.#read)
-    line.messages.push({ from: message.from, bytes: message.bytes, order: ++this.#order })
-    add(line, 1, length)
+    const queue = this.#queueOf(message.from)
+    if (!fitsFairQuota(length, { max: this.#max, all: this.#all, own: () => queue })) return false
+    if (queue.pieces === 0) queue.read = Math.max(queue.read, this.#virtualTime)
+    queue.messages.push({ from: message.from, bytes: message.bytes, order: ++this.#order })
+    add(queue, 1, length)
     add(this.#all, 1, length)
     return true
   }
 
   shift(): PeerMessage | undefined {
-    const line = this.#next()
-    const message = line?.messages[line.head]
-    if (line === undefined || message === undefined) return undefined
+    const queue = this.#next()
+    const message = queue?.messages[queue.head]
+    if (queue === undefined || message === undefined) return undefined
     const { length } = message.bytes
-    this.#read = line.read
-    line.read += MESSAGE_COST_BYTES + length
-    add(line, -1, -length)
+    this.#virtualTime = queue.read
+    queue.read += MESSAGE_COST_BYTES + length
+    add(queue, -1, -length)
     add(this.#all, -1, -length)
-    line.head++
-    if (line.pieces === 0 || (line.head >= 1_024 && line.head * 2 >= line.messages.length)) {
-      line.messages = line.messages.slice(line.head)
-      line.head = 0
+    queue.head++
+    if (queue.pieces === 0 || (queue.head >= 1_024 && queue.head * 2 >= queue.messages.length)) {
+      queue.messages = queue.messages.slice(queue.head)
+      queue.head = 0
     }
     return message
   }
 
-  #next(): Line | undefined {
+  #next(): PeerQueue | undefined {
     // Read a short queue in arrival order. PBFT votes are then read after their proposal, so those
     // beyond a quorum need no signature check.
     const isCrowded =
       this.#all.pieces > this.#crowded.pieces || this.#all.bytes > this.#crowded.bytes
-    let next: Line | undefined
+    let next: PeerQueue | undefined
     let least = Number.POSITIVE_INFINITY
-    for (const line of this.#lines.values()) {
-      const first = line.messages[line.head]
+    for (const queue of this.#queues.values()) {
+      const first = queue.messages[queue.head]
       if (first === undefined) continue
-      const rank = isCrowded ? line.read : first.order
+      const rank = isCrowded ? queue.read : first.order
       if (rank >= least) continue
-      next = line
+      next = queue
       least = rank
     }
     return next
   }
 
-  #lineOf(from: NodeId): Line {
-    let line = this.#lines.get(from)
-    if (line === undefined) {
-      line = { pieces: 0, bytes: 0, messages: [], head: 0, read: 0 }
-      this.#lines.set(from, line)
+  #queueOf(from: NodeId): PeerQueue {
+    let queue = this.#queues.get(from)
+    if (queue === undefined) {
+      queue = { pieces: 0, bytes: 0, messages: [], head: 0, read: 0 }
+      this.#queues.set(from, queue)
     }
-    return line
+    return queue
   }
 }
 

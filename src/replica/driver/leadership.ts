@@ -5,9 +5,9 @@ import type { CoreStatus } from '../../consensus/contract.js'
  * requests that it appended fail only an election timeout later (PROTOCOL 2), because the next
  * leader may still commit them.
  */
-export class Leadership {
+export class LeadershipTracker {
   readonly #timeoutMs: number
-  readonly #over: (term: number) => void
+  readonly #onExpired: (term: number) => void
   /** The term or view in which this node leads, as last observed, or null. */
   term: number | null = null
   #ended: { readonly term: number; readonly at: number }[] = []
@@ -15,7 +15,7 @@ export class Leadership {
   /** Calls `over` with each term in which this node led, `timeoutMs` after it ceased to lead. */
   constructor(timeoutMs: number, over: (term: number) => void) {
     this.#timeoutMs = timeoutMs
-    this.#over = over
+    this.#onExpired = over
   }
 
   observe({ role, term }: Pick<CoreStatus, 'role' | 'term'>, now: number): void {
@@ -25,7 +25,7 @@ export class Leadership {
       this.term = leading
     }
     while (this.#ended[0] !== undefined && this.#ended[0].at <= now) {
-      this.#over(this.#ended[0].term)
+      this.#onExpired(this.#ended[0].term)
       this.#ended.shift()
     }
   }

@@ -20,9 +20,9 @@ import { type RequestIdentity, sessionKey } from '../../consensus/auth.js'
 import { PROBE_BYTES_MAX } from '../../consensus/client/retry.js'
 import type { Entry, Request } from '../../consensus/contract.js'
 import type { Index } from '../../consensus/ids.js'
-import { Admission, type Applicant, isInBacklog } from './admission.js'
-import type { Delivery } from './deliveries.js'
-import { Forwarding, type Moment } from './forwarding.js'
+import { AdmissionControl, type AdmissionRequest, isInBacklog } from './admission.js'
+import type { DeliveryStatus } from './deliveries.js'
+import { ForwardingAttempts, type ForwardingContext } from './forwarding.js'
 import type { Limits } from './limits.js'
 import type { SubmitDone, SubmitOutcome } from './outcomes.js'
 
@@ -31,7 +31,7 @@ interface Waiter {
   readonly done: SubmitDone
 }
 
-interface PendingRequest extends Applicant {
+interface PendingRequest extends AdmissionRequest {
   readonly number: number
   deadline: number
   /** The time of the last tick before the request was submitted (ms). */
@@ -49,7 +49,7 @@ interface PendingRequest extends Applicant {
   /** True for a PBFT broadcast that another backup forwards, so this node need not at once. */
   readonly isShared: boolean
   /** The attempts to forward the request to the leader. Null if it may not be forwarded. */
-  forwarding: Forwarding | null
+  forwarding: ForwardingAttempts | null
 }
 
 type PendingLimits = Pick<
@@ -74,14 +74,14 @@ const RESTORED: SubmitOutcome = {
   restored: true,
 }
 
-export class Pending {
+export class PendingRequests {
   readonly #limits: PendingLimits
   readonly #leads: () => boolean
   readonly #sessions = new Map<number | string, PassingMap<PendingRequest>>()
   /** Number of pending requests. */
   size = 0
   #submitted = 0
-  readonly #admission: Admission<PendingRequest>
+  readonly #admission: AdmissionControl<PendingRequest>
   /** Requests that may be forwarded, by their numbers. */
   readonly #forwarded = new PassingMap<PendingRequest>()
   #queue: PendingRequest[] = []
@@ -91,10 +91,10 @@ export class Pending {
   /** Entries that the core has committed, and the machine has yet to apply, by index. */
   readonly #unapplied = new PassingMap<Entry>()
   /** A lower bound of all pending deadlines, so that most ticks need not scan the requests. */
-  #earliest = Number.POSITIVE_INFINITY
+  #earliestDeadline = Number.POSITIVE_INFINITY
   /** The time of the last tick (ms). Infinite before the first tick, so that no age is reported. */
   #now = Number.POSITIVE_INFINITY
-  readonly #waited: (ms: number) => void
+  readonly #onWaited: (ms: number) => void
 
   /**
    * `leads` returns whether this node leads, as last observed. `waited` receives the age of each
@@ -105,10 +105,10 @@ export class Pending {
     leads: () => boolean = () => false,
     waited: (ms: number) => void = () => {},
   ) {
-    this.#waited = waited
+    this.#onWaited = waited
     this.#limits = limits
     this.#leads = leads
-    this.#admission = new Admission({
+    this.#admission = new AdmissionControl({
       queueMs: Math.min(QUEUE_MS_MAX, limits.electionTimeoutMs),
       // The backlog gets twice the proposal queue's limits, because it also holds the requests that
       // would otherwise wait inside the core.
@@ -159,7 +159,7 @@ export class Pending {
     const key = keyOf(request)
     const known = this.#sessions.get(key)?.get(request.seq)
     if (known !== undefined) {
-      this.#earliest = Math.min(this.#earliest, waiter.deadline)
+      this.#earliestDeadline = Math.min(this.#earliestDeadline, waiter.deadline)
       known.deadline = Math.max(known.deadline, waiter.deadline)
       if (known.more === null) known.more = [waiter]
       else known.more.push(waiter)
@@ -173,12 +173,12 @@ export class Pending {
       if (!known.queued && known.appendedTerm !== term) this.#enqueue(known)
       return
     }
-    const full = this.#fullness(request)
+    const full = this.#overloadReason(request)
     if (full !== null) {
       waiter.done({ type: 'Overloaded', reason: full })
       return
     }
-    this.#earliest = Math.min(this.#earliest, waiter.deadline)
+    this.#earliestDeadline = Math.min(this.#earliestDeadline, waiter.deadline)
     const pending: PendingRequest = {
       number: ++this.#submitted,
       request,
@@ -192,7 +192,7 @@ export class Pending {
       ended: false,
       isCopy,
       isShared,
-      forwarding: mayForward ? new Forwarding() : null,
+      forwarding: mayForward ? new ForwardingAttempts() : null,
     }
     let session = this.#sessions.get(key)
     if (session === undefined) {
@@ -241,7 +241,7 @@ export class Pending {
    * Called after the core has handled the proposal. Requests that it did not reject were appended
    * here if `leading` is a term, and forwarded otherwise.
    */
-  proposed(leading: number | null, now: Moment): void {
+  proposed(leading: number | null, now: ForwardingContext): void {
     for (const pending of this.#proposed) {
       const { forwarding } = pending
       if (pending.ended) continue
@@ -253,15 +253,15 @@ export class Pending {
 
   /** Requeues the forwarded requests that went to an earlier leader, or that were lost. */
   forwardAgain(
-    now: Moment,
+    now: ForwardingContext,
     timeoutMs: number,
-    probe: (position: number) => Delivery = () => 'unknown',
+    probe: (position: number) => DeliveryStatus = () => 'unknown',
   ): void {
     for (const pending of this.#forwarded.values()) {
       const { forwarding, queued, request } = pending
       if (forwarding === null || queued || !forwarding.isDue(now, timeoutMs, probe)) continue
       if (pending.deadline <= now.ms) this.#end(pending, indeterminate('the deadline passed'))
-      else if (this.#fullness(request, this.size - 1) === null) this.#enqueue(pending)
+      else if (this.#overloadReason(request, this.size - 1) === null) this.#enqueue(pending)
     }
   }
 
@@ -273,7 +273,7 @@ export class Pending {
     // During a leadership transfer, forward instead of redirecting. The successor cannot accept
     // requests yet, and would redirect the client back.
     if (pending.forwarding === null && isNamed && this.#leads()) {
-      pending.forwarding = new Forwarding()
+      pending.forwarding = new ForwardingAttempts()
       this.#forwarded.set(pending.number, pending)
     }
     if (
@@ -323,20 +323,21 @@ export class Pending {
   expire(now: number): void {
     this.#now = now
     this.#admission.tick(now)
-    if (now < this.#earliest) return
-    this.#earliest = Number.POSITIVE_INFINITY
+    if (now < this.#earliestDeadline) return
+    this.#earliestDeadline = Number.POSITIVE_INFINITY
     for (const pending of this.#all()) {
       if (pending.ended) continue
       const waiters = waitersOf(pending)
       const late = waiters.filter((waiter) => waiter.deadline <= now)
       const left = waiters.filter((waiter) => waiter.deadline > now)
-      for (const waiter of left) this.#earliest = Math.min(this.#earliest, waiter.deadline)
+      for (const waiter of left)
+        this.#earliestDeadline = Math.min(this.#earliestDeadline, waiter.deadline)
       if (late.length === 0) continue
       const outcome: SubmitOutcome =
         pending.appendedTerm === NEVER
           ? { type: 'Overloaded', reason: UNPROPOSED, timedOut: true }
           : indeterminate('the deadline passed')
-      const [first = this.#lingering(pending), ...more] = left
+      const [first = this.#placeholderWaiter(pending), ...more] = left
       if (first === undefined) {
         this.#end(pending, outcome)
         continue
@@ -351,12 +352,12 @@ export class Pending {
    * Returns a dummy waiter that keeps an abandoned request in the admission window for a while. The
    * request still occupies the links, which clients with short timeouts could otherwise flood.
    */
-  #lingering(pending: PendingRequest): Waiter | undefined {
+  #placeholderWaiter(pending: PendingRequest): Waiter | undefined {
     const deadline = pending.deadline + LINGER_MS
     const isLoad =
       pending.appendedTerm !== NEVER && this.#admission.inFlightBytes > LINGER_BYTES_MIN
     if (!isLoad || deadline <= this.#now) return undefined
-    this.#earliest = Math.min(this.#earliest, deadline)
+    this.#earliestDeadline = Math.min(this.#earliestDeadline, deadline)
     return { deadline, done: () => {} }
   }
 
@@ -384,7 +385,7 @@ export class Pending {
     return this.#unapplied.some(({ requests }) => requests.some(isSame))
   }
 
-  #fullness(request: Request, size = this.size): string | null {
+  #overloadReason(request: Request, size = this.size): string | null {
     if (size >= this.#limits.pendingRequestsMax) return 'too many requests wait'
     if (this.#queue.length >= this.#limits.queuedRequestsMax) return 'too many proposals wait'
     const bytes = this.#queuedBytes + request.command.length
@@ -417,7 +418,7 @@ export class Pending {
     ofSession?.delete(pending.request.seq)
     if (ofSession?.size === 0) this.#sessions.delete(key)
     this.size--
-    if (this.#now > pending.since) this.#waited(this.#now - pending.since)
+    if (this.#now > pending.since) this.#onWaited(this.#now - pending.since)
     pending.first.done(outcome)
     if (pending.more !== null) for (const waiter of pending.more) waiter.done(outcome)
   }

@@ -12,17 +12,17 @@ interface ReadWaiter {
   readonly waitsForLeader: boolean
 }
 
-export class Reads {
+export class PendingReads {
   readonly #max: number
   #queued: ReadWaiter[] = []
   /** Reads that wait for a leader. */
   #parked: ReadWaiter[] = []
-  readonly #asked = new PassingMap<ReadWaiter[]>()
+  readonly #inFlight = new PassingMap<ReadWaiter[]>()
   /** Number of pending reads. */
   size = 0
   #lastNumber = 0
   /** A lower bound of all pending deadlines, so that most ticks need not scan the reads. */
-  #earliest = Number.POSITIVE_INFINITY
+  #earliestDeadline = Number.POSITIVE_INFINITY
 
   constructor(max: number) {
     this.#max = max
@@ -38,22 +38,22 @@ export class Reads {
       return
     }
     this.size++
-    this.#earliest = Math.min(this.#earliest, deadline)
+    this.#earliestDeadline = Math.min(this.#earliestDeadline, deadline)
     this.#queued.push({ deadline, done, waitsForLeader })
   }
 
   /** Moves all queued reads into one request to the core and returns its number. */
   take(): number {
     const number = ++this.#lastNumber
-    this.#asked.set(number, this.#queued)
+    this.#inFlight.set(number, this.#queued)
     this.#queued = []
     return number
   }
 
   end(number: number, outcome: ReadOutcome): void {
-    const waiters = this.#asked.get(number)
+    const waiters = this.#inFlight.get(number)
     if (waiters === undefined) return
-    this.#asked.delete(number)
+    this.#inFlight.delete(number)
     for (const waiter of waiters) {
       if (waiter.waitsForLeader && outcome.type === 'NotLeader') {
         this.#parked.push(waiter)
@@ -65,22 +65,22 @@ export class Reads {
   }
 
   /** Requeues the reads that were waiting for a leader. */
-  askAgain(): void {
+  requeueParked(): void {
     if (this.#parked.length === 0) return
     this.#queued.push(...this.#parked)
     this.#parked = []
   }
 
   expire(now: number): void {
-    if (now < this.#earliest) return
-    this.#earliest = Number.POSITIVE_INFINITY
+    if (now < this.#earliestDeadline) return
+    this.#earliestDeadline = Number.POSITIVE_INFINITY
     const late: ReadWaiter[] = []
-    this.#queued = this.#sift(this.#queued, now, late)
-    this.#parked = this.#sift(this.#parked, now, late)
-    for (const [number, waiters] of this.#asked) {
-      const left = this.#sift(waiters, now, late)
-      if (left.length > 0) this.#asked.set(number, left)
-      else this.#asked.delete(number)
+    this.#queued = this.#removeExpired(this.#queued, now, late)
+    this.#parked = this.#removeExpired(this.#parked, now, late)
+    for (const [number, waiters] of this.#inFlight) {
+      const left = this.#removeExpired(waiters, now, late)
+      if (left.length > 0) this.#inFlight.set(number, left)
+      else this.#inFlight.delete(number)
     }
     this.size -= late.length
     for (const waiter of late)
@@ -89,15 +89,15 @@ export class Reads {
 
   endAll(outcome: ReadOutcome): void {
     const all = [...this.#queued, ...this.#parked]
-    for (const waiters of this.#asked.values()) all.push(...waiters)
+    for (const waiters of this.#inFlight.values()) all.push(...waiters)
     this.#queued = []
     this.#parked = []
-    this.#asked.clear()
+    this.#inFlight.clear()
     this.size = 0
     for (const waiter of all) waiter.done(outcome)
   }
 
-  #sift(waiters: ReadWaiter[], now: number, late: ReadWaiter[]): ReadWaiter[] {
+  #removeExpired(waiters: ReadWaiter[], now: number, late: ReadWaiter[]): ReadWaiter[] {
     const left: ReadWaiter[] = []
     for (const waiter of waiters) {
       if (waiter.deadline <= now) {
@@ -105,7 +105,7 @@ export class Reads {
         continue
       }
       left.push(waiter)
-      this.#earliest = Math.min(this.#earliest, waiter.deadline)
+      this.#earliestDeadline = Math.min(this.#earliestDeadline, waiter.deadline)
     }
     return left
   }

@@ -6,7 +6,7 @@
  */
 import { keepNewest } from '../../base/oldest.js'
 import type { NodeId } from '../../consensus/ids.js'
-import type { Deliveries } from './deliveries.js'
+import type { DeliveryTracker } from './deliveries.js'
 
 /** Delivery of smaller messages is not tracked, as resending costs little more than checking. */
 export const TRACKED_BYTES_MIN = 1024
@@ -34,13 +34,13 @@ interface Peer {
   readonly withheld: Map<string, () => void>
 }
 
-export class Retransmissions {
-  readonly #deliveries: Deliveries
+export class RetransmissionFilter {
+  readonly #deliveries: DeliveryTracker
   readonly #electionTimeoutMs: number
   readonly #now: () => number
   readonly #peers = new Map<NodeId, Peer>()
 
-  constructor(deliveries: Deliveries, electionTimeoutMs: number, now: () => number) {
+  constructor(deliveries: DeliveryTracker, electionTimeoutMs: number, now: () => number) {
     this.#deliveries = deliveries
     this.#electionTimeoutMs = electionTimeoutMs
     this.#now = now

@@ -56,7 +56,7 @@ export type ServingInput =
  * Returns the initial state. `recovered` is the last index that recovery found committed, and
  * `mark` the commit mark found at startup, if any.
  */
-export function closedGate(recovered: Index, mark: FoundMark | null): Serving {
+export function initialServingState(recovered: Index, mark: FoundMark | null): Serving {
   const { index, term, shown, isOfLastStart } = mark ?? NO_MARK
   return {
     isOpen: false,
@@ -111,7 +111,7 @@ export function isConfirmed(s: Serving): boolean {
 }
 
 /** Returns why stale reads are not served yet, or null. `committed` is the known commit index. */
-export function whyClosed(s: Serving, committed: Index): string | null {
+export function whyNotServing(s: Serving, committed: Index): string | null {
   return s.isOpen ? null : whyUnconfirmed(s, committed)
 }
 

@@ -22,7 +22,7 @@ export class Throttle<M extends { readonly type: string }> {
 
   /** Sends or delays a low-priority message. */
   offer(to: NodeId, message: M): void {
-    this.makeWay(to, message)
+    this.flushBefore(to, message)
     const peer = this.#peers.get(to)
     if (peer !== undefined) {
       peer.waiting = message
@@ -35,7 +35,7 @@ export class Throttle<M extends { readonly type: string }> {
   }
 
   /** Sends the peer's delayed message before `next`, or drops it if `next` has the same type. */
-  makeWay(to: NodeId, next: M | null): void {
+  flushBefore(to: NodeId, next: M | null): void {
     const peer = this.#peers.get(to)
     if (peer === undefined || peer.waiting === null) return
     const { waiting } = peer
@@ -50,7 +50,7 @@ export class Throttle<M extends { readonly type: string }> {
 
   readonly #endPeriod = (): void => {
     for (const [to, peer] of this.#peers) {
-      this.makeWay(to, null)
+      this.flushBefore(to, null)
       if (peer.isActive) peer.isActive = false
       else this.#peers.delete(to)
     }

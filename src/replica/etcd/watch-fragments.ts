@@ -7,10 +7,10 @@ import { encodeEvents } from './watch-response.js'
 
 /** Maximum size of a response to a watch that accepts fragments, unless one event is larger. */
 export const FRAGMENT_BYTES: number = 1.5 * 1024 * 1024
-/** The maximum number of changes that one call of `Fragments.next` examines. */
+/** The maximum number of changes that one call of `FragmentReader.next` examines. */
 const STEP_CHANGES = 1_000
 
-export class Fragments {
+export class FragmentReader {
   readonly watcher: Watcher
   readonly revision: number
   readonly #source: WatchSource

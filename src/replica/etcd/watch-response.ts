@@ -12,9 +12,9 @@ export interface LargeWatchResponse extends WatchResponse {
   readonly encodedEvents?: readonly Uint8Array[]
 }
 
-export const NO_EVENTS: WatchResponse = responseWith(undefined, 0, [])
+export const NO_EVENTS: WatchResponse = newWatchResponse(undefined, 0, [])
 
-export function responseWith(
+export function newWatchResponse(
   header: ResponseHeader | undefined,
   watchId: number,
   events: Event[],

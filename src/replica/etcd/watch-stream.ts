@@ -13,8 +13,13 @@ import type { Version } from '../../machine/kv/version.js'
 import { eventOf, eventSize, sharedEventsOf, type WatchSource } from '../../machine/watch/events.js'
 import type { WatchHub } from '../../machine/watch/hub.js'
 import type { Watcher, WatchSink } from '../../machine/watch/watcher.js'
-import { FRAGMENT_BYTES, Fragments } from './watch-fragments.js'
-import { encodeEvents, type LargeWatchResponse, NO_EVENTS, responseWith } from './watch-response.js'
+import { FRAGMENT_BYTES, FragmentReader } from './watch-fragments.js'
+import {
+  encodeEvents,
+  type LargeWatchResponse,
+  NO_EVENTS,
+  newWatchResponse,
+} from './watch-response.js'
 
 export interface WatchStreamParts {
   readonly hub: WatchHub
@@ -65,7 +70,7 @@ export class WatchStream implements WatchSink {
    * Fragments that are sent at the client's pace, and the responses queued behind them. etcd's Go
    * client loses events if another response comes between two fragments.
    */
-  #backlog: (Fragments | LargeWatchResponse)[] = []
+  #backlog: (FragmentReader | LargeWatchResponse)[] = []
   /** Unsubscribes the hub callback that sends the backlog. */
   #pacing: (() => void) | null = null
   #nextId = 0
@@ -115,7 +120,7 @@ export class WatchStream implements WatchSink {
    * Sends a progress notification to each watch that asked for them and has had no events since the
    * last call. Call it periodically.
    */
-  giveSignsOfLife(): void {
+  sendProgressNotifications(): void {
     const { hub } = this.#parts
     if (!hub.inStep(this) || this.#backlog.length > 0) return
     for (const watcher of this.#watchers.values())
@@ -164,7 +169,7 @@ export class WatchStream implements WatchSink {
     const all = sharedEventsOf(events, watcher.prevKv, compactRevision)
     if (!watcher.fragment || bytes <= FRAGMENT_BYTES) {
       const header = this.#parts.headers.of(revision)
-      this.#write(responseWith(header, watcher.id, all))
+      this.#write(newWatchResponse(header, watcher.id, all))
       return
     }
     let from = 0
@@ -188,7 +193,7 @@ export class WatchStream implements WatchSink {
     if (!watcher.fragment) return this.#refuseLarge(revision)
     const { hub, source } = this.#parts
     if (watcher.progressNotify) this.#notified.add(watcher)
-    this.#backlog.push(new Fragments(source, watcher, revision, events))
+    this.#backlog.push(new FragmentReader(source, watcher, revision, events))
     this.#pacing ??= hub.onStep(() => this.#sendBacklog())
     hub.requestStep()
   }
@@ -196,7 +201,7 @@ export class WatchStream implements WatchSink {
   #sendBacklog(): void {
     const [first] = this.#backlog
     if (first === undefined || !this.#writable) return
-    const response = first instanceof Fragments ? this.#nextFragment(first) : first
+    const response = first instanceof FragmentReader ? this.#nextFragment(first) : first
     if (response === first || response?.fragment === false) this.#backlog.shift()
     if (response !== null) this.#writable = this.#output.write(response)
     if (this.#backlog.length === 0) {
@@ -206,19 +211,19 @@ export class WatchStream implements WatchSink {
     if (this.#writable) this.drained()
   }
 
-  #nextFragment(fragments: Fragments): LargeWatchResponse | null {
+  #nextFragment(fragments: FragmentReader): LargeWatchResponse | null {
     const { watcher, revision } = fragments
     const { hub, source, headers } = this.#parts
     const { compactRevision } = source
     if (revision >= compactRevision && revision <= source.revision) {
       const fields = fragments.next()
-      return fields && { ...responseWith(headers.of(revision), watcher.id, []), ...fields }
+      return fields && { ...newWatchResponse(headers.of(revision), watcher.id, []), ...fields }
     }
     // Cancel the watch: the revision was compacted, or an older snapshot has replaced the store.
     if (this.#watchers.get(watcher.id) === watcher) this.#forget(watcher)
     hub.remove(watcher)
     const why = revision < compactRevision ? { compactRevision } : {}
-    return { ...responseWith(headers.of(0), watcher.id, []), canceled: true, ...why }
+    return { ...newWatchResponse(headers.of(0), watcher.id, []), canceled: true, ...why }
   }
 
   #write(response: LargeWatchResponse): void {

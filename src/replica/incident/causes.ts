@@ -1,7 +1,13 @@
 /** Explains from an incident's recordings why a node was silent, claiming only what they show. */
 import type { NodeId } from '../../consensus/ids.js'
-import type { History } from './history.js'
-import { type Apply, type Burst, coveredMs, cpuShareIn, type Sync } from './slowness.js'
+import type { NodeHistory } from './history.js'
+import {
+  type ApplySpan,
+  coveredMs,
+  cpuShareIn,
+  type DelayBurst,
+  type SyncSpan,
+} from './slowness.js'
 import { includes, lengthOf, overlapOf, type Span } from './spans.js'
 import { duration, listed } from './words.js'
 
@@ -9,13 +15,13 @@ import { duration, listed } from './words.js'
 export interface Cluster {
   readonly protocol: 'raft' | 'pbft'
   readonly electionTimeoutMs: number
-  readonly nodes: readonly History[]
+  readonly nodes: readonly NodeHistory[]
 }
 
 export interface Cause extends Span {
   readonly kind: 'disk' | 'link' | 'ended' | 'stall' | 'apply' | 'transfer' | 'state' | 'unknown'
   /** The node at fault. For a link: the sender, followed by the nodes that it did not reach. */
-  readonly nodes: readonly History[]
+  readonly nodes: readonly NodeHistory[]
   /** The cause in a few words, for a heading. */
   readonly title: string
   /** A clause that can follow "because", or a semicolon if `kind` is `unknown`. */
@@ -24,7 +30,7 @@ export interface Cause extends Span {
   readonly parts?: readonly Cause[]
 }
 
-export function slowDisk(node: History, sync: Sync): Cause {
+export function slowDiskCause(node: NodeHistory, sync: SyncSpan): Cause {
   const time = duration(lengthOf(sync))
   const clause = sync.isOver
     ? `${node.name}'s disk took ${time} to sync`
@@ -32,14 +38,14 @@ export function slowDisk(node: History, sync: Sync): Cause {
   return { ...sync, kind: 'disk', nodes: [node], title: `slow disk of ${node.name}`, clause }
 }
 
-function longApply(node: History, { index, ...span }: Apply): Cause {
+function longApply(node: NodeHistory, { index, ...span }: ApplySpan): Cause {
   const clause = `${node.name} took ${duration(lengthOf(span))} to apply entry ${index}`
   return { ...span, kind: 'apply', nodes: [node], title: `long apply at ${node.name}`, clause }
 }
 
 /** Returns the cause of an event loop stall: a slow apply, if one covers most of the stall. */
-function stalled(node: History, stall: Span | Burst): Cause {
-  const apply = explaining(node.longApplies, stall)
+function stalled(node: NodeHistory, stall: Span | DelayBurst): Cause {
+  const apply = bestOverlap(node.longApplies, stall)
   if (apply !== undefined) return longApply(node, apply)
   const { name } = node
   const { fromMs, toMs } = stall
@@ -54,21 +60,21 @@ function stalled(node: History, stall: Span | Burst): Cause {
   return { fromMs, toMs, kind: 'stall', nodes: [node], title, clause }
 }
 
-function timeOf(stall: Span | Burst): string {
+function timeOf(stall: Span | DelayBurst): string {
   const whole = duration(lengthOf(stall))
   if (!('delayedMs' in stall) || stall.longestMs + 1 >= stall.delayedMs) return whole
   return `${duration(stall.delayedMs)} within ${whole}, up to ${duration(stall.longestMs)} at a time`
 }
 
 /** Returns the node's stalls and long applies. Slow syncs are not included. */
-export function slowProcess(node: History): Cause[] {
+export function slowProcessCauses(node: NodeHistory): Cause[] {
   const stalls = [...node.stalls, ...node.bursts].map((one) => stalled(node, one))
   const applies = node.longApplies.map((one) => longApply(node, one))
   return [...applies, ...stalls.filter(({ kind }) => kind !== 'apply')]
 }
 
 /** Combines the causes at several nodes. The result has the time span of the latest to begin. */
-export function together(causes: readonly [Cause, ...Cause[]]): Cause {
+export function combineCauses(causes: readonly [Cause, ...Cause[]]): Cause {
   const parts = [...new Map(causes.map((one) => [one.title, one])).values()]
   const [last = causes[0]] = [...parts].sort((a, b) => b.fromMs - a.fromMs)
   if (parts.length === 1) return last
@@ -85,13 +91,18 @@ export function together(causes: readonly [Cause, ...Cause[]]): Cause {
 }
 
 /** Returns the element of `spans` that overlaps `span` most, if it covers at least half of it. */
-export function explaining<S extends Span>(spans: readonly S[], span: Span): S | undefined {
+export function bestOverlap<S extends Span>(spans: readonly S[], span: Span): S | undefined {
   const [best] = [...spans].sort((a, b) => overlapOf(b, span) - overlapOf(a, span))
   return best !== undefined && 2 * overlapOf(best, span) >= lengthOf(span) ? best : undefined
 }
 
 /** Returns why `receiver` heard nothing from `sender` during the silence. */
-export function whySilent(c: Cluster, sender: History, receiver: History, silence: Span): Cause {
+export function whySilent(
+  c: Cluster,
+  sender: NodeHistory,
+  receiver: NodeHistory,
+  silence: Span,
+): Cause {
   // Consider only the start of the silence. A long one may have other causes later.
   const early = { ...silence, toMs: Math.min(silence.toMs, silence.fromMs + c.electionTimeoutMs) }
   const middleMs = (early.fromMs + early.toMs) / 2
@@ -100,25 +111,25 @@ export function whySilent(c: Cluster, sender: History, receiver: History, silenc
     // the silence, and so had little time to send and read.
     const awakeMs = lengthOf(silence) - coveredMs(silence, node.delays)
     const bursts = awakeMs < c.electionTimeoutMs ? node.bursts : []
-    const stall = explaining(node.stalls, early) ?? explaining(bursts, early)
+    const stall = bestOverlap(node.stalls, early) ?? bestOverlap(bursts, early)
     if (stall !== undefined) return stalled(node, stall)
   }
   // Blame the disk only at a Raft follower, since no other role falls silent when its disk hangs.
   const waitsForDisk = sender.standingAt(middleMs)?.role === 'follower'
-  const sync = waitsForDisk ? explaining(sender.slowSyncs, early) : undefined
-  if (sync !== undefined) return slowDisk(sender, sync)
+  const sync = waitsForDisk ? bestOverlap(sender.slowSyncs, early) : undefined
+  if (sync !== undefined) return slowDiskCause(sender, sync)
   const others = c.nodes.filter((node) => node !== sender && node.isCovered(middleMs))
-  const deaf = others.filter((node) => explaining(node.silencesOf(sender.id), early) !== undefined)
+  const deaf = others.filter((node) => bestOverlap(node.silencesOf(sender.id), early) !== undefined)
   const hasRestarted = sender.starts.some((atMs) => includes(early, atMs))
   const isRunning = sender.isCovered(middleMs) && !hasRestarted
   if (isRunning || deaf.length < others.length) {
     const isLeader = c.protocol === 'pbft' || sender.standingAt(early.fromMs)?.role === 'leader'
     return cutLink(sender, isLeader && deaf.includes(receiver) ? deaf : [receiver], silence)
   }
-  return ended(c, sender, silence) ?? notEnded(c, sender, silence)
+  return exitCause(c, sender, silence) ?? notEnded(c, sender, silence)
 }
 
-function cutLink(sender: History, deaf: readonly History[], silence: Span): Cause {
+function cutLink(sender: NodeHistory, deaf: readonly NodeHistory[], silence: Span): Cause {
   const names = listed(deaf.map(({ name }) => name))
   const [link, was] = deaf.length === 1 ? ['link', 'was'] : ['links', 'were']
   return {
@@ -129,7 +140,7 @@ function cutLink(sender: History, deaf: readonly History[], silence: Span): Caus
 }
 
 /** Returns the node's exit as the cause of its silence, or null if there is no sign of an exit. */
-export function ended(c: Cluster, node: History, silence: Span): Cause | null {
+export function exitCause(c: Cluster, node: NodeHistory, silence: Span): Cause | null {
   const { fromMs } = silence
   const around = { fromMs: fromMs - c.electionTimeoutMs, toMs: fromMs + c.electionTimeoutMs }
   const closedAt = c.nodes.filter((other) =>
@@ -169,7 +180,7 @@ export function ended(c: Cluster, node: History, silence: Span): Cause | null {
  */
 export function probedSilence(
   c: Cluster,
-  node: History,
+  node: NodeHistory,
   leader: NodeId,
   atMs: number,
 ): Span | undefined {
@@ -179,7 +190,7 @@ export function probedSilence(
 }
 
 /** Returns the times at which `node` saw its connection with the given peer close. */
-function closings(c: Cluster, node: History, { id }: History): number[] {
+function closings(c: Cluster, node: NodeHistory, { id }: NodeHistory): number[] {
   const alarms = node
     .all('note')
     .filter(({ event, peer }) => event === 'leader-disconnected' && peer === id)
@@ -191,7 +202,7 @@ function closings(c: Cluster, node: History, { id }: History): number[] {
 }
 
 /** Returns an unknown cause for a silence, and mentions signs of an exit that came too late. */
-function notEnded(c: Cluster, node: History, silence: Span): Cause {
+function notEnded(c: Cluster, node: NodeHistory, silence: Span): Cause {
   const cause = unknown([node], silence)
   const first = (times: readonly number[], what: string): string[] => {
     const [atMs] = times.filter((one) => includes(silence, one)).sort((a, b) => a - b)
@@ -207,7 +218,7 @@ function notEnded(c: Cluster, node: History, silence: Span): Cause {
     : { ...cause, clause: `${cause.clause} (${later.join(', and ')})` }
 }
 
-function unknown(nodes: readonly History[], { fromMs, toMs }: Span): Cause {
+function unknown(nodes: readonly NodeHistory[], { fromMs, toMs }: Span): Cause {
   const names = listed(nodes.map(({ name }) => name))
   const [was, it, recording] =
     nodes.length === 1 ? ['was', 'it', 'a recording'] : ['were', 'they', 'recordings']

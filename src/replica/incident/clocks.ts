@@ -34,7 +34,7 @@ class Samples {
 }
 
 /** Samples of the messages in one recording, by peer. Both ends give a message the same key. */
-export class Exchange {
+export class MessageSamples {
   readonly to = new Map<NodeId, Samples>()
   readonly from = new Map<NodeId, Samples>()
   readonly #closed = new Set<NodeId>()
@@ -64,7 +64,7 @@ function samplesOf(all: Map<NodeId, Samples>, peer: NodeId): Samples {
 export interface NodeClock {
   readonly node: NodeId
   readonly incarnation: number
-  readonly exchange: Exchange
+  readonly exchange: MessageSamples
   /** Messages before this time are ignored: they may be retransmissions of unrecorded ones. */
   readonly trustedFromMs: number
   /** The node's wall clock minus its monotonic clock. */

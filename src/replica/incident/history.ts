@@ -3,27 +3,27 @@ import type { NodeId } from '../../consensus/ids.js'
 import { FIRST_FORMAT, type Observation, type Standing } from './format.js'
 import { SLOW_SHARE } from './observer.js'
 import {
-  type Apply,
-  type Burst,
+  type ApplySpan,
   burstsOf,
   coveredMs,
-  type Delay,
+  type DelayBurst,
   isDiskAtFault,
   isLongApply,
-  type Sync,
+  type LoopDelay,
+  type SyncSpan,
 } from './slowness.js'
-import { gapsIn, includes, joined, lengthOf, overlapOf, type Span, shifted } from './spans.js'
-import { type Observed, type Survey, usualGapMs } from './survey.js'
+import { gapsIn, includes, lengthOf, mergeSpans, overlapOf, type Span, shiftSpan } from './spans.js'
+import { type RecordingScan, type TimedObservation, usualGapMs } from './survey.js'
 
 /** A recording, and the offset from its clock to the incident's common timeline. */
-export interface Track<M extends { readonly type: string }, C> {
-  readonly survey: Survey<M, C>
+export interface AlignedRecording<M extends { readonly type: string }, C> {
+  readonly survey: RecordingScan<M, C>
   readonly offsetMs: number
 }
 
 type Of<T extends Observation['type']> = Extract<Observation, { type: T }> & { atMs: number }
 
-export class History {
+export class NodeHistory {
   readonly id: NodeId
   readonly name: string
   /** The intervals that the node's recordings cover. Empty if the node has no recording. */
@@ -31,27 +31,31 @@ export class History {
   /** The intervals in which the process ran no timer and read no message. */
   readonly stalls: readonly Span[]
   /** All event loop delays, and the bursts of delays that are too short to be stalls. */
-  readonly delays: readonly Delay[]
-  readonly bursts: readonly Burst[]
-  readonly longApplies: readonly Apply[]
-  readonly slowSyncs: readonly Sync[]
+  readonly delays: readonly LoopDelay[]
+  readonly bursts: readonly DelayBurst[]
+  readonly longApplies: readonly ApplySpan[]
+  readonly slowSyncs: readonly SyncSpan[]
   /** The times at which the node started, if a recording reaches back that far. */
   readonly starts: readonly number[]
-  readonly observed: readonly Observed[]
+  readonly observed: readonly TimedObservation[]
   readonly #heard = new Map<NodeId, Span[]>()
   readonly #gapMs: number
 
-  constructor(id: NodeId, name: string, tracks: readonly Track<{ type: string }, unknown>[]) {
+  constructor(
+    id: NodeId,
+    name: string,
+    tracks: readonly AlignedRecording<{ type: string }, unknown>[],
+  ) {
     this.id = id
     this.name = name
     const gapMs = Math.max(0, ...tracks.map(({ survey }) => usualGapMs(survey.recording.header)))
     this.#gapMs = gapMs
-    const all = (pick: (survey: Survey<{ type: string }, unknown>) => readonly Span[]) =>
-      tracks.flatMap(({ survey, offsetMs }) => pick(survey).map((one) => shifted(one, offsetMs)))
-    this.covered = joined(all(({ covered }) => covered))
-    this.stalls = gapsIn(this.covered, joined(all(({ running }) => running.spans)), gapMs)
+    const all = (pick: (survey: RecordingScan<{ type: string }, unknown>) => readonly Span[]) =>
+      tracks.flatMap(({ survey, offsetMs }) => pick(survey).map((one) => shiftSpan(one, offsetMs)))
+    this.covered = mergeSpans(all(({ covered }) => covered))
+    this.stalls = gapsIn(this.covered, mergeSpans(all(({ running }) => running.spans)), gapMs)
     for (const peer of new Set(tracks.flatMap(({ survey }) => [...survey.heard.keys()])))
-      this.#heard.set(peer, joined(all(({ heard }) => heard.get(peer)?.spans ?? [])))
+      this.#heard.set(peer, mergeSpans(all(({ heard }) => heard.get(peer)?.spans ?? [])))
     this.starts = tracks.flatMap(({ survey: { recording, covered }, offsetMs }) =>
       recording.blocks[0]?.number === 0 ? [(covered[0]?.fromMs ?? 0) + offsetMs] : [],
     )
@@ -62,7 +66,7 @@ export class History {
       recording.header.format === FIRST_FORMAT ? gapsIn(covered, running.spans, 0) : [],
     )
     this.delays = [
-      ...joined(pauses, -1).map((pause) => ({ ...pause, cpuShare: null })),
+      ...mergeSpans(pauses, -1).map((pause) => ({ ...pause, cpuShare: null })),
       ...this.all('delay').map(({ atMs, ms, cpuMs }) => ({
         ...{ fromMs: atMs - ms, toMs: atMs },
         cpuShare: typeof cpuMs === 'number' ? Math.min(1, cpuMs / ms) : null,
@@ -80,8 +84,8 @@ export class History {
     this.slowSyncs = this.#slowSyncs(slowMs)
   }
 
-  #slowSyncs(slowMs: number): Sync[] {
-    const delayed = joined([...this.stalls, ...this.delays])
+  #slowSyncs(slowMs: number): SyncSpan[] {
+    const delayed = mergeSpans([...this.stalls, ...this.delays])
     const syncs = this.all('sync').map(({ atMs, ms, isOver, loopMs = 0 }) => ({
       ...{ fromMs: atMs - ms, toMs: atMs, isOver, loopMs },
     }))
@@ -120,16 +124,18 @@ export class History {
 }
 
 /** Merges the observations without duplicates, since two files of a node may overlap. */
-function onceEach(tracks: readonly Track<{ type: string }, unknown>[]): Observed[] {
+function onceEach(
+  tracks: readonly AlignedRecording<{ type: string }, unknown>[],
+): TimedObservation[] {
   const beginOf = ({ survey, offsetMs }: (typeof tracks)[number]) =>
     (survey.covered[0]?.fromMs ?? 0) + offsetMs
-  const observed: Observed[] = []
+  const observed: TimedObservation[] = []
   const taken: Span[] = []
   for (const { survey, offsetMs } of [...tracks].sort((a, b) => beginOf(a) - beginOf(b))) {
     for (const { atMs, seen } of survey.observed)
       if (!taken.some((span) => includes(span, atMs + offsetMs)))
         observed.push({ atMs: atMs + offsetMs, seen })
-    taken.push(...survey.covered.map((span) => shifted(span, offsetMs)))
+    taken.push(...survey.covered.map((span) => shiftSpan(span, offsetMs)))
   }
   return observed.sort((a, b) => a.atMs - b.atMs)
 }

@@ -3,17 +3,17 @@ import type { Index, NodeId } from '../../consensus/ids.js'
 import { BUILD } from './build.js'
 import type { Cause, Cluster } from './causes.js'
 import { align } from './clocks.js'
-import { episodesIn, termWords } from './episodes.js'
+import { episodesIn, formatTerm } from './episodes.js'
 import type { Header } from './format.js'
-import { History, type Track } from './history.js'
-import { leadershipsIn } from './leader-changes.js'
+import { type AlignedRecording, NodeHistory } from './history.js'
+import { leaderTermsIn } from './leader-changes.js'
 import { replayablePbft } from './pbft.js'
 import { replayableRaft } from './raft.js'
 import type { Episode } from './ranking.js'
 import type { Replayable } from './recordable.js'
 import { openRecording, type Recording } from './recording.js'
 import type { Span } from './spans.js'
-import { Survey, usualGapMs } from './survey.js'
+import { RecordingScan, usualGapMs } from './survey.js'
 import { counted, duration, listed, timeOfDay } from './words.js'
 
 export interface IncidentFile {
@@ -29,11 +29,11 @@ export interface OpenOptions {
 /** Thrown if no file has any readable record. */
 export class UnreadableError extends Error {}
 
-export type AnyTrack = Track<{ readonly type: string }, unknown>
+export type AnyAlignedRecording = AlignedRecording<{ readonly type: string }, unknown>
 
 /** The analysis of a cluster's recordings. Times are on the first recording's wall clock. */
 export interface Incident extends Cluster, Span {
-  readonly tracks: readonly AnyTrack[]
+  readonly tracks: readonly AnyAlignedRecording[]
   /** The faults and leader changes, grouped by cause, worst first. */
   readonly episodes: readonly Episode[]
   /** The individual faults behind the episodes, one for each node and occurrence. */
@@ -60,7 +60,7 @@ export function openIncident(files: readonly IncidentFile[], options: OpenOption
   const surveys = ofOneCluster(files, caveats).flatMap((recording) => {
     const { protocol, build } = recording.header
     const replays = build === BUILD || options.replaysAll === true
-    const survey = new Survey(recording, replayableOf(protocol), replays, apply)
+    const survey = new RecordingScan(recording, replayableOf(protocol), replays, apply)
     if (survey.covered.length > 0) return [survey]
     caveats.push(`${recording.file} ${recording.damage ?? 'is empty'}. No record is left of it.`)
     return []
@@ -88,7 +88,7 @@ export function replayableOf(protocol: Header['protocol']): Replayable<{ type: s
 }
 
 /** Describes the result of a recording's replay, in a sentence without a subject. */
-export function replayWords({ survey, offsetMs }: AnyTrack): string {
+export function describeReplay({ survey, offsetMs }: AnyAlignedRecording): string {
   const { comparisons, isReplayed, inputs, replayedInputs } = survey
   if (!isReplayed) return 'not replayed'
   const steps = `${replayedInputs < inputs ? `${replayedInputs} of ` : ''}${counted(inputs, 'step')}`
@@ -122,7 +122,10 @@ function isSameCluster(a: Header, b: Header): boolean {
   return a.protocol === b.protocol && (isNew || shares)
 }
 
-function aligned(surveys: readonly AnyTrack['survey'][], caveats: string[]): AnyTrack[] {
+function aligned(
+  surveys: readonly AnyAlignedRecording['survey'][],
+  caveats: string[],
+): AnyAlignedRecording[] {
   const alignments = align(
     surveys.map(({ recording: { header, blocks }, exchange, covered }) => ({
       ...{ node: header.node, incarnation: header.incarnation, exchange },
@@ -138,7 +141,7 @@ function aligned(surveys: readonly AnyTrack['survey'][], caveats: string[]): Any
   return surveys.map((survey, i) => ({ survey, offsetMs: alignments[i]?.offsetMs ?? 0 }))
 }
 
-function historiesOf(tracks: readonly AnyTrack[]): History[] {
+function historiesOf(tracks: readonly AnyAlignedRecording[]): NodeHistory[] {
   const names = new Map<NodeId, string>()
   for (const { survey } of tracks) {
     const { node, members } = survey.recording.header
@@ -149,12 +152,12 @@ function historiesOf(tracks: readonly AnyTrack[]): History[] {
   return [...names]
     .map(([id, name]) => {
       const own = tracks.filter(({ survey }) => survey.recording.header.node === id)
-      return new History(id, id !== name && isShared(name) ? `${name} (${id})` : name, own)
+      return new NodeHistory(id, id !== name && isShared(name) ? `${name} (${id})` : name, own)
     })
     .sort((a, b) => (a.name < b.name ? -1 : 1))
 }
 
-function caveatsOf({ survey, offsetMs }: AnyTrack): string[] {
+function caveatsOf({ survey, offsetMs }: AnyAlignedRecording): string[] {
   const { recording, covered, thrown } = survey
   const { file, header, damage } = recording
   const time = (atMs: number) => timeOfDay(atMs + offsetMs, 1)
@@ -191,10 +194,10 @@ function unrecorded({ nodes }: Cluster, faults: readonly Span[]): string[] {
 }
 
 function calmWords(c: Cluster, ms: number): string {
-  const last = leadershipsIn(c).at(-1)
+  const last = leaderTermsIn(c).at(-1)
   return last === undefined
     ? `No recorded node knew a leader in these ${duration(ms)}.`
-    : `The recordings show no fault in these ${duration(ms)}. ${last.leader.name} led in ${termWords(c, last.term)}.`
+    : `The recordings show no fault in these ${duration(ms)}. ${last.leader.name} led in ${formatTerm(c, last.term)}.`
 }
 
 function twoLeadersIn(c: Cluster): string | null {
@@ -202,7 +205,7 @@ function twoLeadersIn(c: Cluster): string | null {
   for (const { term, leader } of c.nodes.flatMap((node) => node.all('standing'))) {
     if (leader === null) continue
     const known = leaders.get(term) ?? leader
-    if (known !== leader) return `Both ${known} and ${leader} led in ${termWords(c, term)}.`
+    if (known !== leader) return `Both ${known} and ${leader} led in ${formatTerm(c, term)}.`
     leaders.set(term, leader)
   }
   return null

@@ -2,28 +2,28 @@
 import type { NodeId } from '../../consensus/ids.js'
 import { faultsMax } from '../../consensus/pbft/quorum.js'
 import {
+  bestOverlap,
   type Cause,
   type Cluster,
-  ended,
-  explaining,
+  combineCauses,
+  exitCause,
   probedSilence,
-  slowDisk,
-  slowProcess,
-  together,
+  slowDiskCause,
+  slowProcessCauses,
   whySilent,
 } from './causes.js'
-import type { History } from './history.js'
+import type { NodeHistory } from './history.js'
 import { includes, lengthOf, overlapOf, type Span } from './spans.js'
 import { duration, listed } from './words.js'
 
-export interface Leadership {
+export interface LeaderTerm {
   readonly term: number
-  readonly leader: History
+  readonly leader: NodeHistory
   /** When the first recorded node learned of this leader. */
   readonly atMs: number
 }
 
-export interface Ending {
+export interface LeaderLoss {
   readonly cause: Cause
   /** When the leader stopped being able to do its work. */
   readonly fromMs: number
@@ -31,8 +31,8 @@ export interface Ending {
 }
 
 /** Returns the leader of each term or view that the recordings show, sorted by term. */
-export function leadershipsIn({ nodes }: Cluster): Leadership[] {
-  const byTerm = new Map<number, Leadership>()
+export function leaderTermsIn({ nodes }: Cluster): LeaderTerm[] {
+  const byTerm = new Map<number, LeaderTerm>()
   for (const { term, leader: id, atMs } of nodes.flatMap((node) => node.all('standing'))) {
     const leader = nodes.find((node) => node.id === id)
     if (leader !== undefined && atMs < (byTerm.get(term)?.atMs ?? Number.POSITIVE_INFINITY))
@@ -44,7 +44,7 @@ export function leadershipsIn({ nodes }: Cluster): Leadership[] {
 }
 
 /** Returns the last time within the span at which `node` stopped following `leader`, if it did. */
-function leftAt(node: History, leader: NodeId, span: Span): number | undefined {
+function leftAt(node: NodeHistory, leader: NodeId, span: Span): number | undefined {
   const standings = node.all('standing')
   return standings.findLast(
     (one, i) =>
@@ -53,16 +53,21 @@ function leftAt(node: History, leader: NodeId, span: Span): number | undefined {
 }
 
 /** Returns when the leader saw itself step down, or else the end of `tenure`. */
-export function ownEndOf(leader: History, tenure: Span): number {
+export function stepDownTimeOf(leader: NodeHistory, tenure: Span): number {
   return leftAt(leader, leader.id, tenure) ?? tenure.toMs
 }
 
-export function because({ kind, clause }: Cause): string {
+export function becauseClause({ kind, clause }: Cause): string {
   return kind === 'unknown' ? `; ${clause}` : `, because ${clause}`
 }
 
 /** Explains why a leader lost leadership. `tenure` ends with the next election or the records. */
-export function endOf(c: Cluster, leader: History, tenure: Span, next: History | null): Ending {
+export function explainLeaderLoss(
+  c: Cluster,
+  leader: NodeHistory,
+  tenure: Span,
+  next: NodeHistory | null,
+): LeaderLoss {
   return (
     bySlowDisk(c, leader, tenure) ??
     byPlan(c, leader, tenure) ??
@@ -78,17 +83,17 @@ export function endOf(c: Cluster, leader: History, tenure: Span, next: History |
   )
 }
 
-function bySlowDisk(c: Cluster, leader: History, tenure: Span): Ending | null {
+function bySlowDisk(c: Cluster, leader: NodeHistory, tenure: Span): LeaderLoss | null {
   const note = leader.noted('stepped-down-slow-disk', tenure)
   if (note === undefined) return null
   const seen = leader.slowSyncs.find((sync) => includes(sync, note.atMs))
   const cause =
     seen === undefined
-      ? lastBefore(slowProcess(leader), note.atMs, c.electionTimeoutMs)
-      : slowDisk(leader, seen)
+      ? lastBefore(slowProcessCauses(leader), note.atMs, c.electionTimeoutMs)
+      : slowDiskCause(leader, seen)
   const stepped = `${leader.name} stepped down`
   if (cause !== undefined)
-    return { cause, fromMs: cause.fromMs, sentence: `${stepped}${because(cause)}.` }
+    return { cause, fromMs: cause.fromMs, sentence: `${stepped}${becauseClause(cause)}.` }
   const sentence = `${stepped}, as it had not seen a sync end. The recordings do not show why.`
   return unexplained(leader, note.atMs, sentence)
 }
@@ -100,9 +105,11 @@ function lastBefore(causes: readonly Cause[], atMs: number, withinMs: number): C
 }
 
 /** Explains a leadership transfer that the leader started because it was repeatedly slow. */
-function bySlowness(c: Cluster, leader: History, atMs: number, isDisk: boolean): Ending {
+function bySlowness(c: Cluster, leader: NodeHistory, atMs: number, isDisk: boolean): LeaderLoss {
   const { name } = leader
-  const causes = isDisk ? leader.slowSyncs.map((one) => slowDisk(leader, one)) : slowProcess(leader)
+  const causes = isDisk
+    ? leader.slowSyncs.map((one) => slowDiskCause(leader, one))
+    : slowProcessCauses(leader)
   const last = lastBefore(causes, atMs, 2 * c.electionTimeoutMs)
   const clause = `its ${isDisk ? 'disk was slow' : 'event loop was delayed'} repeatedly`
   const cause = last ?? {
@@ -114,11 +121,11 @@ function bySlowness(c: Cluster, leader: History, atMs: number, isDisk: boolean):
   return { cause, fromMs: cause.fromMs, sentence }
 }
 
-function byPlan(c: Cluster, leader: History, tenure: Span): Ending | null {
+function byPlan(c: Cluster, leader: NodeHistory, tenure: Span): LeaderLoss | null {
   const end = { ...tenure, fromMs: Math.max(tenure.fromMs, tenure.toMs - 2 * c.electionTimeoutMs) }
   const first = (event: string, peer?: NodeId) =>
     c.nodes.flatMap((node) => node.noted(event, end) ?? []).find((note) => note.peer === peer)
-  const planned = (atMs: number, title: string, sentence: string): Ending => {
+  const planned = (atMs: number, title: string, sentence: string): LeaderLoss => {
     const cause = { fromMs: atMs, toMs: tenure.toMs, nodes: [leader], title, clause: sentence }
     return { cause: { ...cause, kind: 'transfer' }, fromMs: atMs, sentence }
   }
@@ -166,9 +173,14 @@ function byPlan(c: Cluster, leader: History, tenure: Span): Ending | null {
   return planned(left.atMs, `${name} left its view`, `${name} left its view by itself.`)
 }
 
-function bySilence(c: Cluster, leader: History, tenure: Span, next: History | null): Ending | null {
+function bySilence(
+  c: Cluster,
+  leader: NodeHistory,
+  tenure: Span,
+  next: NodeHistory | null,
+): LeaderLoss | null {
   const lateTenure = { ...tenure, toMs: tenure.toMs + c.electionTimeoutMs }
-  const ownEndMs = ownEndOf(leader, tenure)
+  const ownEndMs = stepDownTimeOf(leader, tenure)
   const witnesses = [...c.nodes]
     .sort((a, b) => Number(b === next) - Number(a === next))
     .flatMap((node) => {
@@ -190,16 +202,16 @@ function bySilence(c: Cluster, leader: History, tenure: Span, next: History | nu
   // If the leader is not at fault, prefer its own record of which followers have failed.
   const lostQuorum = isAtLeader ? null : byLostQuorum(c, leader, tenure)
   if (lostQuorum !== null) return lostQuorum
-  const cause = isAtLeader ? own : together([own, ...others.map(why)])
+  const cause = isAtLeader ? own : combineCauses([own, ...others.map(why)])
   const names = listed(witnesses.map(({ node }) => node.name).sort())
   const { fromMs, toMs } = first.silence
   const time = duration(Math.min(toMs, tenure.toMs) - fromMs)
-  const sentence = `${names} heard nothing from ${leader.name} for ${time}${because(cause)}.`
+  const sentence = `${names} heard nothing from ${leader.name} for ${time}${becauseClause(cause)}.`
   return { cause, fromMs, sentence }
 }
 
 /** Explains a leader change by closed connections, after which followers await no timeout. */
-function byDisconnection(c: Cluster, leader: History, tenure: Span): Ending | null {
+function byDisconnection(c: Cluster, leader: NodeHistory, tenure: Span): LeaderLoss | null {
   const lateTenure = { ...tenure, toMs: tenure.toMs + c.electionTimeoutMs }
   const witnesses = c.nodes.flatMap((node) => {
     const atMs = leftAt(node, leader.id, lateTenure)
@@ -211,7 +223,7 @@ function byDisconnection(c: Cluster, leader: History, tenure: Span): Ending | nu
     return isNoted ? [{ node, atMs }] : []
   })
   const [first] = [...witnesses].sort((a, b) => a.atMs - b.atMs)
-  if (first === undefined || first.atMs > ownEndOf(leader, tenure)) return null
+  if (first === undefined || first.atMs > stepDownTimeOf(leader, tenure)) return null
   const fromMs = first.atMs
   const silence = first.node.silencesOf(leader.id).find((one) => includes(one, fromMs))
   const span = { fromMs, toMs: silence?.toMs ?? fromMs + c.electionTimeoutMs / 2 }
@@ -222,16 +234,16 @@ function byDisconnection(c: Cluster, leader: History, tenure: Span): Ending | nu
     .all('alarm')
     .some((one) => one.reason === 'error' && includes(lateTenure, one.atMs))
   const nodes = witnesses.map(({ node }) => node)
-  const cause = (keptRunning && !hasFailed ? null : ended(c, leader, span)) ?? {
+  const cause = (keptRunning && !hasFailed ? null : exitCause(c, leader, span)) ?? {
     ...{ ...span, kind: 'link', nodes: [leader, ...nodes] },
     title: `closed connections of ${leader.name}`,
     clause: `its connections closed while ${leader.name} kept running`,
   }
-  const sentence = `${listed(nodes.map(({ name }) => name))} stopped following ${leader.name}${because(cause)}.`
+  const sentence = `${listed(nodes.map(({ name }) => name))} stopped following ${leader.name}${becauseClause(cause)}.`
   return { cause, fromMs, sentence }
 }
 
-function byLostQuorum(c: Cluster, leader: History, tenure: Span): Ending | null {
+function byLostQuorum(c: Cluster, leader: NodeHistory, tenure: Span): LeaderLoss | null {
   const note = leader.noted('stepped-down-without-quorum', tenure)
   if (note === undefined) return null
   const [first, ...others] = c.nodes.flatMap((peer) => {
@@ -240,20 +252,20 @@ function byLostQuorum(c: Cluster, leader: History, tenure: Span): Ending | null 
   })
   const stepped = `${leader.name} heard from no majority and stepped down`
   if (first === undefined) return unexplained(leader, note.atMs, `${stepped}.`)
-  const cause = together([first, ...others])
-  return { cause, fromMs: cause.fromMs, sentence: `${stepped}${because(cause)}.` }
+  const cause = combineCauses([first, ...others])
+  return { cause, fromMs: cause.fromMs, sentence: `${stepped}${becauseClause(cause)}.` }
 }
 
 /** Explains a PBFT view change in which the primary was reachable, but a request timed out. */
-function bySlowPrimary(c: Cluster, leader: History, tenure: Span): Ending | null {
+function bySlowPrimary(c: Cluster, leader: NodeHistory, tenure: Span): LeaderLoss | null {
   const notes = c.nodes.flatMap((node) => node.noted('request-timed-out', tenure) ?? [])
   const atMs = notes.map((note) => note.atMs).sort((a, b) => b - a)[0]
   if (atMs === undefined) return null
   const waited = { fromMs: atMs - c.electionTimeoutMs, toMs: atMs }
   const slow = `A request was not executed in time under ${leader.name}`
-  const slownessOf = (node: History): Cause[] => {
-    const syncs = node.slowSyncs.map((one) => slowDisk(node, one))
-    const cause = explaining([...syncs, ...slowProcess(node)], waited)
+  const slownessOf = (node: NodeHistory): Cause[] => {
+    const syncs = node.slowSyncs.map((one) => slowDiskCause(node, one))
+    const cause = bestOverlap([...syncs, ...slowProcessCauses(node)], waited)
     return cause === undefined ? [] : [cause]
   }
   // Blame slow backups only if there are more than f, since fewer cannot delay a quorum.
@@ -263,19 +275,24 @@ function bySlowPrimary(c: Cluster, leader: History, tenure: Span): Ending | null
     ...(backups.length > faultsMax(c.nodes.length) ? backups : []),
   ]
   if (first !== undefined) {
-    const cause = together([first, ...others])
-    return { cause, fromMs: cause.fromMs, sentence: `${slow}${because(cause)}.` }
+    const cause = combineCauses([first, ...others])
+    return { cause, fromMs: cause.fromMs, sentence: `${slow}${becauseClause(cause)}.` }
   }
   return unexplained(leader, waited.fromMs, `${slow}. The recordings do not show why.`)
 }
 
 /** Returns the peer's last silence that covers half of the election timeout before `atMs`. */
-function silenceAt(c: Cluster, node: History, peer: History, atMs: number): Span | undefined {
+function silenceAt(
+  c: Cluster,
+  node: NodeHistory,
+  peer: NodeHistory,
+  atMs: number,
+): Span | undefined {
   const before = { fromMs: atMs - c.electionTimeoutMs, toMs: atMs }
   return node.silencesOf(peer.id).findLast((one) => 2 * overlapOf(one, before) >= lengthOf(before))
 }
 
-function unexplained(leader: History, atMs: number, sentence: string): Ending {
+function unexplained(leader: NodeHistory, atMs: number, sentence: string): LeaderLoss {
   const cause = { fromMs: atMs, toMs: atMs, nodes: [leader], title: 'unknown', clause: '' }
   return { cause: { ...cause, kind: 'unknown' }, fromMs: atMs, sentence }
 }

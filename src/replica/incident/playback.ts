@@ -14,7 +14,7 @@ import { FRAME, type Observation, TAG, UNITS_PER_MS } from './format.js'
 import type { Recordable, Replayable, Restored } from './recordable.js'
 import type { Recording } from './recording.js'
 
-export type Played<M, C> = { readonly atMs: number } & (
+export type PlayedRecord<M, C> = { readonly atMs: number } & (
   | {
       readonly type: 'input'
       readonly input: Input<M>
@@ -93,14 +93,14 @@ export class Playback<M, C> {
   }
 
   /** Plays the next record. Returns null at the end of the recording. */
-  next(): Played<M, C> | null {
+  next(): PlayedRecord<M, C> | null {
     if (this.#ahead === null) return null
     const played = this.#play(this.#ahead)
     this.#ahead = this.#read()
     return played
   }
 
-  #play(record: Ahead<M>): Played<M, C> {
+  #play(record: Ahead<M>): PlayedRecord<M, C> {
     const { atMs } = record
     if (record.type === 'gap') this.core = null
     if (record.type === 'gap' || record.type === 'observation') return record
@@ -116,7 +116,7 @@ export class Playback<M, C> {
     }
   }
 
-  #restore(atMs: number): Played<M, C> {
+  #restore(atMs: number): PlayedRecord<M, C> {
     const [d, replayed] = [this.#decoder, this.core]
     const isTooLarge = d.r.left === 0
     this.core = this.#replays && !isTooLarge ? this.#protocol.restore(d) : null

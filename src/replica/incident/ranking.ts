@@ -1,16 +1,16 @@
 /** Attributes delayed requests to faults, groups the faults by cause, and ranks them. */
 import type { Cause, Cluster } from './causes.js'
-import type { History } from './history.js'
-import type { Leadership } from './leader-changes.js'
+import type { NodeHistory } from './history.js'
+import type { LeaderTerm } from './leader-changes.js'
 import { coveredMs } from './slowness.js'
-import { joined, lengthOf, overlapOf, type Span } from './spans.js'
+import { lengthOf, mergeSpans, overlapOf, type Span } from './spans.js'
 import { counted, duration, listed, timeOfDay } from './words.js'
 
 /** A leader change, or a fault that did not change the leader. */
 export interface Occurrence extends Span {
   readonly cause: Cause
   /** The leader after the fault or leader change, or null if the recordings show none. */
-  readonly leadership: Leadership | null
+  readonly leadership: LeaderTerm | null
   readonly isLeaderChange: boolean
   readonly text: string
 }
@@ -23,15 +23,15 @@ export interface Episode extends Occurrence {
 
 interface Wait extends Span {
   readonly count: number
-  readonly node: History
+  readonly node: NodeHistory
 }
 
 type Weighed = Occurrence & { readonly waits: Wait[] }
 
-export function ranked(
+export function rankEpisodes(
   c: Cluster,
   occurrences: readonly Occurrence[],
-  leaderships: readonly Leadership[],
+  leaderships: readonly LeaderTerm[],
 ): Episode[] {
   const groups = new Map<string, [Weighed, ...Weighed[]]>()
   const worstFirst = (a: Weighed, b: Weighed): number =>
@@ -71,7 +71,7 @@ function harmOf(c: Cluster, one: Weighed): number {
 function withWaits(
   c: Cluster,
   occurrences: readonly Occurrence[],
-  leaderships: readonly Leadership[],
+  leaderships: readonly LeaderTerm[],
 ): Weighed[] {
   const all = occurrences.map((one): Weighed => ({ ...one, waits: [] }))
   const left: Wait[] = []
@@ -81,7 +81,7 @@ function withWaits(
       const waits = holdingUp(wait, all)?.waits ?? left
       waits.push(wait)
     }
-  const others = joined(left, c.electionTimeoutMs).map(({ fromMs, toMs }): Weighed => {
+  const others = mergeSpans(left, c.electionTimeoutMs).map(({ fromMs, toMs }): Weighed => {
     const span = { fromMs, toMs }
     const title = 'long waits, cause unknown'
     const cause = { ...span, kind: 'unknown', nodes: [], title, clause: '' } as const
@@ -109,7 +109,7 @@ function holdingUp(wait: Wait, all: readonly Weighed[]): Weighed | undefined {
       isLeaderChange ||
       cause.nodes.some((node) => node === wait.node || node === leadership?.leader),
   )
-  if (2 * coveredMs(wait, joined(possible.map(spanOf))) < lengthOf(wait)) return undefined
+  if (2 * coveredMs(wait, mergeSpans(possible.map(spanOf))) < lengthOf(wait)) return undefined
   return possible.sort((a, b) => sharedMs(b) - sharedMs(a))[0]
 }
 
@@ -126,7 +126,7 @@ function waitWords({ protocol }: Cluster, waits: readonly Wait[]): string {
 
 function repeatWords(c: Cluster, group: readonly [Weighed, ...Weighed[]]): string[] {
   if (group.length === 1) return []
-  const spans = joined(group)
+  const spans = mergeSpans(group)
   const [from, to] = [timeOfDay(spans[0]?.fromMs ?? 0), timeOfDay(spans.at(-1)?.toMs ?? 0)]
   const names = [...new Set(group.flatMap(({ cause }) => cause.nodes[0]?.name ?? []))].sort()
   const where = group[0].cause.kind === 'apply' && names.length > 1 ? ` on ${listed(names)}` : ''

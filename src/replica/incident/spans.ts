@@ -18,12 +18,12 @@ export function includes({ fromMs, toMs }: Span, atMs: number): boolean {
   return fromMs <= atMs && atMs <= toMs
 }
 
-export function shifted({ fromMs, toMs }: Span, ms: number): Span {
+export function shiftSpan({ fromMs, toMs }: Span, ms: number): Span {
   return { fromMs: fromMs + ms, toMs: toMs + ms }
 }
 
 /** Merges spans that are at most `gapMs` apart. The input need not be sorted. */
-export function joined(spans: readonly Span[], gapMs = 0): Span[] {
+export function mergeSpans(spans: readonly Span[], gapMs = 0): Span[] {
   const all: Span[] = []
   for (const span of [...spans].sort((a, b) => a.fromMs - b.fromMs)) {
     const last = all.at(-1)

@@ -1,20 +1,20 @@
 /** Scans a recording once, and keeps what is needed to explain it. Times use the node's clock. */
 import type { Effect, Entry } from '../../consensus/contract.js'
 import type { Index, NodeId } from '../../consensus/ids.js'
-import { Exchange } from './clocks.js'
+import { MessageSamples } from './clocks.js'
 import type { Header, Observation } from './format.js'
-import { hashOf, Playback, type Played } from './playback.js'
+import { hashOf, Playback, type PlayedRecord } from './playback.js'
 import type { Replayable } from './recordable.js'
 import type { Recording } from './recording.js'
 import { type Span, SpanCollector } from './spans.js'
 
-export interface Observed {
+export interface TimedObservation {
   readonly atMs: number
   readonly seen: Observation
 }
 
 /** The hash of a recorded core state, and the hash that the replay had reached at that point. */
-export interface Comparison {
+export interface StateComparison {
   readonly atMs: number
   readonly recorded: string
   readonly replayed: string
@@ -30,7 +30,7 @@ function tickGapMs({ heartbeatMs }: Header): number {
   return 1.5 * heartbeatMs
 }
 
-export class Survey<M extends { readonly type: string }, C> {
+export class RecordingScan<M extends { readonly type: string }, C> {
   readonly recording: Recording
   readonly isReplayed: boolean
   /** The intervals that the recording covers. */
@@ -38,9 +38,9 @@ export class Survey<M extends { readonly type: string }, C> {
   /** When the core received any input, and when it received messages from each peer. */
   readonly running: SpanCollector
   readonly heard = new Map<NodeId, SpanCollector>()
-  readonly observed: Observed[] = []
-  readonly comparisons: Comparison[] = []
-  readonly exchange = new Exchange()
+  readonly observed: TimedObservation[] = []
+  readonly comparisons: StateComparison[] = []
+  readonly exchange = new MessageSamples()
   /** The first invariant that a recorded core state violated. */
   violation: string | null = null
   /** The core's first exception during the replay. */
@@ -87,7 +87,7 @@ export class Survey<M extends { readonly type: string }, C> {
     }
   }
 
-  #take(played: Played<M, C>): void {
+  #take(played: PlayedRecord<M, C>): void {
     const { atMs } = played
     if (played.type === 'observation') this.#observe(played)
     else if (played.type === 'gap') this.hasInvalid ||= played.isInvalid
@@ -109,7 +109,7 @@ export class Survey<M extends { readonly type: string }, C> {
     }
   }
 
-  #observe(observed: Observed): void {
+  #observe(observed: TimedObservation): void {
     const { seen, atMs } = observed
     this.observed.push(observed)
     if (seen.type === 'connection') this.exchange.connection(seen.peer, seen.isOpen, atMs)

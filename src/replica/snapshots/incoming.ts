@@ -9,13 +9,13 @@ import type { TargetFile } from '../state-transfer/fetcher.js'
 import { CheckpointTarget } from './checkpoint-transfer.js'
 import { isDeleted, type SnapshotFiles } from './files.js'
 import type { SnapshotSetup } from './setup.js'
-import { COVERED, Sink, type SkippingSender, type SnapshotSink } from './sink.js'
+import { ALREADY_COMMITTED, FileSink, type SkippingSender, type SnapshotSink } from './sink.js'
 
 export class IncomingSnapshots {
   readonly #files: SnapshotFiles
   readonly #setup: SnapshotSetup
   /** The newest snapshot that is being received. */
-  #sink: Sink | null = null
+  #sink: FileSink | null = null
   /** Earliest time at which the next snapshot from a peer may start. */
   #receiveAgainAt = 0
 
@@ -46,13 +46,13 @@ export class IncomingSnapshots {
     // Refuse a snapshot at or below the commit index. Its file could replace this node's own
     // snapshot of that index, which has another digest.
     const covered = (): boolean => snapshot.index <= this.#setup.owner.status().commitIndex
-    if (covered()) return COVERED
+    if (covered()) return ALREADY_COMMITTED
     // While lost entries are being repaired, every peer may send a snapshot, so accept only one at
     // a time. Otherwise only leaders send, and a new leader should not wait for its predecessor.
     if (this.isReceiving && this.#setup.owner.status().missing > 0) return this.#refuseLater()
     if (!this.isReceiving) this.#sink?.abort()
     if (this.#files.isBeingWritten(snapshot.index)) return this.#refuseLater()
-    this.#sink = new Sink({
+    this.#sink = new FileSink({
       bytesTotal,
       present: sender?.ranges,
       isCovered: covered,

@@ -34,7 +34,7 @@ export interface SkippingSender {
   verifying(): void
 }
 
-export const COVERED = 'everything in it is committed on this node already'
+export const ALREADY_COMMITTED = 'everything in it is committed on this node already'
 
 interface SinkSetup {
   readonly bytesTotal: number
@@ -45,7 +45,7 @@ interface SinkSetup {
   now(): number
 }
 
-export class Sink implements SnapshotSink {
+export class FileSink implements SnapshotSink {
   readonly #bytesTotal: number
   readonly #isCovered: () => boolean
   readonly #received: () => void
@@ -111,7 +111,7 @@ export class Sink implements SnapshotSink {
     // same file name, and the log refers to that file.
     if (this.#isCovered()) {
       this.abort()
-      return done(COVERED)
+      return done(ALREADY_COMMITTED)
     }
     this.#isOver = true
     this.#isFinishing = true

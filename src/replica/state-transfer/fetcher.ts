@@ -6,7 +6,7 @@
  */
 import type { SnapshotMeta } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
-import { Plan } from './plan.js'
+import { FetchPlan } from './plan.js'
 import type { Hashing, PartName } from './tree.js'
 
 /** The file to which a fetched snapshot is written. */
@@ -74,7 +74,7 @@ interface SourceAttempt {
 
 interface Transfer {
   readonly target: SnapshotMeta
-  readonly plan: Plan
+  readonly plan: FetchPlan
   /** The peer that the snapshot was last requested from. */
   from: NodeId
   file: TargetFile | null
@@ -122,7 +122,7 @@ export class Fetcher {
     if (this.#transfer === null) this.#begin(from, target)
     else {
       this.#transfer.from = from
-      this.#goOn()
+      this.#advance()
     }
     this.#watch(attempt)
   }
@@ -143,7 +143,7 @@ export class Fetcher {
     attempt.asked.delete(name)
     attempt.isDelivering = true
     this.counts.fetched++
-    this.#goOn()
+    this.#advance()
   }
 
   /** Stops all requests, writes and callbacks. */
@@ -154,7 +154,7 @@ export class Fetcher {
   }
 
   #begin(from: NodeId, target: SnapshotMeta): void {
-    const plan = new Plan(target, this.#hashing, this.#limits.window)
+    const plan = new FetchPlan(target, this.#hashing, this.#limits.window)
     const transfer: Transfer = { target, plan, from, file: null, busy: true }
     this.#transfer = transfer
     this.#ports.openTarget(target, (file) => {
@@ -163,12 +163,12 @@ export class Fetcher {
       this.#countWait()
       transfer.file = file
       transfer.busy = false
-      this.#goOn()
+      this.#advance()
     })
   }
 
   /** Advances the transfer: writes the next part, or looks for one locally, or requests it. */
-  #goOn(): void {
+  #advance(): void {
     const transfer = this.#transfer
     if (transfer === null || transfer.busy || transfer.file === null) return
     const { plan, file } = transfer
@@ -201,7 +201,7 @@ export class Fetcher {
       if (this.#transfer !== transfer) return
       this.#countWait()
       transfer.busy = false
-      this.#goOn()
+      this.#advance()
     })
   }
 

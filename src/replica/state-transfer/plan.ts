@@ -26,7 +26,7 @@ interface Wanted extends PartRef {
   readonly level: number | null
 }
 
-export class Plan {
+export class FetchPlan {
   readonly #newHasher: () => Hasher
   readonly #cutting: Cutting
   readonly #window: number

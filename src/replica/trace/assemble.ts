@@ -1,8 +1,8 @@
 /** Merges the steps that the client and each node have recorded into one trace. */
 import type { NodeId } from '../../consensus/ids.js'
 import type { RecordedStep } from '../../gen/quorate/v1/incidents.js'
-import { missingOf } from './missing.js'
-import { offsetsOf, type Passage } from './offsets.js'
+import { findIncompleteNodes } from './missing.js'
+import { offsetsOf, type TimedMessage } from './offsets.js'
 import { CLIENT, type CommandTrace, type Delivery, type RequestTrace, type Step } from './trace.js'
 import { type Context, textOf } from './words.js'
 
@@ -30,7 +30,7 @@ export interface Recordings extends Pick<CommandTrace, 'protocol' | 'error'> {
 }
 
 /** A recorded step, with its time on the client's clock and with node names in place of ids. */
-export interface Placed extends RecordedStep {
+export interface NodeStep extends RecordedStep {
   readonly node: string
 }
 
@@ -49,7 +49,7 @@ export function assemble(recordings: Recordings): CommandTrace {
     return { name, unknown, clockErrorMs }
   })
   const cluster = { protocol, nodes, voters: recordings.voters.map(nameOf) }
-  const placed = (part: Part): Placed[] =>
+  const placed = (part: Part): NodeStep[] =>
     lanes
       .flatMap((lane, i) =>
         lane[part].map((step) => ({
@@ -74,7 +74,7 @@ export function assemble(recordings: Recordings): CommandTrace {
  * Returns the messages that bound the clock offsets. The client's clock readings come first, so
  * that a faulty replica's steps cannot shift a clock beyond those bounds.
  */
-function passagesOf(lanes: readonly Lane[]): Passage[] {
+function passagesOf(lanes: readonly Lane[]): TimedMessage[] {
   const passages = lanes.flatMap(({ readings }, i) =>
     readings.flatMap(({ askedMs, nowMs, answeredMs }) => [
       { from: 0, sentMs: askedMs, to: i, arrivedMs: nowMs },
@@ -103,15 +103,15 @@ function isCause(sent: RecordedStep, step: RecordedStep, receiver: string): bool
   )
 }
 
-function fromFirstStep(steps: readonly Placed[]): Placed[] {
+function fromFirstStep(steps: readonly NodeStep[]): NodeStep[] {
   const first = steps.findIndex(({ kind }) => kind !== 'election' && kind !== 'arrived')
   return first < 0 ? [] : steps.slice(first)
 }
 
-function requestOf(all: readonly Placed[], cluster: Cluster): RequestTrace | null {
+function requestOf(all: readonly NodeStep[], cluster: Cluster): RequestTrace | null {
   const [first] = all
   if (first === undefined) return null
-  const since = ({ atMs }: Placed) => rounded(atMs - first.atMs)
+  const since = ({ atMs }: NodeStep) => rounded(atMs - first.atMs)
   const isKnown = (node: string) => cluster.nodes.some((one) => one.name === node && !one.unknown)
   const arrivals = arrivalsOf(all, cluster)
   const paired = new Set(arrivals.values())
@@ -119,7 +119,7 @@ function requestOf(all: readonly Placed[], cluster: Cluster): RequestTrace | nul
   const placed = all.filter(
     (one) => one.kind !== 'arrived' || paired.has(one) || (!isKnown(one.peer) && isHeld(one, all)),
   )
-  const rows: { readonly step: Placed; readonly to: Delivery[] }[] = []
+  const rows: { readonly step: NodeStep; readonly to: Delivery[] }[] = []
   for (const step of placed) {
     const arrival = arrivals.get(step)
     if (step.kind === 'arrived' && paired.has(step)) continue
@@ -145,12 +145,12 @@ function requestOf(all: readonly Placed[], cluster: Cluster): RequestTrace | nul
     const isCopy = step.kind === 'applied' && isRepeated(step, placed)
     return stepOf(isCopy ? { ...step, detail: 'copy' } : step, since(step), to, context)
   })
-  return { steps, missing: missingOf(placed, cluster) }
+  return { steps, missing: findIncompleteNodes(placed, cluster) }
 }
 
 /** Maps each sending step to the receiver's step for that message, if the message arrived. */
-function arrivalsOf(steps: readonly Placed[], { nodes }: Cluster): Map<Placed, Placed> {
-  const arrivals = new Map<Placed, Placed>()
+function arrivalsOf(steps: readonly NodeStep[], { nodes }: Cluster): Map<NodeStep, NodeStep> {
+  const arrivals = new Map<NodeStep, NodeStep>()
   for (const step of steps) {
     if (step.kind !== 'arrived' && step.kind !== 'received') continue
     const sender = step.kind === 'received' ? CLIENT : step.peer
@@ -166,25 +166,25 @@ function arrivalsOf(steps: readonly Placed[], { nodes }: Cluster): Map<Placed, P
   return arrivals
 }
 
-function isHeld({ node, index }: Placed, steps: readonly Placed[]): boolean {
-  const appends = (one: Placed) => one.kind === 'appended' && one.node === node
+function isHeld({ node, index }: NodeStep, steps: readonly NodeStep[]): boolean {
+  const appends = (one: NodeStep) => one.kind === 'appended' && one.node === node
   return index === 0 || steps.some((one) => appends(one) && one.index === index)
 }
 
-function isRepeated(step: Placed, steps: readonly Placed[]): boolean {
+function isRepeated(step: NodeStep, steps: readonly NodeStep[]): boolean {
   const fields = ['node', 'kind', 'peer', 'detail', 'seq'] as const
   return steps.find((one) => fields.every((field) => one[field] === step[field])) !== step
 }
 
 /** Whether `step` continues `last`, as another copy of a broadcast or a record of the same sync. */
-function isPartOf(step: Placed, last: Placed): boolean {
+function isPartOf(step: NodeStep, last: NodeStep): boolean {
   const fields = ['kind', 'message', 'index', 'term'] as const
   if (fields.some((field) => last[field] !== step[field])) return false
   if (step.kind === 'synced') return step.atMs === last.atMs
   return step.kind === 'sent' && step.peer !== last.peer && step.atMs - last.atMs <= BROADCAST_MS
 }
 
-function stepOf(placed: Placed, atMs: number, to: Delivery[], context: Context): Step {
+function stepOf(placed: NodeStep, atMs: number, to: Delivery[], context: Context): Step {
   const { node, index, term, message, peer, detail, quorum, waitedMs } = placed
   const kind = placed.kind as Step['kind']
   const step = {

@@ -1,11 +1,11 @@
 /** Describes how far a request got on each node that has not applied it, and who has not voted. */
 import { listed } from '../incident/words.js'
-import type { Cluster, Placed } from './assemble.js'
+import type { Cluster, NodeStep } from './assemble.js'
 import type { Missing } from './trace.js'
 
 type Finding = Omit<Missing, 'node'>
 
-export function missingOf(steps: readonly Placed[], cluster: Cluster): Missing[] {
+export function findIncompleteNodes(steps: readonly NodeStep[], cluster: Cluster): Missing[] {
   const appended = steps.filter(({ kind }) => kind === 'appended')
   return cluster.nodes.flatMap(({ name: node, unknown }): Missing[] => {
     if (unknown !== null) return [{ node, state: 'unknown', text: `unknown: ${unknown}` }]
@@ -29,7 +29,7 @@ export function missingOf(steps: readonly Placed[], cluster: Cluster): Missing[]
 }
 
 /** Describes what an appended entry still waits for. `own` has the node's steps for the entry. */
-function findingOf(appended: Placed, own: readonly Placed[], cluster: Cluster): Finding {
+function findingOf(appended: NodeStep, own: readonly NodeStep[], cluster: Cluster): Finding {
   const entry = `entry ${appended.index}`
   if (own.some(({ kind }) => kind === 'committed'))
     return { state: 'unapplied', text: `has committed ${entry}, but not applied it` }
@@ -40,7 +40,7 @@ function findingOf(appended: Placed, own: readonly Placed[], cluster: Cluster): 
   const isRaft = cluster.protocol === 'raft'
   const vote = isRaft ? 'AppendEntriesReply' : written.kind === 'prepared' ? 'Commit' : 'Prepare'
   // The primary's proposal counts as its Prepare.
-  const isVote = ({ message }: Placed) => message === vote || message === `Pre${vote}`
+  const isVote = ({ message }: NodeStep) => message === vote || message === `Pre${vote}`
   const votes = own.filter(
     (one) => one.kind === 'arrived' && one.term === written.term && isVote(one),
   )

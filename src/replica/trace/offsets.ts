@@ -8,7 +8,7 @@
 const ROUNDING_MS = 1e-6
 
 /** A message with its send and arrival times. `from` and `to` are the indices of the two clocks. */
-export interface Passage {
+export interface TimedMessage {
   readonly from: number
   readonly sentMs: number
   readonly to: number
@@ -25,7 +25,10 @@ export interface Offset {
  * Returns each clock's offset from the first clock. `guessesMs` are the offsets by the wall clocks,
  * which are used where the messages allow them. A message that contradicts earlier ones is ignored.
  */
-export function offsetsOf(guessesMs: readonly number[], passages: readonly Passage[]): Offset[] {
+export function offsetsOf(
+  guessesMs: readonly number[],
+  passages: readonly TimedMessage[],
+): Offset[] {
   const n = guessesMs.length
   const bounds = new Float64Array(n * n).fill(Number.POSITIVE_INFINITY)
   /** Returns the upper bound of clock `a`'s offset minus clock `b`'s offset. */

@@ -5,7 +5,7 @@
 
 import type { Leases } from '../../machine/kv/leases.js'
 import type { KeyRange } from '../../machine/kv/store.js'
-import type { Claim, LeaseEntry, LeasesAnswer } from '../../replica/dashboard-answers.js'
+import type { LeaseEntry, LeasesAnswer, LockHolder } from '../../replica/dashboard-answers.js'
 import { base64, type Keys } from './key-list.js'
 
 const LEASES_MAX = 200
@@ -25,7 +25,7 @@ export interface LeaseStore extends Pick<Keys, 'browse'> {
 
 interface Candidate {
   readonly create: number
-  readonly claim: Omit<Claim, 'waiting'>
+  readonly claim: Omit<LockHolder, 'waiting'>
 }
 
 /** `agreedMs`: the time on the clock of leases. `mayRead`: whether the caller may read a key. */
@@ -67,7 +67,7 @@ export function listLeases(
 function candidateOf(
   store: LeaseStore,
   key: string,
-  claim: Omit<Claim, 'waiting' | 'value'>,
+  claim: Omit<LockHolder, 'waiting' | 'value'>,
 ): Candidate | null {
   let found: Candidate | null = null
   store.browse(key, (at, version) => {
@@ -79,7 +79,7 @@ function candidateOf(
   return found
 }
 
-function claimOf(candidates: readonly Candidate[]): Claim[] {
+function claimOf(candidates: readonly Candidate[]): LockHolder[] {
   const [first] = candidates.toSorted((a, b) => a.create - b.create)
   return first === undefined ? [] : [{ ...first.claim, waiting: candidates.length - 1 }]
 }

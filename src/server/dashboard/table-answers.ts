@@ -2,7 +2,7 @@
 import type {
   JobState,
   JobsAnswer,
-  MendedAnswer,
+  JobsChangedAnswer,
   RowAnswer,
   RowsAnswer,
   SavedAnswer,
@@ -142,14 +142,14 @@ async function jobs({ tables, fields, options }: Call): Promise<JobsAnswer> {
   }
 }
 
-async function retryJobs(call: Call): Promise<MendedAnswer> {
+async function retryJobs(call: Call): Promise<JobsChangedAnswer> {
   const { tables, fields, options } = call
   const queue = textOf(fields, 'queue')
   if (fields.isAll === true) return { count: await tables.retryAll(queue, whileAwaited(call)) }
   return { count: Number(await tables.retry(queue, textOf(fields, 'id'), options)) }
 }
 
-async function cancelJobs(call: Call): Promise<MendedAnswer> {
+async function cancelJobs(call: Call): Promise<JobsChangedAnswer> {
   const { tables, fields, options } = call
   const [queue, state] = [textOf(fields, 'queue'), stateOf(fields)]
   if (fields.isAll === true)

@@ -96,7 +96,7 @@ export function serveWatches(
     tooLarge: (message: string) => stream.fail(new RpcError(Code.RESOURCE_EXHAUSTED, message)),
   }
   const watches = new WatchStream(output, parts, quota)
-  const timer = setInterval(() => watches.giveSignsOfLife(), parts.progressMs).unref()
+  const timer = setInterval(() => watches.sendProgressNotifications(), parts.progressMs).unref()
   /** Requests handled in this turn. */
   let taken = 0
   const nextTurn = (): void => {

@@ -117,7 +117,7 @@ export class WatchClients {
     }
     const notice = () => {
       if (!open) return
-      if (this.#world.chance(0.5)) stream.giveSignsOfLife()
+      if (this.#world.chance(0.5)) stream.sendProgressNotifications()
       else stream.take({ requestUnion: { $case: 'progressRequest', value: {} } })
       this.#world.after(this.#world.exponential(NOTICE_MS_MEAN), notice)
     }

@@ -2,8 +2,8 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { EMPTY, toHex } from '../../../src/base/bytes.js'
 import { SILENT } from '../../../src/base/log.js'
-import type { Answered } from '../../../src/cli/cluster-view.js'
-import { isReported } from '../../../src/cli/commands/member-key.js'
+import type { EndpointStatus } from '../../../src/cli/cluster-view.js'
+import { isNewKeyReported } from '../../../src/cli/commands/member-key.js'
 import { replyKeyring } from '../../../src/client/pbft/connect-cluster.js'
 import { Keyring } from '../../../src/consensus/authentication/keyring.js'
 import { ReplicaKeys } from '../../../src/consensus/authentication/replica-keys.js'
@@ -230,8 +230,8 @@ it.each([
   ['replicas that could show a proof', ['n1', 'n3'], ['replicaChanges'], false],
 ])('member replace, when a key is reported by %s', (_, names, readable, isMade) => {
   const said = { upgrade: { readable }, pbft: { replicaKeys: [named('n2', signerOf(9))] } }
-  const seen = names.map((name) => ({ status: { name, ...said } }) as Answered)
-  expect(isReported(seen, FIRST, NEW_KEY)).toBe(isMade)
+  const seen = names.map((name) => ({ status: { name, ...said } }) as EndpointStatus)
+  expect(isNewKeyReported(seen, FIRST, NEW_KEY)).toBe(isMade)
 })
 
 describe('a cluster file', () => {

@@ -1,8 +1,8 @@
 /** What commands make of the reports of four PBFT replicas, of which n1 is faulty. */
 import { expect, it } from 'vitest'
 import { EMPTY } from '../../../src/base/bytes.js'
-import { withTrueNames } from '../../../src/cli/agreement.js'
-import { answered, MemberNames } from '../../../src/cli/cluster-view.js'
+import { withVerifiedNames } from '../../../src/cli/agreement.js'
+import { MemberNames, successfulStatuses } from '../../../src/cli/cluster-view.js'
 import { fileOf } from '../../../src/cli/commands/incident-save.js'
 import { upgradeOf } from '../../../src/cli/commands/upgrade.js'
 import { agreedList } from '../../../src/cli/replica-list.js'
@@ -30,8 +30,8 @@ function seenWith(lie: Partial<StatusResponse>) {
 }
 
 it('drops a status under the name of another replica', () => {
-  const seen = withTrueNames(seenWith({ name: 'n2' }), cluster)
-  expect(answered(seen).map(({ endpoint }) => endpoint)).toEqual(['n2:1', 'n3:1', 'n4:1'])
+  const seen = withVerifiedNames(seenWith({ name: 'n2' }), cluster)
+  expect(successfulStatuses(seen).map(({ endpoint }) => endpoint)).toEqual(['n2:1', 'n3:1', 'n4:1'])
 })
 
 it('ignores members and labels that one replica invents', () => {
@@ -40,7 +40,7 @@ it('ignores members and labels that one replica invents', () => {
     name,
     label: 'x',
   }))
-  expect(new MemberNames(withTrueNames(seenWith({ peers, label: 'y' }), cluster)).all).toEqual(
+  expect(new MemberNames(withVerifiedNames(seenWith({ peers, label: 'y' }), cluster)).all).toEqual(
     NAMES,
   )
 })

@@ -1,11 +1,11 @@
 /** Arguments as etcdctl accepts them, converted for commander. */
 import { describe, expect, it } from 'vitest'
 import { CliError } from '../../../src/cli/errors.js'
-import { plainArguments } from '../../../src/cli/parse/arguments.js'
+import { normalizeArguments } from '../../../src/cli/parse/arguments.js'
 import { buildProgram } from '../../../src/cli/program/program.js'
 
 const program = buildProgram(() => {})
-const plain = (line: string): string => plainArguments(program, line.split(' ')).join(' ')
+const plain = (line: string): string => normalizeArguments(program, line.split(' ')).join(' ')
 
 it.each(program.commands.map((one) => one.name()))('finds %s among few commands', (name) => {
   const { commands } = buildProgram(() => {}, [name])

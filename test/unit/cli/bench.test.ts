@@ -1,6 +1,11 @@
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { hasRepeats, percentile, runLoad } from '../../../src/cli/bench/load.js'
-import { benchCells, benchJson, measured, workBetween } from '../../../src/cli/bench/report.js'
+import {
+  benchCells,
+  benchJson,
+  toMeasurement,
+  walUsageBetween,
+} from '../../../src/cli/bench/report.js'
 import { PBFT_SCENARIOS } from '../../../src/cli/bench/scenarios.js'
 import { ClientError } from '../../../src/client/index.js'
 import type { StatusResponse } from '../../../src/gen/quorate/v1/quorate.js'
@@ -76,7 +81,7 @@ describe('a report', () => {
       name,
       counters: Object.entries(counters).map(([name, value]) => ({ name, value })),
     }) as unknown as StatusResponse
-  const nodes = workBetween(
+  const nodes = walUsageBetween(
     [status('n1', { wal_syncs: 5, wal_bytes: 1_000 }), status('n2', {})],
     [status('n1', { wal_syncs: 25, wal_bytes: 2_001_000 }), status('n2', {})],
   )
@@ -89,7 +94,7 @@ describe('a report', () => {
   })
 
   it('has the documented fields', () => {
-    const row = measured(
+    const row = toMeasurement(
       'unary-1',
       {
         latenciesMs: sorted(1, 2, 3.00049, 4),

@@ -8,8 +8,8 @@ import { LogFile } from '../../../src/cli/dev/child.js'
 import { planCluster, readCluster, writeCluster } from '../../../src/cli/dev/folder.js'
 import { keyFileOf, withKeys } from '../../../src/cli/dev/keys.js'
 import { pickPorts, requireFree } from '../../../src/cli/dev/ports.js'
-import { newRestarts, onDeath } from '../../../src/cli/dev/restarts.js'
-import { NODES_HERE_MAX } from '../../../src/cli/program/options.js'
+import { newRestartState, nextRestartDelay } from '../../../src/cli/dev/restarts.js'
+import { LOCAL_NODES_MAX } from '../../../src/cli/program/options.js'
 import { keyChangeBytes } from '../../../src/consensus/key-change.js'
 import {
   parseClusterFile,
@@ -58,9 +58,9 @@ describe('the folder of a development cluster', () => {
   })
 
   it('is reused with any permitted number of nodes', () => {
-    const cluster = planCluster({ ...FLAGS, nodes: NODES_HERE_MAX }, null, null)
+    const cluster = planCluster({ ...FLAGS, nodes: LOCAL_NODES_MAX }, null, null)
     writeCluster(dir, cluster)
-    expect(readCluster(dir)?.nodes).toHaveLength(NODES_HERE_MAX)
+    expect(readCluster(dir)?.nodes).toHaveLength(LOCAL_NODES_MAX)
     // The nodes after the first start with empty data directories.
     writeCluster(dir, planCluster(FLAGS, null, null))
   })
@@ -198,26 +198,26 @@ describe('ports', () => {
 
 describe('restarts', () => {
   it('are immediate at first, then delayed by up to 5 s', () => {
-    const restarts = newRestarts()
-    const delays = [0, 1, 2, 3, 4, 5].map((i) => onDeath(restarts, i * 20_000, 1_000))
+    const restarts = newRestartState()
+    const delays = [0, 1, 2, 3, 4, 5].map((i) => nextRestartDelay(restarts, i * 20_000, 1_000))
     expect(delays).toEqual([0, 500, 1_000, 2_000, 4_000, 5_000])
   })
 
   it('are immediate again after 30 s', () => {
-    const restarts = newRestarts()
-    onDeath(restarts, 0, 10)
-    onDeath(restarts, 1_000, 10)
-    expect(onDeath(restarts, 40_000, 30_000)).toBe(0)
+    const restarts = newRestartState()
+    nextRestartDelay(restarts, 0, 10)
+    nextRestartDelay(restarts, 1_000, 10)
+    expect(nextRestartDelay(restarts, 40_000, 30_000)).toBe(0)
   })
 
   it('end after the fifth failure within 10 s', () => {
-    const restarts = newRestarts()
-    const delays = [0, 1_000, 3_000, 5_000, 9_000].map((at) => onDeath(restarts, at, 10))
+    const restarts = newRestartState()
+    const delays = [0, 1_000, 3_000, 5_000, 9_000].map((at) => nextRestartDelay(restarts, at, 10))
     expect(delays.slice(0, 4)).not.toContain(null)
     expect(delays[4]).toBe(null)
-    const slower = newRestarts()
+    const slower = newRestartState()
     for (const at of [0, 3_000, 6_000, 9_000, 12_000])
-      expect(onDeath(slower, at, 10)).not.toBe(null)
+      expect(nextRestartDelay(slower, at, 10)).not.toBe(null)
   })
 })
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { fromRecords, type Resolver } from '../../../src/cli/discovery/dns-records.js'
+import { discoverInDns, type Resolver } from '../../../src/cli/discovery/dns-records.js'
 
 const VALUES = { 'discovery-srv': 'Example.test.' }
 const ADDRESSES: Record<string, string[]> = {
@@ -24,12 +24,12 @@ function resolver(plain: string[] | string, secure: string[] | string = 'ENODATA
 
 it('names members after their hosts in any order, and finds this one by its address', async () => {
   expect(
-    await fromRecords(VALUES, [OWN], resolver(['B.example.test.'], ['a.example.test'])),
+    await discoverInDns(VALUES, [OWN], resolver(['B.example.test.'], ['a.example.test'])),
   ).toEqual({
     name: 'b',
     cluster: 'a=https://a.example.test:2380,b=http://b.example.test:2380',
   })
-  const { name } = await fromRecords(VALUES, [OWN], resolver(['b.example.test', 'b.other.test']))
+  const { name } = await discoverInDns(VALUES, [OWN], resolver(['b.example.test', 'b.other.test']))
   expect(name).toBe('b.example.test-2380')
 })
 
@@ -40,7 +40,7 @@ it.each([
   ['a host of another domain', resolver(['b.example.test'], ['notexample.test']), /is not in/],
 ])('rejects %s', async (_, dns, message) => {
   const values = { ...VALUES, 'peer-cert-file': 'c.crt' }
-  await expect(fromRecords(values, [OWN], dns)).rejects.toThrow(message)
+  await expect(discoverInDns(values, [OWN], dns)).rejects.toThrow(message)
 })
 
 it.each([
@@ -56,6 +56,6 @@ it.each([
     return (name.endsWith('_tcp.example.test') ? known : failing).recordsOf(name)
   }
   const dns = { ...known, recordsOf, settings: () => Promise.resolve(settings) }
-  expect((await fromRecords({ 'discovery-srv': domain }, [OWN], dns)).name).toBe('b')
+  expect((await discoverInDns({ 'discovery-srv': domain }, [OWN], dns)).name).toBe('b')
   expect([...asked]).toEqual(expected)
 })

@@ -7,7 +7,7 @@ import { join, resolve } from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
 import { CliError } from '../../../src/cli/errors.js'
 import { toServeConfig } from '../../../src/cli/serve-config.js'
-import { gather } from '../../../src/cli/serve-written.js'
+import { gatherSettings } from '../../../src/cli/serve-written.js'
 import { freePorts } from '../../support/ports.js'
 
 const ETCD = resolve(import.meta.dirname, '../../../bin/etcd')
@@ -20,7 +20,7 @@ function config(
   source = 'cli',
 ) {
   return toServeConfig(
-    gather({ dataDir: join(dir, 'data'), ...options }, () => source, environment),
+    gatherSettings({ dataDir: join(dir, 'data'), ...options }, () => source, environment),
   )
 }
 

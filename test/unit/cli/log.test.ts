@@ -20,7 +20,7 @@ import { formatLine } from '../../../src/cli/log/etcd-line.js'
 import { openLog } from '../../../src/cli/log/open-log.js'
 import { RotatingFile } from '../../../src/cli/log/rotating-file.js'
 import { toServeConfig } from '../../../src/cli/serve-config.js'
-import { gather } from '../../../src/cli/serve-written.js'
+import { gatherSettings } from '../../../src/cli/serve-written.js'
 import { DEFAULT_TIMING } from '../../../src/node/config.js'
 import { Notices } from '../../../src/node/status/notices.js'
 import { lacks } from '../../support/facilities.js'
@@ -36,7 +36,9 @@ afterEach(() => {
 })
 
 const config = (options: Record<string, unknown>, environment = {}) =>
-  toServeConfig(gather({ dataDir: join(dir, 'data'), ...options }, () => 'cli', environment))
+  toServeConfig(
+    gatherSettings({ dataDir: join(dir, 'data'), ...options }, () => 'cli', environment),
+  )
 
 describe('the settings of the log', () => {
   it.each([

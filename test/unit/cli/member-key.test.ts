@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { toHex } from '../../../src/base/bytes.js'
-import type { Seen } from '../../../src/cli/cluster-view.js'
-import { unfinished } from '../../../src/cli/commands/await-change.js'
+import type { StatusResult } from '../../../src/cli/cluster-view.js'
+import { unknownOutcomeError } from '../../../src/cli/commands/await-change.js'
 import { checkReleases, replicasAt } from '../../../src/cli/commands/member-key.js'
 import { ClientError } from '../../../src/client/errors.js'
 import { encodeClusterFile } from '../../../src/crypto/cluster-file.js'
@@ -30,13 +30,15 @@ it('no replica is added or removed while another one runs an earlier release', (
       status: { ...StatusResponse.decode(new Uint8Array(0)), name, upgrade },
     }
   }
-  const seen = [reading('n1', ['replicaChanges']), reading('n2', ['senders'])] as Seen[]
+  const seen = [reading('n1', ['replicaChanges']), reading('n2', ['senders'])] as StatusResult[]
   expect(() => checkReleases(seen, 'n5')).toThrow('an earlier release runs on n2:')
   expect(() => checkReleases(seen, 'n2')).not.toThrow()
 })
 
 it('a change of a key whose outcome is unknown exits with 4, and says to repeat the command', () => {
-  expect(unfinished(new ClientError('Indeterminate', 'the deadline passed'))).toMatchObject({
+  expect(
+    unknownOutcomeError(new ClientError('Indeterminate', 'the deadline passed')),
+  ).toMatchObject({
     exitCode: 4,
     message: 'the deadline passed; repeat the command to resume',
   })

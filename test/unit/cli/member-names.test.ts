@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest'
-import { MemberNames, type Seen } from '../../../src/cli/cluster-view.js'
-import { statusTable, unseenLines } from '../../../src/cli/format/status.js'
+import { MemberNames, type StatusResult } from '../../../src/cli/cluster-view.js'
+import { missingMemberLines, statusTable } from '../../../src/cli/format/status.js'
 import { memberIds } from '../../../src/cli/named-nodes.js'
 import type { StatusResponse } from '../../../src/gen/quorate/v1/quorate.js'
 
 type Peer = { readonly name: string; readonly label?: string }
 
-function seen(status: Peer, ...peers: readonly Peer[]): Seen {
+function seen(status: Peer, ...peers: readonly Peer[]): StatusResult {
   const known = { ...status, peers } as unknown as StatusResponse
   return { endpoint: status.name, status: known }
 }
@@ -31,7 +31,7 @@ it('names members that no endpoint is, and says why an endpoint does not answer'
   const one = seen({ name: 'n1' }, { name: 'n2' }, { name: '18@2', label: 'n3' })
   if ('status' in one) Object.assign(one.status, { term: 2, leader: '18@2' })
   const refused = { endpoint: 'h:1', error: 'h:1: connection refused' }
-  expect(unseenLines([one, refused])).toEqual([
+  expect(missingMemberLines([one, refused])).toEqual([
     'n3: the leader, not connected; not among the endpoints that answer',
     'n2: not connected; not among the endpoints that answer',
   ])

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest'
-import { replacementBy } from '../../../src/cli/commands/member-change.js'
+import { newPromotionCheck } from '../../../src/cli/commands/member-change.js'
 import type { StatusResponse } from '../../../src/gen/quorate/v1/quorate.js'
 
 it('a member is replaced once the last configuration is committed, also while the log grows', () => {
-  const hasReplaced = replacementBy('new')
+  const hasReplaced = newPromotionCheck('new')
   const at = (
     term: number,
     commitIndex: number,

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { narrowed, wrapped } from '../../../src/cli/format/narrow.js'
+import { fitToWidth, wrapText } from '../../../src/cli/format/narrow.js'
 
 const gridOf = (...lines: string[]) => {
   const [head, ...rows] = lines.map((line) => line.split('|'))
@@ -14,11 +14,11 @@ const statusAt = (host: string) =>
   )
 
 it('a table that fits stays as it is', () => {
-  expect(narrowed(statusAt('h'), 130)).toEqual({ ...statusAt('h'), lines: [] })
+  expect(fitToWidth(statusAt('h'), 130)).toEqual({ ...statusAt('h'), lines: [] })
 })
 
 it('columns that do not fit become lines', () => {
-  expect(narrowed(statusAt('h'), 80)).toEqual({
+  expect(fitToWidth(statusAt('h'), 80)).toEqual({
     ...gridOf(
       'name|endpoint|role|term|applied|lag|state hash',
       'n1|h:2379|pre-candidate|2|7|2|01234567',
@@ -31,7 +31,7 @@ it('columns that do not fit become lines', () => {
 
 it('long addresses give way to the state', () => {
   const host = 'quorate-0.quorate-peers.production.svc'
-  const { head, lines } = narrowed(statusAt(host), 80)
+  const { head, lines } = fitToWidth(statusAt(host), 80)
   expect(head).toEqual(['name', 'role', 'term', 'applied', 'lag', 'state hash'])
   expect(lines).toContain(`n2 endpoint: ${host}:2389`)
 })
@@ -41,5 +41,5 @@ it.each([
   ['run `quorate member replace n2`', 'run `quorate member\n  replace n2`'],
   ['see docs/something-is-wrong.md now', 'see\n  docs/something-is-wrong.md\n  now'],
 ])('wraps %j between words', (text, lines) => {
-  expect(wrapped(text, 20)).toBe(lines)
+  expect(wrapText(text, 20)).toBe(lines)
 })

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process'
 import { resolve } from 'node:path'
 import { report } from '../../../src/cli/errors.js'
-import { plainArguments } from '../../../src/cli/parse/arguments.js'
+import { normalizeArguments } from '../../../src/cli/parse/arguments.js'
 import { buildProgram } from '../../../src/cli/program/program.js'
 
 export const MAIN = resolve(import.meta.dirname, '../../../bin/quorate.js')
@@ -28,7 +28,7 @@ export async function runHere(args: readonly string[]): Promise<Ran> {
     const program = buildProgram((exitCode) => {
       code = exitCode
     }, args)
-    await program.parseAsync(plainArguments(program, [...args]), { from: 'user' })
+    await program.parseAsync(normalizeArguments(program, [...args]), { from: 'user' })
   } catch (error) {
     code = report(error)
   } finally {

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { SILENT } from '../../../src/base/log.js'
 import { readAuthToken } from '../../../src/cli/auth-token.js'
 import { toServeConfig } from '../../../src/cli/serve-config.js'
-import { gather } from '../../../src/cli/serve-written.js'
+import { gatherSettings } from '../../../src/cli/serve-written.js'
 import { readClusterFile } from '../../../src/crypto/cluster-file.js'
 import { readKeyFile } from '../../../src/crypto/key-file.js'
 import { ROOT_PASSWORD_FILE, takeRootPassword } from '../../../src/node/directory/root-password.js'
@@ -87,7 +87,7 @@ it.each([
     const file = join(root, 'secret')
     writeFileSync(file, bytes, { mode: 0o600 })
     const flags = { clusterSecretFile: file, authToken: `jwt,sign-method=HS256,priv-key=${file}` }
-    const { node, warnings } = toServeConfig(gather(flags, () => 'cli'))
+    const { node, warnings } = toServeConfig(gatherSettings(flags, () => 'cli'))
     expect(node.peerAuth.secret).toEqual(Buffer.from(bytes.toString().trim()))
     expect(node.users?.jwt?.signingKey?.export()).toEqual(bytes)
     expect(warnings.filter((one) => one.startsWith(`${file} is saved as UTF-16`))).toHaveLength(

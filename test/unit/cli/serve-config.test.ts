@@ -3,17 +3,18 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
 import { toServeConfig } from '../../../src/cli/serve-config.js'
-import { gather } from '../../../src/cli/serve-written.js'
+import { gatherSettings } from '../../../src/cli/serve-written.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-config-'))
 afterAll(() => rmSync(dir, { recursive: true }))
 
-const fromFlags = (options: Record<string, unknown>) => toServeConfig(gather(options, () => 'cli'))
+const fromFlags = (options: Record<string, unknown>) =>
+  toServeConfig(gatherSettings(options, () => 'cli'))
 
 function fromFile(yaml: string, options: Record<string, unknown> = {}) {
   const file = join(dir, 'q.yaml')
   writeFileSync(file, yaml)
-  return toServeConfig(gather({ ...options, configFile: file }, () => 'cli'))
+  return toServeConfig(gatherSettings({ ...options, configFile: file }, () => 'cli'))
 }
 
 const THREE = 'n1=http://127.0.0.1:1,n2=http://127.0.0.1:2,n3=http://127.0.0.1:3'
@@ -105,7 +106,7 @@ describe('the configuration of a node', () => {
     const keys = () => ({ keys: {} as never, token: 't' })
     const warningsOf = (more: object) =>
       toServeConfig(
-        gather({ ...options, ...more }, () => 'cli'),
+        gatherSettings({ ...options, ...more }, () => 'cli'),
         keys,
       ).warnings
     expect(warningsOf({})).toEqual([])
@@ -225,11 +226,15 @@ describe('the configuration of a node', () => {
   })
 
   it('rejects a missing file', () => {
-    expect(() => gather({ configFile: join(dir, 'nope') }, () => 'cli')).toThrow('there is no file')
+    expect(() => gatherSettings({ configFile: join(dir, 'nope') }, () => 'cli')).toThrow(
+      'there is no file',
+    )
   })
 
   it('names an invalid environment variable', () => {
-    expect(() => toServeConfig(gather({ name: 'a/b' }, () => 'env'))).toThrow('QUORATE_NAME')
+    expect(() => toServeConfig(gatherSettings({ name: 'a/b' }, () => 'env'))).toThrow(
+      'QUORATE_NAME',
+    )
   })
 })
 

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { expect, it } from 'vitest'
-import { takeSignals } from '../../../src/cli/signals.js'
+import { handleSignals } from '../../../src/cli/signals.js'
 import { MAIN } from './run.js'
 
 it('there is always a handler for signals, as Node drops them otherwise', () => {
@@ -14,7 +14,7 @@ it('there is always a handler for signals, as Node drops them otherwise', () => 
   }
   process.on('removeListener', onRemoved)
   const listener = (name: NodeJS.Signals) => void heard.push(name)
-  takeSignals(['SIGINT', 'SIGTERM'], listener)
+  handleSignals(['SIGINT', 'SIGTERM'], listener)
   process.removeListener('removeListener', onRemoved)
   expect(process.listeners('SIGINT')).toEqual([listener])
   expect(Math.min(...left)).toBeGreaterThan(0)

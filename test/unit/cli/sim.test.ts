@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest'
 import {
   addReport,
-  idleKinds,
-  isGood,
+  hasPassed,
   newSummary,
   summaryLines,
+  uninjectedFaultKinds,
 } from '../../../src/cli/sim/summary.js'
 import type { SeedReport } from '../../../src/sim/index.js'
 import { seedsUntil } from '../../support/seeds.js'
@@ -42,7 +42,7 @@ function summaryOf(reports: readonly SeedReport[]) {
 describe('a summary of seeds', () => {
   it('adds counters', () => {
     const summary = summaryOf([report(1), report(2), report(3, { verdict: 'void' })])
-    expect(isGood(summary)).toBe(true)
+    expect(hasPassed(summary)).toBe(true)
     const lines = summaryLines('sim-raft', summary)
     expect(lines.at(-1)).toBe('sim-raft: 2 passed, 0 failed, 1 skipped')
     expect(lines.join()).toContain('message-lost 6')
@@ -57,17 +57,17 @@ describe('a summary of seeds', () => {
 
   it('is bad with a failure, or if nothing was tested', () => {
     const failure = { invariant: 'x', message: 'y', atMs: 1, atStep: 1 }
-    expect(isGood(summaryOf([report(1), report(2, { verdict: 'failed', failure })]))).toBe(false)
-    expect(isGood(summaryOf([report(1, { verdict: 'void' })]))).toBe(false)
+    expect(hasPassed(summaryOf([report(1), report(2, { verdict: 'failed', failure })]))).toBe(false)
+    expect(hasPassed(summaryOf([report(1, { verdict: 'void' })]))).toBe(false)
   })
 
   it('is bad if a kind of fault never occurred in 200 seeds', () => {
     const seeds = Array.from({ length: 200 }, (_, i) => report(i))
-    expect(idleKinds(summaryOf(seeds.slice(1)))).toEqual([])
-    expect(idleKinds(summaryOf(seeds))).toEqual(['paused'])
-    expect(isGood(summaryOf(seeds))).toBe(false)
+    expect(uninjectedFaultKinds(summaryOf(seeds.slice(1)))).toEqual([])
+    expect(uninjectedFaultKinds(summaryOf(seeds))).toEqual(['paused'])
+    expect(hasPassed(summaryOf(seeds))).toBe(false)
     const struck = [...seeds.slice(1), report(7, { faults: { 'message-lost': 1, paused: 1 } })]
-    expect(isGood(summaryOf(struck))).toBe(true)
+    expect(hasPassed(summaryOf(struck))).toBe(true)
   })
 })
 

@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest'
-import type { Seen } from '../../../src/cli/cluster-view.js'
-import { otherHistories, problemsSeen } from '../../../src/cli/format/problems.js'
+import type { StatusResult } from '../../../src/cli/cluster-view.js'
+import { collectProblems, findDivergedMembers } from '../../../src/cli/format/problems.js'
 import { statusJson } from '../../../src/cli/format/status.js'
 import { Configuration, StatusResponse } from '../../../src/gen/quorate/v1/quorate.js'
 
-function node(name: string, index: number, more: Partial<StatusResponse> = {}): Seen {
+function node(name: string, index: number, more: Partial<StatusResponse> = {}): StatusResult {
   const status = {
     ...StatusResponse.decode(new Uint8Array(0)),
     ...{ name, protocol: 'raft', term: 3, lastIndex: index, commitIndex: index },
@@ -18,14 +18,14 @@ const [LEADER, AHEAD] = [node('n1', 8), node('n2', 110)]
 
 it('status names a member that has committed more than its leader has', async () => {
   const seen = [LEADER, AHEAD, node('n3', 8)]
-  expect(await otherHistories(seen, async () => seen)).toMatchObject([
+  expect(await findDivergedMembers(seen, async () => seen)).toMatchObject([
     { kind: 'other-history', severity: 'critical', member: 'n2' },
   ])
 })
 
 it('the JSON has what the command finds, at the nodes that it concerns', async () => {
-  const kinds = async (...seen: Seen[]) => {
-    const found = [...(await otherHistories(seen, async () => seen)), ...problemsSeen(seen)]
+  const kinds = async (...seen: StatusResult[]) => {
+    const found = [...(await findDivergedMembers(seen, async () => seen)), ...collectProblems(seen)]
     return statusJson(seen, found).map(({ problems }) => problems)
   }
   expect(await kinds(LEADER, AHEAD)).toMatchObject([[], [{ kind: 'other-history' }]])
@@ -33,7 +33,7 @@ it('the JSON has what the command finds, at the nodes that it concerns', async (
   expect(await kinds(...apart)).toMatchObject(apart.map(() => [{ kind: 'two-clusters' }]))
 })
 
-it.each<[string, Seen[], Seen[] | null]>([
+it.each<[string, StatusResult[], StatusResult[] | null]>([
   ['the leader has answered first', [LEADER, AHEAD], [node('n1', 110), node('n2', 120)]],
   ['the leader is new', [node('n1', 111, { commitIndex: 8 }), AHEAD], null],
   ['the leader was replaced', [LEADER, node('n2', 110, { term: 4 })], null],
@@ -42,5 +42,5 @@ it.each<[string, Seen[], Seen[] | null]>([
   ['it is of another cluster', [LEADER, node('n2', 110, { clusterId: 'b' }), node('n3', 8)], null],
   ['a primary of PBFT lags', [node('n1', 8, { protocol: 'pbft', role: 'primary' }), AHEAD], null],
 ])('status does not name a member that is ahead if %s', async (_, first, second) => {
-  expect(await otherHistories(first, async () => second ?? first)).toEqual([])
+  expect(await findDivergedMembers(first, async () => second ?? first)).toEqual([])
 })

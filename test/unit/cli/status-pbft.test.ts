@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import type { Seen } from '../../../src/cli/cluster-view.js'
-import { problemsSeen } from '../../../src/cli/format/problems.js'
+import type { StatusResult } from '../../../src/cli/cluster-view.js'
+import { collectProblems } from '../../../src/cli/format/problems.js'
 import { statusJson, statusTable } from '../../../src/cli/format/status.js'
 import { epochLines, suspicionLines } from '../../../src/cli/format/status-pbft.js'
 import { PbftStatus, StatusResponse, Suspicion } from '../../../src/gen/quorate/v1/quorate.js'
@@ -15,7 +15,11 @@ const SUSPICION = {
   signatures: [new Uint8Array([1]), new Uint8Array([2])],
 }
 
-function node(name: string, of: Partial<StatusResponse>, pbft: Partial<PbftStatus> = {}): Seen {
+function node(
+  name: string,
+  of: Partial<StatusResponse>,
+  pbft: Partial<PbftStatus> = {},
+): StatusResult {
   const told = {
     ...PbftStatus.decode(new Uint8Array(0)),
     faultyMax: 1,
@@ -30,7 +34,7 @@ function node(name: string, of: Partial<StatusResponse>, pbft: Partial<PbftStatu
   }
 }
 
-function column(seen: readonly Seen[], name: string): (string | undefined)[] {
+function column(seen: readonly StatusResult[], name: string): (string | undefined)[] {
   const { head, rows } = statusTable(seen)
   for (const row of rows) expect(row.length).toBe(head.length)
   return rows.map((row) => row[head.indexOf(name)])
@@ -39,7 +43,7 @@ function column(seen: readonly Seen[], name: string): (string | undefined)[] {
 describe('status of a cluster that runs PBFT', () => {
   it('begins with the warnings of each node', () => {
     const seen = [node('n1', { warnings: ['one', 'two'] }), node('n2', {})]
-    expect(problemsSeen(seen)).toMatchObject([
+    expect(collectProblems(seen)).toMatchObject([
       { what: 'one', seenBy: ['n1'] },
       { what: 'two', seenBy: ['n1'] },
     ])
@@ -82,7 +86,7 @@ describe('status of a cluster that runs PBFT', () => {
   })
 
   it('shows nodes that change the view, are mute, diverged or unavailable', () => {
-    const seen: Seen[] = [
+    const seen: StatusResult[] = [
       node('n1', {}, { active: false }),
       node('n2', {}, { mute: true }),
       node('n3', {}, { diverged: true }),

@@ -1,12 +1,16 @@
 import { expect, it } from 'vitest'
-import type { Seen } from '../../../src/cli/cluster-view.js'
-import { summary, upgradeOf, waitsFor } from '../../../src/cli/commands/upgrade.js'
+import type { StatusResult } from '../../../src/cli/cluster-view.js'
+import { summary, upgradeBlockers, upgradeOf } from '../../../src/cli/commands/upgrade.js'
 import { PeerStatus, StatusResponse, UpgradeStatus } from '../../../src/gen/quorate/v1/quorate.js'
 
 const EMPTY = new Uint8Array(0)
 
 /** `reads` null: a node of 0.1.0, which does not report that. */
-function node(name: string, reads: string | null, peers: Record<string, string> = {}): Seen {
+function node(
+  name: string,
+  reads: string | null,
+  peers: Record<string, string> = {},
+): StatusResult {
   const status = { ...StatusResponse.decode(EMPTY), name, version: reads ?? '0.1.0' }
   const upgrade = { ...UpgradeStatus.decode(EMPTY), writes: '0.1.0', reads: reads ?? '' }
   const heard = Object.entries(peers).map(([peer, of]) => ({
@@ -20,7 +24,7 @@ function node(name: string, reads: string | null, peers: Record<string, string> 
   }
 }
 
-it.each<[string, Seen[], string[]]>([
+it.each<[string, StatusResult[], string[]]>([
   ['all members read the same', [node('n1', '0.10.0'), node('n2', '0.10.0')], []],
   ['one runs 0.1.0', [node('n1', '0.2.0'), node('n2', null)], ['n2 runs an earlier release']],
   [
@@ -35,7 +39,7 @@ it.each<[string, Seen[], string[]]>([
   ],
 ])('an upgrade waits for members that cannot read the newest release: %s', (_, seen, waits) => {
   const upgrade = upgradeOf(seen)
-  expect(upgrade === null ? null : waitsFor(upgrade)).toEqual(waits)
+  expect(upgrade === null ? null : upgradeBlockers(upgrade)).toEqual(waits)
 })
 
 it.each([

@@ -1,7 +1,7 @@
 import { afterEach, expect, test, vi } from 'vitest'
 import { writeOut } from '../../../src/cli/format/etcd/write-out.js'
 import { printTable } from '../../../src/cli/format/table.js'
-import { visible, visibleBytes } from '../../../src/cli/format/visible.js'
+import { escapeBytes, escapeControls } from '../../../src/cli/format/visible.js'
 import { print, printBytes } from '../../../src/cli/output.js'
 
 test.each([
@@ -11,12 +11,12 @@ test.each([
   ['\u009b2J', '\\xc2\\x9b2J'],
   ['\u202egnp.exe', '\\xe2\\x80\\xaegnp.exe'],
 ])('a terminal gets %j as %j', (text, shown) => {
-  expect(visible(text)).toBe(shown)
-  expect(visibleBytes(Buffer.from(text))).toBe(shown)
+  expect(escapeControls(text)).toBe(shown)
+  expect(escapeBytes(Buffer.from(text))).toBe(shown)
 })
 
 test('bytes that are no text are escaped one by one', () => {
-  expect(visibleBytes(Uint8Array.of(0x9b, 0x41, 0x0a, 0xff, 0xc3))).toBe('\\x9bA\n\\xff\\xc3')
+  expect(escapeBytes(Uint8Array.of(0x9b, 0x41, 0x0a, 0xff, 0xc3))).toBe('\\x9bA\n\\xff\\xc3')
 })
 
 afterEach(() => {

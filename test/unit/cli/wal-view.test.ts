@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { wordsOf } from '../../../src/cli/wal-view/wal-view.js'
+import { detectFormatter } from '../../../src/cli/wal-view/wal-view.js'
 import { compare, op } from '../../../src/client/etcd/txn.js'
 import { encodeFeatures } from '../../../src/consensus/features.js'
 import { encodeVersion } from '../../../src/consensus/machine-version.js'
@@ -16,7 +16,7 @@ import {
 import { encodeCall } from '../../../src/machine/auth/caller.js'
 import { CommandTag, encodeCommand } from '../../../src/machine/kv/commands.js'
 
-type Items = Parameters<typeof wordsOf>[0]
+type Items = Parameters<typeof detectFormatter>[0]
 
 const MEMBERS = ['n1', 'n2', 'n3', 'n4'].map((id) => ({ id, uid: `uid-${id}` }))
 const DIGEST = 'ab'.repeat(32)
@@ -39,7 +39,7 @@ function proposed(index: number): Proposed {
 
 function linesOf(record: WalRecord): string[] {
   const payload = pbft.encodeRecords([record])
-  const words = wordsOf(items([payload]))
+  const words = detectFormatter(items([payload]))
   expect(words.protocol).toBe('pbft')
   return (words.decode(payload) ?? []).map(({ line }) => line)
 }
@@ -48,8 +48,8 @@ describe('printed records', () => {
   it('are those of the protocol that wrote the log', () => {
     const ofRaft = items([raft.encodeRecords([raft.bootstrap(MEMBERS)])])
     const ofPbft = items([pbft.encodeRecords([pbft.bootstrap(MEMBERS)])])
-    expect(wordsOf(ofRaft).protocol).toBe('raft')
-    expect(wordsOf(ofPbft).protocol).toBe('pbft')
+    expect(detectFormatter(ofRaft).protocol).toBe('raft')
+    expect(detectFormatter(ofPbft).protocol).toBe('pbft')
   })
 
   it('PBFT: show accepted, prepared and committed batches, views and senders', () => {
@@ -105,7 +105,7 @@ describe.each(['raft', 'pbft'])('the commands in a log of %s', (protocol) => {
       protocol === 'raft'
         ? raft.encodeRecords([{ type: 'Append', entries: [entry] }])
         : pbft.encodeRecords([{ type: 'Accepted', proposed: proposed(7), batch: entry }])
-    const [record] = wordsOf(items([payload])).decode(payload, view)!
+    const [record] = detectFormatter(items([payload])).decode(payload, view)!
     return {
       lines: record!.commands,
       json: JSON.stringify(record!.json),

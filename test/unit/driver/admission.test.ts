@@ -1,14 +1,14 @@
 import { expect, it } from 'vitest'
 import type { Request } from '../../../src/consensus/contract.js'
 import { DEFAULT_LIMITS } from '../../../src/replica/driver/limits.js'
-import { Pending } from '../../../src/replica/driver/pending.js'
+import { PendingRequests } from '../../../src/replica/driver/pending.js'
 
 const TICK_MS = 20
 const COMMAND = new Uint8Array(10_000)
 
 /** A leader whose link commits so many requests in each tick. */
 function leader(perTick = 1) {
-  const pending = new Pending(DEFAULT_LIMITS, () => true)
+  const pending = new PendingRequests(DEFAULT_LIMITS, () => true)
   const link = { perTick, queue: [] as Request[], sent: new Set<number>() }
   const ended: { type: string; ms: number; seq: number; client: number }[] = []
   let [now, last] = [0, 0]
@@ -99,7 +99,7 @@ it.each([
 ])(
   'widens its window after quick responses, unless the primary had the requests: %s',
   (isCopy, admitted) => {
-    const pending = new Pending(DEFAULT_LIMITS)
+    const pending = new PendingRequests(DEFAULT_LIMITS)
     pending.expire(0)
     for (let seq = 1; seq <= 100; seq++) {
       const request = { session: 1, seq, ackedThrough: 0, command: COMMAND }

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { Deliveries } from '../../../src/replica/driver/deliveries.js'
-import { Retransmissions } from '../../../src/replica/driver/retransmissions.js'
+import { DeliveryTracker } from '../../../src/replica/driver/deliveries.js'
+import { RetransmissionFilter } from '../../../src/replica/driver/retransmissions.js'
 
 const PAYLOAD = new Uint8Array(160_000)
 
@@ -8,8 +8,8 @@ const PAYLOAD = new Uint8Array(160_000)
 function link({ returnsProbes = true } = {}) {
   const wire: { to: string; bytes: Uint8Array }[] = []
   const state = { now: 0, copies: 0, isBlocked: false }
-  const start = (incarnation: number): Deliveries => {
-    const node: Deliveries = new Deliveries({
+  const start = (incarnation: number): DeliveryTracker => {
+    const node: DeliveryTracker = new DeliveryTracker({
       incarnation,
       electionTimeoutMs: 1_000,
       now: () => state.now,
@@ -24,7 +24,7 @@ function link({ returnsProbes = true } = {}) {
     return node
   }
   const nodes = { a: start(1), b: start(2) }
-  const retransmissions = new Retransmissions(nodes.a, 1_000, () => state.now)
+  const retransmissions = new RetransmissionFilter(nodes.a, 1_000, () => state.now)
   const deliver = () => {
     for (let next = wire.shift(); next !== undefined; next = wire.shift())
       if (next.to === 'b') nodes.b.receive('a', next.bytes)

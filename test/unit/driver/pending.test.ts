@@ -2,10 +2,10 @@ import { expect, it } from 'vitest'
 import type { Request } from '../../../src/consensus/contract.js'
 import { DEFAULT_LIMITS } from '../../../src/replica/driver/limits.js'
 import type { SubmitOutcome } from '../../../src/replica/driver/outcomes.js'
-import { Pending } from '../../../src/replica/driver/pending.js'
+import { PendingRequests } from '../../../src/replica/driver/pending.js'
 
 it('limits the callers that wait for one request', () => {
-  const pending = new Pending({
+  const pending = new PendingRequests({
     ...DEFAULT_LIMITS,
     queuedRequestsMax: 10,
     queuedBytesMax: 1_000,
@@ -21,7 +21,7 @@ it('limits the callers that wait for one request', () => {
 })
 
 it('does not propose a large copy whose entry waits for the machine', () => {
-  const pending = new Pending(DEFAULT_LIMITS)
+  const pending = new PendingRequests(DEFAULT_LIMITS)
   const of = (seq: number) => ({ session: 1, seq, ackedThrough: 0, command: new Uint8Array(2_000) })
   const told: string[] = []
   for (const seq of [1, 2]) {
@@ -41,7 +41,7 @@ it.each<[string, (client: number) => Pick<Request, 'auth' | 'user'>]>([
   ['user', (client) => ({ user: `user ${client}` })],
   ['member', (client) => (client === 1 ? {} : { user: '' })],
 ])('keeps a request apart from one of another %s with the same number', (_, sender) => {
-  const pending = new Pending({
+  const pending = new PendingRequests({
     ...DEFAULT_LIMITS,
     queuedRequestsMax: 10,
     queuedBytesMax: 1_000,

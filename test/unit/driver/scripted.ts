@@ -14,7 +14,7 @@ import type {
 } from '../../../src/consensus/contract.js'
 import { Driver } from '../../../src/replica/driver/driver.js'
 import type { Limits } from '../../../src/replica/driver/limits.js'
-import { closedGate, type Serving } from '../../../src/replica/driver/serving.js'
+import { initialServingState, type Serving } from '../../../src/replica/driver/serving.js'
 
 export interface TestMessage {
   readonly type: 'Test'
@@ -167,7 +167,7 @@ export function harness(
     core,
     effects: options.initial ?? [],
     lastBatch: options.lastBatch ?? 0,
-    serving: options.serving ?? { ...closedGate(0, null), isOpen: true },
+    serving: options.serving ?? { ...initialServingState(0, null), isOpen: true },
     limits: { electionTimeoutMs: 100, ...options.limits },
     wallClock: options.wallClock === true,
     ...(options.readClocks && { readClocks: options.readClocks }),

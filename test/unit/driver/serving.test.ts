@@ -5,10 +5,10 @@
 import { describe, expect, it } from 'vitest'
 import type { Entry } from '../../../src/consensus/contract.js'
 import {
-  closedGate,
+  initialServingState,
   type ServingInput,
   stepServing,
-  whyClosed,
+  whyNotServing,
   whyUnconfirmed,
 } from '../../../src/replica/driver/serving.js'
 import { harness } from './scripted.js'
@@ -18,12 +18,12 @@ const MARK = { index: 7, term: 2, shown: 8, isOfLastStart: true }
 
 /** The reason why the gate is closed after each input, or null if it is open. */
 function whyAfter(
-  gate: ReturnType<typeof closedGate>,
+  gate: ReturnType<typeof initialServingState>,
   ...inputs: ServingInput[]
 ): (string | null)[] {
   return inputs.map((input) => {
     stepServing(gate, input, ELECTION_MS)
-    return whyClosed(gate, 0)
+    return whyNotServing(gate, 0)
   })
 }
 
@@ -34,7 +34,7 @@ const tick = (now: number, isLed = false): ServingInput => ({ type: 'Tick', now,
 describe('the gate', () => {
   it('opens without a leader after an election timeout, once everything served before is applied', () => {
     expect(
-      whyAfter(closedGate(8, MARK), tick(0), applied(7), tick(150), applied(8), tick(160)),
+      whyAfter(initialServingState(8, MARK), tick(0), applied(7), tick(150), applied(8), tick(160)),
     ).toEqual([
       'catching up: 0 of 8 entries are applied',
       'catching up: 7 of 8 entries are applied',
@@ -46,27 +46,29 @@ describe('the gate', () => {
 
   it("waits for an existing leader's confirmation, and again for the timeout if it fails", () => {
     const closed = 'catching up: no leader has confirmed yet what is committed'
-    const gate = closedGate(8, MARK)
+    const gate = initialServingState(8, MARK)
     const inputs = [applied(8), tick(0), tick(90, true), tick(1_000, true), tick(1_090)]
     expect(whyAfter(gate, ...inputs)).toEqual(inputs.map(() => closed))
     expect(whyAfter(gate, tick(1_100))).toEqual([null])
-    expect(whyAfter(closedGate(8, MARK), applied(8), tick(0), { type: 'Confirmed' })).toEqual([
-      closed,
-      closed,
-      null,
-    ])
+    expect(
+      whyAfter(initialServingState(8, MARK), applied(8), tick(0), { type: 'Confirmed' }),
+    ).toEqual([closed, closed, null])
   })
 
   it('stays closed without a leader if the last commit index is unknown or not in the log', () => {
-    for (const gate of [closedGate(1, null), closedGate(6, MARK), closedGate(7, MARK)])
+    for (const gate of [
+      initialServingState(1, null),
+      initialServingState(6, MARK),
+      initialServingState(7, MARK),
+    ])
       expect(whyAfter(gate, applied(gate.target - 1), tick(0), tick(9_999)).at(-1)).not.toBeNull()
-    const unmarked = closedGate(1, { ...MARK, index: 1, isOfLastStart: false })
+    const unmarked = initialServingState(1, { ...MARK, index: 1, isOfLastStart: false })
     expect(whyAfter(unmarked, applied(1), tick(0), tick(9_999)).at(-1)).not.toBeNull()
     expect(whyAfter(unmarked, { type: 'Confirmed' })).toEqual([null])
   })
 
   it('opens for a log that proves itself once everything served before is applied', () => {
-    const gate = closedGate(6, MARK)
+    const gate = initialServingState(6, MARK)
     expect(whyAfter(gate, reported(6), applied(7), applied(8)).slice(1)).toEqual([
       'catching up: 7 of 8 entries are applied',
       null,
@@ -74,7 +76,7 @@ describe('the gate', () => {
   })
 
   it('also waits for what an earlier start than the last has served', () => {
-    const gate = closedGate(6, { ...MARK, isOfLastStart: false })
+    const gate = initialServingState(6, { ...MARK, isOfLastStart: false })
     expect(whyAfter(gate, reported(6), applied(7), applied(8)).slice(1)).toEqual([
       'catching up: 7 of 8 entries are applied',
       null,
@@ -82,7 +84,7 @@ describe('the gate', () => {
   })
 
   it('opens for an empty replica only at the index that the others reported first', () => {
-    const gate = closedGate(0, null)
+    const gate = initialServingState(0, null)
     expect(whyAfter(gate, { type: 'ProvesItself' }, tick(0), tick(9_999))).not.toContain(null)
     expect(whyAfter(gate, reported(143), reported(150), applied(143)).slice(1)).toEqual([
       'catching up: 0 of 143 entries are applied',
@@ -94,7 +96,7 @@ describe('the gate', () => {
     ['Raft', [], { type: 'Confirmed' }],
     ['PBFT', [{ type: 'ProvesItself' }], reported(8)],
   ])('does not confirm the state of a node that is alone: %s', (_, first, last) => {
-    const gate = closedGate(8, MARK)
+    const gate = initialServingState(8, MARK)
     expect(whyAfter(gate, ...first, applied(8), tick(0), tick(100)).at(-1)).toBeNull()
     expect(whyUnconfirmed(gate, 0)).toMatch(/^catching up/)
     whyAfter(gate, last)
@@ -102,14 +104,14 @@ describe('the gate', () => {
   })
 
   it('stays open, whoever leads', () => {
-    const gate = closedGate(0, null)
+    const gate = initialServingState(0, null)
     expect(whyAfter(gate, { type: 'Confirmed' }, tick(0), tick(9_999))).toEqual([null, null, null])
   })
 })
 
 describe('the driver', () => {
   it('requests the commit index from a leader until it is confirmed, and opens when it is applied', () => {
-    const h = harness({ serving: closedGate(3, null) })
+    const h = harness({ serving: initialServingState(3, null) })
     const asked: number[] = []
     h.core.on('Read', ({ id }) => {
       asked.push(id.number)
@@ -135,7 +137,7 @@ describe('the driver', () => {
   })
 
   it('writes the mark before the machine applies an entry', () => {
-    const h = harness({ serving: { ...closedGate(4, MARK), isOpen: true } })
+    const h = harness({ serving: { ...initialServingState(4, MARK), isOpen: true } })
     const entry = (index: number): Entry => ({ index, time: 0, requests: [] })
     h.core.on('Tick', () => {
       h.core.appliedIndex = 9
@@ -157,7 +159,7 @@ describe('the driver', () => {
   })
 
   it('a mark names no earlier entry than the one that the start found', () => {
-    const h = harness({ serving: { ...closedGate(8, MARK), isOpen: true } })
+    const h = harness({ serving: { ...initialServingState(8, MARK), isOpen: true } })
     // As long as a snapshot that replaced the log is not on disk, the core knows of no such entry.
     h.core.settled = { index: 0, term: 0 }
     h.driver.tick(0)
@@ -166,7 +168,7 @@ describe('the driver', () => {
   })
 
   it('writes no mark until the gate opens, if it has none of its last start', () => {
-    const h = harness({ serving: closedGate(4, null) })
+    const h = harness({ serving: initialServingState(4, null) })
     h.core.appliedIndex = 4
     h.core.settled = { index: 4, term: 2 }
     h.core.on('Read', ({ id }) => [

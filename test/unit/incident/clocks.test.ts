@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest'
-import { align, Exchange } from '../../../src/replica/incident/clocks.js'
+import { align, MessageSamples } from '../../../src/replica/incident/clocks.js'
 
 const AHEAD_MS = 5_000
 const KEYS = [1, 2, 3, 4]
 
 /** `b` has started again, with a clock that is ahead. The times are those of `a`. */
-function afterRestart(play: (a: Exchange, b: Exchange) => void) {
-  const [a, b] = [new Exchange(), new Exchange()]
+function afterRestart(play: (a: MessageSamples, b: MessageSamples) => void) {
+  const [a, b] = [new MessageSamples(), new MessageSamples()]
   play(a, b)
   const clock = { incarnation: 1, trustedFromMs: 0, wallOffsetMs: 0 }
   return align([

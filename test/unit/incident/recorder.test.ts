@@ -15,8 +15,8 @@ import {
   type Header,
 } from '../../../src/replica/incident/format.js'
 import {
+  describeReplay,
   openIncident,
-  replayWords,
   UnreadableError,
 } from '../../../src/replica/incident/incident.js'
 import { recordablePbft } from '../../../src/replica/incident/pbft.js'
@@ -105,7 +105,7 @@ describe('a recording', () => {
     const files = recorded(1)
     expect(files).toEqual(recorded(2))
     for (const track of openIncident(files).tracks)
-      expect(replayWords(track)).toContain('replayed to the recorded state')
+      expect(describeReplay(track)).toContain('replayed to the recorded state')
   })
 
   it.each([0, 300, 20_000])('of Raft replays commands of %i bytes on every node', (bytes) => {
@@ -113,7 +113,7 @@ describe('a recording', () => {
     cluster.put({ command: new Uint8Array(bytes) })
     cluster.run(200)
     const replayed = expect.stringContaining('replayed to the recorded state')
-    expect(openIncident(cluster.files).tracks.map(replayWords)).toEqual([
+    expect(openIncident(cluster.files).tracks.map(describeReplay)).toEqual([
       replayed,
       replayed,
       replayed,
@@ -125,7 +125,7 @@ describe('a recording', () => {
     const blocks = decodeFrames(file.bytes).slice(1, -2)
     expect(blocks[0]?.number).toBeGreaterThan(0)
     expect(blocks.reduce((sum, { payload }) => sum + payload.length, 0)).toBeLessThan(32_768)
-    expect(replayWords(openIncident([file]).tracks[0]!)).toMatch(
+    expect(describeReplay(openIncident([file]).tracks[0]!)).toMatch(
       /^\d+ steps replayed to the recorded/,
     )
   })
@@ -194,7 +194,7 @@ describe('opening recordings', () => {
     const damaged = bytes.slice().fill(0xff, 20, 30).fill(0xff, 4_000, 4_001)
     const { caveats, tracks, episodes } = open(damaged)
     expect(caveats.join()).toMatch(/f is damaged: it lacks 1 of its \d+ blocks.*After a gap/)
-    expect(replayWords(tracks[0]!)).toMatch(/^\d+ of \d+ steps replayed to the recorded/)
+    expect(describeReplay(tracks[0]!)).toMatch(/^\d+ of \d+ steps replayed to the recorded/)
     expect(episodes.map(({ text }) => text)).toEqual(open(bytes).episodes.map(({ text }) => text))
   })
 
@@ -203,14 +203,14 @@ describe('opening recordings', () => {
     const others = files.map((one) => ({ ...one, bytes: withHeader(one.bytes, changes) }))
     const incident = openIncident(others)
     expect(incident.caveats.join()).toContain('n1 was recorded by another build (Quorate 7.0.0')
-    expect(incident.tracks.map(replayWords)).toEqual(Array(3).fill('not replayed'))
+    expect(incident.tracks.map(describeReplay)).toEqual(Array(3).fill('not replayed'))
     expect(incident.episodes[0]?.text).toBe(openIncident(files).episodes[0]?.text)
     const player = new IncidentPlayer(incident)
     player.seek(incident.toMs)
     const leader = player.moment.scene.nodes.find(({ id }) => id === cluster.leader.id)
     expect(leader?.core).toMatchObject({ role: 'leader', term: 3, log: [] })
     const [replayed] = openIncident(others, { replaysAll: true }).tracks
-    expect(replayWords(replayed!)).toContain('replayed to the recorded')
+    expect(describeReplay(replayed!)).toContain('replayed to the recorded')
   })
 
   it('notices a replay that leads to another state', () => {
@@ -220,7 +220,7 @@ describe('opening recordings', () => {
     const wrong = frames.map((one) =>
       one === last ? { ...one, payload: states[0]!.payload } : one,
     )
-    expect(replayWords(open(fileOf(wrong)).tracks[0]!)).toContain('to another state')
+    expect(describeReplay(open(fileOf(wrong)).tracks[0]!)).toContain('to another state')
   })
 
   it.each([

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { concat, toHex } from '../../../src/base/bytes.js'
 import { nextInt, seededRandom } from '../../../src/base/random.js'
 import { CUTTING, Cutter } from '../../../src/replica/state-transfer/cutter.js'
-import { Plan } from '../../../src/replica/state-transfer/plan.js'
+import { FetchPlan } from '../../../src/replica/state-transfer/plan.js'
 import {
   encodeNode,
   nameOf,
@@ -129,7 +129,7 @@ function carriedOut(
   alter: (part: Uint8Array) => Uint8Array | null,
 ): Uint8Array {
   const tree = treeOf(content)
-  const plan = new Plan({ digest: tree.digest, bytes: content.length }, HASHING, 3)
+  const plan = new FetchPlan({ digest: tree.digest, bytes: content.length }, HASHING, 3)
   const out: Uint8Array[] = []
   for (let steps = 0; !plan.isDone; steps++) {
     expect(steps).toBeLessThan(NEVER_MORE)
@@ -187,7 +187,7 @@ describe('a transfer plan', () => {
   it('rejects a part in place of another, and content in place of a node', () => {
     const content = randomBytes(2, 3_000)
     const tree = treeOf(content)
-    const plan = new Plan({ digest: tree.digest, bytes: content.length }, HASHING, 16)
+    const plan = new FetchPlan({ digest: tree.digest, bytes: content.length }, HASHING, 16)
     expect(plan.take(tree.digest, tree.node(tree.digest)!)).toBe(true)
     const [first, second] = plan.missing()
     expect(plan.take(first!, partOf(content, tree, second!)!)).toBe(false)
@@ -222,17 +222,17 @@ describe('a transfer plan', () => {
   for (const { why, node, bytes } of lies)
     it(`rejects a node with a valid hash and impossible content: ${why}`, () => {
       const digest = nameOf(node, newHasher)
-      expect(new Plan({ digest, bytes }, HASHING, 4).take(digest, node)).toBe(false)
+      expect(new FetchPlan({ digest, bytes }, HASHING, 4).take(digest, node)).toBe(false)
     })
 
   it('rejects a node below one of the same level, and content of another length than stated', () => {
     const inner = encodeNode(2, [{ name: nameOf(leaf, newHasher), bytes: 3 }])
     const outer = encodeNode(2, [{ name: nameOf(inner, newHasher), bytes: 3 }])
-    const above = new Plan({ digest: nameOf(outer, newHasher), bytes: 3 }, HASHING, 4)
+    const above = new FetchPlan({ digest: nameOf(outer, newHasher), bytes: 3 }, HASHING, 4)
     expect(above.take(nameOf(outer, newHasher), outer)).toBe(true)
     expect(above.take(nameOf(inner, newHasher), inner)).toBe(false)
     const longer = encodeNode(1, [{ ...chunk, bytes: 4 }])
-    const plan = new Plan({ digest: nameOf(longer, newHasher), bytes: 4 }, HASHING, 4)
+    const plan = new FetchPlan({ digest: nameOf(longer, newHasher), bytes: 4 }, HASHING, 4)
     expect(plan.take(nameOf(longer, newHasher), longer)).toBe(true)
     expect(plan.take(chunk.name, Uint8Array.of(0, 1, 2, 3))).toBe(false)
   })

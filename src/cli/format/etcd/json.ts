@@ -11,13 +11,13 @@ import type {
   TxnResponse,
 } from '../../../gen/etcd/api/etcdserverpb/rpc.js'
 import type { KeyValue } from '../../../gen/etcd/api/mvccpb/kv.js'
-import { filled, type Json } from './write-out.js'
+import { type Json, omitEmpty } from './write-out.js'
 
 type Fields = { [name: string]: Json }
 
 /** Cluster and member ids are unsigned, and omitted if the response has none. */
 export function headerFields(header: ResponseHeader | undefined): Fields {
-  return filled({
+  return omitEmpty({
     cluster_id: BigInt(header?.clusterId ?? 0),
     member_id: BigInt(header?.memberId ?? 0),
     revision: header?.revision,
@@ -30,7 +30,7 @@ export function base64(bytes: Uint8Array): string {
 }
 
 export function kvFields(kv: KeyValue): Fields {
-  return filled({
+  return omitEmpty({
     key: base64(kv.key),
     create_revision: kv.createRevision,
     mod_revision: kv.modRevision,
@@ -44,7 +44,7 @@ export function rangeFields(response: RangeResponse): Fields {
   const { kvs, more, count } = response
   return {
     header: headerFields(response.header),
-    ...filled({ kvs: kvs.map(kvFields), more, count }),
+    ...omitEmpty({ kvs: kvs.map(kvFields), more, count }),
   }
 }
 
@@ -54,14 +54,17 @@ export function putFields({ header, prevKv }: PutResponse): Fields {
 }
 
 export function deleteFields({ header, deleted, prevKvs }: DeleteRangeResponse): Fields {
-  return { header: headerFields(header), ...filled({ deleted, prev_kvs: prevKvs.map(kvFields) }) }
+  return {
+    header: headerFields(header),
+    ...omitEmpty({ deleted, prev_kvs: prevKvs.map(kvFields) }),
+  }
 }
 
 export function txnFields(response: TxnResponse): Fields {
   const { succeeded, responses } = response
   return {
     header: headerFields(response.header),
-    ...filled({ succeeded, responses: responses.map((one) => ({ Response: opFields(one) })) }),
+    ...omitEmpty({ succeeded, responses: responses.map((one) => ({ Response: opFields(one) })) }),
   }
 }
 

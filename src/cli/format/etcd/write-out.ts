@@ -66,7 +66,7 @@ function isList(value: Json): value is readonly Json[] {
 }
 
 /** Omits zero and empty values like Go's encoder. */
-export function filled(fields: { readonly [name: string]: Json | undefined }): {
+export function omitEmpty(fields: { readonly [name: string]: Json | undefined }): {
   [name: string]: Json
 } {
   const kept: { [name: string]: Json } = {}

@@ -2,7 +2,7 @@
 import { Reader } from '../../../base/varint.js'
 import type { Effect, Input } from '../../../consensus/contract.js'
 import { FRAME, UNITS_PER_MS } from '../../../replica/incident/format.js'
-import { type AnyTrack, replayableOf } from '../../../replica/incident/incident.js'
+import { type AnyAlignedRecording, replayableOf } from '../../../replica/incident/incident.js'
 import { Playback } from '../../../replica/incident/playback.js'
 import type { AnyCore, AnyMessage } from './views.js'
 
@@ -20,14 +20,14 @@ export interface Step {
 }
 
 export class Cursor {
-  readonly track: AnyTrack
+  readonly track: AnyAlignedRecording
   /** The last steps that were replayed, without ticks that did nothing. */
   steps: Step[] = []
   readonly #states: readonly { readonly block: number; readonly atMs: number }[]
   #playback: Playback<AnyMessage, unknown> | null = null
   #atMs = Number.NEGATIVE_INFINITY
 
-  constructor(track: AnyTrack) {
+  constructor(track: AnyAlignedRecording) {
     this.track = track
     this.#states = track.survey.recording.blocks.flatMap(({ kind, payload }, block) => {
       const atMs = new Reader(payload).varint() / UNITS_PER_MS + track.offsetMs

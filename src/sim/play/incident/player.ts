@@ -1,7 +1,7 @@
 /** Shows any moment of an incident as a scene of the playground. */
-import type { History } from '../../../replica/incident/history.js'
+import type { NodeHistory } from '../../../replica/incident/history.js'
 import type { Incident } from '../../../replica/incident/incident.js'
-import { includes, shifted } from '../../../replica/incident/spans.js'
+import { includes, shiftSpan } from '../../../replica/incident/spans.js'
 import { counted, duration } from '../../../replica/incident/words.js'
 import {
   type CoreScene,
@@ -86,14 +86,14 @@ export class IncidentPlayer {
   }
 
   /** Returns the cursor of a recording that has the node at this moment. */
-  #cursorOf(node: History): Cursor | undefined {
+  #cursorOf(node: NodeHistory): Cursor | undefined {
     return this.#cursors.find(({ track: { survey, offsetMs }, core }) => {
-      const isNow = survey.covered.some((span) => includes(shifted(span, offsetMs), this.#atMs))
+      const isNow = survey.covered.some((span) => includes(shiftSpan(span, offsetMs), this.#atMs))
       return core !== null && survey.recording.header.node === node.id && isNow
     })
   }
 
-  #nodeScene(node: History): NodeScene {
+  #nodeScene(node: NodeHistory): NodeScene {
     const atMs = this.#atMs
     const about = { id: node.name, byzantine: null }
     if (!node.isCovered(atMs))
@@ -107,7 +107,7 @@ export class IncidentPlayer {
     }
   }
 
-  #coreScene(node: History): CoreScene | null {
+  #coreScene(node: NodeHistory): CoreScene | null {
     const core = this.#cursorOf(node)?.core
     if (core == null) {
       const standing = node.standingAt(this.#atMs + EPSILON_MS)
@@ -119,7 +119,7 @@ export class IncidentPlayer {
   }
 
   /** Returns the last message of each type to each peer. */
-  #messagesOf(node: History): MessageScene[] {
+  #messagesOf(node: NodeHistory): MessageScene[] {
     const drawn = new Map<string, MessageScene>()
     const steps = this.#cursorOf(node)?.steps.filter(({ atMs }) => atMs > this.#atMs - DRAWN_MS)
     for (const { atMs, effects } of steps ?? [])
@@ -143,7 +143,7 @@ export class IncidentPlayer {
     return [...drawn.values()]
   }
 
-  #isDown(node: History, atMs: number): boolean {
+  #isDown(node: NodeHistory, atMs: number): boolean {
     return this.#incident.faults.some(
       (cause) => cause.kind === 'ended' && cause.nodes[0] === node && includes(cause, atMs),
     )

@@ -1,9 +1,9 @@
 /** The cursor-independent summary of an incident, as plain data. Times are wall clock ms. */
 import { BUILD } from '../../../replica/incident/build.js'
-import { termWords } from '../../../replica/incident/episodes.js'
+import { formatTerm } from '../../../replica/incident/episodes.js'
 import type { Observation } from '../../../replica/incident/format.js'
-import type { History } from '../../../replica/incident/history.js'
-import { type Incident, replayWords } from '../../../replica/incident/incident.js'
+import type { NodeHistory } from '../../../replica/incident/history.js'
+import { describeReplay, type Incident } from '../../../replica/incident/incident.js'
 import type { Episode } from '../../../replica/incident/ranking.js'
 import { lengthOf, overlapOf, type Span } from '../../../replica/incident/spans.js'
 import { counted, duration } from '../../../replica/incident/words.js'
@@ -56,7 +56,7 @@ export function summaryOf(incident: Incident): Summary {
     episodes: incident.episodes.map((one) => episodeSummary(incident, one)),
     recordings: tracks.map((one) => ({
       file: one.survey.recording.file,
-      replay: replayWords(one),
+      replay: describeReplay(one),
     })),
     hasUnreplayed: tracks.some(({ survey }) => !survey.isReplayed),
     checks: checksOf(incident),
@@ -72,7 +72,7 @@ function episodeSummary(incident: Incident, episode: Episode): EpisodeSummary {
   const leader =
     leadership === null
       ? 'none'
-      : `${leadership.leader.name}, ${termWords(incident, leadership.term)}`
+      : `${leadership.leader.name}, ${formatTerm(incident, leadership.term)}`
   const time = duration(lengthOf(episode))
   const count = episode.causes.length
   return { fromMs, toMs, cause: cause.title, leader, duration: time, count, isLeaderChange, text }
@@ -120,7 +120,7 @@ function checksOf({ protocol, tracks, twoLeaders, twoEntries }: Incident): Check
   ]
 }
 
-function laneOf(incident: Incident, node: History): Lane {
+function laneOf(incident: Incident, node: NodeHistory): Lane {
   const changes = node.all('standing').filter(({ role, term }, i, all) => {
     return role !== all[i - 1]?.role || term !== all[i - 1]?.term
   })
@@ -130,7 +130,7 @@ function laneOf(incident: Incident, node: History): Lane {
       .filter((one) => overlapOf(one, span) > 0)
       .map((one) => ({
         ...{ fromMs: Math.max(one.fromMs, span.fromMs), toMs: Math.min(one.toMs, span.toMs) },
-        ...{ role, label: `${role}, ${termWords(incident, term)}` },
+        ...{ role, label: `${role}, ${formatTerm(incident, term)}` },
       }))
   })
   const causes = incident.faults.filter(({ nodes }) => nodes[0] === node)
@@ -138,7 +138,7 @@ function laneOf(incident: Incident, node: History): Lane {
   return { node: node.name, roles, faults }
 }
 
-function happeningsOf(incident: Incident, node: History): Happening[] {
+function happeningsOf(incident: Incident, node: NodeHistory): Happening[] {
   const nameOf = (id: string) => incident.nodes.find((one) => one.id === id)?.name ?? id
   const isOpen = new Map<string, boolean>()
   const words = (seen: Observation): Pick<Happening, 'kind' | 'text' | 'rule'> | null => {

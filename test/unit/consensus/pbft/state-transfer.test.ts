@@ -6,7 +6,7 @@ import { describe, expect, it } from 'vitest'
 import type { Effect, SnapshotMeta } from '../../../../src/consensus/contract.js'
 import type { Message, WalRecord } from '../../../../src/consensus/pbft/index.js'
 import type { SnapshotVote } from '../../../../src/consensus/pbft/messages.js'
-import { Plan } from '../../../../src/replica/state-transfer/plan.js'
+import { FetchPlan } from '../../../../src/replica/state-transfer/plan.js'
 import { PbftCluster, signed, type TestReplica } from '../../../support/pbft-cluster.js'
 import { status } from '../../../support/pbft-statements.js'
 import { HASHING, partOf, randomBytes, treeOf } from '../../state-transfer/support.js'
@@ -313,7 +313,7 @@ describe('parts of a snapshot', () => {
   it('22: with a wrong position or content are rejected, although the tree has both', () => {
     const content = randomBytes(6, 4_000)
     const tree = treeOf(content)
-    const plan = new Plan({ digest: tree.digest, bytes: content.length }, HASHING, 64)
+    const plan = new FetchPlan({ digest: tree.digest, bytes: content.length }, HASHING, 64)
     for (let names = plan.missing(); ; names = plan.missing()) {
       const nodes = names.filter((name) => tree.node(name) !== null)
       if (nodes.length === 0) break

@@ -1,7 +1,10 @@
 import { expect, it } from 'vitest'
 import { WatchResponse } from '../../../../src/gen/etcd/api/etcdserverpb/rpc.js'
 import { Event, KeyValue } from '../../../../src/gen/etcd/api/mvccpb/kv.js'
-import { encodeWatchResponse, responseWith } from '../../../../src/replica/etcd/watch-response.js'
+import {
+  encodeWatchResponse,
+  newWatchResponse,
+} from '../../../../src/replica/etcd/watch-response.js'
 import { Headers } from '../../../../src/server/etcd/header.js'
 
 const NOTHING = new Uint8Array(0)
@@ -20,7 +23,7 @@ it('gives the bytes of the generated encoder, whatever was encoded before', () =
     for (const watchId of [0, 1, 128, 2 ** 53 - 2, -1, -7])
       for (const events of lists)
         for (const fragment of [false, true]) {
-          const response = { ...responseWith(headers.of(revision), watchId, events), fragment }
+          const response = { ...newWatchResponse(headers.of(revision), watchId, events), fragment }
           expect(encodeWatchResponse(response)).toEqual(WatchResponse.encode(response).finish())
         }
   }

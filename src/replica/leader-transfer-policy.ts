@@ -28,11 +28,11 @@ const STEADY = { periods: 5, doublingsMax: 6 }
  * 2. It hands over to B, and recovers at once.
  * 3. B would hand back, and so on without end.
  */
-const REST = { periods: 300, doublingsMax: 4 }
+const COOLDOWN = { periods: 300, doublingsMax: 4 }
 /** The transfer backoffs reset after this many election timeouts without an attempt or cooldown. */
-const CALM_PERIODS = 1_000
+const RESET_PERIODS = 1_000
 
-export interface Period {
+export interface HealthSample {
   /** The longest event loop and disk delays in the period. */
   readonly delay: Delay
   /** Whether this node could lead, apart from its event loop and disk delays. */
@@ -42,12 +42,12 @@ export interface Period {
   readonly offers: ReadonlyMap<NodeId, number>
 }
 
-export interface HandOver {
+export interface TransferDecision {
   readonly to: NodeId
   readonly reason: HandOverReason
 }
 
-export class Succession {
+export class LeaderTransferPolicy {
   /** This node's priority while it offers to lead, otherwise null. */
   offer: number | null = null
   readonly #priority: number
@@ -57,9 +57,9 @@ export class Succession {
   #steady = new Map<NodeId, number>()
   #term = 0
   #attempts = 0
-  #rests = 0
+  #cooldowns = 0
   /** Periods since the last transfer attempt or the end of a cooldown. Negative in a cooldown. */
-  #calm = 0
+  #quietPeriods = 0
 
   constructor(priority: number, periodMs: number) {
     this.#priority = priority
@@ -70,23 +70,23 @@ export class Succession {
    * Ends a measurement period, and returns the transfer to start, if any. A pause of the process
    * only makes one period longer, and so counts as one slow period.
    */
-  step({ delay, isFit, term, offers }: Period): HandOver | null {
+  step({ delay, isFit, term, offers }: HealthSample): TransferDecision | null {
     this.#delays = [...this.#delays.slice(1 - WINDOW_PERIODS), delay]
     if (term !== this.#term) this.#steady.clear()
     this.#term = term
     this.#steady = new Map([...offers.keys()].map((id) => [id, (this.#steady.get(id) ?? 0) + 1]))
-    if (++this.#calm === CALM_PERIODS) {
+    if (++this.#quietPeriods === RESET_PERIODS) {
       this.#attempts = 0
-      this.#rests = 0
+      this.#cooldowns = 0
     }
     const handOver = this.#choose(delay, offers)
     if (handOver !== null) this.#attempted(handOver)
-    const isHealthy = isFit && this.#calm >= 0 && !this.#wasOften(UNHEALTHY)
+    const isHealthy = isFit && this.#quietPeriods >= 0 && !this.#wasOften(UNHEALTHY)
     this.offer = isHealthy ? this.#priority : null
     return handOver
   }
 
-  #choose(delay: Delay, offers: Period['offers']): HandOver | null {
+  #choose(delay: Delay, offers: HealthSample['offers']): TransferDecision | null {
     const periods = doubled(STEADY, this.#attempts)
     const steady = [...offers].filter(([id]) => (this.#steady.get(id) ?? 0) >= periods)
     const [best] = steady.sort((a, b) => b[1] - a[1])
@@ -97,10 +97,13 @@ export class Succession {
     return priority > this.#priority ? { to, reason: 'priority' } : null
   }
 
-  #attempted({ reason }: HandOver): void {
+  #attempted({ reason }: TransferDecision): void {
     this.#steady.clear()
     this.#attempts++
-    this.#calm = reason === 'priority' ? Math.min(0, this.#calm) : -doubled(REST, this.#rests++)
+    this.#quietPeriods =
+      reason === 'priority'
+        ? Math.min(0, this.#quietPeriods)
+        : -doubled(COOLDOWN, this.#cooldowns++)
   }
 
   #wasOften({ periods, share }: typeof SLOW): boolean {
@@ -112,6 +115,6 @@ export class Succession {
   }
 }
 
-function doubled({ periods, doublingsMax }: typeof REST, times: number): number {
+function doubled({ periods, doublingsMax }: typeof COOLDOWN, times: number): number {
   return periods * 2 ** Math.min(times, doublingsMax)
 }

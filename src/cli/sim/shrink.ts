@@ -31,7 +31,7 @@ import { parseFaults, parseFor, parseProtocol, parseSeeds } from './job.js'
 /** Interval of progress reports (ms of real time). */
 const PROGRESS_MS = 1_000
 
-export async function small(flags: SimFlags): Promise<number> {
+export async function shrinkOrReplay(flags: SimFlags): Promise<number> {
   for (const other of ['doublecheck', 'history', 'json', 'liars'] as const)
     if (flags[other] !== undefined)
       throw usageError(`--${other}: cannot be combined with --shrink or --recipe`)
@@ -63,7 +63,7 @@ function shrinkSeed(flags: SimFlags): number {
     failureLine(first, after),
     `made small in ${runs} runs, ${Math.round((ms ?? 0) / 1_000)} s: ${eventsLine(before, after)}`,
     sizesLine(before, after),
-    ...(recipe.healMs < HEAL_MS ? [hastyLine(recipe)] : []),
+    ...(recipe.healMs < HEAL_MS ? [recoveryTimeLine(recipe)] : []),
     ...(whole === true ? [] : ['it ended at a bound: --shrink-runs or --shrink-for']),
     file === undefined
       ? `recipe: ${JSON.stringify(recipe)}`
@@ -76,7 +76,7 @@ function shrinkSeed(flags: SimFlags): number {
   return EXIT.generic
 }
 
-function hastyLine({ healMs }: Recipe): string {
+function recoveryTimeLine({ healMs }: Recipe): string {
   return `it has ${healMs / 1_000} s for each step towards being well, and fails alike with ${HEAL_MS / 1_000} s`
 }
 

@@ -6,63 +6,63 @@ import type { CommitMark } from '../../consensus/commit-mark.js'
 import type { CoreStatus } from '../../consensus/contract.js'
 import type { Index } from '../../consensus/ids.js'
 import type { ReadDone } from './outcomes.js'
-import type { Reads } from './reads.js'
+import type { PendingReads } from './reads.js'
 import { isConfirmed, type Serving, type ServingInput, stepServing } from './serving.js'
 import type { Ports } from './setup.js'
 
-interface ServedStateSetup {
+interface StaleReadGateSetup {
   readonly electionTimeoutMs: number
   readonly commitMark: Ports['commitMark']
-  readonly reads: Reads
+  readonly reads: PendingReads
   readonly status: () => CoreStatus
 }
 
-export class ServedState {
+export class StaleReadGate {
   readonly #serving: Serving
-  readonly #setup: ServedStateSetup
-  /** True while the read from `#askCommitted` is in flight. */
-  #asksCommitted = false
+  readonly #setup: StaleReadGateSetup
+  /** True while the read from `#requestConfirmation` is in flight. */
+  #isConfirming = false
   /** The last commit mark that was written. */
   #commitMark: CommitMark
   /** True once a commit mark has been written since startup. */
   #hasMark = false
 
-  constructor(serving: Serving, setup: ServedStateSetup) {
+  constructor(serving: Serving, setup: StaleReadGateSetup) {
     this.#serving = serving
     this.#setup = setup
     this.#commitMark = { ...serving.marked, shown: serving.target }
   }
 
   applied(index: Index): void {
-    if (!isConfirmed(this.#serving)) this.#serve({ type: 'Applied', index })
+    if (!isConfirmed(this.#serving)) this.#step({ type: 'Applied', index })
   }
 
   tick(now: number): void {
     if (isConfirmed(this.#serving)) return
     const { leader, reported } = this.#setup.status()
     const { provesItself } = this.#serving
-    if (reported !== undefined) this.#serve({ type: 'Reported', index: reported.executed })
+    if (reported !== undefined) this.#step({ type: 'Reported', index: reported.executed })
     // A PBFT replica knows its view's primary even when isolated, so use the peers' reports.
     const isLed = provesItself ? reported !== undefined : leader !== null
-    this.#serve({ type: 'Tick', now, isLed })
-    if (!provesItself && !this.#asksCommitted) this.#askCommitted()
+    this.#step({ type: 'Tick', now, isLed })
+    if (!provesItself && !this.#isConfirming) this.#requestConfirmation()
   }
 
   /**
    * Sends an empty linearizable read. Once that read is ready, this node has applied all that the
    * leader knew to be committed.
    */
-  #askCommitted(): void {
-    this.#asksCommitted = true
+  #requestConfirmation(): void {
+    this.#isConfirming = true
     const done: ReadDone = ({ type }) => {
-      this.#asksCommitted = false
-      if (type === 'Ready') this.#serve({ type: 'Confirmed' })
-      else if (type === 'Unsupported') this.#serve({ type: 'ProvesItself' })
+      this.#isConfirming = false
+      if (type === 'Ready') this.#step({ type: 'Confirmed' })
+      else if (type === 'Unsupported') this.#step({ type: 'ProvesItself' })
     }
     this.#setup.reads.add(Number.POSITIVE_INFINITY, done, true)
   }
 
-  #serve(input: ServingInput): void {
+  #step(input: ServingInput): void {
     const wasOpen = this.#serving.isOpen
     stepServing(this.#serving, input, this.#setup.electionTimeoutMs)
     // Write the commit mark now, because clients can now see the entries applied so far.
