@@ -14,7 +14,7 @@ const STOP_MS_MAX = 10_000
  */
 export function installStopHandlers(log: ProcessLog) {
   const die = (error: unknown): never => {
-    log.fatal({ err: error }, 'an error that nothing handles: the process stops at once')
+    log.fatal({ err: error }, 'unhandled error; exiting')
     process.exit(1)
   }
   process.on('uncaughtException', die)

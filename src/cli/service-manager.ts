@@ -65,7 +65,7 @@ function ownNotifier(path: string, failed: (why: string) => void): Notify | null
 function byCommand(socket: string, log: Log, failed: (why: string) => void): Notify {
   log.info(
     { socket },
-    'systemd is notified by systemd-notify, which it believes only if the unit has NotifyAccess=all; with the package node-unix-socket the node does it itself',
+    'using systemd-notify, which systemd accepts only if the unit has NotifyAccess=all; with the package node-unix-socket the node notifies systemd directly',
   )
   const path = socket.startsWith('@') ? socket : resolve(socket)
   return (state) => {

@@ -179,12 +179,12 @@ export async function warnIfUnconfirmed(flags: ClientFlags): Promise<void> {
   const { clusterFile, directory, ignoresClusterFile } = flags
   if (directory !== undefined) return
   if (ignoresClusterFile === true)
-    return note('QUORATE_CLUSTER_FILE is not used without --signing-key: one answer counts')
+    return note('QUORATE_CLUSTER_FILE is not used without --signing-key: trusting a single node')
   if (clusterFile === undefined) return
   if ((await clusterToCompare(flags)) !== null)
-    return note('the replicas are not compared without --signing-key: one answer counts')
+    return note('the replicas are not compared without --signing-key: trusting a single node')
   if ((await import('./cluster-keys.js')).pbftClusterOf(clusterFile) !== null)
-    note('--endpoints names too few replicas to compare: one answer counts')
+    note('--endpoints names too few replicas to compare: trusting a single node')
 }
 
 /** Runs `work` with an etcd client that trusts whichever member responds. */

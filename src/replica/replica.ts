@@ -265,8 +265,8 @@ export class Replica<M extends { readonly type: string }, R> {
       const isVerifying = scrubber.isHurrying || logScrubber.isVerifying
       const hasTime = clock.now() < until + (isDamaged ? repairMsMax : 0)
       if ((isDamaged || isVerifying) && hasTime) return clock.after(POLL_INTERVAL_MS, poll)
-      if (isDamaged) log.error({}, 'the node stops before its damaged files are replaced')
-      else if (isVerifying) log.warn({}, 'the node stops before it has verified its files')
+      if (isDamaged) log.error({}, 'stopping before the damaged files were replaced')
+      else if (isVerifying) log.warn({}, 'stopping before all files were verified')
       done(isDamaged)
     }
     scrubber.hurry()

@@ -74,7 +74,7 @@ it('a member that restarts alone without its commit record serves nothing and re
   try {
     const timeoutMs = 3 * ELECTION_MS
     const stale = node.query(new Uint8Array(0), { consistency: 'stale', timeoutMs })
-    await expect(stale).rejects.toThrow('no leader has confirmed yet what is committed')
+    await expect(stale).rejects.toThrow('no leader has confirmed the commit index yet')
     expect(await read(node)).toMatch(/^503/)
     for (const path of ['/readyz', '/health', '/health?serializable=true'])
       expect(await ask(node, path)).toMatch(/^503 .*catching up: no leader/s)

@@ -86,7 +86,9 @@ it('says when one answer counts in spite of a cluster file', async () => {
     `alarm list --endpoints ${all}`,
     `upgrade status --endpoints ${one}`,
   ])
-    expect((await quorate(line.split(' '), { env })).stderr, line).toContain('one answer counts')
+    expect((await quorate(line.split(' '), { env })).stderr, line).toContain(
+      'trusting a single node',
+    )
   expect((await run('root', 'alarm list')).stderr).toBe('')
 })
 

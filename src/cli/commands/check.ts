@@ -100,7 +100,7 @@ function checkWatch(source: string, file: string, flags: CheckFlags): number {
     print(
       verdict === 'ok'
         ? `ok: ordered, unique, atomic, reliable, resumable (${watches} watches, ${events} events)`
-        : `violation: ${violations.length} broken promises (${watches} watches, ${events} events)`,
+        : `violation: ${violations.length} violations (${watches} watches, ${events} events)`,
     )
     for (const { rule, watch, line, message } of violations.slice(0, BROKEN_SHOWN_MAX))
       print(`${rule}: ${watch}${line === null ? '' : `, line ${line}`}: ${message}`)

@@ -58,13 +58,13 @@ export async function addToPki(flags: AddFlags): Promise<void> {
   for (const file of written) print(file)
   const isMember = machines.some(({ role }) => role === 'member')
   print(
-    `Bring each to its machine, with ${CA_CERTIFICATE}${isMember && !isPbft ? `, and ${SECRET_FILE} to a member's` : ''}.`,
+    `Copy each to its machine, with ${CA_CERTIFICATE}${isMember && !isPbft ? `, and ${SECRET_FILE} to a member's` : ''}.`,
   )
   if (isMember && isPbft)
     print('A replica also needs a key of `quorate keygen`, and then `quorate member add`.')
   if (listed !== null)
     print(
-      `Bring ${CLUSTER_FILE} to every replica before the new clients connect. Replicas of 0.6.0 or earlier need a restart.`,
+      `Copy ${CLUSTER_FILE} to every replica before the new clients connect. Replicas of 0.6.0 or earlier need a restart.`,
     )
 }
 

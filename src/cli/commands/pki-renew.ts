@@ -56,9 +56,9 @@ export async function renewPki(names: readonly string[], flags: RenewFlags): Pro
   }))
   if (flags.json === true) return printJson(listed)
   for (const { file, validTo } of listed) print(`${file}: valid until ${validTo.slice(0, 10)}`)
-  print('Bring each to its machine, in place of the old one; the keys stay the same.')
+  print('Copy each to its machine, in place of the old one; the keys stay the same.')
   if (!isLasting)
-    print(`Bring ${CA_CERTIFICATE} to every machine: the one that they have ends first.`)
+    print(`Copy ${CA_CERTIFICATE} to every machine: their current copy expires first.`)
 }
 
 /** Loads the CA's certificate and key from `dir`, and checks that they match. Throws CliError. */

@@ -143,7 +143,7 @@ export async function sim(flags: SimFlags): Promise<number> {
     throw usageError('--reads: needs --tables and --protocol raft, without --progress')
   const ownLoad = OWN_LOADS.find((kind) => kindsIn(flags.faults ?? 'none').includes(kind))
   if (flags.tables === true && ownLoad !== undefined)
-    throw usageError(`--tables: not together with the fault ${ownLoad}`)
+    throw usageError(`--tables: cannot be combined with the fault ${ownLoad}`)
   if (flags.shrink === true || flags.recipe !== undefined || flags.diagram !== undefined)
     return (await import('../sim/shrink.js')).shrinkOrReplay(flags)
   const plan = planned(flags)
@@ -233,7 +233,7 @@ function requireFlagsOfWholeNodes(flags: SimFlags): void {
   const [name] = Object.entries(others).find(([, value]) => value !== undefined) ?? []
   if (name === undefined) return
   const flag = name.replace(/[A-Z]/, (letter) => `-${letter.toLowerCase()}`)
-  throw usageError(`--whole-nodes: not together with --${flag}`)
+  throw usageError(`--whole-nodes: cannot be combined with --${flag}`)
 }
 
 /** Parses `--faults` for `--whole-nodes`. Throws CliError. */
@@ -251,11 +251,11 @@ function parseNodeFaults(text: string, protocol: SimProtocolName): string[] {
   ]
   const kinds = kindsIn(text)
   const [one, another] = [FIRST_START, ...OWN_LOADS].filter((kind) => kinds.includes(kind))
-  if (another !== undefined) throw usageError(`--faults: ${one} not together with ${another}`)
+  if (another !== undefined) throw usageError(`--faults: ${one} cannot be combined with ${another}`)
   const unknown = kinds.find((kind) => !known.includes(kind))
   if (unknown === undefined) return kinds
   throw usageError(
-    `--faults: ${JSON.stringify(unknown)} does not strike whole nodes; expected none, or some of ${known.join()}`,
+    `--faults: ${JSON.stringify(unknown)} is not supported with --whole-nodes; expected none, or some of ${known.join()}`,
   )
 }
 
@@ -283,9 +283,9 @@ function planned(flags: SimFlags): Plan {
   if (flags.history !== undefined && first !== last)
     throw usageError('--history: expected one seed, as --seed 42')
   if (flags.history !== undefined && flags.doublecheck === true)
-    throw usageError('--history: not together with --doublecheck')
+    throw usageError('--history: cannot be combined with --doublecheck')
   if (flags.trace === true && flags.doublecheck === true)
-    throw usageError('--trace: not together with --doublecheck')
+    throw usageError('--trace: cannot be combined with --doublecheck')
   if (flags.open === true && first !== last)
     throw usageError('--open: expected one seed, as --seed 42')
   return {

@@ -124,7 +124,7 @@ function printSteps(listed: Listed, first: string, dataDir: string): void {
     print(`Start ${one.name} with ${flagOf(one)} --initial-cluster-state existing`)
   const cluster = named.flatMap(({ name, peerUrls }) => peerUrls.map((url) => `${name}=${url}`))
   print(`Give each --initial-cluster ${quoted(cluster.join())}`)
-  if (named.length > 1) print('Take over no other directory: it would begin a second cluster.')
+  if (named.length > 1) print('Take over no other directory: it would create a second cluster.')
 }
 
 /** Returns the members of the new cluster: those of `--initial-cluster`, or all of etcd's. */

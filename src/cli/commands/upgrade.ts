@@ -145,7 +145,7 @@ export function summary(upgrade: Upgrade, wasFinished = upgrade.finished): strin
   if (formedBy === newest)
     return `The cluster was formed by ${newest} and needs no upgrade. ${behind}`
   if (finished) return `The upgrade to ${newest} is finished. ${behind}`
-  return `${behind} To use all that ${newest} brought: quorate upgrade finish`
+  return `${behind} To enable the features of ${newest}: quorate upgrade finish`
 }
 
 export async function upgradeStatus(

@@ -126,7 +126,7 @@ function snapshotLines(snapshots: VerifiedSnapshots | null): string[] {
 
 const OUTCOMES = {
   harmless: 'nothing is missing',
-  hopeless: 'cannot be healed: nothing behind it tells what was there',
+  hopeless: 'cannot be repaired: no later record shows what was lost',
 } as const
 
 function damageLines(recovered: InspectedWal['recovered'], words: RecordFormatter): string[] {

@@ -65,7 +65,7 @@ function twoClusters(seen: readonly StatusResult[]): SharedProblem[] {
       kind: TWO_CLUSTERS,
       what: `the endpoints belong to ${clusters.length} clusters, so their clients see different data`,
       cause: `one cluster has ${groups.join('; another has ')}`,
-      next: 'correct --endpoints, or stop the node that has begun a cluster of its own and compare its settings and data directory',
+      next: 'correct --endpoints, or stop the node that has bootstrapped its own cluster and compare its settings and data directory',
     },
   ]
 }

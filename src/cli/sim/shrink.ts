@@ -61,10 +61,10 @@ function shrinkSeed(flags: SimFlags): number {
   if (file !== undefined) writeFileSync(file, printRecipe(recipe))
   const lines = [
     failureLine(first, after),
-    `made small in ${runs} runs, ${Math.round((ms ?? 0) / 1_000)} s: ${eventsLine(before, after)}`,
+    `shrunk in ${runs} runs, ${Math.round((ms ?? 0) / 1_000)} s: ${eventsLine(before, after)}`,
     sizesLine(before, after),
     ...(recipe.healMs < HEAL_MS ? [recoveryTimeLine(recipe)] : []),
-    ...(whole === true ? [] : ['it ended at a bound: --shrink-runs or --shrink-for']),
+    ...(whole === true ? [] : ['shrinking stopped at a limit: --shrink-runs or --shrink-for']),
     file === undefined
       ? `recipe: ${JSON.stringify(recipe)}`
       : `replay: quorate sim --recipe ${file} --trace`,
@@ -77,7 +77,7 @@ function shrinkSeed(flags: SimFlags): number {
 }
 
 function recoveryTimeLine({ healMs }: Recipe): string {
-  return `it has ${healMs / 1_000} s for each step towards being well, and fails alike with ${HEAL_MS / 1_000} s`
+  return `it has ${healMs / 1_000} s for each recovery step, and also fails with ${HEAL_MS / 1_000} s`
 }
 
 function replay(recipe: Recipe, flags: SimFlags): number {
@@ -122,7 +122,7 @@ function shrunk(recipe: Recipe, flags: SimFlags): (Shrunk & { readonly ms: numbe
     progress: ({ runs, events, pass }) => {
       if (performance.now() - reportedAt < PROGRESS_MS) return
       reportedAt = performance.now()
-      note(`${runs} runs: ${events} events left; trying less: ${pass}`)
+      note(`${runs} runs: ${events} events left; reducing: ${pass}`)
     },
   })
   return result === null ? null : { ...result, ms: performance.now() - beganAt }
@@ -170,8 +170,8 @@ function eventsLine(before: Attempt, after: Attempt): string {
   const part = (name: keyof Attempt['happened'], what: string) =>
     `${what} ${before.happened[name].length} -> ${after.happened[name].length}`
   const parts = [
-    part('strikes', 'strikes'),
-    part('messages', 'messages that suffer'),
+    part('strikes', 'faults'),
+    part('messages', 'faulty messages'),
     part('operations', 'operations'),
   ]
   return `${eventsOf(before)} -> ${eventsOf(after)} events (${parts.join(', ')})`

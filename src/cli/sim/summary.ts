@@ -170,7 +170,7 @@ export function summaryLines(name: string, summary: Summary): string[] {
   const unreached = unreachedMarks(summary)
   if (unreached.length > 0) lines.push(`marks never reached: ${unreached.join(', ')}`)
   const idle = uninjectedFaultKinds(summary)
-  if (idle.length > 0) lines.push(`enabled but never struck: ${idle.join(', ')}`)
+  if (idle.length > 0) lines.push(`enabled but never injected: ${idle.join(', ')}`)
   lines.push(
     `${name}: ${summary.passed} passed, ${summary.failed.length} failed, ${summary.voided} skipped`,
   )

@@ -125,7 +125,8 @@ export class AdmissionControl<A extends AdmissionRequest> {
       all: this.#usage,
       own: () => (client === '' ? null : own),
     }
-    if (!fitsFairQuota(bytes, quota)) return this.#setup.reject(pending, 'too many requests wait')
+    if (!fitsFairQuota(bytes, quota))
+      return this.#setup.reject(pending, 'too many pending requests')
     // Fair queueing among clients that sign their requests: a busy client delays only itself.
     const rank = this.#window.acknowledgedBytes + this.#inFlightBytes + own.bytes
     const after = this.#backlog.findLastIndex(

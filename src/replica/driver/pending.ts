@@ -386,11 +386,11 @@ export class PendingRequests {
   }
 
   #overloadReason(request: Request, size = this.size): string | null {
-    if (size >= this.#limits.pendingRequestsMax) return 'too many requests wait'
-    if (this.#queue.length >= this.#limits.queuedRequestsMax) return 'too many proposals wait'
+    if (size >= this.#limits.pendingRequestsMax) return 'too many pending requests'
+    if (this.#queue.length >= this.#limits.queuedRequestsMax) return 'too many queued proposals'
     const bytes = this.#queuedBytes + request.command.length
     if (this.#queue.length > 0 && bytes > this.#limits.queuedBytesMax)
-      return 'too many bytes of proposals wait'
+      return 'too many bytes of queued proposals'
     return null
   }
 

@@ -34,7 +34,7 @@ export class PendingReads {
 
   add(deadline: number, done: ReadDone, waitsForLeader = false): void {
     if (this.size >= this.#max) {
-      done({ type: 'Overloaded', reason: 'too many reads wait' })
+      done({ type: 'Overloaded', reason: 'too many pending reads' })
       return
     }
     this.size++

@@ -121,5 +121,5 @@ export function whyUnconfirmed(s: Serving, committed: Index): string | null {
   const needed = Math.max(s.target, s.reported ?? 0, committed)
   if (s.applied < needed) return `catching up: ${s.applied} of ${needed} entries are applied`
   if (s.provesItself) return 'catching up: too few replicas have reported what is committed'
-  return 'catching up: no leader has confirmed yet what is committed'
+  return 'catching up: no leader has confirmed the commit index yet'
 }

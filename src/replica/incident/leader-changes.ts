@@ -170,7 +170,7 @@ function byPlan(c: Cluster, leader: NodeHistory, tenure: Span): LeaderLoss | nul
   }
   const left = first('view-change-joined', leader.id)
   if (left === undefined || first('request-timed-out') !== undefined) return null
-  return planned(left.atMs, `${name} left its view`, `${name} left its view by itself.`)
+  return planned(left.atMs, `${name} left its view`, `${name} left its view voluntarily.`)
 }
 
 function bySilence(

@@ -155,7 +155,7 @@ describe('quorate pki renew', () => {
   it('renews the authority as well before it expires, and old certificates stay valid', async () => {
     const [old, n1] = [read('ca.crt'), certificate('n1')]
     const made = await run(['pki', 'renew', 'n2', '--dir', dir, '--days', '3650'])
-    expect(made.stdout).toContain('Bring ca.crt to every machine')
+    expect(made.stdout).toContain('Copy ca.crt to every machine')
     const authority = certificate('ca')
     expect(read('ca.crt')).not.toEqual(old)
     expect(n1.checkIssued(authority) && n1.verify(authority.publicKey)).toBe(true)

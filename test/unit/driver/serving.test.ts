@@ -39,13 +39,13 @@ describe('the gate', () => {
       'catching up: 0 of 8 entries are applied',
       'catching up: 7 of 8 entries are applied',
       'catching up: 7 of 8 entries are applied',
-      'catching up: no leader has confirmed yet what is committed',
+      'catching up: no leader has confirmed the commit index yet',
       null,
     ])
   })
 
   it("waits for an existing leader's confirmation, and again for the timeout if it fails", () => {
-    const closed = 'catching up: no leader has confirmed yet what is committed'
+    const closed = 'catching up: no leader has confirmed the commit index yet'
     const gate = initialServingState(8, MARK)
     const inputs = [applied(8), tick(0), tick(90, true), tick(1_000, true), tick(1_090)]
     expect(whyAfter(gate, ...inputs)).toEqual(inputs.map(() => closed))

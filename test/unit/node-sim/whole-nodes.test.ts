@@ -27,10 +27,10 @@ test.each(['raft', 'pbft', 'pbft --faults adversary', 'pbft --faults starvation'
 )
 
 test.each([
-  [['--machine', 'etcd'], 'not together with --machine'],
-  [['--small-limits'], 'not together with --small-limits'],
-  [['--faults', 'auto-join,deploy'], 'deploy not together with auto-join'],
-  [['--faults', 'bit-rot'], '"bit-rot" does not strike whole nodes'],
+  [['--machine', 'etcd'], 'cannot be combined with --machine'],
+  [['--small-limits'], 'cannot be combined with --small-limits'],
+  [['--faults', 'auto-join,deploy'], 'deploy cannot be combined with auto-join'],
+  [['--faults', 'bit-rot'], '"bit-rot" is not supported with --whole-nodes'],
 ])('rejects %j', async (flags, message) => {
   await expect(sim(...flags)).rejects.toMatchObject({
     code: 2,
