@@ -1,4 +1,4 @@
-/** `--auth-token`: `simple`, or etcd's `jwt,priv-key=FILE,pub-key=FILE,sign-method=RS256,ttl=10m`. */
+/** Parses `--auth-token`: `simple`, or etcd's `jwt,priv-key=FILE,sign-method=RS256,ttl=10m`. */
 import { createPrivateKey, createPublicKey, createSecretKey, type KeyObject } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { messageOf } from '../base/error-code.js'

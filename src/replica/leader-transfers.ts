@@ -1,6 +1,6 @@
 /**
- * Starts a leader's voluntary leadership transfers: on request, before shutdown, and when the
- * policy in leader-transfer-policy.ts prefers another voter. Also advertises whether this node offers to lead.
+ * Starts a leader's voluntary leadership transfers: on request, before shutdown, and when
+ * leader-transfer-policy.ts prefers another voter. Also advertises this node's offer to lead.
  */
 import type { HandOverReason } from '../consensus/contract.js'
 import type { Index, NodeId } from '../consensus/ids.js'

@@ -1,6 +1,6 @@
 /**
- * Moves a replica's snapshots between the machine, the peers and the disk. Nothing else in a running
- * replica knows how they are stored.
+ * Moves a replica's snapshots between the state machine, the peers and the disk. Nothing else in a
+ * running replica knows how they are stored.
  */
 import { SnapshotFiles, type SnapshotFilesSetup } from './snapshots/files.js'
 import { IncomingSnapshots } from './snapshots/incoming.js'

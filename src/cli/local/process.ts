@@ -92,7 +92,7 @@ export class LocalProcess {
     this.paused = false
   }
 
-  /** Waits until the log has this text, and returns the match. Throws if the process ends before. */
+  /** Waits until the process logs this text, and returns the match. Throws if it exits first. */
   async logs(text: string | RegExp): Promise<string> {
     for (const end = performance.now() + WAIT_MS_MAX; ; await sleep(POLL_MS)) {
       const match = typeof text === 'string' ? text : text.exec(this.log)?.[0]

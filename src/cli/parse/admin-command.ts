@@ -82,7 +82,7 @@ const COMMANDS: Readonly<Record<string, Syntax>> = {
   'alarm disarm': { names: [], encode: () => DISARM_ALL },
 }
 
-/** Splits a line at white space. A word may be in single quotes, or a JSON string. Throws CliError. */
+/** Splits a line into words, which may be in single quotes or JSON strings. Throws CliError. */
 export function splitWords(line: string): string[] {
   return (line.match(/(?:"(?:[^"\\]|\\.)*"|'[^']*')(?!\S)|\S+/g) ?? []).map((word) => {
     if (!/["']/.test(word)) return word

@@ -1,4 +1,4 @@
-/** The layout of `--help`: commands grouped by task, the order of their flags, and their examples. */
+/** The layout of `--help`: commands grouped by task, the order of flags, and examples. */
 import { type Command, Help, Option } from 'commander'
 
 /** The commands by task, in display order, with the most common tasks first. */

@@ -51,7 +51,7 @@ export interface AdmissionRequest {
    * may have received it much earlier, so a quick response does not indicate a fast link.
    */
   readonly isCopy: boolean
-  /** The request's rank in the backlog, or its `SendMark` while in flight. Set by `AdmissionControl`. */
+  /** The request's backlog rank, or its `SendMark` in flight. Only `AdmissionControl` sets it. */
   admission: { readonly client: string; readonly rank: number } | SendMark | null
 }
 

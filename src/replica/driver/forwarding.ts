@@ -1,4 +1,4 @@
-/** Decides which node forwards a request, and when it does so again (docs/internals/overload.md). */
+/** Decides which node forwards a request, and when it retries (docs/internals/overload.md). */
 import type { CoreStatus, Request } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
 import type { DeliveryStatus } from './deliveries.js'

@@ -1,7 +1,8 @@
 /**
  * Group commit: writes the core's records to the WAL. Batches are appended immediately. One sync
- * runs at a time, and covers everything appended before it began. `DurabilityGate` holds each durable message
- * until the earlier batches are on disk. Batch numbers here are the core's, not the WAL's.
+ * runs at a time, and covers everything appended before it began. `DurabilityGate` holds each
+ * durable message until the earlier batches are on disk. Batch numbers here are the core's, not the
+ * WAL's.
  */
 
 import { assert } from '../../base/assert.js'

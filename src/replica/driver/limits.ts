@@ -16,7 +16,7 @@ export interface Limits {
    * the next turn, so that the peers can start on the first ones.
    */
   readonly turnProposalsMax: number
-  /** Number of pending requests at which the node delays proposals to batch them (proposal-batcher.ts). */
+  /** Number of pending requests at which the node delays proposals to form larger batches. */
   readonly busyRequests: number
   /** Maximum number and size of queued peer messages. Further ones are dropped. */
   readonly inboxMessagesMax: number

@@ -1,6 +1,6 @@
 /**
- * Serves parts of snapshots to peers. A file stays open while its parts are requested, even if there is
- * a newer snapshot. Its hash tree is built from the file only if the cache has lost it.
+ * Serves parts of snapshots to peers. A file stays open while its parts are requested, even if
+ * there is a newer snapshot. Its hash tree is rebuilt from the file only if it is not cached.
  */
 import type { Index } from '../../consensus/ids.js'
 import { chunkPart, type PartName, type Tree, TreeHasher } from './tree.js'
