@@ -3,8 +3,9 @@
  * upgrade. A quorum (Q) of replicas signs it, so it needs no root user, and no root user can
  * prevent it.
  *
- * Replicas verify the signatures before they order it (ReplicaKeys.problem). The epoch and the
- * number depend on its position in the log, so the machine checks those (machine/admin-changes.ts).
+ * Replicas verify the signatures before they order it (ReplicaKeys.problem). Whether its epoch and
+ * number are valid depends on its position in the log, so the state machine checks those
+ * (machine/admin-changes.ts).
  */
 import { equalBytes } from '../base/bytes.js'
 import { Reader, Writer } from '../base/varint.js'
@@ -12,15 +13,15 @@ import type { Request } from './contract.js'
 import { type KeyChangeSignature, readSignatures, writeSignatures } from './key-change.js'
 
 export interface AdminChange {
-  /** The epoch whose replicas sign it, and in which it must be executed. */
+  /** The epoch whose replicas sign the change, and in which it must be executed. */
   readonly epoch: number
   /** The sequence number of the administrative change, from 1. Each is executed at most once. */
   readonly number: number
-  /** Whether it first deletes all users and roles, and enables authentication. */
+  /** Whether the change first deletes all users and roles, and enables authentication. */
   readonly replacesUsers: boolean
   /** Encoded commands of the key-value store. */
   readonly commands: readonly Uint8Array[]
-  /** The encoded features that it enables, or empty. They may be those of a later release. */
+  /** The encoded features to enable, or empty. They may include features of a later release. */
   readonly features: Uint8Array
   readonly signatures: readonly KeyChangeSignature[]
 }
@@ -31,7 +32,7 @@ export type UnsignedAdminChange = Omit<AdminChange, 'signatures'>
 export const ADMIN_CHANGE_BYTES_MAX = 64 * 1024
 export const ADMIN_COMMANDS_MAX = 1_024
 
-/** A prefix unique among cluster commands. Read as a key change, it has too long a name. */
+/** The prefix of an admin change. Parsed as a key change, it gives an invalid name length. */
 const MARK = Uint8Array.of(0, 0, 0x7f, 1)
 
 /** Returns the bytes that are signed. */
@@ -46,7 +47,7 @@ export function encodeAdminChange(change: AdminChange): Uint8Array {
   return w.finish()
 }
 
-/** Returns null for any other command. Verifies no signature. */
+/** Decodes an admin change, or returns null for any other command. Verifies no signature. */
 export function decodeAdminChange(bytes: Uint8Array): AdminChange | null {
   if (!equalBytes(bytes.subarray(0, MARK.length), MARK)) return null
   const r = new Reader(bytes, MARK.length)
@@ -55,7 +56,7 @@ export function decodeAdminChange(bytes: Uint8Array): AdminChange | null {
   return body !== null && r.ok && r.left === 0 ? { ...body, signatures } : null
 }
 
-/** Returns null for any other request. */
+/** Returns the admin change that a request carries, or null. */
 export function adminChangeIn(request: Pick<Request, 'enables' | 'command'>): AdminChange | null {
   return request.enables === true ? decodeAdminChange(request.command) : null
 }

@@ -25,7 +25,7 @@ export function principalOf(auth: Uint8Array | undefined): Uint8Array {
     : auth.subarray(0, PRINCIPAL_BYTES)
 }
 
-/** Returns everything after the key. */
+/** Returns the part of `auth` after the client's public key. */
 export function proofOf(auth: Uint8Array): Uint8Array {
   return auth.subarray(PRINCIPAL_BYTES)
 }
@@ -36,12 +36,12 @@ export function proofOf(auth: Uint8Array): Uint8Array {
  * tries.
  */
 export function requestKey({ session, seq, auth }: RequestIdentity): string {
-  // Built in one expression, as it is needed several times for each request.
+  // Build the key in one expression, because this runs several times for each request.
   if (auth === undefined || auth.length < PRINCIPAL_BYTES) return `${session}.${seq}`
   return `${session}.${threeBytes(auth, 0) * 0x100_0000 + threeBytes(auth, 3)}.${seq}`
 }
 
-/** Returns a key for a session as used by this client, whether it owns the session or not. */
+/** Returns a map key for the pair of session and client, even if the client is not the owner. */
 export function sessionKey({ session, auth }: Pick<RequestIdentity, 'session' | 'auth'>): string {
   if (auth === undefined || auth.length < PRINCIPAL_BYTES) return `${session}`
   return `${session}.${threeBytes(auth, 0) * 0x100_0000 + threeBytes(auth, 3)}`

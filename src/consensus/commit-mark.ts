@@ -11,17 +11,15 @@ export interface CommitMark {
   /** The last committed entry that was on this node's disk before the mark was written. */
   readonly index: Index
   readonly term: number
-  /**
-   * The last index whose state this node may have served. Its entry may have been in memory only.
-   */
+  /** The highest index that this node may have served reads from, even if it was not on disk. */
   readonly shown: Index
 }
 
 /** A commit mark as read at startup. */
 export interface FoundMark extends CommitMark {
   /**
-   * True if the previous run of the node wrote it. If not, a release without commit marks may have
-   * run since, and served later states. The entry that it names is committed in either case.
+   * True if the node's previous run wrote the mark. If not, a release without commit marks may have
+   * run since, and served later states. The marked entry is committed in either case.
    */
   readonly isOfLastStart: boolean
 }
@@ -31,7 +29,7 @@ const MAGIC = 0x4d43_5251 // "QRCM"
 const FORMAT = 1
 const SUM_AT = COMMIT_MARK_BYTES - 4
 
-/** `start`: the sequence number of the current run of the node. */
+/** `start` is the number of the node's current run. */
 export function encodeCommitMark({ index, term, shown }: CommitMark, start: number): Uint8Array {
   const out = new Uint8Array(COMMIT_MARK_BYTES)
   const view = new DataView(out.buffer)
@@ -45,7 +43,7 @@ export function encodeCommitMark({ index, term, shown }: CommitMark, start: numb
   return out
 }
 
-/** Returns null if the bytes are not a valid mark. `lastStart`: the previous run's number. */
+/** Returns null if the bytes are not a valid mark. `lastStart` is the previous run's number. */
 export function decodeCommitMark(bytes: Uint8Array, lastStart: number): FoundMark | null {
   if (bytes.length < COMMIT_MARK_BYTES) return null
   const view = new DataView(bytes.buffer, bytes.byteOffset)

@@ -22,9 +22,9 @@ export interface Request extends RequestId {
    * is enabled.
    */
   readonly user?: string
-  /** The signed bytes, shared by all requests that were signed together. */
+  /** The signed list of request digests, shared by all requests that were signed together. */
   readonly manifest?: Uint8Array
-  /** A query, which changes nothing. PBFT orders it only if Q replicas' replies do not match. */
+  /** Marks a read-only query. PBFT orders it only if a quorum's direct replies do not match. */
   readonly readOnly?: boolean
   /**
    * Marks a cluster command, which has no session and bypasses the application's state machine. It
@@ -34,9 +34,7 @@ export interface Request extends RequestId {
   readonly enables?: true
 }
 
-/**
- * One position of the log: a batch of requests under one agreed time (ms). No-ops have no requests.
- */
+/** One log entry: a batch of requests with one agreed timestamp (ms). A no-op has no requests. */
 export interface Entry {
   readonly index: Index
   readonly time: number
@@ -45,7 +43,7 @@ export interface Entry {
   readonly voters?: Voters
 }
 
-/** PBFT's replicas at one index. */
+/** The PBFT membership at one log index, as needed to count maintenance votes. */
 export interface Voters {
   readonly epoch: number
   /** The number of matching votes required, f+1. */
@@ -60,7 +58,7 @@ export interface Voters {
  */
 export interface Member {
   readonly id: NodeId
-  /** Empty until the member has joined: it was added and has not started yet. */
+  /** The data directory's uid. Empty if the member was added but has not joined yet. */
   readonly uid: string
   /** Absent until the first membership change. Until then the initial cluster's flags apply. */
   readonly details?: MemberDetails
@@ -70,27 +68,24 @@ export interface MemberDetails {
   /** A label for people. A later member may have the name of a removed one. */
   readonly name: string
   readonly peerUrls: readonly string[]
-  /** A learner that becomes a voter as soon as it has caught up, without another request. */
+  /** True for a learner that is promoted automatically once it has caught up. */
   readonly promotes: boolean
   /** The member that is removed when this learner becomes a voter; null if none is. */
   readonly replaces: NodeId | null
-  /** The learner joined automatically, and is dropped if the member that it replaces returns. */
+  /** Set if the learner joined automatically. It is dropped if the member it replaces returns. */
   readonly onlyIfLost?: true
-  /**
-   * The token that a node must present to join as this member. Absent: none is required, or the
-   * member has joined.
-   */
+  /** The token required to join as this member. Absent if none is required, or after the join. */
   readonly joinToken?: JoinToken
 }
 
 export interface JoinToken {
   /** Hex SHA-256 of the token, which the log does not contain. */
   readonly hash: string
-  /** Agreed time (ms). */
+  /** When the token expires, in the log's agreed time (ms). */
   readonly expiresAt: number
 }
 
-/** Names one entry: index and term always travel together. */
+/** Identifies a log entry by its index and term. */
 export interface EntryId {
   readonly index: Index
   readonly term: number
@@ -106,11 +101,11 @@ export interface Configuration {
   readonly learners: readonly NodeId[]
   readonly learnersNext: readonly NodeId[]
   readonly autoLeave: boolean
-  /** The names of the nodes that may join automatically. Absent: any node may. */
+  /** The names of the nodes that may join automatically. If absent, any node may. */
   readonly wanted?: readonly string[]
 }
 
-/** What a snapshot covers. `term` is PBFT's view. */
+/** Describes a snapshot and the log prefix that it covers. Over PBFT, `term` is the view. */
 export interface SnapshotMeta {
   readonly index: Index
   readonly term: number
@@ -133,30 +128,31 @@ export interface Tick {
   readonly type: 'Tick'
   /** Monotonic milliseconds. */
   readonly now: number
-  /** Agreed time (ms) at which the state machine has something to expire next. */
+  /** The agreed time (ms) of the state machine's next expiry, such as a lease's, or null. */
   readonly nextDeadline: number | null
-  /**
-   * Features that the cluster has enabled, as far as this node has applied the log. Absent: none.
-   */
+  /** The cluster features enabled by the entries that this node has applied. Absent means none. */
   readonly features?: Features
   /**
-   * How many bytes of the snapshot that is being written have been written and verified. Absent:
-   * none is being written, or the host does not know.
+   * The bytes of the snapshot in progress that are written and verified. Absent if no snapshot is
+   * in progress, or the host does not know.
    */
   readonly snapshotBytes?: number
-  /** Set while the status has `isLogHeld`. If absent, snapshots are small and memory is ample. */
+  /**
+   * Limits the log kept for lagging peers, while the core's status has `isLogHeld`. If absent, the
+   * core assumes small snapshots and ample memory.
+   */
   readonly holding?: Holding
   /**
    * Peers whose connection to this node has closed, and whose messages have all been received. This
    * is only a hint: the peer may be running, and a failed peer may never be listed. The host
-   * delivers such a tick up to one tick early. Absent: none.
+   * delivers a tick with this field up to one tick early.
    */
   readonly disconnected?: readonly NodeId[]
-  /** Set while the status has `missing` entries, and a peer's snapshot is arriving. */
+  /** True if a peer's snapshot is arriving while the core's status has `missing` entries. */
   readonly isReceivingSnapshot?: boolean
-  /** Absent: the host needs no space. */
+  /** Set while the host needs the core's help to free disk space. */
   readonly disk?: DiskNeeds
-  /** Partly received messages that have made progress since the last tick. Absent: none. */
+  /** Partly received messages that have made progress since the last tick, if any. */
   readonly arriving?: readonly Arriving[]
 }
 
@@ -166,11 +162,11 @@ export interface Arriving {
   readonly term: number
 }
 
-/** What a host needs of its core to free space on its disk. */
+/** What the host asks the core to do in order to free disk space. */
 export interface DiskNeeds {
   /** If nonzero, the core should snapshot at least this index, and drop earlier entries. */
   readonly snapshotWanted: Index
-  /** Whether the last snapshot did not fit. The host then proposes only what needs no space. */
+  /** Whether the last snapshot did not fit on disk. The host then proposes no growing writes. */
   readonly lacksSnapshot: boolean
 }
 
@@ -189,16 +185,14 @@ export type Input<M> =
   /** `from` is the authenticated peer. All signatures in the message are verified already. */
   | { readonly type: 'Receive'; readonly from: NodeId; readonly message: M }
   /**
-   * Requests of one turn. `forward`: send them to the leader, if that is another node, instead of
-   * rejecting them. They may be lost on the way; the host proposes them again, and the state
+   * A batch of client requests. With `forward`, a non-leader sends them to the leader instead of
+   * rejecting them. Forwarded requests may be lost; the host proposes them again, and the state
    * machine executes each request once.
    */
   | { readonly type: 'Propose'; readonly requests: readonly Request[]; readonly forward?: boolean }
-  /**
-   * A linearizable read, answered with ReadReady. The driver combines the reads of a turn into one.
-   */
+  /** Requests a linearizable read, completed by ReadReady. The driver batches concurrent reads. */
   | { readonly type: 'Read'; readonly id: ReadId }
-  /** All batches up to this one are on disk: they were written before the completed sync began. */
+  /** All Persist batches up to this number are on disk: they were written before the sync began. */
   | { readonly type: 'Persisted'; readonly batch: number }
   /** Answers TakeCheckpoint with the digest of the machine's state after this index. */
   | { readonly type: 'CheckpointTaken'; readonly index: Index; readonly digest: string }
@@ -207,9 +201,9 @@ export type Input<M> =
   /** A snapshot from a peer is verified and synced. */
   | { readonly type: 'SnapshotReceived'; readonly from: NodeId; readonly snapshot: SnapshotMeta }
   /**
-   * Taking a snapshot failed or, with `peer`, sending it failed. `unreadable`: this node's own file
-   * is corrupted. If the host detects that itself, it repeats this input until the file is
-   * replaced.
+   * Taking a snapshot failed or, if `peer` is set, sending it failed. `unreadable` means that this
+   * node's snapshot file is corrupted. If the host detects that itself, it repeats this input until
+   * the file is replaced.
    */
   | {
       readonly type: 'SnapshotFailed'
@@ -232,10 +226,10 @@ export type Input<M> =
 
 export type Effect<M, R> =
   /**
-   * Append to the WAL. `batch` only grows. Never cancelled. `deferSync`: nothing waits for these
-   * records, so they are synced with the next batch, or within two ticks. `replacesLog`: these
-   * records and the State record are all that recovery needs, so the earlier log is deleted once
-   * they are on disk.
+   * Append to the WAL. Batch numbers increase, and a write is never cancelled. `deferSync`: nothing
+   * waits for these records, so they are synced with the next batch, or within two ticks.
+   * `replacesLog`: these records and the State record are all that recovery needs, so the earlier
+   * log is deleted once they are on disk.
    */
   | {
       readonly type: 'Persist'
@@ -262,21 +256,21 @@ export type Effect<M, R> =
    */
   | { readonly type: 'Apply'; readonly entries: readonly Entry[] }
   | { readonly type: 'TakeSnapshot'; readonly snapshot: SnapshotMeta }
-  /** In the same order: compute the digest of the machine's state after `index`. PBFT only. */
+  /** PBFT: compute the digest of the machine's state after `index`, in order with Apply. */
   | { readonly type: 'TakeCheckpoint'; readonly index: Index }
   | { readonly type: 'Restore'; readonly snapshot: SnapshotMeta }
   | { readonly type: 'SendSnapshot'; readonly to: NodeId; readonly snapshot: SnapshotMeta }
   | { readonly type: 'FetchSnapshot'; readonly from: NodeId; readonly target: SnapshotMeta }
   /** The WAL up to this index may be deleted once every Persist emitted before is on disk. */
   | { readonly type: 'Release'; readonly through: Index }
-  /** Answers a read, or a request that was never appended on this node. */
+  /** Responds to a read, or rejects a request that was never appended on this node. */
   | { readonly type: 'Answer'; readonly id: RequestId | ReadId; readonly outcome: Outcome }
   | { readonly type: 'Note'; readonly note: Note }
 
 export type Outcome =
-  /** Never appended on this node. `leader` is the current one, if known. */
+  /** The request was not appended, as this node does not lead. `leader` is set if known. */
   | { readonly type: 'NotLeader'; readonly leader: NodeId | null }
-  /** Never appended on this node, as a limit is reached. */
+  /** The request was not appended, because a limit is reached. */
   | { readonly type: 'Overloaded'; readonly reason: string }
   /** The machine has applied all that a linearizable read must see. */
   | { readonly type: 'ReadReady'; readonly index: Index }
@@ -287,7 +281,7 @@ export type Outcome =
  * notes.
  */
 export interface Note {
-  /** Section of the paper, or of PROTOCOL. */
+  /** The rule that applied: a section of the paper, or a number in docs/internals/protocol.md. */
   readonly rule: string
   readonly event: string
   readonly peer?: NodeId
@@ -300,9 +294,9 @@ export interface Note {
 export interface Reported {
   /** An honest replica has executed this index, unless more than f are faulty or silent. */
   readonly executed: Index
-  /** A counter of the Status messages received: the number given to the latest one. */
+  /** The number of Status messages received so far, which also numbers the latest message. */
   readonly last: number
-  /** A quorum of voting replicas has reported since the counter `last` had this value. */
+  /** The highest value of `last` after which a quorum of replicas has sent a Status message. */
   readonly quorumSince: number
 }
 
@@ -322,30 +316,28 @@ export interface CoreStatus {
   readonly firstIndex: Index
   readonly lastIndex: Index
   readonly commitIndex: Index
-  /**
-   * The highest commit index that a leader has reported. Absent: the protocol does not report it.
-   */
+  /** The highest commit index that a leader has reported. Absent if the protocol has none. */
   readonly leaderCommit?: Index
-  /** PBFT: what the other replicas report. Absent until they form a quorum with this replica. */
+  /** PBFT: what the other replicas report. Absent until a quorum, counting this replica, has. */
   readonly reported?: Reported | undefined
   /** The last index whose Apply was emitted. */
   readonly appliedIndex: Index
-  /** The last committed entry that is known to be on this node's disk. Absent: none is known. */
+  /** The last committed entry that is known to be on this node's disk, if any. */
   readonly settled?: EntryId
   /** Number of entries lost to disk corruption that no peer has restored yet. */
   readonly missing: number
   readonly snapshotIndex: Index
-  /** The newest snapshot: the same object until another file is written. Absent: there is none. */
+  /** The newest snapshot, if any. It stays the same object until another snapshot is written. */
   readonly snapshot?: SnapshotMeta | undefined
   readonly configuration: Configuration
   /**
-   * The index of the entry with this configuration, which may not be committed yet. Absent: the
-   * configuration never changes.
+   * The index of the entry with this configuration, which may not be committed yet. Absent if the
+   * protocol's configuration never changes.
    */
   readonly configuredAt?: Index
   /**
-   * The result of the last member change that was requested from this node. Absent: the protocol
-   * has no member changes.
+   * The result of the last member change requested from this node. Absent if the protocol has no
+   * member changes.
    */
   readonly endedChange?: EndedChange | null
   /** The highest index known to be on each peer's disk. Empty unless this node leads. */
@@ -354,7 +346,7 @@ export interface CoreStatus {
   readonly isLogFull?: true | undefined
   /** Raft: true if the log retains entries only for peers that are catching up. */
   readonly isLogHeld?: true | undefined
-  /** Raft: true if `leader` has been silent for an election timeout. A learner still names it. */
+  /** Raft: true if `leader` has been silent for an election timeout, as a learner may notice. */
   readonly isLeaderSilent?: true | undefined
   /** Raft: ticks since the last message from `leader`. Only on a follower, until it times out. */
   readonly silentTicks?: number | undefined
@@ -363,13 +355,14 @@ export interface CoreStatus {
    * ago. A new leader is expected shortly.
    */
   readonly isFailingOver?: true | undefined
-  /** The expected final `Tick.snapshotBytes`. Absent unless a snapshot is being written. */
+  /** The expected size of the snapshot that is being written. Absent if none is in progress. */
   readonly snapshotBytesExpected?: number | undefined
 }
 
 /**
- * The point that a PBFT replica must reach before it replies to an unordered read. If Q replicas
- * wait for their fences, the read sees everything that any replica executed before it arrived.
+ * The point that a PBFT replica must reach before it replies to an unordered read. If a quorum of
+ * replicas waits for this point, the read sees everything that any replica executed before the read
+ * arrived.
  */
 export interface ReadFence {
   /** Replies from different epochs do not count towards the same quorum. */
@@ -388,8 +381,8 @@ export interface Core<M, R> {
   /** Returns the complete hard state. Every WAL segment begins with it (PROTOCOL 5). */
   stateRecord(): R
   /**
-   * Returns the log's shape: its entries without their content. Each batch on disk ends with it
-   * (PROTOCOL 9). Never empty.
+   * Returns the log's shape: its metadata without the entries' content. Each WAL batch ends with
+   * it, so that recovery can identify corrupted entries (PROTOCOL 9). Never empty.
    */
   shape(): Uint8Array
 }
@@ -437,17 +430,14 @@ export interface Protocol<M extends { readonly type: string }, R, O> {
   /** Returns the record that bootstraps a cluster. It is the same on every member (PROTOCOL 6). */
   bootstrap(members: readonly Member[]): R
   encodeMessage(message: M): Uint8Array
-  /**
-   * Returns null if the bytes are no message of this protocol. The message may keep views of the
-   * bytes.
-   */
+  /** Returns null if the bytes are not a valid message. The message may keep views of the bytes. */
   decodeMessage(bytes: Uint8Array): M | null
   /**
    * Returns a key for a large payload that the core may retransmit, or null for other messages. The
    * host does not send a peer a second message with that key while the first is in flight.
    */
   payloadOf?(message: M): string | null
-  /** Reads the term from a partly received message. Null if it does not count as a heartbeat. */
+  /** Reads the term from a partly received message. Null if that type cannot act as a heartbeat. */
   termInTransit?(head: Uint8Array): number | null
   /**
    * With `into`, the result is a view of that writer's memory and valid until the writer is used
@@ -456,8 +446,8 @@ export interface Protocol<M extends { readonly type: string }, R, O> {
   encodeRecords(records: readonly R[], into?: Writer): Uint8Array
   decodeRecords(bytes: Uint8Array): R[] | null
   /**
-   * Returns the record that stands in for corrupted records, given the log shape stored after them.
-   * Null if the bytes are not a valid shape.
+   * Returns a placeholder for corrupted records, built from the log metadata (`shape`) stored after
+   * them. Null if the bytes are not a valid shape.
    */
   lost(shape: Uint8Array): R | null
   /**

@@ -7,12 +7,12 @@ import type { Request } from './contract.js'
 import { RequestSize } from './request-size.js'
 
 /**
- * Buffers up to this size are not copied, unless the requests are signed: PBFT clients may be
- * faulty, and pad the buffer with invalid requests.
+ * Requests in a buffer up to this size are not copied, unless they are signed: a faulty PBFT client
+ * may pad the buffer with invalid requests.
  */
 const SMALL_BUFFER_BYTES = 8 * 1024
 
-/** Copies each request that is under half of its buffer. For callers that keep only some. */
+/** Copies each request that fills under half of its buffer. Use it to keep some of a message. */
 export function copyRequests(requests: readonly Request[]): Request[] {
   let [manifest, ownManifest] = [EMPTY, EMPTY]
   return requests.map((request) => {
@@ -33,9 +33,9 @@ export function copyRequests(requests: readonly Request[]): Request[] {
 }
 
 /**
- * For callers that keep all requests of one message. Returns them unchanged if they are most of it,
- * otherwise copies. Without the copy a client could send 1 MB of invalid data with each small
- * command, kept as long as the command.
+ * Copies a message's requests unless they fill most of its buffer. Use it to keep all of them.
+ * Otherwise a client could send 1 MB of invalid data with each small command, and that data would
+ * stay in memory as long as the command.
  */
 export function copyIfWasteful(requests: readonly Request[]): readonly Request[] {
   const size = new RequestSize()
@@ -44,15 +44,12 @@ export function copyIfWasteful(requests: readonly Request[]): readonly Request[]
     size.add(request)
     if (held === 0) held = bufferBytes(request)
   }
-  // Copying each small command would cost Raft some percent of its throughput.
+  // Skip small unsigned messages: copying them would cost Raft several percent of throughput.
   const isTrusted = held <= SMALL_BUFFER_BYTES && requests[0]?.auth === undefined
   return isTrusted || 2 * size.bytes >= held ? requests : copyRequests(requests)
 }
 
-/**
- * Size of the buffer that a request lies in. An empty command, as when a session is opened, has no
- * buffer of its own.
- */
+/** Returns the size of a request's underlying buffer: that of `auth` if the command is empty. */
 function bufferBytes({ command, auth = EMPTY }: Request): number {
   return (command.length > 0 ? command : auth).buffer.byteLength
 }

@@ -70,11 +70,11 @@ export function readMembers(r: Reader): Member[] {
   return members
 }
 
-/** Flags of a configuration. 0.1.0 knows only the first. */
+/** Flags of an encoded configuration. 0.1.0 knows only AUTO_LEAVE. */
 const AUTO_LEAVE = 1
-/** The members' details follow. Written once the members have changed, which is a feature. */
+/** Flag: the members' details follow. Set once the members have changed (`memberChanges`). */
 const HAS_DETAILS = 2
-/** The wanted member names are present, and precede the details (the feature `autoJoin`). */
+/** Flag: the names that may join automatically follow, before the details (`autoJoin`). */
 const HAS_WANTED = 4
 
 export function writeConfiguration(w: Writer, c: Configuration): void {
@@ -179,18 +179,22 @@ export function readTexts(r: Reader): string[] {
   return texts
 }
 
-/** Trailing marker of a request list: requests with a command but no session have `enables`. */
+/**
+ * A byte after a request list. It means that requests with a command but no session have `enables`
+ * set, i.e. are cluster commands.
+ */
 const ENABLES = 1
 
 /**
  * Appends the ENABLES marker if needed. Release 0.1.0 stops on trailing bytes. Without the marker
- * it would mistake such a request for opening a session, and continue without the features.
+ * it would mistake a cluster command for a request to open a session, and continue without the
+ * features.
  */
 export function writeEnabling(w: Writer, requests: readonly Request[]): void {
   if (requests.some((request) => request.enables === true)) w.byte(ENABLES)
 }
 
-/** Reads to the end of the bytes. Returns null if they are invalid. Does not decode the commands. */
+/** Reads the optional ENABLES marker, and sets `enables` on the requests. Null if it is invalid. */
 export function readEnabling(r: Reader, requests: Request[]): Request[] | null {
   if (r.left === 0) return requests
   if (r.byte() !== ENABLES || !requests.some(impliesEnables)) return null
@@ -200,14 +204,12 @@ export function readEnabling(r: Reader, requests: Request[]): Request[] | null {
 /** Average command length from which `keepEncoded` is worthwhile. */
 const COMMAND_BYTES_MIN = 256
 
-/** True if the commands are long enough to keep only as views of the log's encoded copy. */
+/** True if the commands are long enough that keeping a second copy in memory is wasteful. */
 export function hasLongCommands(requests: readonly Request[], encodedBytes: number): boolean {
   return encodedBytes >= COMMAND_BYTES_MIN * requests.length && requests.length > 0
 }
 
-/**
- * Replaces the commands by views of their encoding, so that the memory they came in can be freed.
- */
+/** Points the commands at their encoded copies, so that their original buffers can be freed. */
 export function keepEncoded(
   requests: readonly Request[],
   encoded: readonly Request[] | null,

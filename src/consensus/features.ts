@@ -1,8 +1,8 @@
 /**
  * Feature flags for records, messages, commands and snapshot parts that earlier releases cannot
- * read. None is written or sent before the cluster has enabled it. A log entry enables it, so that
- * all members switch at the same index. The entry is proposed only when every member has reported
- * that it supports the feature.
+ * read. Nothing of a feature is written or sent before a log entry has enabled it, so that all
+ * members switch at the same index. The entry is proposed only when every member has reported that
+ * it supports the feature.
  *
  * Until the first feature is enabled, each member can be downgraded to the previous release. After
  * that, older releases are rejected.
@@ -19,10 +19,7 @@ import { Reader, Writer } from '../base/varint.js'
  * is renamed or removed.
  */
 export const FEATURES = {
-  /**
-   * The request that enables features, and their list in a snapshot. Enabled together with any
-   * other.
-   */
+  /** The command that enables features, and their list in a snapshot. Implied by every feature. */
   upgrade: '0.2.0',
   /** Leases whose TTL has not started yet, in the first snapshot of a restored cluster. */
   restingLeases: '0.2.0',
@@ -30,7 +27,7 @@ export const FEATURES = {
   memberChanges: '0.2.0',
   /** Users and roles: their commands, commands with a caller, and their part of a snapshot. */
   users: '0.2.0',
-  /** Configurations, and thus log shapes, that are larger than 0.2.0 accepts. */
+  /** Configurations, and thus log metadata records, that are larger than 0.2.0 accepts. */
   longMemberLists: '0.3.0',
   /**
    * Raft requests record their sender, so that only a session's own client can use it. Commands
@@ -41,11 +38,11 @@ export const FEATURES = {
   checkpoints: '0.3.0',
   /** Commands that add or remove a PBFT replica. */
   replicaChanges: '0.3.0',
-  /** Sessions are deleted with their user. At a limit, the client with the most loses its own. */
+  /** Sessions are deleted with their user. At a limit, the heaviest client loses a session. */
   userSessions: '0.4.0',
-  /** The command that raises the version of an embedder's machine, and that version in a snapshot. */
+  /** The command that raises a custom state machine's version, and that version in a snapshot. */
   machineVersions: '0.4.0',
-  /** Configurations with wanted member names, or with a learner that joined automatically. */
+  /** Configurations with a list of names that may auto-join, or with an auto-joined learner. */
   autoJoin: '0.4.0',
   /** Commands marked as coming from tables are allowed despite the NOSPACE alarm. */
   reserve: '0.5.0',
@@ -59,11 +56,14 @@ export const FEATURES = {
   leaseGrace: '0.6.0',
   /** Administrative changes that Q PBFT replicas sign, their counter in a snapshot, and built-in roles. */
   governance: '0.7.0',
-  /** The frames of the store's whole snapshots end at keys that a hash selects, which changes their digest. */
+  /** Full snapshots of the store are split into frames by key hash, which changes their digest. */
   keyedFrames: '0.7.0',
   /** The hash of a custom state machine in its snapshots, which a restore verifies. */
   snapshotHashes: '0.8.0',
-  /** Ordered PBFT reads run concurrently with applying, and get no reply instead of Overloaded. */
+  /**
+   * Ordered PBFT reads run while later entries are applied. At a limit they get no reply, instead
+   * of Overloaded.
+   */
   concurrentReads: '0.8.0',
 } as const satisfies { readonly [name: string]: string }
 
@@ -91,7 +91,7 @@ export const READABLE: Features = featureSet(Object.keys(FEATURES).filter(isFeat
 
 export const NO_FEATURES: Features = featureSet([])
 
-/** Longer names are rejected without decoding, which could cost much time and memory. */
+/** Longer feature names are rejected without decoding, which could cost much time and memory. */
 const NAME_BYTES_MAX = 64
 
 /** The last release without feature flags. */

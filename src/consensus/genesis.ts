@@ -1,13 +1,13 @@
 /**
  * The state of a PBFT cluster before its first entry, as defined by its cluster file. It is not in
  * the log, so replicas with different files would get different results from the same log. The
- * cluster id does not cover it, because clients of earlier releases compute that id too. Instead
- * the data directory records it, and handshakes compare it.
+ * cluster id does not cover this state, because clients of earlier releases compute that id too.
+ * Instead the data directory records it, and handshakes compare it.
  */
 import { type Features, featureSet, isFeature, NO_FEATURES, READABLE } from './features.js'
 
 export interface Genesis {
-  /** Enabled from the first entry. A client also accepts the names of later releases. */
+  /** The features enabled from the first entry. A client also accepts names of later releases. */
   readonly features: readonly string[]
   /** The public key, in hex, of a user with the role `root`. Setting it enables authentication. */
   readonly root?: string | undefined
@@ -15,10 +15,10 @@ export interface Genesis {
   readonly authEnabled?: true | undefined
 }
 
-/** Always enabled in a genesis. `genesis` locks out releases that would ignore the list. */
+/** Features of every new cluster file. `genesis` locks out releases that would ignore the list. */
 export const GENESIS_FEATURES = ['upgrade', 'users', 'genesis'] as const
 
-/** Returns the genesis for a cluster file that this release creates. */
+/** Returns the initial state for a cluster file that this release creates. */
 export function newGenesis(root?: string, enablesAuth = false): Genesis {
   const features = [...READABLE]
   return enablesAuth && root === undefined ? { features, authEnabled: true } : { features, root }
@@ -32,7 +32,7 @@ export function featuresAt(genesis: Genesis | undefined): Features {
   return genesis === undefined ? NO_FEATURES : featureSet(genesis.features.filter(isFeature))
 }
 
-/** Returns a canonical text for comparing geneses. It is empty if the file has none. */
+/** Returns a canonical text for comparing initial states. Empty if the cluster file has none. */
 export function genesisText(genesis: Genesis | undefined): string {
   if (genesis === undefined) return ''
   const { features, root, authEnabled } = genesis

@@ -19,8 +19,8 @@ export type Index = number
 export const FIRST_EPOCH = 0
 
 /**
- * A client's request within its session. With `session` 0 it opens a session, and `seq` is a random
- * number of the host.
+ * Identifies a request within its session. A request with `session` 0 opens a session, and its
+ * `seq` is a random nonce.
  */
 export interface RequestId {
   readonly session: number

@@ -12,15 +12,15 @@ import { compareNodeIds, FIRST_EPOCH, isReplicaId, type NodeId } from './ids.js'
 
 /** A signed change of a PBFT cluster: a replica is added or removed, or gets another key. */
 export interface KeyChange {
-  /** The epoch that begins with it. */
+  /** The epoch that this change begins. */
   readonly epoch: number
   /** The name of the replica that the change is about. */
   readonly replica: NodeId
-  /** The replica's key in the epoch before. Empty if it is added. */
+  /** The replica's key in the previous epoch. Empty if the replica is added. */
   readonly formerKey: Uint8Array
   /** The replica's new key. Empty if the replica is removed. */
   readonly publicKey: Uint8Array
-  /** Present if the replica is added. */
+  /** The new replica's addresses. Present only if the replica is added. */
   readonly addresses?: ReplicaAddresses
   /** The signatures of the replicas that have approved the change. It needs a quorum of them. */
   readonly signatures: readonly KeyChangeSignature[]
@@ -28,7 +28,7 @@ export interface KeyChange {
 
 /** Where an added replica is reached. */
 export interface ReplicaAddresses {
-  /** Where the other replicas connect to it. */
+  /** The URLs at which the other replicas connect to the new replica. */
   readonly peerUrls: readonly string[]
   /** Where clients connect: `host:port` or `https://host:port`. */
   readonly endpoint: string
@@ -63,7 +63,7 @@ const KEY_BYTES = 32
 const NO_KEY = new Uint8Array(KEY_BYTES)
 const SIGNATURE_BYTES = 64
 const SIGNERS_MAX = 100
-/** A list of features (features.ts) begins with their number, which is never 0. */
+/** A key change's first byte. A feature list (features.ts) starts with its count, never 0. */
 const MARK = 0
 /** Tags after the signatures. Releases that can only replace keys reject such trailing bytes. */
 const ADDS = 1
@@ -74,7 +74,7 @@ export function kindOf({ formerKey, publicKey }: Unsigned): ChangeKind {
   return publicKey.length === 0 ? 'remove' : 'replace'
 }
 
-/** Returns what all replicas must be able to read. Executing the change enables it. */
+/** Returns the features that a key change requires. Executing the change enables them. */
 export function featuresOf(change: Unsigned): Features {
   return featureSet(
     kindOf(change) === 'replace'
@@ -92,7 +92,7 @@ export function fits(change: Unsigned, replicas: readonly NodeId[]): boolean {
 
 /**
  * Returns the members after the changes, sorted. A replica with a new key has a new data directory.
- * Changes that the list reflects already may be included.
+ * `changes` may include changes that `members` already reflects.
  */
 export function membersAfter(members: readonly Member[], changes: readonly Unsigned[]): Member[] {
   const uids = new Map(members.map(({ id, uid }) => [id, uid]))
@@ -102,7 +102,7 @@ export function membersAfter(members: readonly Member[], changes: readonly Unsig
   return sorted(uids)
 }
 
-/** Undoes the additions and removals. The data directory of a removed replica is not known. */
+/** Undoes the changes' additions and removals. A restored replica gets an empty uid. */
 export function membersBefore(members: readonly Member[], changes: readonly Unsigned[]): Member[] {
   const uids = new Map(members.map(({ id, uid }) => [id, uid]))
   for (const change of changes.toReversed())
@@ -111,7 +111,7 @@ export function membersBefore(members: readonly Member[], changes: readonly Unsi
   return sorted(uids)
 }
 
-/** Like `membersBefore`, for a list of names. */
+/** Returns the replica names as they were before these changes. */
 export function replicasBefore(names: readonly NodeId[], changes: readonly Unsigned[]): NodeId[] {
   const members = names.map((id) => ({ id, uid: '' }))
   return membersBefore(members, changes).map(({ id }) => id)
@@ -127,7 +127,7 @@ export interface KeyHolders {
   readonly replicas: readonly NodeId[]
   /** The number of replicas in the first epoch. */
   readonly initialCount: number
-  /** Q. */
+  /** The number of signatures required, which is a quorum. */
   readonly needed: number
   isKeyOf(replica: NodeId, publicKey: Uint8Array): boolean
   isFree(publicKey: Uint8Array): boolean
@@ -138,7 +138,7 @@ export interface KeyHolders {
  * Returns why the change is invalid, or null. Signatures are verified last, as they cost the most.
  */
 export function keyChangeProblem(change: KeyChange, holders: KeyHolders): string | null {
-  // No replicas precede the first epoch, and a quorum of none would need no signature.
+  // Reject epoch 0: no replicas precede it, so an empty list of signatures would be a quorum.
   if (change.epoch <= FIRST_EPOCH) return 'no change begins the first epoch'
   const problem = contentProblem(change, holders)
   if (problem !== null) return problem
@@ -204,7 +204,7 @@ export function encodeKeyChange(change: KeyChange): Uint8Array {
   return w.finish()
 }
 
-/** Returns null if the bytes are no such command. Verifies no signature. */
+/** Decodes a key change, or returns null for any other command. Verifies no signature. */
 export function decodeKeyChange(bytes: Uint8Array): KeyChange | null {
   if (bytes[0] !== MARK) return null
   const r = new Reader(bytes, 1)
@@ -261,14 +261,14 @@ function readKind(r: Reader, change: KeyChange): KeyChange | null {
   return { ...change, formerKey: EMPTY, addresses: { peerUrls, endpoint } }
 }
 
-/** Fails the reader if the text is longer, without the cost of decoding it. */
+/** Reads a text. If it exceeds `bytesMax`, fails the reader without the cost of decoding it. */
 function readShortText(r: Reader, bytesMax: number): string {
   const bytes = r.chunk()
   if (bytes.length > bytesMax) r.fail()
   return r.ok ? utf8Decode(bytes) : ''
 }
 
-/** The uid of the data directory that belongs to a key: the new replica derives the same one. */
+/** Derives a data directory's uid from its replica's key, so that all nodes get the same uid. */
 export function uidOfKey(publicKey: Uint8Array): string {
   return Array.from(publicKey.subarray(0, 16), (byte) => byte.toString(16).padStart(2, '0')).join(
     '',

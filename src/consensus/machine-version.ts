@@ -4,11 +4,11 @@ import { Reader, Writer } from '../base/varint.js'
 import type { Request } from './contract.js'
 import { decodeVote } from './maintenance-vote.js'
 
-/** A cluster's version until an entry raises it, and the default for a state machine. */
+/** A state machine's default version, which a cluster has until a log entry raises it. */
 export const FIRST_VERSION = 1
 export const VERSION_MAX = 0xffff_ffff
 
-/** Two leading zeros are unique: no feature list is empty, and no key change begins epoch 0. */
+/** The prefix 0, 0 is unambiguous: no feature list is empty, and no key change has epoch 0. */
 export function encodeVersion(version: number): Uint8Array {
   return new Writer(8).byte(0).byte(0).varint(version).finish()
 }
@@ -21,7 +21,7 @@ export function decodeVersion(bytes: Uint8Array): number | null {
   return r.ok && r.left === 0 && version > FIRST_VERSION && version <= VERSION_MAX ? version : null
 }
 
-/** Whether one of the requests raises the version above this one, or votes for that. */
+/** Whether a request raises the machine's version above `version`, or votes for that. */
 export function raisesAbove(version: number, requests: readonly Request[]): boolean {
   return requests.some((one) => one.enables === true && versionIn(one.command) > version)
 }

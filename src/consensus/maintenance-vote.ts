@@ -12,7 +12,7 @@ import type { Request } from './contract.js'
  * - `space`: odd while the replica lacks space. Each change adds one.
  * - `compaction`: the revision up to which the history may be removed.
  * - `snapshot`: the compact revision after which all should write a snapshot.
- * - `version`: the version of an embedder's machine that all replicas have.
+ * - `version`: the version of a custom state machine that all replicas have.
  */
 export const SUBJECTS = ['space', 'compaction', 'snapshot', 'version'] as const
 export type Subject = (typeof SUBJECTS)[number]
@@ -25,7 +25,7 @@ export interface Vote {
   readonly epoch: number
 }
 
-/** Three leading zeros are unique: no machine has version 0, and a key change is longer. */
+/** The prefix 0, 0, 0 is unambiguous: no machine has version 0, and a key change is longer. */
 function encodeVote({ subject, value, epoch }: Vote): Uint8Array {
   const w = new Writer(24).byte(0).byte(0).byte(0)
   return w.byte(SUBJECTS.indexOf(subject)).varint(value).varint(epoch).finish()
@@ -39,7 +39,7 @@ export function decodeVote(bytes: Uint8Array): Vote | null {
   return r.ok && r.left === 0 && subject !== undefined ? { subject, value, epoch } : null
 }
 
-/** Returns null for any other request. */
+/** Returns the maintenance vote that a request carries, or null. */
 export function voteIn({ enables, command }: Request): Vote | null {
   return enables === true ? decodeVote(command) : null
 }

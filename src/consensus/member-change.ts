@@ -3,7 +3,7 @@
  * The leader decides whether the cluster can make the change now (raft/member-changes.ts).
  *
  * Each change of the voters begins with a joint configuration, in which the old and the new voters
- * decide together (Raft §6). Then the leader leaves it.
+ * decide together (Raft §6). The leader then appends the new configuration alone.
  */
 import type { Configuration, CoreStatus, Member, MemberDetails } from './contract.js'
 import type { ExportedFeature } from './features.js'
@@ -27,7 +27,7 @@ export type MemberChange =
       /** The member that it replaces when it becomes a voter, or null. */
       readonly replaces: NodeId | null
     }
-  /** From now on only the holder of a token can join as this member. Replaces an earlier token. */
+  /** Requires a token to join as this member. Replaces an earlier token. */
   | {
       readonly type: 'SetJoinToken'
       readonly id: NodeId
@@ -35,7 +35,7 @@ export type MemberChange =
       /** Identifies the member until it joins with a name of its own. */
       readonly name?: string | undefined
     }
-  /** The first start of an added member. It is bound to this data directory from now on. */
+  /** Binds an added member to its data directory when it first starts. */
   | {
       readonly type: 'Join'
       readonly id: NodeId
@@ -56,11 +56,11 @@ export type MemberChange =
 
 /** The changes of the feature `autoJoin`. */
 export type AutoJoinChange =
-  /** Adds a learner that is bound to its directory, to replace lost members of the same name. */
+  /** Adds a learner, already bound to its directory, that replaces lost members of its name. */
   | ({ readonly type: 'Admit' } & Applicant)
-  /** Sets the wanted member names, and removes the members whose names are not among them. */
+  /** Sets the names that may join automatically, and removes all members with other names. */
   | { readonly type: 'Scale'; readonly wanted: readonly string[] }
-  /** Removes a member, and its name from the wanted ones. */
+  /** Removes a member, and stops its name from joining automatically again. */
   | { readonly type: 'Dismiss'; readonly id: NodeId }
 
 export type AnyChange = MemberChange | AutoJoinChange
@@ -71,7 +71,7 @@ export function needsAutoJoin(change: AnyChange): change is AutoJoinChange {
 
 /** Why a change is rejected. A rejected change has no effect. */
 export type ChangeRefusal =
-  /** Not all members can read changes, or the feature is not enabled yet. */
+  /** Not all members support member changes, or the feature is not enabled yet. */
   | 'not-enabled'
   /** Another change or a leadership transfer is in progress, or this leader is new. Retry. */
   | 'busy'
@@ -88,7 +88,7 @@ export type ChangeRefusal =
   | 'behind'
   /** Fewer than a majority of the new voters are connected. */
   | 'no-quorum'
-  /** The members' names and addresses exceed the size limit of the log's metadata (its shape). */
+  /** The members' names and addresses exceed the size limit of the log's metadata record. */
   | 'too-long'
 
 export type ChangeOutcome =
@@ -100,7 +100,7 @@ export type ChangeOutcome =
       /** The feature that is not enabled, unless it is `memberChanges`, which all changes need. */
       readonly feature?: ExportedFeature
     }
-  /** Nothing was changed. `leader` is the current one, if known. */
+  /** Nothing was changed, as this node does not lead. `leader` is set if known. */
   | { readonly type: 'NotLeader'; readonly leader: NodeId | null }
   /** This node ceased to lead before the change was complete. The next leader may complete it. */
   | { readonly type: 'Indeterminate' }
@@ -116,7 +116,7 @@ export interface EndedChange {
 export const JOIN_TOKEN_MS = 3_600_000
 
 export interface ChangeContext {
-  /** For the member that the change may add. */
+  /** The id to assign if the change adds a member. */
   readonly newId: NodeId
   readonly learnersMax: number
   /** Agreed time (ms). */
@@ -124,8 +124,8 @@ export interface ChangeContext {
 }
 
 /**
- * Returns the configuration that the change leads to, or why it is rejected. All members of `c` have
- * details.
+ * Returns the configuration after the change, or why the change is rejected. All members of `c`
+ * must have `details`.
  */
 export function changed(
   c: Configuration,
@@ -151,7 +151,7 @@ export function changed(
       const { joinToken, ...details } = detailsOf(member)
       if (joinToken !== undefined && joinToken.hash !== change.tokenHash) return 'wrong-token'
       if (joinToken !== undefined && joinToken.expiresAt < context.now) return 'token-expired'
-      // An abandoned invitation must not make the name of a running member ambiguous.
+      // Clear this name on unused invitations, so that it identifies only the joining member.
       const members = c.members.map((one) =>
         isInvited(c, one.id) && nameOf(one) === name ? described(one, { name: '' }) : one,
       )
@@ -223,7 +223,7 @@ function admitted(
   return withoutFormerMembers(withMember({ ...c, learners }, { id: newId, uid, details }))
 }
 
-/** All unwanted voters leave in one joint configuration, so the change is atomic. */
+/** Removes the members that are not in `wanted`, atomically in one joint configuration. */
 function scaled(c: Configuration, wanted: readonly string[]): Configuration | ChangeRefusal {
   const stays = (id: NodeId) =>
     c.members.some((one) => one.id === id && wanted.includes(nameOf(one)))
@@ -254,8 +254,7 @@ export function hasRemoved(
   id: NodeId,
 ): boolean {
   const { configuration, configuredAt = 0, commitIndex } = status
-  // An uncommitted configuration may be truncated, and one from before the member was added does
-  // not list it either.
+  // Only a committed configuration from after the member was added can prove its removal.
   if (configuredAt > commitIndex || configuredAt < addedAt(id)) return false
   return configuration.members.length > 0 && !configuration.members.some((one) => one.id === id)
 }
@@ -281,8 +280,8 @@ export function awaitsVote(
 }
 
 /**
- * True if this node must accept a peer that may have been added or joined after the end of its log.
- * A node that hears from another leader learns of new members from the log instead.
+ * True if this node must accept a peer that may have been added or joined after the end of this
+ * node's log. A node that hears from another leader learns of new members from the log instead.
  */
 export function mayBeNew(
   { leader, isLeaderSilent }: Pick<CoreStatus, 'leader' | 'isLeaderSilent'>,
@@ -291,7 +290,7 @@ export function mayBeNew(
   return addedAt(id) > 1 && (leader === null || leader === id || isLeaderSilent === true)
 }
 
-/** Gives the initial members details, which the log does not have before the first change. */
+/** Fills in the initial members' names and URLs, which the log lacks before the first change. */
 export function withDetails(
   c: Configuration,
   initialUrls: ReadonlyMap<NodeId, readonly string[]>,
@@ -305,7 +304,7 @@ export function withDetails(
   return { ...c, members }
 }
 
-/** Old and new voters decide together, until the leader leaves this configuration. */
+/** Returns the joint configuration of the current voters and `voters`. */
 function withVoters(c: Configuration, voters: readonly NodeId[]): Configuration {
   const learners = c.learners.filter((id) => !voters.includes(id))
   return { ...c, voters: sorted(voters), votersOutgoing: c.voters, learners, autoLeave: true }

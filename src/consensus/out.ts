@@ -6,7 +6,7 @@ import { assert } from '../base/assert.js'
 import type { Effect, Entry, Gate, Note, Outcome, SnapshotMeta } from './contract.js'
 import type { Index, NodeId, ReadId, RequestId } from './ids.js'
 
-/** Size limit for `replaceLog`, well below a batch's. A longer log needs a snapshot first. */
+/** Size limit for `replaceLog`, well below the WAL's batch limit. A longer log needs a snapshot. */
 export const REWRITTEN_BYTES_MAX: number = 16 * 1024 * 1024
 
 export class Out<M extends { readonly type: string }, R, N extends Note = Note> {
@@ -48,12 +48,12 @@ export class Out<M extends { readonly type: string }, R, N extends Note = Note> 
     this.#effects.push({ type: 'Send', to, message, gate })
   }
 
-  /** Sends a message now, bypassing its gate. It must vouch only for data already on disk. */
+  /** Sends a message without waiting for pending writes. It must vouch only for data on disk. */
   sendAhead(to: NodeId, message: M): void {
     this.#effects.push({ type: 'Send', to, message, gate: 'none' })
   }
 
-  /** Sends an ungated message that may be delayed, and replaced by the next one of its type. */
+  /** Sends a message that needs no sync. It may be delayed, or replaced by the next of its type. */
   sendWithoutHurry(to: NodeId, message: M): void {
     assert(this.#gate[message.type] === 'none', 'a message that may wait has no gate')
     this.#effects.push({ type: 'Send', to, message, gate: 'none', mayWait: true })

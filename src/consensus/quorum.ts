@@ -29,7 +29,7 @@ export function committedIndex(
   )
 }
 
-/** Returns the result of a vote. An outstanding reply is undefined. */
+/** Returns the result of an election. `voteOf` gives undefined if a voter has not replied. */
 export function voteResult(
   configuration: Configuration,
   voteOf: (id: NodeId) => boolean | undefined,

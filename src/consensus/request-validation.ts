@@ -11,7 +11,7 @@ import { decodeKeyChange } from './key-change.js'
 import { decodeVersion } from './machine-version.js'
 import { decodeVote } from './maintenance-vote.js'
 
-/** Enough for 50 features. Decoding a list of megabytes would block a node for seconds. */
+/** Limits a cluster command to about 50 features. Decoding megabytes would block for seconds. */
 const CLUSTER_COMMAND_BYTES_MAX = 1_024
 
 /** Returns why the request is malformed, or null. Well-formed requests survive encoding intact. */
@@ -46,13 +46,13 @@ export function impliesEnables(signed: {
   return signed.session === 0 && signed.command.length > 0 && signed.readOnly !== true
 }
 
-/** Whether this release can read the command of a request with `enables`. */
+/** Whether this release can decode the bytes as a cluster command (see `Request.enables`). */
 export function isClusterCommand(command: Uint8Array): boolean {
   const decoders = [decodeFeatures, decodeKeyChange, decodeVersion, decodeVote]
   return decoders.some((decode) => decode(command) !== null) || isReadableAdminChange(command)
 }
 
-/** Only signed changes may be longer, and their decoders limit each field. */
+/** Checks a cluster command with a size limit. Signed changes are exempt: each field is bounded. */
 function isNewClusterCommand(command: Uint8Array): boolean {
   if (command.length <= CLUSTER_COMMAND_BYTES_MAX) return isClusterCommand(command)
   return decodeKeyChange(command) !== null || isReadableAdminChange(command)

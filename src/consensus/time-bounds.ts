@@ -4,12 +4,12 @@
  * feature.
  */
 
-/** The clocks of correct replicas differ by at most this. A replica with a worse one is faulty. */
+/** The maximum clock skew between correct replicas. A replica with more counts as faulty. */
 export const CLOCKS_APART_MS_MAX = 500
 /** How far the time of a proposal may be ahead of a backup's clock, and how far behind it. */
 export const EARLY_MS_MAX = 500
 export const LATE_MS_MAX = 1_900
-/** The core knows the clock from its last tick, which is never older than this. */
+/** The maximum age of the core's clock reading, which comes from its last tick. */
 export const TICK_AGE_MS_MAX = 100
 
 /**

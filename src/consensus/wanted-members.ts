@@ -16,7 +16,7 @@ export function nameOf({ id, details }: Member): string {
   return details?.name ?? id
 }
 
-/** Returns the members that the applicant would replace: by name, or reserved for its address. */
+/** Returns the members that a joining node replaces: same name, or reserved for its address. */
 export function predecessorsOf(c: Configuration, { name, peerUrls }: Applicant): Member[] {
   const isReserved = ({ uid, details }: Member) =>
     uid === '' &&
@@ -29,7 +29,7 @@ export function isWanted(c: Configuration, applicant: Applicant): boolean {
   return (c.wanted?.includes(applicant.name) ?? true) || predecessorsOf(c, applicant).length > 0
 }
 
-/** Returns the wanted names after a removal. The name stays if another member shares it. */
+/** Returns the names that may auto-join after a removal. A name stays if another member has it. */
 export function wantedWithout(c: Configuration, removed: Member): string[] {
   const listed = (c.wanted ?? []).filter((name) => name !== nameOf(removed))
   const staying = c.members.filter(({ id }) => id !== removed.id).map(nameOf)

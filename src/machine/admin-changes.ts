@@ -1,6 +1,7 @@
 /**
- * Executes each administrative change at most once (consensus/admin-change.ts). The changes have
- * their own counter, since a stolen root key could keep raising the auth revision.
+ * Executes each signed change of users and roles at most once (consensus/admin-change.ts). The
+ * changes are numbered by their own counter, not by the auth revision, because a stolen root key
+ * could keep raising the auth revision.
  */
 import { equalBytes } from '../base/bytes.js'
 import { Sha256 } from '../base/sha256.js'
@@ -12,9 +13,9 @@ import { type AdminChange, adminChangeBytes } from '../consensus/admin-change.js
 export interface LastAdminChange {
   readonly number: number
   readonly digest: Uint8Array
-  /** The `seq` of its request, which has no session and so may be ordered again on a retry. */
+  /** The `seq` of the change's request. Without a session, a retry may be ordered again. */
   readonly nonce: number
-  /** Why it had no effect. Empty if it was applied. */
+  /** Why the change had no effect. Empty if it was applied. */
   readonly failure: string
 }
 
@@ -29,7 +30,7 @@ export interface AdminResult {
   readonly failure?: string
 }
 
-/** Returns the result of a change that must not be executed now, or null. */
+/** Returns null if the change may be executed, or else the result for a duplicate or stale one. */
 export function resultWithoutExecution(
   change: AdminChange,
   nonce: number,
@@ -39,7 +40,7 @@ export function resultWithoutExecution(
     return { verdict: nonce === last.nonce ? 'executed' : 'replayed', failure: last.failure }
   const next = (last?.number ?? 0) + 1
   if (change.number !== next) return { verdict: 'wrong-number', expected: next }
-  // Signatures of an earlier epoch still verify, but those keys may have been stolen since.
+  // Require the current epoch: old signatures still verify, but their keys may have been stolen.
   if (change.epoch !== epoch) return { verdict: 'wrong-epoch', expected: epoch }
   return null
 }

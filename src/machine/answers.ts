@@ -6,12 +6,12 @@ import { copyInto, type Steps } from '../base/steps.js'
 import { Reader, varintLength, writeVarint } from '../base/varint.js'
 
 export type Answer =
-  /** Executed once. `result` is the state machine's. */
+  /** The command was executed once, and the state machine returned `result`. */
   | { readonly type: 'Ok'; readonly result: Uint8Array }
   | { readonly type: 'SessionOpened'; readonly session: number }
   /**
-   * Not executed now: the session is unknown, or the client has acknowledged this response. Whether
-   * an earlier attempt was executed is not known any more.
+   * The request was not executed now, because the session is unknown or the client has already
+   * acknowledged the response. An earlier attempt may or may not have been executed.
    */
   | { readonly type: 'SessionExpired' }
   /**
@@ -20,22 +20,22 @@ export type Answer =
    */
   | { readonly type: 'Overloaded' }
 
-/** The prefix of a rejection by `check`. Unlike other rejections, members may disagree on it. */
+/** Starts the error message if `StateMachine.check` rejects a command. Members may disagree. */
 export const REFUSED_BY_CHECK = 'the state machine refuses the command'
 
 export const ANSWER_TAG = { Ok: 1, SessionOpened: 2, SessionExpired: 3, Overloaded: 4 } as const
 
-/** A sentinel, compared by identity, for a read that was skipped or finishes later. */
+/** Stands in for the response of a read that was skipped or finishes later. Compare with `===`. */
 export const NO_ANSWER: Uint8Array = new Uint8Array(0)
 
 const OK_TAG = Uint8Array.of(ANSWER_TAG.Ok)
 
-/** Whether this result of a request with `enables` is a denial. Any other lists the features. */
+/** Whether a request to enable features was denied. Only a denial has an empty result. */
 export function isUpgradeDenied(result: Uint8Array): boolean {
   return result.length === 0
 }
 
-/** Returns null unless the result is large, and has space for the tag before it. */
+/** Prepends the Ok tag without a copy. Returns null if the result is small or has no headroom. */
 function okInPlace(result: Uint8Array): Uint8Array | null {
   return result.length > SMALL_RESPONSE_BYTES_MAX ? replaceHead(result, 0, OK_TAG) : null
 }

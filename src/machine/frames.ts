@@ -1,6 +1,7 @@
 /**
  * Encodes a snapshot as frames of kind, length and payload. The end frame has a checksum of
- * everything before it. The bytes may be divided into other chunks when they are read.
+ * everything before it. A reader may receive the bytes in different chunks than the writer
+ * produced.
  */
 import { concat } from '../base/bytes.js'
 import { crc32c } from '../base/crc32c.js'
@@ -9,10 +10,7 @@ import { demand } from './state-machine.js'
 
 /** Buffer size, enough for most frames. */
 const FRAME_BYTES = 72 * 1024
-/**
- * Frames with a greater length are rejected. No array is as long, so everything that was written
- * can be read.
- */
+/** Longer frames are rejected. No array is this long, so every written frame can be read. */
 const FRAME_BYTES_MAX = 2 ** 40
 
 export const END_FRAME = 0
@@ -109,7 +107,7 @@ export class FrameReader {
     return 0
   }
 
-  /** Allocates memory for bytes that exist, not for the length that a frame claims. */
+  /** Reads `length` bytes. It allocates only for bytes that exist, as the length may be corrupt. */
   #take(length: number): Uint8Array {
     const parts: Uint8Array[] = []
     let left = length

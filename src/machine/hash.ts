@@ -6,11 +6,11 @@
 
 const C1 = 0x239b961b
 const C2 = 0xab0e9789
-/** From this length on it is faster to make a view and read whole words. */
+/** From this input length on, it is faster to create a DataView and read whole words. */
 const VIEW_BYTES_MIN = 128
 
 export class Hasher {
-  /** The lanes as int32, valid after `finish`. */
+  /** The two int32 halves (lanes) of the hash, valid after `finish`. */
   a = 0
   b = 0
   #words = 0
@@ -88,7 +88,7 @@ export class Hasher {
     return hex32(this.a) + hex32(this.b)
   }
 
-  /** As `#mix` for each eight bytes, written out so that the speed does not depend on inlining. */
+  /** Does `#mix` for every eight bytes. It is inlined by hand, so that it is always fast. */
   #mixAll(view: DataView): void {
     const { imul } = Math
     const c1 = C1 | 0

@@ -2,13 +2,13 @@
 import { FIRST_VERSION, VERSION_MAX } from '../consensus/machine-version.js'
 import type { MachineIdentity, StateMachine } from './state-machine.js'
 
-/** No embedder's machine can have these names. */
+/** Built-in identities. Their names are invalid for a custom machine, so they cannot collide. */
 export const STORE: MachineIdentity = { name: '(key-value store)', version: FIRST_VERSION }
 export const UNNAMED: MachineIdentity = { name: '(unnamed)', version: FIRST_VERSION }
 
 const NAME = /^[\w@./-]{1,64}$/
 
-/** Returns the identity. A machine for an earlier release may use that field otherwise. */
+/** Returns UNNAMED if `identity` is absent or, in an older machine, is an unrelated field. */
 export function identityOf({ identity }: StateMachine): MachineIdentity {
   if (identity?.name === undefined && identity?.version === undefined) return UNNAMED
   return identity
@@ -25,7 +25,7 @@ export function identityProblem(identity: MachineIdentity): string | null {
   return null
 }
 
-/** An unnamed machine matches any but the store, so a rolling deploy can add or drop a name. */
+/** An unnamed machine matches any custom machine, so a rolling deploy can add or drop a name. */
 export function maySharePast(a: string, b: string): boolean {
   return a === b || ([a, b].includes(UNNAMED.name) && ![a, b].includes(STORE.name))
 }

@@ -1,6 +1,7 @@
 /**
- * Keeps a custom state machine from sharing memory with its node. It gets copies, all of one class,
- * so it cannot tell whether bytes came from the network or the log, and cannot change an entry.
+ * Keeps a custom state machine from sharing memory with its node. The machine gets copies that all
+ * have the same class, so it can neither change an entry nor tell whether bytes came from the
+ * network or the log.
  */
 import type { CopyBytes } from '../base/program-bytes.js'
 import { identityOf } from './identity.js'
@@ -23,7 +24,7 @@ export function isolated(machine: StateMachine, copy: CopyBytes): StateMachine {
       if (typeof machine.check === 'function') machine.check(copy(command), context)
     },
     advance: (context) => machine.advance?.(context),
-    // The session copies the result at once.
+    // The result needs no copy here, because the session table copies it immediately.
     apply: (command, context) => machine.apply(copy(command), signed(context)),
     query: (query, signer = {}) => taken(machine.query(copy(query), signed(signer)), 'query'),
     snapshot: () => mapped(machine.snapshot(), (chunk) => taken(chunk, 'snapshot')),
@@ -35,10 +36,10 @@ export function isolated(machine: StateMachine, copy: CopyBytes): StateMachine {
 }
 
 /**
- * Copies what the node uses later, since it may be the machine's state itself:
- * 1. After entry 10, `snapshot` yields the array in which the machine counts.
+ * Copies bytes that the machine returned, because they may be its live state. Otherwise:
+ * 1. After entry 10, `snapshot` yields the array that holds the machine's counter.
  * 2. The file is opened, and meanwhile entry 11 changes the array.
- * 3. The file of 10 includes 11, which the log applies again after a restart.
+ * 3. The snapshot at index 10 includes entry 11, which is applied again after a restart.
  */
 function taken(bytes: Uint8Array, by: string): Uint8Array {
   return new Uint8Array(demandBytes(bytes, by))

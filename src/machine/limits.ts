@@ -6,20 +6,17 @@
 export interface MachineLimits {
   /** A session expires after this much agreed time without requests (ms). */
   readonly sessionIdleMsMax: number
-  /** The maximum number of sessions. Beyond it, the user with the most loses its idlest one. */
+  /** The maximum number of sessions. Beyond it, the user with the most loses its idlest session. */
   readonly sessionsMax: number
-  /**
-   * Maximum number of sessions of one client's key. With one more, an idle one of the same client
-   * expires.
-   */
+  /** Maximum sessions per client key. Opening another expires an idle session of that key. */
   readonly ownerSessionsMax: number
   /** The maximum unacknowledged responses in a session. Further requests get Overloaded. */
   readonly sessionAnswersMax: number
-  /** The same limit in bytes. The request that exceeds it is still executed. */
+  /** The maximum bytes of a session's stored responses. The request that exceeds it still runs. */
   readonly sessionAnswerBytesMax: number
   /**
-   * Maximum bytes of responses in all sessions. Beyond it idle sessions expire, first those of the
-   * client that holds the most.
+   * Maximum bytes of responses in all sessions. Beyond it, idle sessions expire, starting with the
+   * client that has the most stored bytes.
    */
   readonly allAnswerBytesMax: number
   /**

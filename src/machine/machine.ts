@@ -60,7 +60,7 @@ const OVERLOADED = encodeAnswer({ type: 'Overloaded' })
 const UNANSWERED = Uint8Array.of(0)
 const VOTED = encodeOk(EMPTY)
 const DENIED = encodeOk(EMPTY)
-/** Earlier releases enable these for any key, and their entries have to keep their results. */
+/** Features that any key may enable, as in earlier releases, whose log must replay unchanged. */
 const UNGUARDED_FEATURES = featuresUpTo('0.6.0')
 const FULL_SEED = 0x71
 
@@ -75,8 +75,8 @@ export class SessionMachine {
    */
   hashForSnapshot = (): string | null => this.hash()
   /**
-   * Lets the host execute ordered reads, and finish them beside later entries. It returns the
-   * response or NO_ANSWER. Null: they run to their end inside their entry.
+   * Lets the host execute reads from the log, and finish them while later entries are applied.
+   * Returns the response or NO_ANSWER. If null, each read finishes within its entry.
    */
   executeRead: ((request: Request) => Uint8Array) | null = null
   readonly #inner: StateMachine
@@ -97,7 +97,7 @@ export class SessionMachine {
   #isBetweenEntries = true
   #mismatchedSnapshot: Index | null = null
 
-  /** `features`: those that are enabled from the first entry. */
+  /** `features` are enabled from the first log entry on. */
   constructor(
     inner: StateMachine,
     limits: MachineLimits = MACHINE_LIMITS,
@@ -117,12 +117,12 @@ export class SessionMachine {
     return this.#appliedIndex
   }
 
-  /** False while an entry is applied in steps. Then the state must not be read. */
+  /** False while an entry is partly applied. The state must not be read then. */
   get isBetweenEntries(): boolean {
     return this.#isBetweenEntries
   }
 
-  /** The index of the last restored snapshot if it did not reproduce the saved state, or null. */
+  /** The index of the last restored snapshot if its state hash was not reproduced, or null. */
   get mismatchedSnapshot(): Index | null {
     return this.#mismatchedSnapshot
   }
@@ -137,10 +137,7 @@ export class SessionMachine {
     return this.#ordinal
   }
 
-  /**
-   * Features that the cluster had enabled at the last applied entry. The object changes only with
-   * them.
-   */
+  /** The cluster features enabled so far. The object is replaced only when they change. */
   get features(): Features {
     return this.#features
   }
@@ -156,7 +153,7 @@ export class SessionMachine {
     return isDisarmed ? disarmed(this.#tally) : this.#tally
   }
 
-  /** The number of the next administrative change. Undefined until the cluster has enabled them. */
+  /** The number of the next signed admin change. Undefined without the feature `governance`. */
   get nextChangeNumber(): number | undefined {
     return this.#features.has('governance') ? (this.#lastChange?.number ?? 0) + 1 : undefined
   }
@@ -218,13 +215,13 @@ export class SessionMachine {
     if (typeof this.#inner.check === 'function') this.#inner.check(command, { version })
   }
 
-  /** `signer`: the key whose permissions the query has, if clients sign. */
+  /** Runs a query. If clients sign, `signer` has the key whose permissions apply. */
   query(query: Uint8Array, signer: Pick<ApplyContext, 'principal'> = {}): Uint8Array {
     const result = this.queryInSteps(query, signer)
     return ArrayBuffer.isView(result) ? result : finish(result)
   }
 
-  /** Like `query`, but returns steps if it takes long. Entries may be applied between them. */
+  /** Runs a query, and returns steps if it takes long. Entries may be applied between steps. */
   queryInSteps(
     query: Uint8Array,
     signer: Pick<ApplyContext, 'principal'> = {},
@@ -251,8 +248,8 @@ export class SessionMachine {
   }
 
   /**
-   * Returns the agreed time (ms) at which something in the state machine expires. Idle sessions
-   * only expire with an entry.
+   * Returns the agreed time (ms) of the state machine's next expiry. Session timeouts do not count:
+   * idle sessions expire whenever the next entry is applied.
    */
   nextDeadline(): number | null {
     return this.#inner.nextDeadline?.() ?? null
@@ -271,7 +268,7 @@ export class SessionMachine {
     const { a, b } = this.#sessions.hash()
     const outer = this.#hasher.begin(FULL_SEED).pair(a, b).number(this.#sessions.size)
     outer.number(this.#time).number(this.#ordinal)
-    // Left out without features, so that the result is the same as in 0.1.0.
+    // Omit features while there are none, so that the hash equals that of 0.1.0.
     if (this.#features.size > 0) outer.bytes(encodeFeatures(this.#features))
     if (this.#version > FIRST_VERSION) outer.number(this.#version)
     if (this.#tally.ballots.size > 0) outer.bytes(encodeTally(this.#tally))
@@ -288,8 +285,9 @@ export class SessionMachine {
   }
 
   /**
-   * Like `snapshot`, with the state machine's pages stored separately. Returns null if it has none,
-   * or if some member could not read them. `unreadable`: as for `PagedMachine`.
+   * Starts an incremental snapshot, whose pages are stored separately. Returns null if the state
+   * machine has no pages, or the feature `checkpoints` is off. `unreadable` has the digests of page
+   * files that must be rewritten.
    */
   checkpoint(unreadable: ReadonlySet<string>): Checkpoint<IterableIterator<Uint8Array>> | null {
     const paged = pagesOf(this.#inner)
@@ -324,7 +322,7 @@ export class SessionMachine {
     finish(this.restoreInSteps(chunks))
   }
 
-  /** Like `restore`, in steps; apply nothing in between. `stored`: a checkpoint's pages. */
+  /** Restores in steps, between which no entry may be applied. `stored` has checkpoint pages. */
   *restoreInSteps(chunks: Iterable<Uint8Array>, stored?: StoredPages): Steps<void> {
     const restore = (inner: Iterable<Uint8Array>): Steps<void> => {
       if (stored === undefined) return this.#steps.restoreInSteps(inner)
@@ -357,7 +355,7 @@ export class SessionMachine {
     try {
       return shortHash(this.hash()) !== savedHash
     } catch {
-      // The saved state had a hash. The error itself must not stop a Raft member.
+      // `hash` worked on the saved state, so report a mismatch. Throwing would stop a Raft member.
       return true
     }
   }
@@ -373,7 +371,7 @@ export class SessionMachine {
       const isEntryFull = this.#readBytes >= this.#limits.entryAnswerBytesMax
       if (this.executeRead === null || !this.#features.has('concurrentReads'))
         return isEntryFull ? OVERLOADED : this.#read(request)
-      // Replicas skip different reads, so this limit must not appear in a reply.
+      // Replicas skip different reads, so send no reply at the limit instead of Overloaded.
       return isEntryFull ? NO_ANSWER : this.#readWith(this.executeRead, request)
     }
     const ordinal = ++this.#ordinal
@@ -384,7 +382,7 @@ export class SessionMachine {
     if (request.enables === true)
       return this.#mayEnable(request) ? this.#enable(request.command) : DENIED
     if (request.session === 0) return this.#openSession(request, ordinal)
-    // Otherwise anybody could guess a session's number, use its seqs, and receive its responses.
+    // Check the owner, or anybody could guess a session id, use its seqs, and read its responses.
     if (!this.mayUse(request)) return EXPIRED
     const user = this.#senderOf(request)
     const session = this.#sessions.touch(request.session, { time, ordinal, ackedThrough, user })
@@ -404,7 +402,8 @@ export class SessionMachine {
 
   *#keepLater(session: number, seq: number, steps: Steps<Uint8Array>): Steps<Uint8Array> {
     const answer = this.#keep(session, seq, yield* encodeOkInSteps(yield* steps))
-    // Also when a user is added: a deleted namesake's request may have been ordered late.
+    // End the sessions of a deleted or added user. For an added user, they come from late requests
+    // of a deleted user of the same name.
     const user = this.#steps.takeChangedUser?.() ?? null
     if (user !== null && this.#sessions.isFair) this.#sessions.endAllOf(user)
     return answer
@@ -441,13 +440,14 @@ export class SessionMachine {
   }
 
   /**
-   * Authorizes a signed request, since a faulty primary can order it without any check. This
-   * includes features that only a later release knows, so both releases deny the same requests.
+   * Whether a request may enable features. A faulty primary can order it unchecked, so it is
+   * authorized here. Unknown features are covered too, so that later releases deny the same
+   * requests.
    */
   #mayEnable({ auth, command }: Request): boolean {
     if (auth === undefined || this.#steps.mayUpgrade?.(principalOf(auth)) !== false) return true
     const features = decodeFeatures(command)
-    // Q replicas have signed a change of keys, and earlier releases raise a version for any key.
+    // Allow a key change, which a quorum signed, and a version raise, as earlier releases do.
     if (features === null) return (decodeKeyChange(command) ?? decodeVersion(command)) !== null
     return unreadable(features, UNGUARDED_FEATURES).size === 0
   }
@@ -457,7 +457,7 @@ export class SessionMachine {
    * The result lists all enabled features.
    */
   #enable(command: Uint8Array): Uint8Array {
-    // A key change also enables features, as an earlier release cannot read the log after it.
+    // A key change also enables features, since earlier releases cannot read the log after it.
     const change = decodeKeyChange(command)
     const features =
       change === null ? (decodeFeatures(command) ?? this.#raise(command)) : featuresOf(change)
@@ -468,9 +468,9 @@ export class SessionMachine {
     return encodeOk(encodeFeatures(this.#features))
   }
 
-  /** A failed change still uses up its number, so it cannot take effect in a later state. */
+  /** Executes a signed admin change. A failed change uses up its number, so it never runs later. */
   #administer(change: AdminChange, nonce: number, voters: Voters | undefined): AdminResult {
-    // Raft has no voters, and verifies no signatures.
+    // Reject the change over Raft, which has no `voters` and verifies no signatures.
     if (voters === undefined || !this.#features.has('governance')) return { verdict: 'not-enabled' }
     const position = { last: this.#lastChange, epoch: voters.epoch }
     const result = resultWithoutExecution(change, nonce, position)
@@ -487,7 +487,7 @@ export class SessionMachine {
     return this.#steps.administer(change)
   }
 
-  /** Counts a replica's vote, and does what f+1 have asked for. */
+  /** Counts a PBFT replica's maintenance vote, and does what f+1 replicas have voted for. */
   #count(
     vote: Vote,
     key: Uint8Array,
@@ -505,14 +505,14 @@ export class SessionMachine {
       snapshotAfter: snapshot > agreed(before, 'snapshot', voters) ? snapshot : 0,
     }
     this.#steps.maintain?.(decision, context)
-    // Cap at this vote's version, which Q replicas run. Older votes may be for an undone deploy.
+    // Cap at this vote's version, which a quorum runs. Older votes may be for a rolled-back deploy.
     const asked = vote.subject === 'version' ? vote.value : FIRST_VERSION
     const version = Math.min(asked, agreed(tally, 'version', voters))
     if (version > this.#version) this.#enable(encodeVersion(version))
     return VOTED
   }
 
-  /** Returns the features that a higher version needs, or null if the command names none. */
+  /** Raises the machine version, and returns the features needed. Null for any other command. */
   #raise(command: Uint8Array): Features | null {
     const version = decodeVersion(command)
     if (version === null) return null
@@ -540,13 +540,13 @@ export class SessionMachine {
     return encodeAnswer({ type: 'SessionOpened', session: known?.id ?? ordinal })
   }
 
-  /** Returns the sender to record in the session: null while 0.2.0 members may take part. */
+  /** Returns the user to record in the session, or null while 0.2.0 members may take part. */
   #senderOf({ auth, user }: Request): Sender {
     return auth === undefined && this.#features.has('senders') ? user : null
   }
 }
 
-/** A custom machine's hash may be its whole state as text. */
+/** Rehashes to a fixed length, because a custom machine's hash may be its whole state as text. */
 function shortHash(hash: string): string {
   const bytes = utf8Encode(String(hash))
   return new Hasher().begin(0).bytes(bytes).finish().hex()
@@ -554,10 +554,10 @@ function shortHash(hash: string): string {
 
 /**
  * Whether a session may pass to another sender. Clients keep their sessions when the feature
- * `senders` is enabled, and when authentication is: the first user then takes the session over.
+ * `senders` or authentication is enabled. The first sender to use the session then owns it.
  */
 function mayTakeOver(from: Sender, to: string | undefined): boolean {
-  // A session without a sender may be a member's own, with responses that a user may not read.
+  // A session without a sender may belong to a member, whose responses a named user may not read.
   if (from === null) return to === undefined || to === ''
   return from === '' && to !== undefined
 }

@@ -10,7 +10,7 @@ import { demand } from './state-machine.js'
 
 const SESSION = 1
 const ANSWER = 2
-/** At most one of these records precedes a session, and identifies its sender. */
+/** At most one of these three record kinds precedes a session, to say who owns it. */
 const OWNER = 3
 const USER = 4
 const MEMBER = 5
@@ -28,7 +28,7 @@ export function* writeSessions(view: SessionsView, batchBytes: number): Iterable
     else if (user !== null) out.byte(USER).text(user)
     out.byte(SESSION).varint(id).varint(lastTime).varint(lastOrdinal).varint(ackedThrough)
     out.varint(answers.size)
-    // Copied at once, since the session may change between two pulls.
+    // Copy the responses now, since the session may change while this generator is paused.
     for (const [seq, answer] of [...answers]) {
       if (out.length >= batchBytes) {
         yield out.finish()
@@ -44,7 +44,7 @@ export function* writeSessions(view: SessionsView, batchBytes: number): Iterable
   if (out.length > 0) yield out.finish()
 }
 
-/** Reads frames into an empty table. `finish` adds the last session. */
+/** Reads a snapshot's session frames into an empty session table. Call `finish` at the end. */
 export class SessionsReader {
   readonly #sessions: Sessions
   readonly #ordinal: number
@@ -55,7 +55,7 @@ export class SessionsReader {
   #answersDue = 0
   #lastOrdinal = 0
 
-  /** No session can be newer than the snapshot's ordinal and time. */
+  /** `ordinal` and `time` are the snapshot's. A newer session is rejected as corrupted. */
   constructor(sessions: Sessions, ordinal: number, time: number) {
     this.#sessions = sessions
     this.#ordinal = ordinal

@@ -1,8 +1,8 @@
 /**
  * Client sessions with their unacknowledged responses, so that a retry gets the stored response
- * instead of being executed again. All are kept, since retries and new requests arrive in any
- * order. With only the last one, requests 1..5 could be lost with a leader, 6..10 be executed, and
- * the retries of 1..5 look like duplicates.
+ * instead of being executed again. All responses are kept, since retries and new requests arrive in
+ * any order. With only the last response, requests 1..5 could be lost with a leader, 6..10 be
+ * executed, and the retries of 1..5 look like duplicates.
  *
  * Deterministic: sessions are opened and expire only when entries are applied, by agreed time and
  * order.
@@ -15,7 +15,7 @@ import { Hasher } from './hash.js'
 import type { MachineLimits } from './limits.js'
 
 export interface Session {
-  /** Ordinal of the request that opened it. Never reused. */
+  /** The ordinal (position among all applied requests) of the opening request. Never reused. */
   readonly id: number
   /** Agreed time (ms) and ordinal of its last request. */
   lastTime: number
@@ -24,11 +24,11 @@ export interface Session {
   answers: PassingMap<Uint8Array>
   answerBytes: number
   /**
-   * The user whose client it belongs to, as in `Request.user`; undefined: a member's own. Null if
-   * it was last used before the feature `senders` was enabled, or by clients that sign.
+   * The session's user, as in `Request.user`, or undefined for a member's internal session. Null if
+   * it was last used before the feature `senders` was enabled, or if clients sign.
    */
   user: Sender
-  /** For clients that sign: the owner, and the seq it was opened with. */
+  /** If clients sign: the client's key, and the seq of the request that opened the session. */
   readonly owner?: Owner
 }
 
@@ -40,7 +40,7 @@ export interface Owner {
   readonly nonce: number
 }
 
-/** What the sessions of one user or key hold together. The members count as one user. */
+/** The total sessions and response bytes of one user or key. All members count as one user. */
 interface Usage {
   /** The user, or the key in hex. */
   readonly client: Sender
@@ -53,7 +53,7 @@ interface Linked extends Session {
   newer: Linked | null
   older: Linked | null
   usage: Usage
-  /** Number of the last capture for which it was considered. */
+  /** The number of the last `capture` for which this session needs no further copy. */
   keptAt: number
   /** The session's contribution to the sum of hashes. Valid while `hashed` is true. */
   hashA: number
@@ -61,7 +61,7 @@ interface Linked extends Session {
   hashed: boolean
 }
 
-/** The sessions as of a capture. They are read one by one while the table continues to change. */
+/** A copy-on-write view of the sessions, which a snapshot reads while the live table changes. */
 export class SessionsView {
   readonly number: number
   readonly #sessions: readonly Session[]
@@ -90,7 +90,7 @@ export class SessionsView {
 }
 
 export class Sessions {
-  /** Whether, at a limit, the client that holds the most loses a session (`userSessions`). */
+  /** If true (feature `userSessions`), a limit evicts from the client with the highest usage. */
   isFair = false
   readonly #usages = new Map<Sender, Usage>()
   readonly #byId = new Map<number, Linked>()
@@ -142,7 +142,8 @@ export class Sessions {
       ...(owner === undefined ? {} : { owner }),
     })
     if (this.#byId.size <= this.#limits.sessionsMax) return
-    // Keys are limited individually, and anonymous clients can create any number: evict the oldest.
+    // Evict from the user with the most sessions. If clients sign, evict the oldest instead: each
+    // key has its own limit, and anonymous clients can create any number of keys.
     if (this.isFair && owner === undefined) this.#expireOfLargest(({ sessions }) => sessions, 0)
     else this.#expireOldest()
   }
@@ -204,13 +205,13 @@ export class Sessions {
     else this.#freeOfOldest(session)
   }
 
-  /** Ends all of a user's sessions. A key's sessions stay, as nobody else can take its name. */
+  /** Ends a user's sessions. Sessions of signing keys stay, as a key cannot change its holder. */
   endAllOf(user: string): void {
     if (!this.#usages.has(user)) return
     for (const session of this.#byId.values()) if (session.user === user) this.#remove(session)
   }
 
-  /** Expires other sessions until the responses fit, or only this one has any. */
+  /** Expires other sessions until the stored responses fit, or only this session has any. */
   #freeOfLargest({ usage, answerBytes }: Linked): void {
     const ofOthers = (one: Usage) => one.answerBytes - (one === usage ? answerBytes : 0)
     while (this.#answerBytes > Math.max(this.#limits.allAnswerBytesMax, answerBytes))
@@ -245,7 +246,7 @@ export class Sessions {
     if (--usage.sessions === 0) this.#usages.delete(usage.client)
   }
 
-  /** The rule of releases before 0.4.0. */
+  /** Evicts the oldest sessions to free response bytes, as releases before 0.4.0 do. */
   #freeOfOldest(session: Linked): void {
     while (this.#answerBytes > this.#limits.allAnswerBytesMax && this.#oldest !== session) {
       const own = this.#othersOf(session)
@@ -303,10 +304,7 @@ export class Sessions {
     return 4 * unused.length > ids.length ? unused : ids
   }
 
-  /**
-   * Returns other sessions of the same client with stored responses, so that a client makes space
-   * for itself first.
-   */
+  /** Returns the client's other sessions with stored responses, which are evicted first. */
   #othersOf({ id, owner }: Linked): number[] {
     if (owner === undefined) return []
     const all = this.#owners.sessionsOf(owner.principal)
@@ -363,7 +361,7 @@ export class Sessions {
     this.#answerBytes -= session.answerBytes
   }
 
-  /** Called before a change: captured views keep the old session, and its hash becomes invalid. */
+  /** Call before changing a session: open views get a copy, and its cached hash is dropped. */
   #willChange(session: Linked): void {
     if (session.keptAt < this.#captures) {
       for (const view of this.#views) if (view.number > session.keptAt) view.keep(session)
@@ -435,7 +433,7 @@ function hashSession(hasher: Hasher, session: Session): Hasher {
 
 /** Sessions by the client's key and the nonce that each was opened with. */
 class Owners {
-  /** Nonce to session, by key in hex. */
+  /** Maps a client key in hex to its session ids by nonce. */
   readonly #byPrincipal = new Map<string, Map<number, number>>()
 
   find({ principal, nonce }: Owner): number | null {

@@ -40,20 +40,20 @@ const CHUNK = 3
 const FEATURES = 4
 /** Follows FEATURES once the state machine's version has been raised. */
 const VERSION = 5
-/** Follows once a replica of PBFT has voted for maintenance. */
+/** An optional frame, present once a PBFT replica has voted for maintenance. */
 const TALLY = 6
-/** Follows once an administrative change was executed. */
+/** An optional frame, present once a signed admin change was executed. */
 const LAST_CHANGE = 7
-/** Follows for a custom state machine, once the feature `snapshotHashes` is enabled. */
+/** An optional frame, present for a custom machine with the feature `snapshotHashes`. */
 const STATE_HASH = 8
 
-/** The position in the order of entries. */
+/** A snapshot's log position, and the replicated metadata at that position. */
 export interface SnapshotPosition {
   readonly appliedIndex: number
   readonly time: number
   readonly ordinal: number
   readonly features: Features
-  /** The state machine's version. Default: the first. */
+  /** The state machine's version. Defaults to 1. */
   readonly version?: number
   readonly tally?: Tally
   readonly lastChange?: LastAdminChange | null
@@ -65,17 +65,17 @@ export interface SnapshotPosition {
 export interface Captured {
   readonly view: SessionsView
   readonly inner: Iterable<Uint8Array>
-  /** Called once, even if nothing is pulled. */
+  /** Called once when the snapshot ends or is abandoned, even if no chunk was read. */
   readonly onClose: () => void
 }
 
 /**
- * Pulls the state machine's first chunk at once, since a generator captures nothing until it is
- * started:
+ * Encodes a snapshot. It reads the state machine's first chunk immediately, since a generator
+ * captures nothing until it is started. Otherwise:
  * 1. A user's state machine has `*snapshot() { yield this.#encode() }`, called after entry 10.
  * 2. The file is opened, and meanwhile entry 11 is applied.
- * 3. The generator's body runs at the first pull. The file of 10 includes 11, which the log then
- *    applies again.
+ * 3. The generator's body runs at the first pull. The snapshot at index 10 includes entry 11, which
+ *    the log then applies again.
  */
 export function writeSnapshot(
   place: SnapshotPosition,
@@ -89,7 +89,7 @@ export function writeSnapshot(
     if (!open) return
     open = false
     onClose()
-    // Needed for generators that were never started, as these run no `finally`.
+    // Close `chunks` directly: if `pieces` was never started, no `finally` block would do so.
     chunks.return?.()
   }
   return {
@@ -141,8 +141,9 @@ function* writePieces(
 }
 
 /**
- * Reads everything into a new table, and lets the state machine restore itself last. It receives
- * the end of the chunks only after the checksum was verified. `versionMax`: that of its code.
+ * Reads a snapshot's sessions into a new table, then passes the state machine's chunks to
+ * `restore`. That iterator ends only after the checksum was verified. `versionMax` is the version
+ * of this node's state machine code.
  */
 export function* readSnapshot(
   chunks: Iterable<Uint8Array>,

@@ -53,7 +53,7 @@ export interface MachineIdentity {
 export interface StateMachine {
   /**
    * The machine's name and version. Once all members run a higher version, `context.version` rises
-   * at one log index, and older code is rejected from then on.
+   * at the same log index on every member, and older code is rejected from then on.
    *
    *     const identity: StateMachine['identity'] = { name: 'seats', version: 2 }
    *     // In `apply`: a seat that was sold at 10 stays sold at 10 when the log is replayed.
@@ -77,7 +77,7 @@ export interface StateMachine {
   apply(command: Uint8Array, context: ApplyContext): Uint8Array
   /**
    * Reads without changing anything. `signer` has the public key of the client that signed the
-   * query, if it was ordered and signed.
+   * query, if the query was signed and went through the log.
    */
   query(query: Uint8Array, signer?: Pick<ApplyContext, 'principal'>): Uint8Array
   /**
@@ -94,10 +94,7 @@ export interface StateMachine {
    * complete. Throws if the bytes are invalid, and then changes nothing.
    */
   restore(chunks: Iterable<Uint8Array>): void
-  /**
-   * Returns a hash that is equal on two nodes if their data is, and otherwise different except for
-   * collisions.
-   */
+  /** Returns a hash of the state. Equal states must give equal hashes, and unequal ones rarely. */
   hash(): string
   /** Returns the agreed time (ms) at which something expires next, or null. */
   nextDeadline?(): number | null
@@ -110,12 +107,12 @@ export interface QueryMeter {
 }
 
 /**
- * The work of a state machine in steps. The host finishes a command before it asks for anything
- * that depends on the state. A query sees the state of its first step, whatever is applied before
- * its last.
+ * Runs a state machine's work in steps, so that the host can pause it. The host finishes a command
+ * before it reads the state. A query sees the state as of its first step, even if entries are
+ * applied before it ends.
  */
 export interface MachineSteps {
-  /** Returns null if there is nothing left to do. */
+  /** Advances the time like `advance`. Returns null if that needs no further steps. */
   advanceInSteps(context: ApplyContext): Steps<void> | null
   applyInSteps(command: Uint8Array, context: ApplyContext): Uint8Array | Steps<Uint8Array>
   queryInSteps(
@@ -124,29 +121,29 @@ export interface MachineSteps {
     meter?: QueryMeter,
   ): Uint8Array | Steps<Uint8Array>
   restoreInSteps(chunks: Iterable<Uint8Array>): Steps<void>
-  /** Returns, once, the user that the steps of the last command have added or deleted, or null. */
+  /** Returns the user that the last command added or deleted, or null, and clears that record. */
   takeChangedUser?(): string | null
-  /** Whether the alarm that PBFT's replicas raise together is active. */
+  /** Whether the NOSPACE alarm that PBFT's replicas raise by vote is active. */
   readonly hasVotedAlarm?: boolean
   maintain?(decision: Decision, context: ApplyContext): void
-  /** Whether the client with this key may finish an upgrade. Absent: every client may. */
+  /** Whether the client with this key may finish an upgrade. If absent, every client may. */
   mayUpgrade?(principal: Uint8Array): boolean
-  /** Runs the commands that Q replicas have signed. Returns why it changed nothing, or null. */
+  /** Runs a quorum-signed admin change. Returns null, or the reason why it changed nothing. */
   administer?(change: UnsignedAdminChange): string | null
 }
 
-/** What f+1 replicas of PBFT ask of the store. */
+/** The maintenance that at least f+1 PBFT replicas have voted for. */
 export interface Decision {
   readonly isFull: boolean
   readonly compactRevision: number
-  /** The compact revision after which they want a snapshot, or 0 if it has not changed. */
+  /** The compact revision after which to take a snapshot, or 0 if the votes have not raised it. */
   readonly snapshotAfter: number
 }
 
-/** The state as of one moment: the pages that have changed, and a snapshot that refers to pages. */
+/** An incremental snapshot: the changed pages, and chunks that refer to pages. */
 export interface Checkpoint<Chunks = Iterable<Uint8Array>> {
   readonly pages: PageWrite
-  /** All chunks but the first are pulled after the content of the pages. */
+  /** Read all of `pages.content` before reading any chunk after the first. */
   readonly chunks: Chunks
 }
 
@@ -155,9 +152,9 @@ export const NO_CHUNK: Uint8Array = new Uint8Array(0)
 
 /** A state machine that can write what has changed instead of its whole state. */
 export interface PagedMachine {
-  /** As `StateMachine.snapshot`, in the format that the features allow. It may yield `NO_CHUNK`. */
+  /** Takes a snapshot in the newest format that the features allow. It may yield `NO_CHUNK`. */
   snapshot(features: Features): Iterable<Uint8Array>
-  /** `unreadable`: the digests of files that it must not refer to. */
+  /** Starts a checkpoint. It must not refer to page files whose digest is in `unreadable`. */
   checkpointPages(unreadable: ReadonlySet<string>): Checkpoint
   restorePages(chunks: Iterable<Uint8Array>, stored: StoredPages): Steps<void>
 }
@@ -168,7 +165,7 @@ export function pagesOf(
   return 'checkpointPages' in machine ? machine : null
 }
 
-/** Returns the steps of a machine. One that has none does everything at once. */
+/** Returns the machine's stepwise interface, or an adapter that runs each call in one step. */
 export function stepsOf(machine: StateMachine | (StateMachine & MachineSteps)): MachineSteps {
   if ('applyInSteps' in machine) return machine
   return {
@@ -196,8 +193,8 @@ export function demand(condition: boolean, problem: string): asserts condition {
 }
 
 /**
- * Returns the value, and throws unless it is a Uint8Array. Text would silently become zeros, and
- * larger numbers would lose all but one byte.
+ * Returns the value, and throws unless it is a Uint8Array. When copied, a string would silently
+ * become zeros, and wider elements would be truncated to one byte.
  */
 export function demandBytes(given: Uint8Array, by: string): Uint8Array {
   if (!ArrayBuffer.isView(given) || given.BYTES_PER_ELEMENT !== 1)

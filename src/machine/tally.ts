@@ -12,11 +12,11 @@ export type Ballot = Readonly<Record<Subject, number>>
 
 /** Part of the replicated state. Never modified, only replaced. */
 export interface Tally {
-  /** The epoch of the last count. */
+  /** The PBFT epoch in which the last vote was counted. */
   readonly epoch: number
-  /** Whether f+1 replicas lacked space at that count. */
+  /** Whether f+1 replicas lacked space when the last vote was counted. */
   readonly isFull: boolean
-  /** The highest values of each replica of that epoch, by its key in hex. */
+  /** Each current replica's highest vote per subject, by the replica's key in hex. */
   readonly ballots: ReadonlyMap<string, Ballot>
 }
 
@@ -52,7 +52,7 @@ export function agreed({ ballots }: Tally, subject: Subject, { needed }: Voters)
 export function disarmed(tally: Tally): Tally {
   const ballots = new Map(tally.ballots)
   for (const [key, ballot] of ballots) {
-    // A faulty replica may have voted with the largest number that a snapshot can hold.
+    // Clamp the increment, as a faulty replica may have voted with the largest safe integer.
     const space = Math.min(ballot.space + 1, Number.MAX_SAFE_INTEGER - 1)
     if (lacksSpace(ballot)) ballots.set(key, { ...ballot, space })
   }

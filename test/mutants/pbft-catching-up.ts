@@ -326,7 +326,8 @@ export const BUGS: Bugs = {
   'pbft-vote-guard-not-consulted': {
     file: 'consensus/pbft/recovery.ts',
     find: `      slot.proposed = proposed
-      // A primary's proposal is its vote. As a PREPARE it would replace one that is still needed.
+      // Skip the primary's own proposal, which is its vote. Recorded as a PREPARE, it would replace
+      // an earlier PREPARE that is still needed.
       if (proposed.sender !== s.id) slot.preparedIn = proposed.view
 `,
     replace: '',

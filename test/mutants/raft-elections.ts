@@ -49,7 +49,7 @@ export const BUGS: Bugs = {
   },
   'higher-term-in-a-reply-ignored': {
     file: 'consensus/raft/step.ts',
-    find: '  // A pre-vote and its grant name a term that has not begun.',
+    find: '  // Do not adopt the term of a pre-vote or its grant, because that term has not begun.',
     replace: `  if (m.type === 'AppendEntriesReply') return false
 `,
     why: 'A leader ignores a higher term in a reply, so a follower in a later term never takes part again.',

@@ -24,7 +24,7 @@ export function claimBytes(copy: BackupCopy): Uint8Array {
 /** What a replica signs to confirm the size and digest of its copy. */
 export function confirmationBytes(copy: BackupCopy, { size, digest }: BackupSum): Uint8Array {
   const w = begin('quorate-pbft-backup-confirmation-1', copy)
-  // As text, since a faulty replica may send a number that is not a safe integer.
+  // Encode the size as text, since a faulty replica may send a number that is not a safe integer.
   writeText(w, String(size))
   return w.chunk(digest).finish()
 }

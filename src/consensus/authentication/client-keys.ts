@@ -1,7 +1,9 @@
 /**
- * Verifies the signatures of client requests, made with a permitted key or with a key that such a
- * client has delegated its session to (warrants.ts). A replica that orders, forwards or waits for a
- * request verifies the signature. A backup that receives it in a proposal may accept a MAC instead.
+ * Verifies the signatures of client requests. A request is signed with a permitted client's key, or
+ * with a key to which that client has delegated its session (warrants.ts).
+ *
+ * A replica that orders, forwards or waits for a request verifies the signature. A backup that
+ * receives the request in a proposal may accept a MAC instead.
  */
 
 import { EMPTY, equalBytes } from '../../base/bytes.js'
@@ -22,14 +24,14 @@ import { readWarranted, type Warrant, warrantBytes } from './warrants.js'
 
 /** Size of each cache of verifiers: for anonymous clients, and for delegated keys. */
 const ANONYMOUS_KEYS_MAX = 4_096
-/** Maximum number of cached warrants per client. A client uses one session at a time. */
+/** Maximum cached delegations (warrants) per client. A client uses one session at a time. */
 const WARRANTS_OF_CLIENT_MAX = 4
 
 export interface ClientKeysOptions extends Realm {
   readonly replicas: readonly NamedKey[]
-  /** Whether keys that were not added may be used. */
+  /** Whether clients may use keys that are not on the list of permitted keys. */
   readonly allowAnonymousClients: boolean
-  /** This replica, if it accepts MACs instead of signatures where possible. */
+  /** This replica's name and key. If set, MACs replace signature checks where possible. */
   readonly own?: { readonly name: NodeId; readonly signer: Signer }
 }
 
@@ -44,11 +46,11 @@ export class ClientKeys {
   readonly #clients = new Map<string, Verifier>()
   readonly #anonymous = new Map<string, Verifier | null>()
   readonly #delegates = new Map<string, Verifier | null>()
-  /** By client, newest last. */
+  /** Each client's verified delegations (warrants), newest last. */
   readonly #warrants = new WeakMap<Verifier, VerifiedWarrant[]>()
   readonly #macs: OwnMacs | null
   readonly #replicas: ReplicaKeys
-  /** The lengths of MAC vectors: the numbers of replicas in each epoch up to `#epoch`. */
+  /** The valid numbers of MACs per request: 0, or the replica count of an epoch up to `#epoch`. */
   readonly #macCounts: Set<number>
   #epoch = 0
   #macsTaken = 0
@@ -72,7 +74,7 @@ export class ClientKeys {
     this.#clients.set(latin1Decode(client.publicKey), client)
   }
 
-  /** Returns null if the key is not permitted. */
+  /** Returns the verifier for a client's public key, or null if the key is not permitted. */
   find(principal: Uint8Array): Verifier | null {
     const known = this.#clients.get(latin1Decode(principal))
     if (known !== undefined) return known
@@ -80,7 +82,7 @@ export class ClientKeys {
     return this.#verifierIn(this.#anonymous, principal)
   }
 
-  /** Whether a permitted client has signed the request, itself or through a warrant. */
+  /** Whether a permitted client has signed the request, directly or through a delegated key. */
   verifyRequest(request: Request): boolean {
     const { auth } = request
     if (auth === undefined) return false
@@ -95,7 +97,8 @@ export class ClientKeys {
     if (proof === null) return false
     const before = this.#signatures.verifications
     const good = this.#isListed(client, request, proof.place)
-    // Cache hits do not count, since replaying a signature costs the sender nothing.
+    // Count only real verifications towards deriving a MAC key: a replayed signature is free to
+    // send.
     if (good && this.#signatures.verifications > before) this.#macs?.verified(client.publicKey)
     return good
   }
@@ -109,8 +112,8 @@ export class ClientKeys {
     const proof = this.#readProof(auth)
     if (proof === null || proof.macs.length === 0 || this.find(principal) === null)
       return this.verifyRequest(request)
-    // The manifest is stored and forwarded with the request. Its signature may be invalid, but it
-    // must belong to this request.
+    // Check that the manifest lists this request, even if its signature is not verified, because
+    // the manifest is stored and forwarded with the request.
     if (!isInManifest(manifest, { digest, place: proof.place })) return false
     if (this.#macs.keyOf(principal, digest, proof.macs) === null) return this.verifyRequest(request)
     this.#macsTaken++
@@ -123,8 +126,8 @@ export class ClientKeys {
   }
 
   /**
-   * Returns the key for a MAC that this client accepts for replies, or null if it has sent no valid
-   * MAC and needs a signature.
+   * Returns the key with which to MAC replies to this client. Null if the request has no valid MAC,
+   * in which case the reply needs a signature.
    */
   replyKey(auth: Uint8Array, request: Uint8Array): Uint8Array | null {
     if (this.#macs === null) return null
@@ -142,8 +145,8 @@ export class ClientKeys {
   }
 
   /**
-   * Parses a proof. It must have no MACs, or one per replica of some known epoch, since the client
-   * may be behind. Any other length is invalid on every replica.
+   * Parses a request's manifest position and MACs. There must be no MACs, or one per replica of
+   * some known epoch, since the client may be behind. Every replica rejects any other length.
    */
   #readProof(auth: Uint8Array): { readonly place: number; readonly macs: Uint8Array } | null {
     const proof = proofOf(auth)
@@ -163,8 +166,8 @@ export class ClientKeys {
   }
 
   /**
-   * Returns the key that may sign for the client in this session, or null if the client has not
-   * signed a warrant.
+   * Returns the key that may sign for the client in this session. Null if the delegation
+   * (`warrant`) lacks the client's signature.
    */
   #delegateOf(client: Verifier, session: number, warrant: Warrant): Verifier | null {
     // Only the client's own key may open a session. A delegated key may not.
@@ -178,7 +181,7 @@ export class ClientKeys {
     if (!this.#signatures.verify(client, bytes, signature)) return null
     const verifier = this.#verifierIn(this.#delegates, delegate)
     if (verifier === null) return null
-    // Copied, since views would keep the whole message that they came in.
+    // Copy the signature, because a view would keep its whole message in memory.
     const kept = { delegate: verifier.publicKey, signature: new Uint8Array(signature) }
     known.push({ ...kept, session, verifier })
     if (known.length > WARRANTS_OF_CLIENT_MAX) known.shift()
@@ -187,8 +190,8 @@ export class ClientKeys {
   }
 
   /**
-   * Invalid keys are remembered as well. Checking one costs more than a signature, and a faulty
-   * replica can name it in each request.
+   * Returns a cached verifier. Invalid keys are cached too, because importing a key costs more than
+   * a signature check, and a faulty replica can name the same key in each request.
    */
   #verifierIn(keys: Map<string, Verifier | null>, publicKey: Uint8Array): Verifier | null {
     const key = latin1Decode(publicKey)

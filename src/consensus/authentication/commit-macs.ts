@@ -11,7 +11,7 @@
  * sender's
  *    MACs are no longer accepted.
  *
- * Batches left unprovable until then are agreed on again in the next view, or covered by the next
+ * Batches that are already unprovable are agreed on again in the next view, or covered by the next
  * checkpoint (decision 14). PREPAREs have no MACs, since a view change may need any prepared
  * certificate.
  */
@@ -25,17 +25,17 @@ import type { NamedKey } from './suite.js'
 const CONTEXT = 'quorate-commit-mac-1'
 /** First byte of a message with MACs. No other message begins with it. */
 const MACED = 255
-/** One in this many signatures is verified although the MAC is valid. */
+/** One in this many COMMITs has its signature verified even though its MAC is valid. */
 export const VERIFIED_ONE_IN = 16
 
-/** A message as it was received, and the MACs before it. */
+/** A received message, split into its MAC vector and the encoded message. */
 export interface Maced {
   readonly bytes: Uint8Array
-  /** Empty if there were none. */
+  /** One MAC per replica, or empty if the message has none. */
   readonly macs: Uint8Array
 }
 
-/** Returns null if the bytes are malformed. */
+/** Splits the MAC vector off a received message. Returns null if the bytes are malformed. */
 export function readMaced(bytes: Uint8Array): Maced | null {
   if (bytes[0] !== MACED) return { bytes, macs: EMPTY }
   const r = new Reader(bytes, 1)
@@ -56,7 +56,7 @@ export class CommitMacs {
   readonly #options: MacOptions
   readonly #host: CommitMacsHost
   readonly #replicas: readonly NamedKey[]
-  /** Position of this replica's MAC in a vector. */
+  /** The index of this replica's MAC in a message's MAC vector. */
   readonly #place: number
   /** Keys for messages to each other replica; null if no shared secret can be derived. */
   #keysTo: readonly (Uint8Array | null)[] | null = null
@@ -67,7 +67,7 @@ export class CommitMacs {
   /** Caches the last message, because all replicas get the same bytes. */
   #last: { readonly bytes: Uint8Array; readonly maced: Uint8Array } | null = null
 
-  /** `name`: this replica, which the signer's key belongs to. */
+  /** `name` is this replica's name. `options.signer` must hold its key. */
   constructor(name: NodeId, options: MacOptions, host: CommitMacsHost) {
     this.#options = options
     this.#host = host
@@ -100,7 +100,7 @@ export class CommitMacs {
     return this.#host.random() * VERIFIED_ONE_IN >= 1 || this.#isSigned(commit)
   }
 
-  /** Whether these COMMITs can be proved to other replicas. */
+  /** Whether all these COMMITs have valid signatures, so that they convince other replicas. */
   areShowable(commits: readonly Commit[]): boolean {
     const own = this.#replicas[this.#place]?.name
     return commits.every((commit) => commit.sender === own || this.#isSigned(commit))

@@ -9,15 +9,12 @@ import type { Commit, Digest, Prepare, Statement } from '../pbft/messages.js'
 
 /** Maximum number of remembered statements per replica. The oldest are dropped first. */
 const SAID_OF_REPLICA_MAX = 4_096
-/**
- * Maximum number of contradictions kept per replica. One proves that it is faulty, and the first
- * ones are kept.
- */
+/** Maximum equivocation proofs kept per replica. One suffices, so later ones are dropped. */
 const FOUND_OF_REPLICA_MAX = 8
 /** Maximum number of unverified votes kept per replica. The oldest are dropped first. */
 const ASIDE_OF_REPLICA_MAX = 512
 
-/** Statements with only one valid digest per view and index. A checkpoint belongs to no view. */
+/** The statement types for which a correct replica signs only one digest per view and index. */
 export type SingleKind = 'Proposed' | 'Prepare' | 'Commit' | 'Checkpoint'
 
 export interface Said {
@@ -29,7 +26,7 @@ export interface Contradiction {
   readonly replica: NodeId
   readonly kind: SingleKind
   readonly epoch: number
-  /** 0 for a checkpoint. */
+  /** The view of the statements, or 0 for a checkpoint, which belongs to no view. */
   readonly view: number
   readonly index: number
   readonly first: Said
@@ -55,13 +52,13 @@ export class Evidence {
     this.#isGenuine = isGenuine
   }
 
-  /** Sorted by the names of the replicas. */
+  /** The equivocations found so far, sorted by replica name. */
   get contradictions(): Contradiction[] {
     const names = [...this.#found.keys()].sort()
     return names.flatMap((name) => this.#found.get(name) ?? [])
   }
 
-  /** Records statements of members. Their signatures must be verified. */
+  /** Records statements and checks them for equivocation. The caller must have verified them. */
   hear(statements: readonly Statement[]): void {
     for (const statement of statements) {
       switch (statement.type) {
@@ -73,7 +70,7 @@ export class Evidence {
         case 'Checkpoint':
           this.#note(statement.type, 0, statement)
           break
-        // A replica may send these again with more content.
+        // These are not checked, because a correct replica may resend them with more content.
         case 'SnapshotVote':
         case 'ViewChange':
         case 'NewView':
@@ -113,7 +110,7 @@ export class Evidence {
     const ofSender = mapOf(this.#said, sender)
     const key = keyOf(kind, view, statement)
     const first = ofSender.get(key) ?? this.#fromAside(sender, key, digest)
-    // A copy, since the signature is a view that would keep the whole message.
+    // Copy the signature, which is a view that would keep the whole message in memory.
     const said: Said = { digest, signature: new Uint8Array(signature) }
     ofSender.set(key, first ?? said)
     keepNewest(ofSender, SAID_OF_REPLICA_MAX)
@@ -121,7 +118,7 @@ export class Evidence {
     this.#keep({ replica: sender, kind, epoch, view, index, first, second: said })
   }
 
-  /** Returns a contradicting vote that was put aside, if its signature is valid. */
+  /** Returns a stored unverified vote that contradicts `digest`, if its signature is valid. */
   #fromAside(sender: NodeId, key: string, digest: Digest): Said | undefined {
     const ofSender = this.#aside.get(sender)
     const aside = ofSender?.get(key)

@@ -12,7 +12,7 @@ import type { Keyring } from './keyring.js'
 import { type Realm, writeRealm } from './realm.js'
 import type { Voice } from './sealed.js'
 
-/** `start`: a record of one startup on the data directory. `announcement`: any other claim. */
+/** What is signed: a startup record of the data directory (`start`), or any other claim. */
 export type HandshakePurpose = 'start' | 'announcement'
 
 export interface HandshakeSeals {
@@ -34,8 +34,8 @@ export function handshakeSeals(name: NodeId, voice: Voice, keyring: Keyring): Ha
 }
 
 /**
- * Returns the signed bytes. They begin unlike anything else that a replica signs, and differently
- * for each purpose.
+ * Returns the bytes to sign. Their prefix is unique to the purpose, so the signature is not valid
+ * for anything else that a replica signs.
  */
 export function handshakeBytes(
   realm: Realm,

@@ -31,7 +31,7 @@ export interface KeyringOptions extends ClientKeysOptions {
   readonly clients: readonly NamedKey[]
   /** Holds the replicas' keys and follows their changes. If absent, the keys are fixed. */
   readonly replicaKeys?: ReplicaKeys
-  /** Whether the cluster has enabled the replicas' votes for maintenance. Default: it has not. */
+  /** Whether the feature `maintenanceVotes` is enabled. If absent, such votes are rejected. */
   readonly acceptsVotes?: () => boolean
 }
 
@@ -53,7 +53,7 @@ export class Keyring {
     const add = ({ name, publicKey }: NamedKey): Verifier => {
       const key = latin1Decode(publicKey)
       const owner = owners.get(key)
-      // Otherwise a replica could have two votes, or pass for a client.
+      // Reject a shared key, or a replica could vote twice or impersonate a client.
       if (owner !== undefined) throw new KeyError(`${name} and ${owner} have the same key`)
       owners.set(key, name)
       try {
@@ -90,17 +90,17 @@ export class Keyring {
     return this.#replicas.has(name)
   }
 
-  /** The replicas of each epoch that is known. */
+  /** The replicas and their keys in each known epoch. */
   get replicaKeys(): ReplicaKeys {
     return this.#replicas
   }
 
-  /** Public API: adopts the epochs that `proofs` prove. Changes alone prove nothing. */
+  /** Adopts the epochs that `proofs` prove. `_changes` is ignored, and kept for compatibility. */
   learn(_changes: readonly KeyChange[], proofs: readonly EpochProof[] = []): void {
     this.#replicas.learnEpochs(proofs)
   }
 
-  /** Only the key of the statement's own epoch is valid for it. */
+  /** Verifies a statement with the key that its sender had in the statement's epoch. */
   verifyStatement(statement: Statement): boolean {
     const verifier = this.#replicas.at(statement.sender, statement.epoch)
     if (verifier === undefined) return false
@@ -113,9 +113,10 @@ export class Keyring {
 
   /**
    * Returns the message for the core, null if a signature or a proposed request is invalid, or
-   * `unneeded` if it is from an unknown client. A Forward loses only its malformed and unsigned
-   * requests, so that one client does not affect the others (but see FORGED_OF_FORWARD_MAX). Requests
-   * that Q replicas certified are not verified again, as their clients' keys may have been removed.
+   * `unneeded` if it is from an unknown client. From a Forward, only malformed and badly signed
+   * requests are dropped, so that one client does not affect the others (but see
+   * FORGED_OF_FORWARD_MAX). Requests that Q replicas certified are not verified again, as their
+   * clients' keys may have been removed.
    */
   admit(message: Message): Message | null | 'unneeded' {
     if (!statementsOf(message).every((statement) => this.verifyStatement(statement))) return null
@@ -124,8 +125,8 @@ export class Keyring {
       return requests === null ? null : { ...message, requests }
     }
     if (message.type === 'PrePrepare' && message.batch !== null) {
-      // Anybody can combine a proposal with another batch. A hash is cheaper than verifying its
-      // requests.
+      // Check the digest first: anybody can attach another batch to a signed proposal, and hashing
+      // is cheaper than verifying the requests.
       const { suite, clusterId } = this.#realm
       const digest = batchDigest(suite.digest, clusterId, message.batch)
       if (digest !== message.proposed.digest) return null
@@ -133,7 +134,7 @@ export class Keyring {
       const bad = message.batch.requests.find((one) => !this.#verifyProposed(one))
       const isUnsigned = (one: Request) => this.#replicas.problem(one) !== null
       if (bad === undefined && message.batch.requests.some(isUnsigned)) return null
-      // This replica may not have applied the entry that enables votes.
+      // Do not blame the primary: this replica may not have applied the entry that enables votes.
       if (bad !== undefined && isVote(bad)) return 'unneeded'
       // While the client list is changing, a correct primary may accept a client unknown here.
       if (bad !== undefined) return this.#clients.isStranger(bad) ? 'unneeded' : null
@@ -142,8 +143,9 @@ export class Keyring {
   }
 
   /**
-   * True if a permitted client has signed the request, directly or through a warrant. A key change
-   * or administrative change also needs Q replicas' signatures. A vote needs one replica's instead.
+   * True if a permitted client has signed the request, directly or through a delegated key. A key
+   * change or admin change also needs the signatures of a quorum of replicas. A maintenance vote
+   * needs only one replica's signature.
    */
   verifyRequest(request: Request): boolean {
     const vote = voteIn(request)
@@ -157,8 +159,8 @@ export class Keyring {
   }
 
   /**
-   * Returns the key for a MAC that this client accepts for replies, or null if it needs a
-   * signature. `auth` is the request's, and `request` its digest.
+   * Returns the key with which to MAC replies to this client, or null if they need a signature.
+   * `auth` and `request` are the request's `auth` field and digest.
    */
   replyKey(auth: Uint8Array, request: Uint8Array): Uint8Array | null {
     return this.#clients.replyKey(auth, request)
@@ -169,8 +171,9 @@ export class Keyring {
   }
 
   /**
-   * A vote signed with a former key stays valid here, and the state machine ignores it. Otherwise a
-   * vote pending during a membership change would make each primary that proposes it look faulty.
+   * Verifies a maintenance vote. A vote signed with a former key passes here, and the state machine
+   * ignores it. Otherwise a vote pending during a membership change would make each primary that
+   * proposes it look faulty.
    */
   #verifyVote(request: Request, { epoch }: Vote): boolean {
     const { auth, manifest } = request
@@ -187,16 +190,15 @@ export class Keyring {
     for (const request of requests) {
       const before = this.#signatures.verifications
       if (this.verifyRequest(request)) genuine.push(request)
-      // An unknown client costs no verification, and the sender may know it.
+      // An unknown client's request is not counted: it costs nothing, and the sender may know the
+      // key.
       else if (this.#signatures.verifications > before) forged++
       if (forged >= FORGED_OF_FORWARD_MAX) return null
     }
     return genuine
   }
 
-  /**
-   * Verifies the signature of a replica. The bytes include the cluster and the kind of statement.
-   */
+  /** Verifies a replica's signature. `bytes` must include the cluster and the statement's kind. */
   verifyBytes(name: NodeId, bytes: Uint8Array, signature: Uint8Array): boolean {
     const verifier = this.#replicas.at(name)
     return verifier !== undefined && this.#signatures.verify(verifier, bytes, signature)
@@ -210,12 +212,12 @@ export class Keyring {
     return this.#signatures.verifySeal(verifier, digest, seal)
   }
 
-  /** Whether a permitted client has signed these bytes of a call to this replica alone. */
+  /** Whether a permitted client has signed `bytes`, which describe an RPC to this one replica. */
   verifyCall(principal: Uint8Array, bytes: Uint8Array, signature: Uint8Array): boolean {
     return this.#clients.find(principal)?.verify(bytes, signature) === true
   }
 
-  /** Returns the client whose replies may be sent to the holder of this proof, or null. */
+  /** Verifies a subscription to a client's replies. Returns that client's key, or null. */
   verifyListen(replica: NodeId, auth: Uint8Array): Uint8Array | null {
     const principal = new Uint8Array(principalOf(auth))
     const verifier = this.#clients.find(principal)

@@ -1,6 +1,6 @@
 /**
- * MACs with keys that two participants derive without a message (Signer.agree). They prove the
- * sender to these two only.
+ * MACs with pairwise keys, which two participants derive from each other's public keys
+ * (Signer.agree). A MAC proves its sender only to the other participant.
  */
 import { utf8Encode } from '../../base/utf8.js'
 import { Writer } from '../../base/varint.js'
@@ -16,7 +16,7 @@ export interface MacOptions extends Realm {
   readonly replicas: readonly NamedKey[]
 }
 
-/** Returns the replicas in the order of the MACs in a vector. */
+/** Sorts the replicas by name, which is the order of their MACs in a MAC vector. */
 export function inOrder(replicas: readonly NamedKey[]): NamedKey[] {
   return [...replicas].sort((a, b) => compareNodeIds(a.name, b.name))
 }
@@ -39,7 +39,7 @@ export function macKey(
 }
 
 export function macOf(hashing: Hashing, key: Uint8Array, bytes: Uint8Array): Uint8Array {
-  // A copy. A view would first move the array out of V8's heap, at twenty times the cost.
+  // Use `slice`: `subarray` would first move the array out of V8's heap, at twenty times the cost.
   return hashing.mac(key, bytes).slice(0, MAC_BYTES)
 }
 

@@ -11,13 +11,11 @@ import { SIGNATURE_BYTES, type Signer, type Suite } from './suite.js'
 const DIGEST_BYTES = 32
 /** Maximum number of requests in a manifest. A request sent alone still carries all digests. */
 export const MANIFEST_REQUESTS_MAX = 128
-/** Distinguishes a single signed request from a list, and both from anything else. */
+/** Signing prefixes, which separate one request from a list, and both from other signed data. */
 const ONE_CONTEXT = utf8Encode('quorate-pbft-signed-request-1')
 const LIST_CONTEXT = utf8Encode('quorate-pbft-signed-requests-1')
 
-/**
- * Returns the signature and the digests. A single request needs no digest, as it can be computed.
- */
+/** Returns the signature followed by the digests. A single request's digest is omitted. */
 export function makeManifest(
   suite: Suite,
   signer: Signer,
@@ -46,7 +44,7 @@ export function signedIn(
     : concat([ONE_CONTEXT, of.digest])
 }
 
-/** Does not verify the signature. */
+/** Whether the manifest lists `digest` at position `place`. Does not verify the signature. */
 export function isInManifest(
   manifest: Uint8Array,
   { digest, place }: { readonly digest: Uint8Array; readonly place: number },
@@ -58,7 +56,7 @@ export function isInManifest(
   return true
 }
 
-/** Whether it is for several requests, judged by its length. */
+/** Whether a manifest covers several requests, judged by its length. */
 export function isList({ length }: Uint8Array): boolean {
   const listed = (length - SIGNATURE_BYTES) / DIGEST_BYTES
   return Number.isInteger(listed) && listed > 1 && listed <= MANIFEST_REQUESTS_MAX

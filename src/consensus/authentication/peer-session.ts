@@ -16,7 +16,7 @@ const SEAL_BYTES = TAG.length + MAC_BYTES
 const DIGEST_BYTES = 32
 const PLACE_BYTES = 8
 const NONCE_BYTES = 12
-/** Shorter messages cost less with SHA-256. Both ends must have the same limit. */
+/** Shorter messages are hashed with SHA-256, which is cheaper. Both ends must use this limit. */
 const GMAC_BYTES_MIN = 32 * 1024
 
 export interface SealHashing extends Hashing {
@@ -48,7 +48,7 @@ export class PeerSession {
   readonly #sending: Direction
   readonly #receiving: Direction
 
-  /** `secret`: known to both ends only. */
+  /** `secret` must be known only to the two ends of the stream. */
   constructor(
     hashing: SealHashing,
     secret: Uint8Array,
@@ -65,7 +65,7 @@ export class PeerSession {
     this.#receiving = isDialler ? fromListener : fromDialler
   }
 
-  /** Returns the seal that has to follow the next outgoing message. */
+  /** Returns the MAC field (seal) to append to the next outgoing message. */
   sealOf(message: Uint8Array): Uint8Array {
     const seal = new Uint8Array(SEAL_BYTES)
     seal.set(TAG)
@@ -73,7 +73,7 @@ export class PeerSession {
     return seal
   }
 
-  /** Verifies the next incoming message's seal. After a gap or an insertion, all others fail. */
+  /** Verifies the next incoming message's MAC. After a lost or injected message, all fail. */
   opens(sealed: Uint8Array): boolean {
     const length = sealed.length - SEAL_BYTES
     if (length < 0) return false
@@ -109,14 +109,14 @@ class Direction {
     this.gmacKey = hashing.mac(secret, new Writer(256).raw(context).text('gmac').finish())
   }
 
-  /** For the next message: its position on the stream. */
+  /** The GMAC nonce for the next message, which is its position on the stream. */
   get nonce(): Uint8Array {
     const nonce = new Uint8Array(NONCE_BYTES)
     new DataView(nonce.buffer).setFloat64(0, this.#place)
     return nonce
   }
 
-  /** Returns what the seal covers: the message's position on the stream, and its digest. */
+  /** Returns the MAC's input: the message's position on the stream, and its digest. */
   next(digest: Uint8Array): Uint8Array {
     this.#view.setFloat64(0, this.#place++)
     this.#input.set(digest, PLACE_BYTES)

@@ -1,6 +1,6 @@
 /**
  * The scope in which a signature is valid: one cluster and one epoch. All signed bytes begin with
- * both. Statements that count towards quorums encode them separately (consensus/pbft/encoding.ts).
+ * both. PBFT's protocol messages encode them in consensus/pbft/encoding.ts instead.
  */
 import type { Writer } from '../../base/varint.js'
 import { writeText } from '../encoding.js'
@@ -9,7 +9,7 @@ import type { Suite } from './suite.js'
 export interface Realm {
   readonly suite: Suite
   readonly clusterId: string
-  /** The epoch of the members. Signatures of another one are invalid. */
+  /** The membership epoch. Signatures made for another epoch are invalid. */
   readonly epoch: number
 }
 

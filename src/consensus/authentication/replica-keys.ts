@@ -1,6 +1,4 @@
-/**
- * The replicas of each epoch, and their keys. Statements of an epoch are valid with its keys only.
- */
+/** The replicas and their keys in each epoch. A statement is valid only with its epoch's keys. */
 import { equalBytes } from '../../base/bytes.js'
 import { type AdminChange, adminChangeBytes, decodeAdminChange } from '../admin-change.js'
 import type { Request } from '../contract.js'
@@ -33,7 +31,7 @@ interface Held {
 
 export class ReplicaKeys {
   readonly #realm: Realm
-  /** Oldest first. */
+  /** Each replica's key history, oldest first. */
   readonly #keys = new Map<NodeId, readonly Held[]>()
   readonly #changes = new Map<number, KeyChange>()
 
@@ -60,7 +58,7 @@ export class ReplicaKeys {
     })
   }
 
-  /** Oldest first. */
+  /** The key changes so far, oldest first. */
   get changes(): KeyChange[] {
     return [...this.#changes.values()].sort((a, b) => a.epoch - b.epoch)
   }
@@ -77,7 +75,7 @@ export class ReplicaKeys {
     return this.#keys.get(name)?.findLast(({ since }) => since <= epoch)?.verifier
   }
 
-  /** Returns the key if it is a replica's in that epoch, and the epoch is known. */
+  /** Returns a verifier if the key belongs to a replica in `epoch`, and that epoch is known. */
   find(publicKey: Uint8Array, epoch: number): Verifier | undefined {
     if (epoch > this.epoch) return undefined
     const keys = [...this.#keys.keys()].flatMap((name) => this.at(name, epoch) ?? [])
@@ -110,8 +108,8 @@ export class ReplicaKeys {
   }
 
   /**
-   * Adopts later epochs from an untrusted source, as far as Q checkpoints prove that each has
-   * begun. A change's own Q signatures only authorize it. If they were enough:
+   * Adopts later epochs from an untrusted source, while a quorum of checkpoints proves that each
+   * has begun. A change's own Q signatures only authorize it. If they were enough:
    * 1. A new key for n2 is signed in advance, and never ordered.
    * 2. A faulty replica shows the change to n2 and to a client.
    * 3. n2 would stop permanently, and the client would count replies from the unused key.
@@ -125,7 +123,7 @@ export class ReplicaKeys {
   }
 
   /**
-   * Adopts key replacements, as far as Q replicas have signed each.
+   * Adopts key replacements, up to the first that a quorum has not signed.
    * @deprecated The caller has to know that the changes were ordered. Use `learnEpochs`.
    */
   learn(changes: readonly KeyChange[]): void {
@@ -135,7 +133,7 @@ export class ReplicaKeys {
 
   /**
    * Adopts signed changes if they replace the key of the replica `name`.
-   * @deprecated For the same reason as `learn`.
+   * @deprecated Signatures do not prove that a change was ordered. Use `learnEpochs`.
    */
   learnEnd(name: NodeId, changes: readonly KeyChange[]): void {
     const later = ReplicaKeys.copyOf(this)
@@ -144,29 +142,29 @@ export class ReplicaKeys {
   }
 
   /**
-   * Returns why the change in this request lacks the valid signatures of Q replicas, or null. Other
-   * requests need no such signatures.
+   * Returns why the key change or admin change in this request lacks a quorum's valid signatures.
+   * Returns null if it has them, or if the request is no such change.
    */
   problem({ enables, command }: Pick<Request, 'enables' | 'command'>): string | null {
     if (enables !== true) return null
     const admin = decodeAdminChange(command)
     if (admin !== null) return this.#adminProblem(admin)
     const change = decodeKeyChange(command)
-    // A change from a file may exceed the decoder's limits. It must not pass for another command.
+    // Reject what does not decode: a change from a file may exceed the decoder's limits.
     if (change === null) return isClusterCommand(command) ? null : MALFORMED
     const before = change.epoch - 1
-    // The keys of that epoch are not known yet. The request must not turn out to be invalid later:
+    // Reject a change whose signing keys are not known yet. If it turned out to be invalid later,
     // each primary would propose it and be suspected.
     if (before > this.#changes.size) return `epoch ${before} has not begun`
     return keyChangeProblem(change, this.#holdersIn(before))
   }
 
-  /** Returns why this cannot be the next change, whoever signs it, or null. */
+  /** Returns why this cannot be the next key change, regardless of its signatures, or null. */
   contentProblem(change: Omit<KeyChange, 'signatures'>): string | null {
     return contentProblem(change, this.#holdersIn(this.epoch))
   }
 
-  /** A change of an earlier epoch stays valid here, so that its primary is not suspected. */
+  /** An admin change of an earlier epoch passes here, so that its proposer is not suspected. */
   #adminProblem(change: AdminChange): string | null {
     if (change.epoch > this.epoch) return `epoch ${change.epoch} has not begun`
     const bytes = adminChangeBytes(this.#realm.clusterId, change)

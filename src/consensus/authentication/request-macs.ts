@@ -7,12 +7,12 @@
  * 2. If the primary proposed the request on that basis, the backups would reject it and suspect a
  *    correct primary (Aardvark, 2009).
  *
- * So a replica that orders, forwards or waits for a request verifies the signature, and so does one
- * whose MAC is invalid (docs/internals/decisions/0010-pbft-authentication.md).
+ * So a replica that orders, forwards or waits for a request verifies the signature, and so does a
+ * replica whose MAC is invalid (docs/internals/decisions/0010-pbft-authentication.md).
  *
- * Only its client needs to verify a reply. So a replica that got a valid MAC replies with a MAC
- * under the same key instead of a signature. Requests and replies hash different prefixes (decision
- * 16).
+ * Only the requesting client needs to verify a reply. So a replica that got a valid MAC replies
+ * with a MAC under the same key instead of a signature. Requests and replies hash different
+ * prefixes (decision 16).
  */
 import { equalBytes } from '../../base/bytes.js'
 import { latin1Decode } from '../../base/latin1.js'
@@ -21,22 +21,20 @@ import type { NodeId } from '../ids.js'
 import { inOrder, isMacAt, MAC_BYTES, type MacOptions, macKey } from './macs.js'
 import type { NamedKey } from './suite.js'
 
-/** Above this many requests or replies per signature, sharing it is cheaper than a MAC for each. */
+/** If more requests or replies than this share a signature, it is cheaper than a MAC for each. */
 export const MACED_MAX = 8
 const CONTEXT = 'quorate-request-mac-1'
 /**
- * A client sends this many signatures without MACs, and a replica derives no MAC key until it has
- * verified as many. Deriving a key costs as much as those verifications (1 to 2 ms), so it would
- * not pay earlier. The limit also means that a client that keeps changing keys can at most double
- * the work. It counts signatures, not requests, because one signature can cover many requests.
+ * A client's first signatures, up to this number, have no MACs, and a replica derives the client's
+ * MAC key only after verifying that many. Deriving a key costs as much as those verifications (1 to
+ * 2 ms), so it would not pay earlier. The limit also means that a client that keeps changing keys
+ * can at most double the work. It counts signatures, not requests, because one signature can cover
+ * many requests.
  */
 export const BARE_SIGNATURES = 16
 /** Maximum number of derived keys kept for reuse. */
 export const KEYS_MAX = 4_096
-/**
- * Maximum number of clients whose signatures are counted before a key is derived. Each takes a
- * hundred bytes.
- */
+/** Maximum number of clients without a MAC key whose signatures are counted, at 100 bytes each. */
 export const COUNTED_MAX = 16_384
 
 /** The client's side: creates the MACs for requests and verifies those of replies. */
@@ -67,9 +65,7 @@ export class RequestMacs {
     this.#bare = BARE_SIGNATURES
   }
 
-  /**
-   * True if the next signature, which covers `requests` requests, needs MACs. Call once for each.
-   */
+  /** Whether a signature over `requests` requests needs MACs. Call once per signature. */
   areDue(requests: number): boolean {
     if (this.#bare === 0) return requests <= MACED_MAX
     this.#bare--
@@ -89,8 +85,8 @@ export class RequestMacs {
   }
 
   /**
-   * Whether this replica made the MAC for this client. `reply`: the digest of its reply. Derives no
-   * key, since a replica only sends MACs to clients that have sent some.
+   * Whether `replica` made this MAC over the reply digest `reply`. Derives no key, since a replica
+   * only sends MACs to clients that have sent some.
    */
   isGood(mac: Uint8Array, replica: NodeId, reply: Uint8Array): boolean {
     const key = this.#keys.get(replica)
@@ -123,19 +119,22 @@ export class OwnMacs {
   /** Derived MAC keys by client public key. */
   readonly #keys = new Map<string, Uint8Array | null>()
 
-  /** `name`: this replica, which the signer's key belongs to. */
+  /** `name` is this replica's name. `options.signer` must hold its key. */
   constructor(name: NodeId, options: MacOptions) {
     this.#options = options
     this.#name = name
     this.follow(options.replicas)
   }
 
-  /** A client with another replica list may misplace this MAC. Its signature is verified then. */
+  /**
+   * Updates this replica's index in MAC vectors. A client with an outdated replica list may use
+   * another index, and is then verified by its signature.
+   */
   follow(replicas: readonly NamedKey[]): void {
     this.#place = inOrder(replicas).findIndex((one) => one.name === this.#name)
   }
 
-  /** Counts a valid signature of this client that had to be verified. */
+  /** Counts one verified signature of this client towards deriving its MAC key. */
   verified(client: Uint8Array): void {
     const id = latin1Decode(client)
     if (this.#keys.has(id)) return
@@ -145,8 +144,8 @@ export class OwnMacs {
   }
 
   /**
-   * Returns the key if this replica's MAC is valid, otherwise null, which says nothing about the
-   * request. `client`: the public key of a permitted client.
+   * Returns the client's MAC key if this replica's MAC is valid. After null, the request's
+   * signature may still be valid. `client` must be the public key of a permitted client.
    */
   keyOf(client: Uint8Array, request: Uint8Array, macs: Uint8Array): Uint8Array | null {
     if (macs.length === 0) return null
@@ -154,7 +153,7 @@ export class OwnMacs {
     const id = latin1Decode(client)
     const key = this.#keyWith(id, client)
     if (key === null || !isMacAt(macs, this.#place, { suite, key, bytes: request })) return null
-    // The order matters only when keys are about to be dropped.
+    // Update the LRU order only once the cache is half full, since nothing is evicted before.
     if (this.#keys.size > KEYS_MAX / 2) setNewest(this.#keys, id, key)
     return key
   }
@@ -172,7 +171,7 @@ export class OwnMacs {
   }
 }
 
-/** Moves an entry to the end. */
+/** Moves an entry to the end of the map, as the most recently used. */
 function setNewest<K, V>(map: Map<K, V>, key: K, value: V): void {
   map.delete(key)
   map.set(key, value)

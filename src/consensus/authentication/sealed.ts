@@ -48,7 +48,7 @@ export interface Replies {
   readonly answers: readonly Answered[]
 }
 
-/** The buffer for hashing, which is reused. */
+/** A reused buffer for the input of hashes. */
 const HASHED = new Writer(4_096)
 
 function hashedWriter(length: number): Writer {
@@ -81,7 +81,7 @@ function digestOf(realm: Realm, principal: Uint8Array, request: Request): Uint8A
  * request's digest. Otherwise:
  * 1. A client submits an ordered read, and waits for f+1 replies.
  * 2. A faulty replica sends the request as an unordered read to a lagging replica.
- * 3. It relays that stale reply, together with a matching one of its own.
+ * 3. The faulty replica relays that stale reply, together with a matching one of its own.
  */
 export function readDigest({ suite }: Realm, request: Uint8Array, epoch: number): Uint8Array {
   return suite.digest(hashedWriter(0).chunk(READ_CONTEXT).varint(epoch).chunk(request).finish())
@@ -109,14 +109,12 @@ function withProof(voice: Voice, request: Request, { digest, proof, manifest }: 
   return signed
 }
 
-/** Drops the cached digest of a finished request, because its batch may be retained for long. */
+/** Drops the cached digest of a finished request, because its batch may stay in memory for long. */
 export function forgetDigest(request: Request): void {
   DIGESTS.delete(request)
 }
 
-/**
- * Returns the requests with the client's signature, one for up to MANIFEST_REQUESTS_MAX of them.
- */
+/** Signs the requests with the client's key, with one signature per MANIFEST_REQUESTS_MAX. */
 export function signRequests(voice: Voice, requests: readonly Request[]): Request[] {
   const { suite, signer } = voice
   return inPieces(requests, (some) => {
@@ -168,7 +166,7 @@ export function signWarranted(
   })
 }
 
-/** Size of a session, a seq, two lengths and a digest. */
+/** The approximate encoded size of a reply's session, seq, two lengths and request digest. */
 const ANSWERED_BYTES = 56
 
 export function repliesDigest(realm: Realm, replies: Replies): Uint8Array {
@@ -184,7 +182,7 @@ export function repliesDigest(realm: Realm, replies: Replies): Uint8Array {
   return realm.suite.digest(w.finish())
 }
 
-/** Returns a MAC for the one client that shares this key with the replica. */
+/** Returns a MAC of the replies, for the one client that shares `key` with the replica. */
 export function macReplies(realm: Realm, key: Uint8Array, replies: Replies): Uint8Array {
   return macOf(realm.suite, key, repliesDigest(realm, replies))
 }
@@ -194,7 +192,7 @@ export function areMaced(voice: Voice, replies: Replies, mac: Uint8Array): boole
   return voice.macs?.isGood(mac, replies.replica, repliesDigest(voice, replies)) === true
 }
 
-/** Returns a seal (seals.ts) for each item, which anybody can verify. */
+/** Signs the replies in bulk. Each item gets a Merkle proof (seals.ts) that anybody can verify. */
 export function signReplies(voice: Voice, all: readonly Replies[]): Uint8Array[] {
   const { suite, signer } = voice
   const seals: Uint8Array[] = []
@@ -217,7 +215,7 @@ export function listenDigest(
   return realm.suite.digest(w.finish())
 }
 
-/** Proves to one replica that replies for this key may be sent to the holder. */
+/** Signs a subscription that lets its holder receive this client's replies from one replica. */
 export function signListen(voice: Voice, replica: NodeId): Uint8Array {
   const { suite, signer } = voice
   const leaf = listenDigest(voice, { replica, principal: signer.publicKey })

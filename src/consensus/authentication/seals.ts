@@ -9,29 +9,29 @@ import { Reader, Writer } from '../../base/varint.js'
 import { SIGNATURE_BYTES } from './suite.js'
 
 const HASH_BYTES = 32
-/** Maximum number of levels. */
+/** Maximum depth of the Merkle tree. */
 const PATH_HASHES_MAX = 12
 /** Maximum number of items under one signature. */
 export const SEALED_MAX: number = 2 ** PATH_HASHES_MAX
 /** Distinguishes the hash of a node from that of a leaf. */
 const NODE_CONTEXT = utf8Encode('quorate-seal-node-1')
 const ROOT_CONTEXT = utf8Encode('quorate-seal-root-1')
-/** The buffer for hashing, which is reused. */
+/** A reused buffer for the input of hashes. */
 const HASHED = new Writer(96)
 
 type Hash = (bytes: Uint8Array) => Uint8Array
 
-/** A seal as it was received, not verified. */
+/** A decoded, unverified Merkle path with the signature of its root. */
 export interface Seal {
   /** Levels from the leaf to the root. */
   readonly count: number
-  /** Bit i is set if the i-th hash is on the left. */
+  /** Bit i is set if the i-th sibling hash of the Merkle path is the left child. */
   readonly sides: number
   readonly hashes: Uint8Array
   readonly signature: Uint8Array
 }
 
-/** Returns one seal for each leaf. A leaf is the hash of an item and its context. */
+/** Signs all leaves once, and returns a proof for each. A leaf hashes an item and its context. */
 export function seal(
   hash: Hash,
   sign: (bytes: Uint8Array) => Uint8Array,
@@ -51,7 +51,7 @@ export function seal(
   return leaves.map((_, i) => encode(pathOf(levels, i), signature))
 }
 
-/** Returns null if the bytes are malformed. The result's fields are views of them. */
+/** Decodes a seal, whose fields are views of `bytes`. Returns null if it is malformed. */
 export function readSeal(bytes: Uint8Array): Seal | null {
   const r = new Reader(bytes)
   const count = r.byte()
@@ -78,7 +78,7 @@ function join(hash: Hash, node: Uint8Array, seal: Seal, level: number): Uint8Arr
 }
 
 interface Path {
-  /** Bit i is set if the i-th hash is on the left. */
+  /** Bit i is set if the i-th sibling hash of the Merkle path is the left child. */
   readonly sides: number
   readonly hashes: readonly Uint8Array[]
 }

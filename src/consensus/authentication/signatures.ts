@@ -18,9 +18,7 @@ export const VERIFIED_MAX = 65_536
 export class Signatures {
   readonly #suite: Suite
   readonly #verified = new Set<string>()
-  /**
-   * The last valid manifest and its signer, as requests that were signed together arrive together.
-   */
+  /** Caches the last valid manifest and its signer, as requests signed together arrive together. */
   #manifest: { readonly bytes: Uint8Array; readonly by: Verifier } | null = null
   #verifications = 0
   #remembered = 0
@@ -39,7 +37,7 @@ export class Signatures {
     return this.#remembered
   }
 
-  /** Only valid signatures are cached, so invalid ones cannot evict them. */
+  /** Verifies a signature. Only valid signatures are cached, so invalid ones cannot evict them. */
   verify(verifier: Verifier, bytes: Uint8Array, signature: Uint8Array): boolean {
     const w = new Writer(128 + bytes.length)
     w.chunk(verifier.publicKey).chunk(signature).raw(bytes)
@@ -55,7 +53,7 @@ export class Signatures {
     return true
   }
 
-  /** `bytes`: the seal (seals.ts) of the item with the hash `leaf`. */
+  /** Verifies `bytes`, an encoded Merkle proof (seals.ts), for the item with the hash `leaf`. */
   verifySeal(verifier: Verifier, leaf: Uint8Array, bytes: Uint8Array): boolean {
     const seal = readSeal(bytes)
     if (seal === null) return false
@@ -63,8 +61,8 @@ export class Signatures {
   }
 
   /**
-   * Whether the request with this digest has this position in the manifest (manifest.ts), and the
-   * verifier's key signed the manifest.
+   * Whether the manifest (manifest.ts) lists this request digest at this position, and was signed
+   * with the verifier's key.
    */
   verifyListed(
     verifier: Verifier,

@@ -18,7 +18,7 @@ export interface Hashing {
 export interface Suite extends Hashing {
   /** Creates a signer from the 32-byte private key of RFC 8032. */
   signer(seed: Uint8Array): Signer
-  /** Throws KeyError if no honest participant can have this key. */
+  /** Creates a verifier. Throws KeyError for a public key that no honest participant can have. */
   verifier(publicKey: Uint8Array): Verifier
 }
 

@@ -5,7 +5,8 @@
  * warrant. The client remains the sender, and owns the session and the response.
  *
  * A warrant names its session. So a stolen process key can use the open sessions until they expire,
- * but cannot open others, because only the client's own key can sign a request for a new session.
+ * but cannot open new sessions, because only the client's own key can sign a request for a new
+ * session.
  */
 import { utf8Encode } from '../../base/utf8.js'
 import { Reader, Writer } from '../../base/varint.js'
@@ -13,7 +14,10 @@ import { type Realm, writeRealm } from './realm.js'
 import { PUBLIC_KEY_BYTES, SIGNATURE_BYTES } from './suite.js'
 
 const WARRANT_CONTEXT = utf8Encode('quorate-pbft-warrant-1')
-/** Marks a proof with a warrant. It is in the position's byte, and is not a valid position. */
+/**
+ * The first byte of a proof with a warrant. Other proofs start with a manifest position, which is
+ * always lower.
+ */
 const WARRANTED = 0xff
 
 export interface Warrant {
@@ -33,14 +37,14 @@ export function warrantBytes(
   return w.varint(of.session).chunk(of.delegate).finish()
 }
 
-/** Returns what follows the client's key in `auth`. `place`: the position in the manifest. */
+/** Encodes a delegated request's proof. `place` is the request's position in the manifest. */
 export function warrantedProof(warrant: Warrant, place: number): Uint8Array {
   const { delegate, signature } = warrant
   const w = new Writer(2 + PUBLIC_KEY_BYTES + SIGNATURE_BYTES)
   return w.byte(WARRANTED).raw(delegate).raw(signature).byte(place).finish()
 }
 
-/** Returns null if there is no valid warrant. Its parts are views, and nothing is verified. */
+/** Parses a delegated request's proof into views, unverified. Null if it has no warrant. */
 export function readWarranted(
   proof: Uint8Array,
 ): { readonly warrant: Warrant; readonly place: number } | null {

@@ -1,8 +1,8 @@
 /**
  * Decides when to renew a lease, and when its holder must consider it lost. Pure: the caller
  * provides the clock (ms). The holder counts the TTL from when it sent the request, and the server
- * from when it received it, which is later. The holder also gives up slightly early, because clocks
- * drift and a busy process reacts late.
+ * from when it received the request, which is later. The holder also gives up slightly early,
+ * because clocks drift and a busy process reacts late.
  */
 import { TIMER_MS_MAX } from '../../base/timers.js'
 
@@ -22,18 +22,18 @@ const ATTEMPT_SHARE = 4
  * that renews manually can do so until the end.
  */
 const RESERVE_SHARE = 20
-/** Pause between attempts: a tenth of the TTL, up to a maximum. */
+/** The pause between renewal attempts: a tenth of the TTL, up to a maximum. */
 const RETRY_SHARE = 10
 const RETRY_MS_MAX = 1_000
 
-/** `ttl` in seconds, as reported by the server. `byHand`: the caller renews the lease itself. */
+/** Returns the schedule after a renewal. `ttl` is in seconds. `byHand` turns off the margin. */
 export function kept(ttl: number, sentAt: number, byHand = false): KeepAlive {
   const ttlMs = ttl * 1_000
   const deadline = sentAt + ttlMs - (byHand ? 0 : ttlMs / RESERVE_SHARE)
   return { ttlMs, deadline, nextAt: sentAt + ttlMs / SHARE }
 }
 
-/** Returns null if the server does not know the lease any more. */
+/** Returns the schedule after a keep-alive response, or null if the lease no longer exists. */
 export function answered(ttl: number, sentAt: number): KeepAlive | null {
   return ttl > 0 ? kept(ttl, sentAt) : null
 }
@@ -42,7 +42,7 @@ export function failed(state: KeepAlive, now: number): KeepAlive {
   return { ...state, nextAt: now + Math.min(RETRY_MS_MAX, state.ttlMs / RETRY_SHARE) }
 }
 
-/** Returns the timeout of an attempt, at most `most`. */
+/** Returns the timeout of one renewal attempt, at most `most` ms. */
 export function attemptMs({ ttlMs }: KeepAlive, most: number): number {
   return Math.min(most, ttlMs / ATTEMPT_SHARE)
 }
@@ -51,7 +51,7 @@ export function isLost(state: KeepAlive, now: number): boolean {
   return now >= state.deadline
 }
 
-/** Returns the time until the next renewal. The timer limit makes very long leases renew early. */
+/** Returns the time until the next renewal. Very long leases renew early, at the timer limit. */
 export function waitMs(state: KeepAlive, now: number): number {
   return Math.max(0, Math.min(state.nextAt - now, leftMs(state, now)))
 }

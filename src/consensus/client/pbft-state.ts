@@ -15,7 +15,7 @@ import type { ClientOutcome } from './state.js'
 export interface PbftClientOptions {
   /** All replicas, reachable or not. */
   readonly replicas: readonly NodeId[]
-  /** The epoch of these replicas. Default: the first. */
+  /** The membership epoch of `replicas`. Defaults to the first epoch. */
   readonly epoch?: number
   /** Seed for random numbers, different for each client. */
   readonly seed: number
@@ -34,30 +34,30 @@ export interface PbftClientOptions {
 }
 
 export interface PbftOperation {
-  /** The caller's number for it, or OPENING. */
+  /** The caller's id for the operation, or OPENING for the request that opens a session. */
   readonly id: number
   readonly kind: 'command' | 'enable' | 'query' | 'open'
   readonly payload: Uint8Array
-  /** In ms, on the clock of the Tick inputs. */
+  /** When the operation times out, in ms on the clock of the Tick inputs. */
   readonly deadline: number
-  /** Under overload it is rejected if it is still queued at this time. */
+  /** Under overload, the operation is rejected if it is still queued at this time. */
   staleAt: number
-  /** Whether the send window applies to it, and its send mark once it is sent. */
+  /** Whether the send window limits this operation, and the window's state when it was sent. */
   isPaced: boolean
   mark: SendMark | null
-  /** Null until it is sent. It is signed, so it changes only after an Overloaded rejection. */
+  /** Null until first sent. The request is signed, so it changes only after Overloaded. */
   request: Request | null
-  /** How often it was sent: first to the primary, then to all. */
+  /** How many times the request was sent: first to the primary, then to all replicas. */
   sends: number
-  /** When it was first sent. */
+  /** When the request was first sent. */
   sentAt: number
-  /** When it is sent next. Except for the first time it goes to all replicas. */
+  /** When the request is sent next. Every send after the first goes to all replicas. */
   askAllAt: number
-  /** It is not retransmitted before this time, because it waits behind earlier requests. */
+  /** The request is not resent before this time, because it waits behind earlier requests. */
   queuedUntil: number
   /** The upper bound of `queuedUntil`. It is 0 after evidence of loss. */
   queuedUntilMax: number
-  /** Whether any replica may have received it. If not, it was certainly not executed. */
+  /** Whether any replica may have received the request. If not, it was not executed. */
   told: boolean
   /** The last reply of each replica. */
   readonly answers: Map<NodeId, Uint8Array>
@@ -75,12 +75,12 @@ export interface PbftClientState extends SessionState {
   /** f, the number of faulty replicas that are tolerated. */
   faultyMax: number
   epoch: number
-  /** How many of the next queries skip the unordered attempt, now and after the next mismatch. */
+  /** How many more queries skip the fast unordered read: now, and after the next mismatch. */
   orderedLeft: number
   orderedNext: number
   readonly random: RandomState
   now: number
-  /** The time in which Q replicas have recently responded to a query. 0: unknown. */
+  /** The recent time (ms) for a quorum of replicas to respond to a query, or 0 if unknown. */
   roundTripMs: number
   /** When an operation last succeeded, and until when the cluster counts as overloaded. */
   succeededAt: number
@@ -88,23 +88,23 @@ export interface PbftClientState extends SessionState {
   readonly window: CommandWindow
   /** The highest view that each replica has reported. */
   readonly views: Map<NodeId, number>
-  /** The highest view that f+1 replicas have reached, and so at least one honest one. */
+  /** The highest view that f+1 replicas, and so at least one correct replica, have reported. */
   view: number
   opening: PbftOperation | null
   readonly underWay: Map<number, PbftOperation>
-  /** The caller's operations by session and seq, to find the one that a reply belongs to. */
+  /** The operations in flight by session and seq, to match replies to them. */
   readonly byNumber: Map<string, PbftOperation>
   queue: PbftOperation[]
 }
 
 export type PbftClientInput =
   | {
-      /** As in state.ts. */
+      /** A command in a session, a cluster command without a session, or a read-only query. */
       readonly type: 'Command' | 'Enable' | 'Query'
       readonly id: number
       readonly payload: Uint8Array
       readonly deadline: number
-      /** The command overtakes those that wait for the send window, as queries do. */
+      /** If true, the command bypasses the send window, as queries do. */
       readonly isUrgent?: boolean
     }
   /** A reply for exactly the signed request. The host has verified the replica's signature. */
@@ -132,22 +132,22 @@ export type PbftClientInput =
       /** The connection to that replica has closed, or could not be opened. */
       readonly isLost?: boolean
     }
-  /** A later epoch has begun. The host has verified that. */
+  /** A later membership epoch has begun. The host has verified its proof. */
   | {
       readonly type: 'Epoch'
       readonly epoch: number
       readonly replicas: readonly NodeId[]
-      /** The replicas that were removed since, or have another key. */
+      /** The replicas that were removed or got a new key since the client's previous epoch. */
       readonly changed: readonly NodeId[]
     }
-  /** Drops all operations. Their callers were notified. */
+  /** Drops all operations. The host has already notified their callers. */
   | { readonly type: 'GiveUp' }
   /** Ends an operation as if its deadline had passed. */
   | { readonly type: 'Abort'; readonly id: number }
   | { readonly type: 'Tick'; readonly now: number; readonly roundTripMs?: number }
 
 export type PbftClientEffect =
-  /** `to` is null for all replicas. */
+  /** Sends a request to one replica, or to all replicas if `to` is null. */
   | {
       readonly type: 'Send'
       readonly to: NodeId | null

@@ -9,7 +9,7 @@ export type Repeat = 'read' | 'repeatable' | 'write'
 /** What is known of an attempt that has failed. */
 export type FailureType =
   | 'NotExecuted'
-  /** It may have been executed, or may still be. */
+  /** The request may have been executed, or may still be executed. */
   | 'Unknown'
   /** Rejected permanently, so a retry is useless. */
   | 'Refused'

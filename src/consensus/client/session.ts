@@ -30,10 +30,10 @@ export interface SessionState {
   /** When the newest successful request was first sent. The session was alive at that time. */
   sessionAliveAt: number
   lastSeq: number
-  /** Finished seqs: all up to `ackedThrough`, and later ones with the sizes of their responses. */
+  /** Finished seqs: all up to `ackedThrough`, and in the map later ones with response sizes. */
   ackedThrough: number
   readonly endedBeyond: Map<number, number>
-  /** Sum of these sizes. */
+  /** The sum of the response sizes in `endedBeyond`. */
   beyondBytes: number
 }
 
@@ -53,7 +53,7 @@ export function nonce(random: RandomState): number {
   return 1 + nextInt(random, 0, 0xfffff) * 0x1_0000_0000 + nextUint32(random)
 }
 
-/** Begins a new session with new numbers. `aliveAt`: when the request for it was sent. */
+/** Begins a new session and restarts its seqs. `aliveAt` is when the open request was sent. */
 export function beginSession(c: SessionState, session: number, aliveAt: number): void {
   c.session = session
   c.sessionAliveAt = aliveAt
@@ -80,7 +80,7 @@ function hasIdled(c: SessionState, now: number, { idleMsMax }: SessionCodec): bo
  * True if the session could soon be full. Half of its bytes are reserved for operations in
  * progress. Otherwise:
  * 1. One request is lost, and is not retried until its attempt times out.
- * 2. Meanwhile a thousand later ones complete. None can be acknowledged before the lost one.
+ * 2. Meanwhile a thousand later ones complete. None can be acknowledged before the lost request.
  * 3. The session has no space for another response. The retry is rejected, and so are all other
  *    requests until its deadline.
  */

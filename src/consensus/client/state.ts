@@ -16,8 +16,8 @@ export interface ClientOptions {
   /** Maximum number of waiting operations. More fail at once. */
   readonly queuedMax: number
   /**
-   * Timeout of an attempt. Its outcome is then unknown, and another node is asked. Later attempts
-   * have longer timeouts.
+   * Timeout of the first attempt, after which its outcome is unknown and another node is tried.
+   * Later attempts have longer timeouts.
    */
   readonly attemptTimeoutMs: number
   readonly backoffMsMin: number
@@ -26,21 +26,18 @@ export interface ClientOptions {
 }
 
 export interface Operation {
-  /** The caller's number for it. */
+  /** The caller's id for the operation. */
   readonly id: number
   /** `enable` is a cluster command, which has no session and is idempotent. */
   readonly kind: 'command' | 'enable' | 'query'
   readonly payload: Uint8Array
-  /** In ms, on the clock of the Tick inputs. */
+  /** When the operation times out, in ms on the clock of the Tick inputs. */
   readonly deadline: number
-  /** 0 until the first attempt. Then it is the same for all attempts, together with the session. */
+  /** The session and seq are 0 until the first attempt, and then the same for all attempts. */
   session: number
   seq: number
   attempt: Attempt | null
-  /**
-   * Attempts that may have been appended. While there are any, the operation cannot fail
-   * definitely.
-   */
+  /** The attempts that may have been appended. While any remain, a failure is indeterminate. */
   unknown: number[]
   /** Failed attempts since the last useful response. */
   failures: number
@@ -107,7 +104,7 @@ export type ReplyOutcome =
   | { readonly type: 'NotLeader'; readonly leader: NodeId | null }
   | { readonly type: 'Overloaded'; readonly reason: string }
   | { readonly type: 'Indeterminate'; readonly reason: string }
-  /** The transport has not sent it. */
+  /** The transport has not sent the request. */
   | { readonly type: 'Unreachable' }
 
 export type ClientEffect =
@@ -134,9 +131,9 @@ export type ClientEffect =
 
 export type ClientOutcome =
   | { readonly type: 'Answer'; readonly bytes: Uint8Array }
-  /** Certainly not executed. */
+  /** The operation was certainly not executed. */
   | { readonly type: 'Failed'; readonly reason: Unanswered }
-  /** It may have been executed, or may still be. */
+  /** The operation may have been executed, or may still be executed. */
   | { readonly type: 'Indeterminate'; readonly reason: Unanswered }
 
 /** Why an operation failed without a response. */

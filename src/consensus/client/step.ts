@@ -24,8 +24,8 @@ import {
 } from './state.js'
 
 /**
- * The longest timeout of an attempt, as a multiple of the first. A client then reaches a responsive
- * node in time.
+ * Caps an attempt's timeout, as a multiple of the first attempt's, so that a client still reaches a
+ * responsive node in time.
  */
 const ATTEMPT_FACTOR_MAX = 4
 /**
@@ -138,7 +138,7 @@ function sendCommand(c: ClientState, operation: Operation, out: ClientEffect[]):
   operation.attempt = attempt
   const { to, number, timeoutMs } = attempt
   const { id, session, seq, payload: command, deadline } = operation
-  // In an earlier session there is nothing left to acknowledge.
+  // A retry in an abandoned session acknowledges nothing, as `ackedThrough` is the new session's.
   const isOurs = session !== 0 && session === c.session
   const ackedThrough = isOurs ? Math.min(c.ackedThrough, seq - 1) : 0
   const inSession = { session, seq, ackedThrough, command }
@@ -152,7 +152,7 @@ function openSession(c: ClientState, out: ClientEffect[]): void {
   const attempt = newAttempt(c, c.opening.unanswered)
   c.opening.attempt = attempt
   const { to, number, timeoutMs } = attempt
-  // Each attempt has a new number. A second session that is opened by mistake expires.
+  // Use a new nonce for each attempt. If two sessions are opened, the unused one expires.
   const seq = nonce(c.random)
   const request = { session: 0, seq, ackedThrough: 0, command: c.options.session.openCommand }
   const deadline = c.now + timeoutMs
@@ -169,7 +169,7 @@ function openSession(c: ClientState, out: ClientEffect[]): void {
 
 function onOpened(c: ClientState, number: number, outcome: ReplyOutcome): void {
   const { opening } = c
-  // Accept a session from any attempt of the current opening, but not of an earlier one:
+  // Accept a response to any attempt to open this session, but not an earlier session:
   // 1. A session is opened and its seqs are used.
   // 2. The client considers it expired, and requests a new one.
   // 3. The response to the first opening arrives again. If it counted, its seqs would be reused,
@@ -179,8 +179,8 @@ function onOpened(c: ClientState, number: number, outcome: ReplyOutcome): void {
   if (outcome.type === 'Answer') {
     const session = c.options.session.opened(outcome.bytes)
     if (session !== null) {
-      // If the response is to an earlier attempt, this is too late by at most the opening's
-      // duration.
+      // Use the current attempt's send time, which is slightly late if an earlier attempt
+      // succeeded.
       beginSession(c, session, opening.attempt?.sentAt ?? c.now)
       c.opening = null
       return
@@ -230,7 +230,7 @@ function onReply(
     operation.retryAt = operation.deadline
 }
 
-/** Returns whether this ended the operation. */
+/** Handles the state machine's response. Returns whether it ended the operation. */
 function onAnswer(
   c: ClientState,
   operation: Operation,
@@ -273,14 +273,14 @@ function retryAt(
     const hint = outcome.leader
     if (hint !== null && hint !== asked && c.options.nodes.includes(hint)) {
       c.leader = hint
-      // A hint is followed at once, unless two nodes keep naming each other.
+      // Follow a leader hint without backoff, unless nodes keep redirecting to each other.
       if (failures <= PROMPT_FAILURES_MAX) return c.now
     } else {
       lookElsewhere(c, asked)
     }
   } else if (outcome.type === 'Indeterminate' || outcome.type === 'Unreachable') {
     lookElsewhere(c, asked)
-    // A lost connection ends an attempt early. After a timeout the cluster may be overloaded.
+    // Retry at once after a lost connection, but back off after a timeout, which may mean overload.
     const isEarly = c.now - sentAt < timeoutMs / 2
     if (isEarly && failures <= PROMPT_FAILURES_MAX && c.options.nodes.length > 1) return c.now
   }

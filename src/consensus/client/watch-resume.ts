@@ -15,13 +15,13 @@ export interface WatchPlace {
 
 export type WatchMessage =
   | { readonly type: 'Created'; readonly revision: number }
-  /** Complete revisions. `revision` is the last of them. */
+  /** Events of whole revisions, the last of which is `revision`. */
   | { readonly type: 'Events'; readonly events: readonly Event[]; readonly revision: number }
-  /** Everything up to this revision was reported. */
+  /** All events up to this revision have been delivered. */
   | { readonly type: 'Progress'; readonly revision: number }
   /** The next revisions are compacted. The history begins at `compactRevision`. */
   | { readonly type: 'Compacted'; readonly compactRevision: number }
-  /** The server rejects the watch, and others would too. */
+  /** The server rejects the watch, and other servers would reject it too. */
   | { readonly type: 'Refused'; readonly reason: string }
   /** The server cancelled the watch without a reason. Resume it with a new watch. */
   | { readonly type: 'Ended' }
@@ -34,12 +34,12 @@ export function watchFrom(startRevision: number): WatchPlace {
   return { next: startRevision, parts: [] }
 }
 
-/** Prepares for a new stream, which repeats an incomplete revision from its start. */
+/** Prepares to resume on a new stream, which resends a fragmented revision from its start. */
 export function reopened(place: WatchPlace): WatchPlace {
   return { ...place, parts: [] }
 }
 
-/** Applies the progress of a whole stream, whose server has sent all events up to this revision. */
+/** Applies a stream-wide progress notification: all events up to this revision were sent. */
 export function progressed(place: WatchPlace, revision: number): WatchPlace {
   return place.parts.length > 0 || revision < place.next ? place : watchFrom(revision + 1)
 }
@@ -51,13 +51,12 @@ export function readResponse(
   const revision = response.header?.revision ?? 0
   if (response.canceled) return { place, heard: ending(response) }
   if (response.created) {
-    // The first server determines the current revision, and later ones continue from there.
+    // A watch "from now" starts after the first server's revision, and keeps that on reconnects.
     const next = place.next === 0 ? revision + 1 : place.next
     return { place: { ...place, next }, heard: { type: 'Created', revision } }
   }
   if (response.events.length === 0 && place.parts.length === 0) {
-    // Progress that was requested concerns all watches of the stream, and may be older than this
-    // one's.
+    // Ignore stream-wide progress here, and progress that is older than this watch's position.
     if (response.watchId === NO_WATCH || revision + 1 < place.next)
       return { place, heard: { type: 'Nothing' } }
     return { place: { ...place, next: revision + 1 }, heard: { type: 'Progress', revision } }

@@ -7,7 +7,7 @@ import type { NodeId } from '../ids.js'
 
 /** Faults towards one node. Probabilities are per message, from 0 to 1. */
 export interface TargetFaults {
-  /** EVERY_PEER stands for each node that no other target names. */
+  /** The target node. EVERY_PEER matches each node that has no entry of its own. */
   readonly nodeId: NodeId
   readonly loss: number
   readonly duplication: number
@@ -27,20 +27,20 @@ export interface FaultPlan {
 /** A wildcard for `nodeId`. It cannot clash with a node's name, which is never empty. */
 export const EVERY_PEER = ''
 
-/** Longer delays are rejected. */
+/** The maximum injected delay. A plan with a longer delay is rejected. */
 export const DELAY_MS_MAX = 60_000
 
 export const NO_FAULTS: FaultPlan = { blocked: [], targets: [] }
 
 /** State of one link that keeps delayed messages in order. */
 export interface LinkClock {
-  /** When the last message that keeps its order is due. */
+  /** The delivery time of the last message that was not reordered. */
   lastDueMs: number
 }
 
 export type Fate =
   | { readonly type: 'drop'; readonly why: 'blocked' | 'lost' }
-  /** One copy for each delay; 0 means now. */
+  /** Deliver one copy of the message after each of these delays. 0 means now. */
   | { readonly type: 'deliver'; readonly delaysMs: readonly number[] }
 
 /** Minimum delay of reordered and duplicated messages, so that others can overtake them. */
@@ -75,7 +75,7 @@ export function fateOf(
   if (plan.blocked.length + plan.targets.length === 0 && link.lastDueMs <= nowMs) return NOW
   if (isBlocked(plan, to)) return BLOCKED
   const faults = faultsTowards(plan, to)
-  // Messages delayed before the plan changed still come first.
+  // Preserve the order behind messages that were delayed before the plan changed.
   if (faults === undefined && link.lastDueMs <= nowMs) return NOW
   if (faults === undefined) return { type: 'deliver', delaysMs: [link.lastDueMs - nowMs] }
   if (chance(random, faults.loss)) return LOST

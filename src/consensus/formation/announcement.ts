@@ -1,6 +1,6 @@
 /**
  * What a node announces in each handshake: its bootstrap state, its client endpoint (so that any
- * node can redirect to the leader), its own start, and the newest known starts of other members.
+ * node can redirect to the leader), and the newest startup records of itself and the other members.
  */
 import { EMPTY } from '../../base/bytes.js'
 import { utf8Decode, utf8Encode } from '../../base/utf8.js'
@@ -22,18 +22,18 @@ export interface OwnStatement {
   readonly formation: FormationState
   /** `host:port`, or empty without a client port. */
   readonly clientEndpoint: string
-  /** The current start of the node's directory, or null if none is announced. */
+  /** The startup record of the node's current run, or null if it announces none. */
   readonly start: SealedStart | null
 }
 
 export interface Announcement extends OwnStatement {
-  /** The newest known start of each other member, signed by that member. */
+  /** The newest known startup record of each other member, signed by that member. */
   readonly met: readonly SealedStart[]
-  /** The node's signature of its own statement. Empty with Raft. */
+  /** The node's signature of its `OwnStatement` fields. Empty with Raft. */
   readonly seal: Uint8Array
 }
 
-/** Maximum number of starts in an announcement. No cluster has this many members. */
+/** Maximum number of startup records in an announcement. No cluster has this many members. */
 const MET_MAX = 256
 
 export function encodeAnnouncement(announcement: Announcement): Uint8Array {
@@ -49,8 +49,8 @@ export function encodeAnnouncement(announcement: Announcement): Uint8Array {
 }
 
 /**
- * Returns null if the bytes are malformed. Drops invalid starts and duplicates for one member,
- * since each may cost a signature check. Ignores fields that a later version appends.
+ * Returns null if the bytes are malformed. Drops startup records that are invalid or repeat a
+ * member, since each may cost a signature check. Ignores fields that a later version appends.
  */
 export function decodeAnnouncement(bytes: Uint8Array): Announcement | null {
   const r = new Reader(bytes)
@@ -61,7 +61,7 @@ export function decodeAnnouncement(bytes: Uint8Array): Announcement | null {
   if (count > MET_MAX) return null
   const unsealed: Start[] = []
   for (let i = 0; i < count && r.ok; i++) unsealed.push(readStart(r))
-  // Announcements of earlier versions end here.
+  // Announcements of earlier releases end here, without signatures.
   const isSealed = r.ok && r.left > 0
   const starts = unsealed.map((one) => ({ ...one, seal: isSealed ? readSeal(r) : EMPTY }))
   const seal = isSealed ? readSeal(r) : EMPTY
@@ -85,12 +85,12 @@ export function ownStatementBytes(statement: OwnStatement, to: NodeId): Uint8Arr
   return w.finish()
 }
 
-/** Returns a copy, which is kept after the handshake. */
+/** Reads a signature as a copy, because it is kept after the handshake. */
 function readSeal(r: Reader): Uint8Array {
   return new Uint8Array(r.chunk())
 }
 
-/** Checks a start and the size of its signature, because it is stored and forwarded as is. */
+/** Checks a startup record and its signature's size, as both are stored and forwarded as is. */
 function isPossible(start: SealedStart): boolean {
   const { length } = start.seal
   return isPossibleStart(start) && (length === 0 || length === SIGNATURE_BYTES)

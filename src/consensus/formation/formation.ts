@@ -14,8 +14,8 @@
  * or has formed with it.
  *
  * A node that was down takes the list from members that have formed, and their list also rejects a
- * wiped member. Such a statement stays true, so it counts after the stream has closed. A weak
- * quorum must have formed with exactly this list, or a faulty member could make a new node join a
+ * wiped member. A claim to have formed stays true, so it counts after the stream has closed. A weak
+ * quorum (f+1) must claim exactly the same list, or a faulty member could make a new node join a
  * false cluster, or stop it.
  *
  * With Raft, a majority may form without the others (majority.ts). A member that the list leaves
@@ -28,22 +28,22 @@ import type { Member } from '../contract.js'
 import { compareNodeIds, type NodeId } from '../ids.js'
 import { advance, type Majority, type Vote } from './majority.js'
 
-/** A node's bootstrap state in its handshake: whether it has formed, and its list of uids. */
+/** A node's bootstrap state in a handshake: whether it has bootstrapped, and its member list. */
 export interface FormationState {
   readonly formed: boolean
   /** Sorted by id. */
   readonly members: readonly Member[]
-  /** Set if the node is willing to form with a majority. Encoded at the end of an announcement. */
+  /** The node's Paxos state, if it would bootstrap with a majority. Encoded last in the message. */
   readonly vote?: Vote
 }
 
 export type FormationDecision =
   | { readonly type: 'Wait'; readonly missing: readonly NodeId[] }
-  /** Write Bootstrap{members}, sync, and continue as a member. */
+  /** Bootstrap: write a Bootstrap record with these members, sync it, and continue as a member. */
   | { readonly type: 'Form'; readonly members: readonly Member[] }
-  /** The cluster formed without this member. Have the leader bind it, then proceed as for Form. */
+  /** The cluster bootstrapped without this member. Have the leader record its uid, then start. */
   | { readonly type: 'Late'; readonly members: readonly Member[] }
-  /** The cluster has formed with another data directory of this member. */
+  /** The cluster was bootstrapped with a different data directory for this member. */
   | { readonly type: 'Refuse'; readonly by: readonly NodeId[]; readonly formedWith: string }
 
 export interface Formation {
@@ -51,13 +51,13 @@ export interface Formation {
   readonly initialMembers: readonly NodeId[]
   /** The smallest number of members that must include a correct one. 1 with Raft. */
   readonly weakQuorum: number
-  /** The last state of each other member with an open stream. */
+  /** The last announced bootstrap state of each other member that has an open stream. */
   readonly heard: Map<NodeId, { readonly uid: string; readonly state: FormationState }>
-  /** The list with which each other member claims to have formed. */
+  /** The member list with which each other member claims to have bootstrapped. */
   readonly claims: Map<NodeId, readonly Member[]>
-  /** A formed member's list that does not match the initial members, because they changed. */
+  /** A running cluster's member list, if it no longer matches the initial members. */
   changed: readonly Member[] | null
-  /** Null if all initial members are needed for the bootstrap. */
+  /** The Paxos state for bootstrapping with a majority. Null if all initial members are needed. */
   readonly majority: Majority | null
 }
 
@@ -84,7 +84,7 @@ export function formationState(f: Formation): FormationState {
   return f.majority?.hasWaited === true ? { ...state, vote: f.majority.vote } : state
 }
 
-/** To be called about once a second. At the first tick the node stops waiting for all members. */
+/** Call about once a second. After the first tick, a majority may bootstrap without the rest. */
 export function onTick(f: Formation): FormationDecision {
   if (f.majority !== null) {
     if (f.majority.hasWaited) f.majority.idleTicks++
@@ -93,7 +93,7 @@ export function onTick(f: Formation): FormationDecision {
   return decide(f)
 }
 
-/** Handles a completed handshake. It replaces an earlier one of the same member. */
+/** Handles a completed handshake, which replaces the same member's earlier handshake. */
 export function onHello(f: Formation, from: Member, state: FormationState): FormationDecision {
   f.heard.set(from.id, { uid: from.uid, state })
   const claimed = f.weakQuorum > 1 ? withOwnNames(f, state.members) : state.members
@@ -102,7 +102,7 @@ export function onHello(f: Formation, from: Member, state: FormationState): Form
   return decide(f)
 }
 
-/** Handles the end of a member's stream. Its last state does not count any more. */
+/** Handles the end of a member's stream, after which its announced state no longer counts. */
 export function onGone(f: Formation, id: NodeId): void {
   f.heard.delete(id)
 }
@@ -120,7 +120,7 @@ export function decide(f: Formation): FormationDecision {
     const by = [...f.heard].filter(([, { state }]) => state.members === f.changed)
     return { type: 'Refuse', by: by.map(([id]) => id), formedWith }
   }
-  // A second cluster must not form, so let the leader decide whether this directory is valid.
+  // A cluster exists already. Do not bootstrap a second, but let its leader judge this directory.
   if (f.changed !== null && (f.majority !== null || listed(f.self.id) === ''))
     return late(
       f,
@@ -166,8 +166,8 @@ function viewOf(f: Formation) {
 }
 
 /**
- * Returns the list that this node confirms. Others may form with a complete list, so a node that
- * takes part in Paxos confirms only the one that it accepted in round 0.
+ * Returns the member list to announce. Others may bootstrap with any complete list, so a node that
+ * runs Paxos announces a complete list only if it accepted that list in round 0.
  */
 function confirmed(f: Formation): readonly Member[] {
   const known = knownMembers(f)

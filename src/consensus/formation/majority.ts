@@ -5,7 +5,7 @@
  * A majority must not simply bootstrap with the members that it sees:
  * 1. A and B see each other. A forms {a, b, -} and stops before B has formed.
  * 2. B and C form {-, b, c}, and commit a write.
- * 3. A returns and is elected by B. Its log does not bind C, so it would admit a wiped C.
+ * 3. A returns and is elected by B. Its log has no uid for C, so it would admit a wiped C.
  *
  * So one instance of Paxos chooses the list. Each member stores its vote and announces it in its
  * handshakes, which serve as the Paxos messages. Round 0 is the procedure of formation.ts, in which
@@ -24,7 +24,7 @@ export interface Ballot {
 
 /** A Paxos acceptor's state. Immutable, and must be on disk before it is announced. */
 export interface Vote {
-  /** The highest promised ballot. No list of an earlier ballot is accepted. */
+  /** The highest promised ballot. Proposals of lower ballots are rejected. */
   readonly promised: Ballot
   readonly accepted: { readonly ballot: Ballot; readonly members: readonly Member[] } | null
 }
@@ -49,10 +49,10 @@ export interface View {
 const FIRST_BALLOT: Ballot = { round: 0, by: '' }
 export const FIRST_VOTE: Vote = { promised: FIRST_BALLOT, accepted: null }
 
-/** Each round lasts a tick longer than the last, to allow for slow disks, up to this limit. */
+/** Each Paxos round lasts a tick longer than the previous, for slow disks, up to this limit. */
 const ROUND_TICKS_MAX = 10
 
-/** Takes every step that the view allows. Returns the list if it is chosen, otherwise null. */
+/** Takes every Paxos step now possible. Returns the member list once chosen, otherwise null. */
 export function advance(m: Majority, view: View): readonly Member[] | null {
   const before = m.vote
   const isComplete = view.members.every(({ uid }) => uid !== '')
@@ -75,7 +75,7 @@ function follow(m: Majority, { promised, accepted }: Vote): void {
     m.vote = { promised: accepted.ballot, accepted }
 }
 
-/** Phase 1a. Members with lower names go first, so that two seldom compete. */
+/** Paxos phase 1a. Members with lower names go first, so that proposers seldom compete. */
 function beginRound(m: Majority, view: View): void {
   if (!isMajority(view.votes.size + 1, view)) return
   const { round } = m.vote.promised
@@ -107,8 +107,9 @@ function chosen({ vote }: Majority, view: View): readonly Member[] | null {
 }
 
 /**
- * True if the lists belong to two different clusters with the same flags. Lists of one cluster may
- * differ in a member whose binding was truncated, but they share the majority that formed it.
+ * True if the lists belong to two different clusters with the same flags. Two lists of one cluster
+ * may differ in a member whose joining entry was truncated, but they share the majority that
+ * bootstrapped it.
  */
 export function areRivals(ours: readonly Member[], theirs: readonly Member[]): boolean {
   const isInitial = ({ id }: Member) => addedAt(id) === 1

@@ -13,47 +13,47 @@ import { utf8Decode, utf8Encode } from '../../base/utf8.js'
 import { type Reader, Writer } from '../../base/varint.js'
 import type { NodeId } from '../ids.js'
 
-/** One startup of one member's data directory. */
+/** A startup record, which identifies one run of one member's data directory. */
 export interface Start {
   readonly id: NodeId
   readonly uid: string
-  /** 1 is the first. */
+  /** Counts the directory's startups, from 1. */
   readonly number: number
-  /** A new random number at each start. */
+  /** A random number, drawn at each startup. */
   readonly incarnation: number
 }
 
 /**
- * A start with its member's signature (authentication/handshake-seals.ts), so that a replica that
- * forwards it cannot forge it.
+ * A startup record with its member's signature (authentication/handshake-seals.ts), so that a
+ * replica that forwards the record cannot forge it.
  */
 export interface SealedStart extends Start {
-  /** Empty with Raft. */
+  /** The member's signature. Empty with Raft. */
   readonly seal: Uint8Array
 }
 
 export type StartVerdict =
-  /** The start must be recorded on disk before any of its messages is accepted. */
+  /** A new run of the peer. Write its startup record to disk before accepting its messages. */
   | 'newer'
   | 'known'
-  /** The start must be rejected, because a later one is known. */
+  /** The peer must be rejected, because a later or conflicting startup is known. */
   | 'older'
 
-/** Compares a start with the newest known one of the same member, if any. */
+/** Compares a startup record with `met`, the newest known record of the same member. */
 export function judgeStart(start: Start, met: Start | undefined): StartVerdict {
-  // Another directory of that member. Starts do not decide which one belongs to the cluster.
+  // Accept a different directory: startup records do not decide which one belongs to the cluster.
   if (met === undefined || met.uid !== start.uid) return 'newer'
   if (start.number > met.number) return 'newer'
   if (start.number < met.number) return 'older'
   return start.incarnation === met.incarnation ? 'known' : 'older'
 }
 
-/** Whether the numbers are valid. The first start is 1. */
+/** Whether a startup record's numbers are in range. */
 export function isPossibleStart({ number, incarnation }: Start): boolean {
   return Number.isSafeInteger(number) && number >= 1 && Number.isSafeInteger(incarnation)
 }
 
-/** The newest known start of each member. */
+/** The newest known startup record of each member. */
 export class StartsMet<S extends Start = Start> {
   readonly #byId = new Map<NodeId, S>()
 
@@ -73,7 +73,7 @@ export class StartsMet<S extends Start = Start> {
     return judgeStart(start, this.#byId.get(start.id))
   }
 
-  /** Judges a start, and remembers it if it is newer. */
+  /** Compares a startup record with the member's known record, and keeps it if it is newer. */
   meet(start: S): StartVerdict {
     const verdict = this.judge(start)
     if (verdict === 'newer') this.#byId.set(start.id, start)
@@ -86,7 +86,7 @@ export function writeStart(w: Writer, start: Start): void {
   w.varint(start.number).varint(start.incarnation)
 }
 
-/** Returns the bytes that a member signs for its start. */
+/** Returns the bytes that a member signs for its startup record. */
 export function startBytes(start: Start): Uint8Array {
   const w = new Writer(128)
   writeStart(w, start)

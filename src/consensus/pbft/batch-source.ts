@@ -1,7 +1,8 @@
 /**
  * Chooses the single peer from which this replica fetches missing batches. It starts with the
- * primary, which has already sent each batch, so only its driver can tell a slow one from a lost
- * one. A source is replaced when it delivers less than the minimum bandwidth, or its time is up.
+ * primary, which has already sent each batch, so only the primary's driver can tell a slow batch
+ * from a lost batch. A source is replaced when it delivers less than the minimum bandwidth, or its
+ * time is up.
  */
 import type { NodeId } from '../ids.js'
 import { isReachable } from './connectivity.js'
@@ -9,11 +10,11 @@ import { ticksFor } from './requests/size.js'
 import type { Slot } from './slot.js'
 import { others, primary, type State, unexecuted } from './state.js'
 
-/** A source's timeout in status intervals starts at 2, and doubles per failure up to this. */
+/** A source's timeout starts at 2 Status intervals, and doubles per failure up to this many. */
 const STATUS_INTERVALS_MAX = 8
 
 export interface BatchSource {
-  /** Where the search begins, in the ring of the replicas. Null: at the primary. */
+  /** The first replica to consider as the source, in ring order. Null means the primary. */
   first: NodeId | null
   /** Ticks spent behind the others, minus the transfer time credited for executed batches. */
   stalledTicks: number
@@ -35,9 +36,10 @@ export function sourceOf(
   return holder ?? ring[0] ?? s.id
 }
 
-/** True if that replica should respond to a Status with batches, and not only their commits. */
+/** True if replica `id` should respond to a Status with batches, and not only their commits. */
 export function wantsBatchesFrom(s: State, id: NodeId): boolean {
-  // After a partition, the first reports may select another source, which would resend the batches.
+  // After a partition, ask no peer that is still unheard: the first reports may select another
+  // source, which would send the same batches.
   if (s.heardElapsed >= s.options.requestTicks && !s.heard.has(id)) return false
   const next = s.slots.get(s.lastExecuted + 1)
   // Request no batch while voting on it: it is usually executed before the Status arrives.
@@ -67,11 +69,12 @@ export function tickBatchSource(s: State): void {
   s.batchSource ??= { first: null, stalledTicks: 0, failures: 0 }
   const source = s.batchSource
   const current = sourceOf(s, missing)
-  // Keep this source, since another would resend what it already has in flight.
+  // Stay with this source, since another would resend what is already in flight.
   if (current !== primary(s)) source.first = current
   const intervals = Math.min(2 ** (source.failures + 1), STATUS_INTERVALS_MAX)
   const isStalled = ++source.stalledTicks >= intervals * s.options.statusTicks
-  // A faulty source could deliver more than the minimum bandwidth, but less than the clients write.
+  // Rotate sources while far behind: a faulty one could beat the minimum bandwidth, yet deliver
+  // less than the clients write.
   source.turnTicks = isFarBehind(s) ? (source.turnTicks ?? 0) + 1 : 0
   if (!isStalled && source.turnTicks < s.options.viewChangeTicksMax) return
   const rest = ringFrom(s, current).slice(1)
@@ -81,13 +84,13 @@ export function tickBatchSource(s: State): void {
   source.failures = Math.min(source.failures + 1, s.replicas.length)
 }
 
-/** Credits the source with the transfer time of a slot that this replica has executed. */
+/** Extends the source's timeout by the transfer time of a batch that was just executed. */
 export function creditBatchSource(s: State, slot: Slot, bytes: number): void {
   const source = s.batchSource
   if (source === undefined) return
   source.stalledTicks = Math.max(0, source.stalledTicks - 1 - ticksFor(bytes))
   source.failures = 0
-  // Caught up: the primary's proposals arrive again.
+  // Stop fetching once this replica has caught up and receives the primary's proposals again.
   if (slot.proposed?.view === s.view && slot.index >= reportedIndex(s)) s.batchSource = undefined
 }
 
@@ -96,7 +99,7 @@ function lacksBatch({ committed, proposed, batches }: Slot): boolean {
   return digest !== undefined && !batches.has(digest)
 }
 
-/** One report is enough, as only one correct replica may have executed the next index. */
+/** Whether a peer reports a higher index. It may be the only correct replica that is ahead. */
 function isAhead(s: State, id: NodeId): boolean {
   return (s.reports?.of.get(id)?.executed ?? 0) > s.lastExecuted
 }

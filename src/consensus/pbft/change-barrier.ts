@@ -3,13 +3,13 @@
  * checkpoints of its last state, and no snapshot can be started until it has (epochs.ts). So each
  * correct replica must be able to reach that state. Otherwise:
  * 1. n3 is faulty, and n4 has an empty disk. Only n1 and n2 have the state.
- * 2. n2 fails to write its snapshot, so nobody certifies that of n1.
+ * 2. n2 fails to write its snapshot, so n1's snapshot gets no second vote.
  * 3. n1 and n2 execute the change. The next epoch needs the checkpoint of n4, which never gets a
  *    state to sign.
  *
  * A replica stops at a barrier before the change, and starts a snapshot. It continues once all
- * replicas have arrived, since none needs the snapshot then. If one is missing, it continues once
- * f+1 have certified the snapshot. Only liveness depends on this
+ * replicas have arrived, since none needs the snapshot then. If a replica is missing, it continues
+ * once f+1 have certified the snapshot. Only liveness depends on this
  * (docs/internals/decisions/0023-epochs.md).
  */
 import type { Index, NodeId } from '../ids.js'
@@ -23,7 +23,7 @@ import { others, type PbftOut, type State } from './state.js'
 import { broadcastStatus } from './status.js'
 import { isUnfit } from './tenure.js'
 
-/** The change at which this replica has stopped. It is kept until the next epoch begins. */
+/** The membership change before which this replica has stopped. Kept until the next epoch. */
 export interface Barrier {
   readonly index: Index
   /** The replica that gets a new key. It counts as faulty during the change, so it is not awaited. */
@@ -32,7 +32,7 @@ export interface Barrier {
   readonly batch: number
 }
 
-/** Whether the change after lastExecuted may be executed. */
+/** Whether the membership change at lastExecuted + 1 may be executed. */
 export function mayExecuteChange(s: State): boolean {
   return isStateCertified(s) || haveAllArrived(s)
 }
@@ -42,8 +42,9 @@ function isStateCertified(s: State): boolean {
 }
 
 /**
- * Q arrivals are not enough, as f of those replicas may withhold their checkpoints. But W replicas
- * that have passed the barrier include a correct one that saw all arrive. Without that rule:
+ * Whether all replicas have reached the membership change. A quorum is not enough, as f of them may
+ * withhold their checkpoints. It also suffices that f+1 replicas have executed the change, since
+ * one of them is correct and saw all arrive. Without that rule:
  * 1. The faulty n3 reports its arrival only to n1 and n2. They execute the change, and their
  *    snapshots fail.
  * 2. n4 waits for n3 or for a second snapshot, and the epoch cannot end without n4.
@@ -54,7 +55,7 @@ function haveAllArrived(s: State): boolean {
   return awaitedAtBarrier(s)?.length === 0 || passed.length >= weakQuorum(s.replicas.length)
 }
 
-/** Returns the replicas that this one waits for, or null if it is not waiting at a change. */
+/** Returns the replicas that have not reached the pending membership change, or null if none. */
 export function awaitedAtBarrier(s: State): NodeId[] | null {
   if (!isWaiting(s)) return null
   const arrived = arrivedThrough(s, s.lastExecuted)
@@ -65,15 +66,15 @@ function isWaiting(s: State): boolean {
   return s.barrier?.index === s.lastExecuted + 1
 }
 
-/** Returns the other replicas that have reported their arrival, and have executed this index. */
+/** Returns the other replicas that have reached the membership change and executed this index. */
 function arrivedThrough(s: State, index: Index): NodeId[] {
   return others(s).filter((id) => (s.arrivals?.get(id) ?? -1) >= index)
 }
 
 /**
- * True if this replica's Status reports its arrival. If it passed the barrier on a certified
- * snapshot, it cannot vouch that all have arrived, and sends that certificate instead
- * (`helpToEnd`).
+ * True if this replica's Status reports that it has reached the membership change. If it executed
+ * the change because of a certified snapshot, it cannot vouch that all replicas have arrived, and
+ * sends that certificate instead (`helpToEnd`).
  */
 export function reportsArrival(s: State): boolean {
   const isDurable = s.barrier != null && s.barrier.batch <= s.persistedBatch
@@ -88,7 +89,7 @@ export function recordArrival(s: State, from: NodeId, m: Status, out: PbftOut): 
   if (isWaiting(s)) executeCommitted(s, out)
 }
 
-/** Stops before the change. The snapshot is needed in any case, for a replica with a new key. */
+/** Stops before a membership change. Starts a snapshot, which a replica with a new key needs. */
 export function waitAtBarrier(s: State, change: KeyChange, out: PbftOut): void {
   const replaced = kindOf(change) === 'replace' ? change.replica : null
   s.barrier ??= { index: s.lastExecuted + 1, replaced, batch: s.batch }
@@ -97,13 +98,13 @@ export function waitAtBarrier(s: State, change: KeyChange, out: PbftOut): void {
   if (s.lastExecuted > (s.snapshot?.index ?? 0)) takeSnapshot(s, out)
 }
 
-/** Reports the arrival as soon as it is durable, because all clients are waiting. */
+/** Tells the peers at once that this replica has reached the change, as all clients are waiting. */
 export function announceArrival(s: State, out: PbftOut): void {
   broadcastStatus(s, out)
   executeCommitted(s, out)
 }
 
-/** Retries the snapshot, which may have failed or found another one in progress. */
+/** Retries the snapshot before a membership change, which may have failed or been skipped. */
 export function tickBarrier(s: State, out: PbftOut): void {
   if (s.changeWaitsElapsed === null) return
   if (++s.changeWaitsElapsed < s.options.viewChangeTicks) return
@@ -112,9 +113,10 @@ export function tickBarrier(s: State, out: PbftOut): void {
 }
 
 /**
- * True if requests wait for a snapshot rather than for the primary. Q arrivals include f+1 correct
- * replicas, which certify it without a primary. With fewer, the others may need a new view to
- * commit the change, so the timers resume when this replica's own snapshot has finished.
+ * True if requests wait for the snapshot before a membership change, not for the primary. Once a
+ * quorum has reached the change, f+1 correct replicas certify the snapshot without a primary. With
+ * fewer, the others may need a new view to commit the change, so the timers resume when this
+ * replica's own snapshot has finished.
  */
 export function isWaitingForSnapshot(s: State): boolean {
   if (!isWaiting(s)) return false

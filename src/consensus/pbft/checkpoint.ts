@@ -17,14 +17,14 @@ import type { Stable } from './state.js'
 import { others, type PbftOut, type State } from './state.js'
 import { countOnceDurable, digestOfBytes, signCheckpoint } from './statements.js'
 
-/** Checkpoints. Only `stable` is on disk. */
+/** The checkpoint state of a replica. Only `stable` is on disk. */
 export interface CheckpointState {
   stable: Stable
-  /** By index, the first checkpoint of each replica. */
+  /** The received CHECKPOINT messages by index and sender. Only a sender's first is kept. */
   readonly checkpoints: Map<Index, Map<NodeId, Checkpoint>>
   /** Digest of this replica's state at each checkpoint. */
   readonly ownDigests: Map<Index, Digest>
-  /** The history digest at each checkpoint and snapshot that the state machine is computing. */
+  /** The digest of all executed batches at each index whose checkpoint or snapshot is pending. */
   readonly histories: Map<Index, Digest>
 }
 
@@ -44,7 +44,7 @@ export function rulesOf(s: State): Rules {
   return { replicas, epoch, windowIndices, began: beganAt(s), formerReplicas }
 }
 
-/** Returns the rules for the commits of an index, which may be of an earlier epoch. */
+/** Returns the replicas and epoch that must sign the commits of this index. */
 export function rulesAt(s: State, index: Index): Rules {
   const epoch = epochAt(s, index)
   return { ...rulesOf(s), epoch, replicas: replicasIn(s, epoch) }
@@ -69,8 +69,7 @@ export function onCheckpointTaken(
   const state = digestOfBytes(s, stateBytes(history, at.digest))
   if (s.ending?.index === at.index) s.ending.state = state
   const digest = checkpointDigest(s, at.index, state)
-  // This is a restored snapshot: f+1 replicas certified its file, and Q the state that it must
-  // produce.
+  // This checks a restored snapshot: f+1 replicas certified its file, and a quorum its state.
   if (at.index === s.stable.index) {
     if (digest !== s.stable.digest) diverge(s, at.index, out)
     else if (s.ending?.index === at.index) endEpoch(s, s.stable.checkpoints, out)
@@ -85,17 +84,17 @@ export function onCheckpointTaken(
 
 function sendCheckpoint(s: State, checkpoint: Checkpoint, out: PbftOut): void {
   for (const id of others(s)) out.send(id, checkpoint)
-  // Count it now if all is on disk, since no further Persisted input may ever arrive.
+  // Count the own checkpoint now if all is on disk, since no further Persisted input may arrive.
   if (s.persistedBatch === s.batch) countOwnCheckpoint(s, checkpoint, out)
   else countOnceDurable(s, checkpoint)
 }
 
 /**
- * Takes a checkpoint of a restored snapshot as well:
+ * Takes a checkpoint of a restored snapshot, if one is due at its index. Otherwise:
  * 1. All replicas have a snapshot at 30 and have sent CHECKPOINT(30), but it is stable nowhere.
  * 2. All lose power.
- * 3. No replica executes 30 again. Without this checkpoint h would stay, the window would fill, and
- *    the cluster would stop.
+ * 3. No replica executes 30 again. The low watermark h stays, the window fills, and the cluster
+ *    stops.
  */
 export function takeRestoredCheckpoint(s: State, out: PbftOut): void {
   const index = s.snapshot?.index ?? 0
@@ -141,14 +140,14 @@ function limitCheckpointsOf(s: State, sender: NodeId): void {
   const max = 1 + Math.ceil(s.options.windowIndices / s.options.checkpointInterval)
   const indices = [...s.checkpoints].filter(([, of]) => of.has(sender)).map(([index]) => index)
   if (indices.length <= max) return
-  // Drops the farthest. Honest replicas send checkpoints of near indices.
+  // Drop the highest index, because correct replicas send checkpoints of nearby indices.
   const farthest = Math.max(...indices)
   const of = s.checkpoints.get(farthest)
   of?.delete(sender)
   if (of?.size === 0) s.checkpoints.delete(farthest)
 }
 
-/** Handles Q checkpoints at once, sent by a peer that has them already. */
+/** Handles a checkpoint certificate (a quorum of CHECKPOINTs) that a peer has sent. */
 export function onStableCheckpoint(
   s: State,
   checkpoints: readonly Checkpoint[],
@@ -158,8 +157,8 @@ export function onStableCheckpoint(
   const index = checkpoints[0]?.index ?? 0
   if (problem !== null) return out.note({ rule: '4.3', event: 'malformed', detail: problem })
   if (index <= s.stable.index || !isNewestAhead(s, index)) return
-  // Each one is verified. An earlier, different checkpoint of a sender does not count against Q
-  // that agree.
+  // Overwrite any earlier, different checkpoint of a sender: it must not defeat a valid
+  // certificate.
   const ofIndex = s.checkpoints.get(index) ?? new Map<NodeId, Checkpoint>()
   for (const one of checkpoints) ofIndex.set(one.sender, one)
   s.checkpoints.set(index, ofIndex)
@@ -167,8 +166,8 @@ export function onStableCheckpoint(
 }
 
 /**
- * Of the certified checkpoints ahead of this replica only the newest is needed, and a faulty
- * replica could send all that ever existed. Drops the older ones.
+ * Whether no later certified checkpoint is ahead of this replica. Drops older ones, because only
+ * the newest is needed, and a faulty replica could send all that ever existed.
  */
 function isNewestAhead(s: State, index: Index): boolean {
   if (index <= s.lastExecuted) return true
@@ -186,8 +185,8 @@ export function settle(s: State, index: Index, out: PbftOut): void {
   const certificate = agreeing(s, index, quorum(s.replicas.length))
   if (certificate === null) return
   const own = s.ownDigests.get(index)
-  // Up to a restored snapshot, which f+1 replicas certified, no local digest is needed. The state
-  // is compared once it is restored.
+  // Wait for the local digest, unless a restored snapshot (certified by f+1) covers this index.
+  // That state is compared once it is restored.
   if (own === undefined && index > s.restoredThrough) return
   if (own !== undefined && certificate[0]?.digest !== own) return diverge(s, index, out)
   makeStable(s, certificate, out)
@@ -205,16 +204,14 @@ function agreeing(s: State, index: Index, needed: number): readonly Checkpoint[]
   return null
 }
 
-/**
- * This replica's state differs from that of Q others. It executes nothing more and fetches theirs.
- */
+/** Stops execution because this replica's state differs from a quorum's, which it then fetches. */
 function diverge(s: State, index: Index, out: PbftOut): void {
   if (s.diverged) return
   s.diverged = true
   out.note({ rule: '4.3', event: 'state-diverged', index })
 }
 
-/** Raises h. Slots at or below it are complete. */
+/** Makes a checkpoint stable, which raises the low watermark h and trims the slots below it. */
 export function makeStable(s: State, checkpoints: readonly Checkpoint[], out: PbftOut): void {
   const [first] = checkpoints
   if (first === undefined || first.index <= s.stable.index) return
@@ -231,7 +228,7 @@ export function makeStable(s: State, checkpoints: readonly Checkpoint[], out: Pb
   for (const index of s.histories.keys())
     if (index < first.index && index !== s.takingSnapshot?.index) s.histories.delete(index)
   release(s, out)
-  // The window has moved, so more slots are in it now.
+  // The window has moved, so vote on the slots that are now inside it.
   for (const slot of [...s.slots.values()]) {
     if (!inWindow(s, slot.index)) continue
     prepare(s, slot, out)

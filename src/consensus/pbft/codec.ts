@@ -21,7 +21,7 @@ import type { Batch, EpochProof, Message, Statement, UnsignedMessage } from './m
 /** Maximum number of requests in one Forward. */
 export const FORWARD_REQUESTS_MAX = 256
 
-/** Statements have the tags below. */
+/** All signed statements share this message tag. Unsigned messages have the tags in TAGS. */
 const STATEMENT = 0
 const TAGS = {
   PrePrepare: 16,
@@ -45,10 +45,7 @@ const LOST_PRIMARY = 8
 const NO_BATCHES = 16
 const ARRIVED = 64
 
-/**
- * The last encoded message. A message to all replicas is encoded once, as it is sent to one after
- * the other and never changes.
- */
+/** Caches the last encoded message, so that a broadcast is encoded only once. */
 const last: { message: Message | null; bytes: Uint8Array } = { message: null, bytes: EMPTY }
 
 export function encodeMessage(m: Message): Uint8Array {

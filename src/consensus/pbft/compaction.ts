@@ -9,10 +9,10 @@ import { bytesOf } from './requests/size.js'
 import type { Slot } from './slot.js'
 import { highWatermark, type PbftOut, type State } from './state.js'
 
-/** Approximate memory for each commit of a kept batch, including its share of the slot. */
+/** Approximate memory per COMMIT of a retained batch, including its share of the slot. */
 const COMMIT_BYTES = 768
 
-/** While a peer catches up, this many times more batches are kept. Small ones fill `keepBytes`. */
+/** While a peer catches up, this many times more batches are retained, within `keepBytes`. */
 const HELD_FACTOR = 5
 
 /** Returns the maximum number of batches that are normally kept below a snapshot. */
@@ -35,7 +35,7 @@ export function holdLogFor(s: State, executed: Index): void {
   if (executed < (s.snapshot?.index ?? 0) - keptIndicesMax(s.options)) s.isLogHeld = true
 }
 
-/** Returns the last index that is not kept below this replica's snapshot. */
+/** Returns the index up to which the log may be dropped. Later batches stay for lagging peers. */
 export function compactionPoint(s: State): Index {
   let index = s.snapshot?.index ?? 0
   if (needsSpace(s)) return index
@@ -51,7 +51,7 @@ export function compactionPoint(s: State): Index {
   return index
 }
 
-/** Returns null if the slot cannot be served, because it lacks its batch or its commits. */
+/** Returns the memory of a retained slot, or null if it lacks its batch or its commits. */
 function memoryOf(slot: Slot | undefined): number | null {
   const commits = slot?.committed ?? []
   const batch = commits[0] && slot?.batches.get(commits[0].digest)
@@ -60,7 +60,7 @@ function memoryOf(slot: Slot | undefined): number | null {
   return batchBytes + COMMIT_BYTES * commits.length
 }
 
-/** Frees the kept batches when the host needs their disk space. */
+/** Frees the batches retained for lagging peers when the host needs their disk space. */
 export function tickKeptLog(s: State, out: PbftOut): void {
   const index = s.snapshot?.index ?? 0
   if (!needsSpace(s) || (s.keptAfter ?? index) === index) return
@@ -79,15 +79,15 @@ export function release(s: State, out: PbftOut): void {
   if (covered === 0) return
   const through = Math.min(covered, s.keptAfter ?? covered)
   out.release(through)
-  // The last interval always stays in memory, for replicas that are slightly behind.
+  // Keep the last checkpoint interval in memory, for replicas that are slightly behind.
   const needless = Math.min(through, s.stable.index - s.options.checkpointInterval)
   for (const [index, slot] of s.slots) if (index <= needless && slot.executed) s.slots.delete(index)
 }
 
 /**
- * Drops executed slots far above H. While a replica catches up with a busy cluster, h may stay
- * behind, as each checkpoint is outdated on arrival. It has voted on nothing above H, and its
- * snapshot covers these slots.
+ * Drops executed slots far above the high watermark H. While a replica catches up with a busy
+ * cluster, its watermarks may lag, as each checkpoint is outdated on arrival. It has voted on
+ * nothing above H, and its snapshot covers these slots.
  */
 export function dropFarAboveWindow(s: State): void {
   const { windowIndices, checkpointInterval } = s.options

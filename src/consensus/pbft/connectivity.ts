@@ -22,11 +22,9 @@ import type { Options } from './options.js'
 import { primaryOf, quorum } from './quorum.js'
 import { isReplica, primary, type State } from './state.js'
 
-/** Which replicas are heard, and in which views. */
+/** Which peers this replica hears from, and which views they are in. */
 export interface ContactState {
-  /**
-   * Replicas heard from in this round and in the last one, and how many ticks this round has lasted.
-   */
+  /** The peers heard in the current and the previous Status interval, and the current one's age. */
   readonly heard: Set<NodeId>
   heardBefore: ReadonlySet<NodeId>
   heardElapsed: number
@@ -38,7 +36,7 @@ export function newContactState(options: Options): ContactState {
   return {
     heard: new Set(),
     heardBefore: new Set(),
-    // The first round begins without any contact, so the timers wait for Q replicas.
+    // Start without contact, so that the view-change timers wait until a quorum is heard.
     heardElapsed: options.statusTicks,
     activeIn: new Map(),
   }
@@ -64,10 +62,7 @@ export function tickConnectivity(s: State): boolean {
   return back
 }
 
-/**
- * Whether a message came in this round or the last one; each healthy replica sends its status in
- * every round.
- */
+/** Whether the replica was heard in this Status interval or the previous one. */
 export function isReachable(s: State, id: NodeId): boolean {
   return id === s.id || s.heard.has(id) || s.heardBefore.has(id)
 }
@@ -91,11 +86,11 @@ export function recordView(s: State, from: NodeId, { active, view }: Status): vo
 export function knownPrimary(s: State): NodeId | null {
   if (!isReplica(s)) return null
   if (s.active) return primary(s)
-  // Without contact to Q what is known may be outdated.
+  // Without contact to a quorum, the peers' reported views may be outdated.
   if (s.heardElapsed >= s.options.requestTicks) return null
   const inView = new Map<number, number>()
   for (const [id, view] of s.activeIn) {
-    // This replica does not lead the view that it has left.
+    // Skip unreachable peers, and a view whose primary is this replica, which has left it.
     if (!isReachable(s, id) || primaryOf(s.replicas, view) === s.id) continue
     const count = (inView.get(view) ?? 0) + 1
     if (count >= quorum(s.replicas.length)) return primaryOf(s.replicas, view)

@@ -31,7 +31,7 @@ export function digestAt(bytes: Uint8Array, at: number): Digest {
   return text
 }
 
-/** Returns an empty string if too few bytes are left. */
+/** Reads a 32-byte digest as hex. Fails the reader and returns '' if too few bytes are left. */
 export function readDigest(r: Reader): Digest {
   if (r.left < DIGEST_BYTES) r.fail()
   if (!r.ok) return ''

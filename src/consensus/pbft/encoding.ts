@@ -36,13 +36,10 @@ import type {
 } from './messages.js'
 import { bytesOf } from './requests/size.js'
 
-/** Maximum length of a name, which is decoded before any signature is verified. */
+/** Maximum length of a sender's name, which is decoded before any signature is verified. */
 const SENDER_BYTES_MAX = 64
 
-/**
- * Maximum number of replicas in a cluster file, and of indices in a window. Each means a signature
- * to verify.
- */
+/** Maximum replicas in a cluster, and indices in a window. They bound the signatures to verify. */
 export const SIGNERS_MAX = 100
 export const INDICES_MAX = 1_024
 /** Maximum number of requests in a batch. Backups verify each of them. */
@@ -66,7 +63,7 @@ const TAGS = {
   SnapshotVote: 7,
 } as const satisfies { [K in Statement['type']]: number }
 
-/** Encoded batches. A batch is encoded and hashed often, and never changes. */
+/** Caches encoded batches, which never change and are encoded and hashed often. */
 const ENCODED = new WeakMap<Batch, Uint8Array>()
 
 export function encodeBatch(batch: Batch): Uint8Array {
@@ -75,7 +72,7 @@ export function encodeBatch(batch: Batch): Uint8Array {
   const w = new Writer(bufferSizeFor(batch))
   const at = w.varint(batch.time).length
   writeRequests(w, batch.requests)
-  // The buffer may have been sized for manifests that turned out to be the same.
+  // Trim the buffer, which may have been sized for manifests that turned out to be duplicates.
   const bytes = copyBytes(w.finish())
   if (hasLongCommands(batch.requests, bytes.length))
     keepEncoded(batch.requests, readRequests(new Reader(bytes, at), batch.requests.length))
@@ -88,7 +85,7 @@ function bufferSizeFor(batch: Batch): number {
   return 16 + 8 * batch.requests.length + bytesOf(batch)
 }
 
-/** Copies a small batch out of a large message, because it is retained as long as its slot. */
+/** Decodes a batch. A small batch is copied, so that its slot does not retain a large message. */
 export function decodeBatch(from: Uint8Array, requestsMax: number): Batch | null {
   const bytes = copyBytes(from)
   const r = new Reader(bytes)
@@ -100,18 +97,17 @@ export function decodeBatch(from: Uint8Array, requestsMax: number): Batch | null
   return batch
 }
 
-/** Bits of a request's last byte. */
+/** Flags in the last byte of an encoded request. */
 const READ_ONLY = 1
-/** The request's manifest follows. Otherwise it has that of the request before, if any. */
+/** Flag: the request's manifest follows. Otherwise it shares the previous request's, if any. */
 const NEW_MANIFEST = 2
 
-/** Writes the last part of a message or a batch. */
+/** Writes a request list, which must be the last part of its message or batch. */
 export function writeRequests(w: Writer, requests: readonly Request[]): void {
   let before = EMPTY
   writeList(w, requests, (_, request) => {
     const { session, seq, ackedThrough, command, auth = EMPTY, manifest = EMPTY } = request
-    // Compared by content, since a replica that received the requests one by one has several
-    // copies.
+    // Compare manifests by content, since requests that arrived one by one have separate copies.
     const isNew = !equalBytes(manifest, before)
     before = manifest
     w.varint(session).varint(seq).varint(ackedThrough).chunk(command).chunk(auth)
@@ -150,7 +146,7 @@ export function readRequests(r: Reader, max: number): Request[] | null {
   return requests && readEnabling(r, requests)
 }
 
-/** Returns `bytesOf` for a valid encoded batch, without making objects of its requests. */
+/** Returns the approximate size (`bytesOf`) of a valid encoded batch, without decoding it. */
 export function bytesOfEncoded(batch: Uint8Array): number {
   const r = new Reader(batch)
   const skipChunk = () => {
@@ -169,14 +165,14 @@ export function bytesOfEncoded(batch: Uint8Array): number {
 }
 
 /**
- * Encoded view changes and new views. Each is encoded to sign or verify it, and for each message
- * and record that contains it.
+ * Caches encoded VIEW-CHANGE and NEW-VIEW bodies, which are needed to sign or verify them, and for
+ * each message and record that contains them.
  */
 const BODIES = new WeakMap<ViewChange | NewView, Uint8Array>()
 
 /** Writes a statement without its signature. `signedBytes` prepends the cluster. */
 function writeBody(w: Writer, s: Statement): void {
-  // Encoding a vote again is faster than looking it up.
+  // Do not cache votes, because encoding them again is faster than a lookup.
   if (s.type !== 'ViewChange' && s.type !== 'NewView') return writeAnew(w, s)
   let body = BODIES.get(s)
   if (body === undefined) {
@@ -241,8 +237,8 @@ interface Head {
 }
 
 /**
- * Reads the body and the signature. Most statements are votes, so their objects are created at once
- * and with the same shape.
+ * Reads a statement's body and signature. Each object is built in one literal, so that all votes
+ * share a V8 shape.
  */
 function readBody(r: Reader, tag: number, { sender, epoch }: Head): Statement | null {
   switch (tag) {
@@ -284,7 +280,7 @@ function readBody(r: Reader, tag: number, { sender, epoch }: Head): Statement | 
   }
 }
 
-/** Returns a copy. Votes are kept long, and a view would keep the whole message. */
+/** Reads a signature as a copy. Votes live long, and a view would retain the whole message. */
 function readSignature(r: Reader): Uint8Array {
   const length = r.varint()
   if (length > SIGNATURE_BYTES_MAX) r.fail()
@@ -301,10 +297,7 @@ interface ByType {
   NewView: NewView
 }
 
-/**
- * Returns null if it is a statement of another type. None contains its own type, so nesting is
- * limited.
- */
+/** Reads a statement of this type, or returns null. No type nests itself, which bounds depth. */
 export function readOf<T extends Statement['type']>(r: Reader, type: T): ByType[T] | null {
   if (r.left > 0 && r.bytes[r.at] !== TAGS[type]) return null
   const statement = readStatement(r)
@@ -335,7 +328,7 @@ export function signedBytes(clusterId: string, statement: Statement): Uint8Array
   return w.finish()
 }
 
-/** The buffer for hashing, which is reused. */
+/** A reused buffer for the input of hashes. */
 const HASHED = new Writer(HASHED_KEPT)
 
 /**
@@ -357,8 +350,8 @@ export function hashedBytes(clusterId: string, batch: Batch | null): Uint8Array 
 type Hash = (bytes: Uint8Array) => Uint8Array
 
 /**
- * Digests of batches. A batch is hashed before its requests are verified and when it is accepted,
- * and never changes.
+ * Caches batch digests. A batch is hashed before its requests are verified, and again when it is
+ * accepted.
  */
 const DIGESTS = new WeakMap<
   Batch,
@@ -373,10 +366,7 @@ export function batchDigest(hash: Hash, clusterId: string, batch: Batch | null):
   return digest
 }
 
-/**
- * Returns the bytes for the history's digest at an index: the previous one and the digest of the
- * batch.
- */
+/** Returns the input of the hash chain over executed batches: the previous link and this batch. */
 export function historyBytes(before: Digest, batch: Digest): Uint8Array {
   const w = new Writer(128)
   writeText(w, 'quorate-pbft-history-1')
@@ -385,7 +375,7 @@ export function historyBytes(before: Digest, batch: Digest): Uint8Array {
   return w.finish()
 }
 
-/** Returns the bytes for a checkpoint's digest: those of the history and of the machine's state. */
+/** Returns the input of a checkpoint's digest: the history digest and the machine's state hash. */
 export function stateBytes(history: Digest, machine: string): Uint8Array {
   const w = new Writer(128)
   writeText(w, 'quorate-pbft-state-1')
@@ -394,7 +384,7 @@ export function stateBytes(history: Digest, machine: string): Uint8Array {
   return w.finish()
 }
 
-/** Returns the bytes for the digest of an epoch's last checkpoint, which covers the change. */
+/** Returns the input of the digest of an epoch's last checkpoint, which includes the key change. */
 export function lastStateBytes({ change, state }: EpochEnd): Uint8Array {
   const w = new Writer(1_024).text('quorate-pbft-last-state-1')
   writeDigest(w, state)

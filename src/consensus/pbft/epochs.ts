@@ -12,9 +12,10 @@
  * 2. n3 fetches the state after 10 without the change in its log, and would execute that 11.
  * 3. The new epoch gives 11 to another batch.
  *
- * Until then the snapshot before it is offered. A replica that lacks the state needs it to sign the
- * checkpoint of step 2, for which Q may need that replica. So the change is executed only when
- * every correct replica has the state before it, or can fetch it (change-barrier.ts).
+ * Until step 3, the snapshot from before the change is offered. A replica that lacks the state
+ * needs it to sign the checkpoint of step 2, for which Q may need that replica. So the change is
+ * executed only when every correct replica has the state before it, or can fetch it
+ * (change-barrier.ts).
  */
 
 import { assert } from '../../base/assert.js'
@@ -54,7 +55,7 @@ import { digestOfBytes } from './statements.js'
 import { newTenure } from './tenure.js'
 import { startViewChange } from './view-change.js'
 
-/** Maximum number of membership changes of a cluster. Each log segment contains all proofs. */
+/** Maximum number of membership changes of a cluster, as each log segment has all their proofs. */
 const EPOCHS_MAX = 256
 
 /** An epoch that is over, but whose last checkpoint is not certified yet. */
@@ -62,9 +63,9 @@ export interface Ending {
   /** The last index of the epoch. */
   readonly index: Index
   readonly change: KeyChange
-  /** f+1 votes for the snapshot before it, or null if not needed. Absent in older recordings. */
+  /** f+1 votes for the snapshot before the change, or null if unneeded. Old recordings omit it. */
   readonly votes?: readonly SnapshotVote[] | null
-  /** Digest of the state after it; null until the machine has computed it. */
+  /** Digest of the state after the epoch's last index. Null until the machine has computed it. */
   state: Digest | null
   /** Ticks since the last index was executed. */
   elapsed: number
@@ -76,15 +77,15 @@ export interface EpochState {
   /** Sorted by the bytes of their names. primary(v) is number v mod n. */
   replicas: readonly NodeId[]
   epoch: number
-  /** The proof of each epoch after the first. */
+  /** For each epoch after the first, the proof that it began. */
   epochs: readonly EpochProof[]
   /** Not null if `lastExecuted` is the last index of its epoch, until the next one begins. */
   ending: Ending | null
-  /** Ticks since this replica last tried to write the state before a change; null if none waits. */
+  /** Ticks since the last attempt to snapshot before a membership change. Null if none waits. */
   changeWaitsElapsed: number | null
-  /** Absent or null: this replica has not stopped at a change in this epoch. */
+  /** The membership change before which this replica has stopped in this epoch, if any. */
   barrier?: Barrier | null
-  /** The last executed index of each replica that reports its arrival at the barrier. */
+  /** The last executed index of each replica that reports having reached the membership change. */
   arrivals?: Map<NodeId, Index> | null
   /** The WAL batch with this epoch's proof; 0 if it was on disk at startup. */
   epochBatch: number
@@ -126,9 +127,9 @@ export function noteEnding(s: State, requests: readonly Request[]): void {
 }
 
 /**
- * Passes on the votes that let this replica execute the change:
+ * Sends a peer the snapshot votes that let this replica execute a membership change. Otherwise:
  * 1. n1 and n3 fail to write their snapshots, and execute the change on the votes of n2 and n4.
- * 2. n4 fails before its vote has reached n2, which keeps waiting for a second one.
+ * 2. n4 fails before its vote has reached n2, which keeps waiting for a second vote.
  * 3. The epoch cannot end without the checkpoint of n2.
  */
 export function helpToEnd({ ending }: State, to: NodeId, executed: Index, out: PbftOut): void {
@@ -178,8 +179,8 @@ export function isEpochDurable(s: State): boolean {
 }
 
 /**
- * Returns the digest of a checkpoint from that of the state. The last one of an epoch also covers
- * the change, so its signatures cannot be combined with another change.
+ * Derives a checkpoint's digest from the state's digest. An epoch's last checkpoint also covers the
+ * membership change, so its signatures cannot be combined with another change.
  */
 export function checkpointDigest(s: State, index: Index, state: Digest): Digest {
   const { ending } = s
@@ -206,7 +207,7 @@ export function epochProblem(s: State, proof: EpochProof, rules: Rules): string 
   return last.digest === lastDigest(s, proof) ? null : 'checkpoints of another change'
 }
 
-/** Handles Q checkpoints for this replica's own state after the last index. */
+/** Ends the epoch with a quorum of checkpoints that match this replica's final state. */
 export function endEpoch(s: State, checkpoints: readonly Checkpoint[], out: PbftOut): void {
   const { ending } = s
   assert(ending?.state != null, 'a state was compared with that of Q')
@@ -236,10 +237,10 @@ function begin(s: State, proof: EpochProof, out: PbftOut): void {
   out.note({ rule: 'PROTOCOL 13', event: 'epoch-begun', index: s.stable.index, term })
   assert(epoch === proof.change.epoch, 'epochs follow each other')
   if (!isReplica(s)) return
-  // Other replicas do not count votes of the old epoch.
+  // Vote for the snapshot again, because other replicas do not count votes of the old epoch.
   voteForSnapshot(s, out)
   if (s.lastExecuted === s.stable.index) takeSnapshot(s, out)
-  // A replica with a new key or name has to start and fetch the state before it could propose.
+  // Skip a primary that was just added or got a new key: it must first start and fetch the state.
   if (primary(s) === proof.change.replica) startViewChange(s, s.view + 1, out)
   else if (isPrimary(s)) lead(s, null, out)
   else forwardToPrimary(s, out)
@@ -266,7 +267,7 @@ export function enterEpoch(s: State, proof: EpochProof): void {
   s.barrier = null
   s.arrivals = null
   for (const [at, slot] of s.slots) {
-    // Commits up to the last index of an epoch stay valid, and other replicas may need them.
+    // Keep only the commits up to the epoch's last index, which other replicas may still need.
     if (at > index || slot.committed === null) s.slots.delete(at)
     else {
       enterView(slot)

@@ -28,7 +28,7 @@ export { checkpointIntervalOf, DEFAULT_OPTIONS, type Options } from './options.j
 export type { WalRecord } from './records.js'
 export type { State } from './state.js'
 
-/** A dummy log shape: PBFT needs none, but the WAL treats an empty one as corruption. */
+/** Dummy log metadata. PBFT needs none, but the WAL treats empty metadata as corruption. */
 const SHAPE: Uint8Array = Uint8Array.of(1)
 
 /** One PBFT replica. `state` is plain data that anybody may read; only `step` changes it. */
@@ -53,7 +53,7 @@ export class Pbft implements Core<Message, WalRecord> {
     return readFence(this.state)
   }
 
-  /** A shape could not restore lost votes (see Lost in records.ts). */
+  /** Returns a dummy, because log metadata could not restore lost votes (see `Lost` records). */
   shape(): Uint8Array {
     return SHAPE
   }
@@ -84,8 +84,8 @@ export const pbft: Omit<Protocol<Message, WalRecord, Options>, 'recover'> & {
     const state = recoverState(records, self, options)
     const out = new Out<Message, WalRecord, PbftNote>(GATE, state)
     const core = new Pbft(state)
-    // Persist `mute` now: the corrupted segment will be deleted, and later ones begin with a State
-    // record from before the corruption was found.
+    // Persist now that this replica may never sign again (`mute`): the corrupted segment will be
+    // deleted, and later ones begin with a State record from before the corruption was found.
     if (state.mute) out.persist(core.stateRecord())
     resume(state, out)
     return { core, effects: out.finish() }

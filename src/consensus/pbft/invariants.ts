@@ -15,7 +15,7 @@ export type Proven = WeakSet<object>
 
 export interface CheckedBefore {
   readonly proven: Proven
-  /** Executed slots up to this index were checked before and are skipped. */
+  /** Executed slots up to this index were already checked, and are skipped. */
   readonly above: Index
 }
 
@@ -67,7 +67,7 @@ function slotProblem(s: State, index: Index, slot: Slot, proven: Proven): string
   return null
 }
 
-/** The parts of a state that the next one is compared with. */
+/** The fields of a state that `checkTransition` compares with the next state. */
 export type Before = Pick<
   State,
   'view' | 'active' | 'stable' | 'lastExecuted' | 'diverged' | 'persistedBatch' | 'mute'
@@ -78,13 +78,13 @@ export function remember(s: State): Before {
   return { view, active, stable, lastExecuted, diverged, persistedBatch, mute }
 }
 
-/** Returns which part of a state a step has changed that must not change, or null. */
+/** Returns the first invariant that a step has violated between two states, or null. */
 export function checkTransition(before: Before, after: State): string | null {
   if (after.view < before.view) return 'the view went back'
   if (after.view === before.view && before.active && !after.active)
     return 'a view was left and kept'
   if (after.stable.index < before.stable.index) return 'h went back'
-  // The replica restored the state of others because its own had diverged.
+  // `lastExecuted` may decrease only when a diverged replica restores its peers' state.
   if (after.lastExecuted < before.lastExecuted && !before.diverged) return 'the execution went back'
   if (after.persistedBatch < before.persistedBatch) return 'the disk went back'
   if (before.mute && !after.mute) return 'a mute replica speaks'

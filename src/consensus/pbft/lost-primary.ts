@@ -16,11 +16,11 @@ import { broadcastStatus } from './status.js'
 import { startViewChange } from './view-change.js'
 
 export interface LostPrimary {
-  /** By replica, this one included: the view whose primary it has lost. */
+  /** For each replica, including this one: the view whose primary it reports as disconnected. */
   readonly views: Map<NodeId, number>
   /**
-   * Ticks in an active view until a closed connection counts again. So each view gets its time, even
-   * if a proxy resets all connections again and again.
+   * Ticks for which another closed connection is ignored, so that each view gets its time even if a
+   * proxy keeps resetting all connections.
    */
   pauseTicks: number
 }
@@ -49,7 +49,7 @@ export function tickLostPrimary(
   leaveIfLost(s, out)
 }
 
-/** Any message of the primary withdraws this replica's report. */
+/** Withdraws this replica's report of a lost primary when any message from the primary arrives. */
 export function withdrawIfHeard(s: State, from: NodeId, out: PbftOut): void {
   if (s.lostPrimary?.views.get(s.id) !== s.view || from !== primary(s)) return
   s.lostPrimary.views.delete(s.id)

@@ -13,7 +13,7 @@ import type { KeyChange } from '../key-change.js'
  */
 export type Digest = string
 
-/** What one index orders: requests with one agreed time (ms). */
+/** The value that is agreed on at one index: requests with one timestamp (ms). */
 export interface Batch {
   readonly time: number
   readonly requests: readonly Request[]
@@ -67,7 +67,7 @@ export interface SnapshotVote extends Signed {
   readonly bytes: number
   /** Agreed time (ms) after `index`. */
   readonly time: number
-  /** Digest of everything executed up to `index`. */
+  /** The hash chain over all batches executed up to `index`. */
   readonly history: Digest
 }
 
@@ -81,22 +81,19 @@ export interface ViewChange extends Signed {
   readonly type: 'ViewChange'
   /** The requested view. */
   readonly view: number
-  /** The sender's h, and the Q checkpoints that prove it; none for 0. */
+  /** The sender's last stable index (h), and the checkpoints that prove it. None if it is 0. */
   readonly stable: Index
   readonly checkpoints: readonly Checkpoint[]
-  /** P: for each index above h the certificate of the highest view, ascending. */
+  /** The paper's set P: for each index above `stable`, in order, the highest view's certificate. */
   readonly prepared: readonly PreparedCertificate[]
 }
 
 export interface NewView extends Signed {
   readonly type: 'NewView'
   readonly view: number
-  /** V: Q of them from distinct senders, ascending by sender. */
+  /** The paper's set V: a quorum of VIEW-CHANGEs from distinct senders, sorted by sender. */
   readonly viewChanges: readonly ViewChange[]
-  /**
-   * O: the proposals for each index between the highest stable and the last prepared one,
-   * ascending.
-   */
+  /** The paper's set O: a proposal for each index from the highest stable to the last prepared. */
   readonly proposals: readonly Proposed[]
 }
 
@@ -123,13 +120,13 @@ export interface Status {
   readonly active: boolean
   readonly stable: Index
   readonly executed: Index
-  /** True if the sender votes to end the primary's tenure (tenure.ts), or holds a late proposal. */
+  /** True if the sender votes to replace the primary (tenure.ts), or holds a late proposal. */
   readonly isOver: boolean
-  /** True if the sender cannot be a primary, because it is mute or has diverged. */
+  /** True if the sender cannot be primary, because it lost its votes or its state has diverged. */
   readonly isUnfit: boolean
   /** The sender's connection from the primary has closed. Releases up to 0.3.0 ignore it. */
   readonly hasLostPrimary?: true
-  /** The sender has its next batch, or asks another replica. Releases up to 0.6.0 ignore it. */
+  /** The sender has its next batch, or asks another replica. Ignored up to release 0.6.0. */
   readonly wantsNoBatches?: true
   /** The sender has reached a membership change (change-barrier.ts). Releases up to 0.6.0 ignore it. */
   readonly hasArrived?: true
@@ -141,7 +138,7 @@ export interface FetchBatch {
   readonly digest: Digest
 }
 
-/** The receiver verifies the digest. */
+/** The response to FetchBatch. The receiver verifies the batch against the known digest. */
 export interface FetchedBatch {
   readonly type: 'FetchedBatch'
   readonly index: Index
@@ -159,7 +156,7 @@ export interface CommittedBatch {
 export interface StableCheckpoint {
   readonly type: 'StableCheckpoint'
   readonly checkpoints: readonly Checkpoint[]
-  /** Present if they are the last of their epoch. Then they lead into the next one. */
+  /** Present if these are the last checkpoints of their epoch. They then prove the next epoch. */
   readonly end?: EpochEnd
 }
 
@@ -259,7 +256,7 @@ export function payloadOf(m: Message): string | null {
   return m.type === 'FetchedBatch' ? batchName(m.index, m.batch) : null
 }
 
-/** Not every message has the digest. If two batches share a key, one is only delayed. */
+/** Identifies a batch without its digest, which some messages lack. A collision only delays. */
 function batchName(index: Index, batch: Batch | null): string {
   return `batch ${index} ${batch?.time}`
 }

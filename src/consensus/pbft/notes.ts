@@ -1,4 +1,4 @@
-/** All events that the core reports. The rule names the section of the paper. */
+/** All events that the PBFT core reports in its notes. */
 import type { Note } from '../contract.js'
 
 export type NoteEvent =

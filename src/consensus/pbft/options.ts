@@ -8,7 +8,7 @@ import { FORWARD_REQUESTS_MAX } from './codec.js'
 import { BATCH_REQUESTS_MAX } from './encoding.js'
 import { quorum } from './quorum.js'
 
-/** Pure and synchronous. The same arguments give the same bytes. */
+/** The host's cryptography. It must be synchronous, and give the same bytes for the same input. */
 export interface Crypto {
   /** SHA-256. */
   digest(bytes: Uint8Array): Uint8Array
@@ -27,7 +27,7 @@ export interface Options {
   readonly clusterId: string
   /** Indices between two checkpoints. */
   readonly checkpointInterval: number
-  /** L: H = h + L. Two intervals, so that one can fill while the other becomes stable. */
+  /** The paper's L, with H = h + L. Two intervals, so one can fill while the other stabilizes. */
   readonly windowIndices: number
   /** Maximum number of indices that are proposed and not executed. */
   readonly pipelineIndices: number
@@ -47,14 +47,14 @@ export interface Options {
   readonly viewChangeTicks: number
   readonly viewChangeTicksMax: number
   /**
-   * The longest tenure of a primary in a busy cluster, and the length of a trial: the interval at
-   * which its throughput is compared with that of other primaries (tenure.ts).
+   * The longest time in office of a primary in a busy cluster, and the interval at which its
+   * throughput is compared with that of other primaries (tenure.ts).
    */
   readonly tenureTicks: number
   readonly trialTicks: number
   /** Interval at which a replica sends its Status, which triggers retransmissions. */
   readonly statusTicks: number
-  /** Maximum count and bytes of committed batches per response to a Status, but at least one. */
+  /** Maximum count and bytes of committed batches sent per Status. At least one batch is sent. */
   readonly catchUpBatchesMax: number
   readonly catchUpBytesMax: number
   /**
@@ -64,14 +64,15 @@ export interface Options {
    */
   readonly repeatBytesMax: number
   /**
-   * Maximum bytes of batches and view proofs for one replica per tick, but at least one of them.
-   * This is the size of the communicator's queue, so more would be encoded and then dropped. A
-   * replica requests the rest again: batches after some ticks, and all else with its next Status.
+   * Maximum bytes of batches and view proofs for one replica per tick, though one message is always
+   * allowed. This is the size of the communicator's queue, so more would be encoded and then
+   * dropped. A replica requests the rest again: batches after some ticks, and all else with its
+   * next Status.
    */
   readonly answerBytesMax: number
   /**
-   * Maximum bytes of parked proposals. All of them may be accepted in one tick and go into one log
-   * record, which holds 64 MiB.
+   * Maximum bytes of proposals on hold because of their timestamps. All of them may be accepted in
+   * one tick and go into one log record, which holds 64 MiB.
    */
   readonly parkedBytesMax: number
   /**
@@ -87,13 +88,13 @@ export interface Options {
   readonly largeRequestBytes: number
   /** Maximum number of waiting requests. Further ones get Overloaded. */
   readonly waitingRequestsMax: number
-  /** Maximum bytes of waiting requests. Each may have 1.5 MiB. */
+  /** Maximum total bytes of waiting requests. One request may have 1.5 MiB. */
   readonly waitingBytesMax: number
   /** Maximum number of sessions whose last executed and acknowledged seqs are remembered. */
   readonly sessionsMax: number
-  /** B: how far the time of a proposal may be ahead of this replica's clock (ms). */
+  /** How far a proposal's timestamp may be ahead of this replica's clock (ms). */
   readonly clockBoundMs: number
-  /** How far it may be behind (ms). Absent in recordings up to 0.5.0. */
+  /** How far a timestamp may be behind the local clock (ms). Absent in recordings up to 0.5.0. */
   readonly lateBoundMs?: number
   /** Minimum interval between two empty batches that only advance the agreed time. */
   readonly timedBatchMsMin: number

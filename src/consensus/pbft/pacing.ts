@@ -19,12 +19,12 @@ import type { Primary, State } from './state.js'
 /** Unprepared proposals should cross the links in this time, and fit into this many bytes. */
 const UNPREPARED_MS = 500
 const UNPREPARED_BYTES_MAX = 3 * 1024 * 1024
-/** This many batches fill the window, so that the links stay busy while the first is voted on. */
+/** The send window holds this many batches, so that the links stay busy during each vote. */
 const BATCHES = 3
 
 export interface Pacing {
   readonly window: SendWindow
-  /** The send marks of the proposals that are not prepared yet. */
+  /** For each proposal not yet prepared, the send window's state when it was sent. */
   readonly marks: Map<Index, SendMark>
 }
 
@@ -38,11 +38,11 @@ export function hasBandwidth(s: State, p: Primary): boolean {
   return unpreparedBytes(s, p) < windowBytes(p)
 }
 
-/** The primary is about to propose this index. */
+/** Records that the primary is about to send its proposal for this index. */
 export function paceProposed(s: State, p: Primary, index: Index): void {
   const { window, marks } = pacingOf(p)
   marks.set(index, markSent(window, s.now, unpreparedBytes(s, p)))
-  // The others may commit an index that is never prepared here.
+  // Bound the map, because the others may commit an index that is never prepared here.
   keepNewest(marks, s.options.pipelineIndices)
 }
 

@@ -1,7 +1,7 @@
 /**
- * Checks certificates (TOCS 2002 §4). Signatures are verified before; this counts who signed and
- * compares what. Invalid certificates come from other replicas: they are described and change
- * nothing.
+ * Checks certificates (TOCS 2002 §4). The signatures are already verified, so these checks only
+ * count the signers and compare what they signed. An invalid certificate comes from another
+ * replica, so it yields a reason instead of an assertion.
  */
 import type { Index, NodeId } from '../ids.js'
 import type { Checkpoint, Commit, PreparedCertificate, SlotId, ViewChange } from './messages.js'
@@ -14,7 +14,7 @@ export interface Rules {
   readonly windowIndices: number
   /** The last index of the epoch before. Absent in the first epoch. */
   readonly began?: Index | undefined
-  /** Returns the replicas of the epoch before. Absent: the same ones. */
+  /** Returns the replicas of the previous epoch. If absent, they equal `replicas`. */
   readonly formerReplicas?: () => readonly NodeId[]
 }
 
@@ -27,7 +27,7 @@ interface FromReplica {
 export function stableProblem(checkpoints: readonly Checkpoint[], of: Rules): string | null {
   const [first] = checkpoints
   if (first === undefined) return 'no checkpoints'
-  // An epoch begins with the last checkpoint of the one before, which is not signed again.
+  // The checkpoint that begins an epoch was signed by the previous epoch's replicas.
   const rules = first.index === of.began ? rulesBefore(of) : of
   const problem = signersProblem(checkpoints, quorum(rules.replicas.length), rules)
   if (problem !== null) return problem
@@ -64,8 +64,8 @@ export function preparedProblem(certificate: PreparedCertificate, rules: Rules):
 }
 
 /**
- * Checks that a view change proves its h, and has at most one certificate of an earlier view for
- * each index above it.
+ * Checks that a VIEW-CHANGE proves its stable checkpoint, and has at most one prepared certificate,
+ * of an earlier view, for each later index.
  */
 export function viewChangeProblem(m: ViewChange, rules: Rules): string | null {
   if (m.epoch !== rules.epoch) return 'of another epoch'

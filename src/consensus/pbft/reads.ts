@@ -15,13 +15,13 @@ import { isReplica, lowWatermark, type State, unexecuted } from './state.js'
 
 /** Returns the index that a new read must wait for, or null if this replica must not reply. */
 export function readFence(s: State): ReadFence | null {
-  // A mute replica does not know what it has prepared.
+  // A replica whose disk lost votes (`mute`) does not know what it has prepared.
   if (s.mute || s.diverged) return null
-  // The next epoch may have begun, and commits without this replica.
+  // Do not reply at an epoch's end: the next epoch may already commit without this replica.
   if (s.ending !== null || !isReplica(s)) return null
-  // Certificates are dropped at or below h, and those of an earlier epoch altogether.
+  // Wait at least for the low watermark: certificates below it or of earlier epochs are dropped.
   let index = Math.max(s.lastExecuted, lowWatermark(s))
-  // A committed index may be the last of the epoch, whose checkpoint was signed before a restart.
+  // Wait for committed slots too: one may end the epoch, with a checkpoint signed before a restart.
   for (const slot of unexecuted(s))
     if (slot.prepared !== null || slot.committed !== null) index = Math.max(index, slot.index)
   return { epoch: s.epoch, index }

@@ -34,8 +34,8 @@ import type {
 } from './messages.js'
 
 /**
- * Everything that does not belong to an index. Each segment begins with it, so that nothing is lost
- * when old segments are deleted.
+ * The state that belongs to no index. Each WAL segment begins with it, so that nothing is lost when
+ * old segments are deleted.
  */
 export interface StateRecord {
   readonly type: 'State'
@@ -46,10 +46,10 @@ export interface StateRecord {
   readonly newView: NewView | null
   readonly viewChange: ViewChange | null
   readonly snapshot: SnapshotMeta | null
-  /** Digest of the history that the snapshot covers. */
+  /** The hash chain over all batches that the snapshot covers. */
   readonly history: Digest
   readonly members: readonly Member[]
-  /** The proof of each epoch after the first. Absent in the first epoch. */
+  /** For each epoch after the first, the proof that it began. Absent in the first epoch. */
   readonly epochs?: readonly EpochProof[]
 }
 
@@ -66,11 +66,11 @@ export type WalRecord =
   | { readonly type: 'Committed'; readonly commits: readonly Commit[] }
   /** Written before VIEW-CHANGE. */
   | { readonly type: 'ViewChangeSaid'; readonly viewChange: ViewChange }
-  /** Written instead of ViewChangeSaid by a mute replica, which may not sign. */
+  /** Replaces ViewChangeSaid for a replica that lost its votes, and so may not sign. */
   | { readonly type: 'ViewLeft'; readonly view: number }
-  /** Written before NEW-VIEW and the first PREPARE in it. */
+  /** Written before sending the NEW-VIEW, or the first PREPARE of that view. */
   | { readonly type: 'NewViewAccepted'; readonly newView: NewView }
-  /** With an `end` the next epoch begins. Written before anything is signed in it. */
+  /** A stable checkpoint. With `end`, it begins the next epoch, before anything is signed in it. */
   | {
       readonly type: 'Stable'
       readonly checkpoints: readonly Checkpoint[]
@@ -116,8 +116,8 @@ export function lastIndexOf(records: readonly WalRecord[]): Index {
 }
 
 /**
- * See contract.ts. Each index is committed once, so its view does not matter. A replica that knows of
- * lost records is mute.
+ * Whether the log has lost this committed index. Its view does not matter, as each index is
+ * committed once. False if the replica already knows of lost records, and so never signs again.
  */
 export function hasLostEnd(records: readonly WalRecord[], { index }: EntryId): boolean {
   if (index === 0) return false
@@ -137,8 +137,8 @@ export function hasLostEnd(records: readonly WalRecord[], { index }: EntryId): b
 }
 
 /**
- * See contract.ts. A replica executes in order, so its log had every index up to the marked one. Without
- * them it would look like one that lags, and vote again where it has voted before.
+ * Whether committed indices up to `index` are missing after the snapshot. A replica executes in
+ * order, so its log had them all. Without them it would seem to lag, and might vote a second time.
  */
 export function hasLostBeginning(records: readonly WalRecord[], { index }: EntryId): boolean {
   const committed = new Set<Index>()
@@ -163,7 +163,7 @@ export function changesIn(records: readonly WalRecord[]): KeyChange[] {
   return changes
 }
 
-/** See contract.ts. */
+/** Returns the records as if no snapshot at or above `index` had been taken or installed. */
 export function withoutSnapshots(records: readonly WalRecord[], index: Index): WalRecord[] {
   return records.flatMap((record): WalRecord[] => {
     switch (record.type) {

@@ -1,8 +1,8 @@
 /**
  * Votes that no longer matter, as their index is prepared or committed here already. More than Q
- * votes arrive for each index; a host verifies none of the late ones and keeps them from the core.
- * A vote that contradicts another vote of its sender, or the result, is never redundant: it is
- * evidence.
+ * votes arrive for each index; the host neither verifies the late votes nor passes them to the
+ * core. A vote that contradicts another vote of its sender, or the result, is never redundant: it
+ * is evidence.
  */
 import type { NodeId } from '../ids.js'
 import type { Commit, Message, Prepare, SlotId } from './messages.js'
@@ -27,13 +27,13 @@ function isPrepared({ prepared }: Slot, m: Prepare): boolean {
 }
 
 /**
- * Also true if only this replica's own vote is missing, which counts as soon as it is on disk. A
- * committed batch stays committed in every view.
+ * Whether the batch is committed here, or lacks only this replica's own COMMIT, which counts once
+ * it is on disk. A committed batch stays committed in every view.
  */
 function isCommitted(s: State, slot: Slot, m: Commit): boolean {
   const { committed, proposed } = slot
   if (committed !== null) return committed[0]?.digest === m.digest
-  // A mute replica prepares, but sends no vote.
+  // A replica whose disk lost votes (`mute`) sets `committedIn`, but sends no COMMIT.
   const voted = slot.committedIn === m.view && !s.mute && proposed !== null && isSame(proposed, m)
   let count = voted ? 1 : 0
   for (const vote of slot.commits.values()) if (isSame(vote, m) && vote.sender !== s.id) count++

@@ -16,7 +16,7 @@ import { isPrimary, others, type State } from './state.js'
 import { isUnfit } from './tenure.js'
 
 export interface Reports {
-  /** The last report of each replica. Its number is 0 if the replica cannot vote. */
+  /** Each replica's last reported index, and the report's serial number (0 if it cannot vote). */
   readonly of: Map<NodeId, { readonly executed: Index; readonly number: number }>
   count: number
   summary: Reported | null

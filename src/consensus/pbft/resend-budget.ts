@@ -19,7 +19,7 @@ export interface ResendBudget {
   sentThrough: Index
 }
 
-/** True if the peer's budget allows a resend. `index`: that of the requested batch, if any. */
+/** True if the peer's budget allows a resend. `index` is the requested batch's index, if any. */
 export function mayResend(s: State, to: NodeId, index: Index = 0): boolean {
   const budget = s.resendBudgets?.get(to)
   return budget === undefined || budget.usedBytes < BURST_BYTES || index > budget.sentThrough

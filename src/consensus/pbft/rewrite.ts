@@ -13,7 +13,7 @@ import type { PbftOut, State } from './state.js'
 const VOTE_BYTES = 256
 
 export function onLogDamaged(s: State, out: PbftOut): void {
-  // A mute replica has lost its votes already.
+  // Do not rewrite if this replica has already lost its votes, or its state has diverged.
   if (s.mute || s.diverged || s.replicas.length === 0) return
   const { snapshot } = s
   // A WAL batch needs at least one record. This one only repeats part of the State record.

@@ -1,6 +1,6 @@
 /**
- * One index of the log: its proposal, its votes, and what they prove. Who may vote is checked
- * before.
+ * One index of the log: its proposal, its votes, and what they prove. The caller checks who may
+ * vote.
  *
  * Invariants
  * 1. One vote per replica and view. The first counts; another digest is evidence.
@@ -33,16 +33,16 @@ export interface Slot extends RetiredSlot {
   readonly prepares: Map<NodeId, Prepare>
   /** The newest commit of each replica. */
   readonly commits: Map<NodeId, Commit>
-  /** The last view in which this replica sent PREPARE and COMMIT. */
+  /** The last views in which this replica sent a PREPARE and a COMMIT for this index. */
   preparedIn: number | null
   committedIn: number | null
   prepared: PreparedCertificate | null
   /** Q commits of one view and digest. */
   committed: readonly Commit[] | null
   executed: boolean
-  /** Ticks since it was proposed in this view without being executed. */
+  /** Ticks since the batch was proposed in this view, while it is not executed. */
   elapsed: number
-  /** Ticks since its batch was requested; null if it was not. */
+  /** Ticks since the slot's batch was requested from a peer, or null if it was not. */
   fetchElapsed: number | null
 }
 
@@ -109,7 +109,7 @@ export function commitCertificate(slot: Slot, q: number): readonly Commit[] | nu
   return null
 }
 
-/** Returns undefined if the batch is not known here. */
+/** Returns the slot's batch with this digest: null for the null batch, undefined if unknown. */
 export function batchAt(
   slot: Slot | undefined,
   digest: Digest | undefined,

@@ -2,11 +2,11 @@
 import type { PbftOut, State } from './state.js'
 
 /**
- * Snapshots are taken at indices that the log determines, so that all replicas write the same file.
- * A replica that has fetched a snapshot outside that schedule may differ until the next multiple.
- * After two failed snapshots a replica tries at every checkpoint: such a file gets no votes, but it
- * lets the log be released. The last state of an epoch is written for the replica with the new key,
- * unless the state before it is still being written.
+ * Takes a snapshot if one is due. The log determines the indices, so that all replicas write the
+ * same file. A replica that has fetched a snapshot outside that schedule may differ until the next
+ * multiple of the interval. After two failed snapshots a replica tries at every checkpoint: such a
+ * file gets no votes, but it lets the log be released. The last state of an epoch is written for
+ * the replica with the new key, unless the state before it is still being written.
  */
 export function takeSnapshotIfDue(s: State, isLast: boolean, out: PbftOut): void {
   const { checkpointInterval, snapshotIndices, snapshotBytes } = s.options

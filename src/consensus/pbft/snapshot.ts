@@ -21,20 +21,20 @@ const VOTES_OF_SENDER_MAX = 3
 /** This replica's snapshots, and the log below them. `snapshot` and `snapshotHistory` are on disk. */
 export interface SnapshotState {
   snapshot: SnapshotMeta | null
-  /** Digest of the history that the snapshot covers. */
+  /** The hash chain over all batches that the snapshot covers. */
   snapshotHistory: Digest
-  /** From the last Tick: the first checkpoint from this index on gets a snapshot. */
+  /** Set by the host: the first checkpoint at or after this index gets a snapshot. */
   snapshotWanted?: Index | undefined
   takingSnapshot: SnapshotMeta | null
-  /** Indices that were executed while the last snapshot was written. */
+  /** The number of indices that were executed while the last snapshot was being written. */
   indicesWhileWriting?: number
-  /** By index, the first vote of each replica. */
+  /** The received snapshot votes by index and sender. Only a sender's first is kept. */
   readonly snapshotVotes: Map<Index, Map<NodeId, SnapshotVote>>
   /** f+1 matching votes for this replica's snapshot file. */
   snapshotProof: readonly SnapshotVote[] | null
-  /** The batches after this index are kept although the snapshot covers them. Absent: none are. */
+  /** The batches after this index are retained although the snapshot covers them, if it is set. */
   keptAfter?: Index
-  /** Since this replica took its snapshot, a peer has reported an index far below it. */
+  /** True if a peer has reported an index far below this replica's current snapshot. */
   isLogHeld?: true | undefined
 }
 
@@ -56,8 +56,7 @@ export function onSnapshotTaken(s: State, snapshot: SnapshotMeta, out: PbftOut):
   const wasAwaited = s.takingSnapshot?.index === snapshot.index
   if (wasAwaited) s.takingSnapshot = null
   if (wasAwaited && snapshot.index === s.snapshot?.index) return onWrittenAgain(s, snapshot, out)
-  // The state differs from that of Q. Its file would be in the way of theirs, which may have this
-  // very index.
+  // Discard a diverged state's snapshot. It would block fetching the peers' file at the same index.
   if (s.diverged) return
   const history = s.histories.get(snapshot.index)
   if (snapshot.index <= (s.snapshot?.index ?? 0) || history === undefined) return
@@ -82,7 +81,10 @@ export function replaceSnapshot(s: State, damaged: SnapshotMeta, out: PbftOut): 
   if (damaged.index === s.snapshot?.index && !s.diverged) takeSnapshot(s, out)
 }
 
-/** The file is the same as before, unless the machine writes equal states as different bytes. */
+/**
+ * Handles a snapshot rewritten at the same index. Its digest changes only if the state machine
+ * encodes equal states differently.
+ */
 function onWrittenAgain(s: State, snapshot: SnapshotMeta, out: PbftOut): void {
   const isSame = snapshot.digest === s.snapshot?.digest
   s.snapshot = snapshot
@@ -120,17 +122,17 @@ export function onSnapshotVotes(s: State, votes: readonly SnapshotVote[], out: P
       out.note({ rule: '5.3', event: 'malformed', peer: vote.sender, index: vote.index })
       continue
     }
-    // Ignore votes below this replica's snapshot. Those for its file and for later ones are kept.
+    // Ignore votes for snapshots older than this replica's own.
     if (vote.index < (s.snapshot?.index ?? 0)) continue
     addVote(s, vote)
   }
   certifyOwnSnapshot(s)
-  // A key change may have waited for these votes.
+  // A membership change may have been waiting for these votes.
   if (s.changeWaitsElapsed !== null) executeCommitted(s, out)
 }
 
 /**
- * Handles W votes that agree. An earlier vote of one of the senders does not count against them:
+ * Handles a snapshot certificate (f+1 matching votes). It overrides its signers' earlier votes:
  * 1. n4 is faulty and reports another file to n1 than to n2, whose file it helps to certify.
  * 2. n1 is behind, and no third replica has that file.
  * 3. If n4's first vote counted, n1 would reject the certificate and fetch nothing.
@@ -147,10 +149,10 @@ function addVote(s: State, vote: SnapshotVote): void {
   const ofIndex = s.snapshotVotes.get(vote.index) ?? new Map<NodeId, SnapshotVote>()
   if (!ofIndex.has(vote.sender)) ofIndex.set(vote.sender, vote)
   s.snapshotVotes.set(vote.index, ofIndex)
-  // A faulty replica may vote for any index, but replaces only its own votes. The oldest is
-  // dropped:
+  // A faulty replica may vote for any index, but replaces only its own votes. Drop the sender's
+  // oldest vote rather than its newest. Otherwise:
   // 1. This replica is cut off, and has votes of n2 for 10, 20 and 30, and of n3 for 40, 50 and 60.
-  // 2. No index has W votes. If these were kept, there would be no space for newer ones.
+  // 2. No index has f+1 votes, and there is no space for newer votes.
   // 3. This replica would never learn of a state to fetch.
   const indices = [...s.snapshotVotes].filter(([, of]) => of.has(vote.sender)).map(([at]) => at)
   if (indices.length <= VOTES_OF_SENDER_MAX) return
@@ -167,11 +169,11 @@ function removeVote(s: State, index: Index, sender: NodeId): void {
  * Takes a snapshot at the current index if a lagging peer has been stuck for a long time:
  * 1. f replicas have failed. One of the other Q is behind the batches that are kept, and the files
  *    of the others have different indices, as one could not be written or was lost.
- * 2. No file has W votes, so that replica gets no state. Without it nothing is executed, and no new
- *    file would ever be written.
+ * 2. No file has f+1 votes, so that replica gets no state. Without it nothing is executed, and no
+ *    new file would ever be written.
  *
  * All replicas that are not behind are at the same index, so they write the same file. A faulty
- * replica can cause one file in the time of the longest timeout at most, and only while nothing is
+ * replica can cause at most one snapshot per maximum view-change timeout, and only while nothing is
  * executed.
  */
 export function tickUnserved(s: State, out: PbftOut): void {
@@ -188,8 +190,9 @@ export function tickUnserved(s: State, out: PbftOut): void {
 }
 
 /**
- * A replica executes nothing while it fetches a snapshot, and only its source sees the transfer. So one
- * that was offered a snapshot also gets the time to fetch it at the minimum bandwidth.
+ * Returns how long a peer may make no progress before it counts as stuck. A peer executes nothing
+ * while it fetches a snapshot, and only its source sees the transfer. So a peer that was offered a
+ * snapshot also gets the time to fetch it at the minimum bandwidth.
  */
 function stuckTicksMax(s: State, executed: Index): number {
   const offered = s.snapshotProof?.[0]
@@ -197,7 +200,7 @@ function stuckTicksMax(s: State, executed: Index): number {
   return s.options.viewChangeTicksMax + ticksFor(bytes)
 }
 
-/** Keeps W votes for this replica's own file, which others need to accept it. */
+/** Keeps f+1 votes for this replica's own snapshot, which peers need in order to accept it. */
 function certifyOwnSnapshot(s: State): void {
   const { snapshot } = s
   if (snapshot === null) return
@@ -208,7 +211,7 @@ function certifyOwnSnapshot(s: State): void {
   if (proof?.[0]?.digest === snapshot.digest) s.snapshotProof = proof
 }
 
-/** Returns W equal votes for an index, or null. */
+/** Returns f+1 matching snapshot votes for an index, or null. */
 export function agreeing(s: State, index: Index): readonly SnapshotVote[] | null {
   return agreeingAmong(s, s.snapshotVotes.get(index)?.values() ?? [])
 }

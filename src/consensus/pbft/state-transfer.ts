@@ -20,8 +20,8 @@ import { type Fetching, others, type PbftOut, type State } from './state.js'
 import { mayServe, sendStatus } from './status.js'
 
 /**
- * Ticks to wait before a snapshot ahead is fetched, or a failed source is tried again. It may
- * become unnecessary, and the source may recover.
+ * Ticks to wait before fetching a newer snapshot or retrying a failed source, since the fetch may
+ * become unnecessary, or the source may recover.
  */
 const BEHIND_TICKS_MAX = 25
 
@@ -37,24 +37,24 @@ export interface CatchUpState {
   /** True if it has installed a peer's snapshot since startup, so peers may hold logs for it. */
   hasFetchedState?: true | undefined
   fetching: Fetching | null
-  /** How often each replica has failed as a source since it last succeeded. */
+  /** How many times each replica has failed as a snapshot source since it last succeeded. */
   readonly sourceFailures: Map<NodeId, number>
   /** Ticks behind a certified snapshot, since this replica last decided whether to fetch it. */
   behindElapsed: number
-  /** `lastExecuted` when those ticks began. Absent while no certified snapshot is ahead. */
+  /** `lastExecuted` when `behindElapsed` started. Absent while no certified snapshot is ahead. */
   behindFrom?: Index | undefined
-  /** Absent while the primary's proposals arrive. */
+  /** The peer from which missing batches are fetched. Absent while the proposals arrive. */
   batchSource?: BatchSource | undefined
-  /** Absent or null: no Status has come yet. */
+  /** The peers' progress, from their Status messages. Absent or null before the first. */
   reports?: Reports | null
   statusElapsed: number
   /** lastExecuted when this replica last sent its status. */
   statusExecuted: Index
-  /** Bytes of the committed batches that it was sent since then. */
+  /** Bytes of the committed batches received since this replica last sent its Status. */
   statusBytes?: number
   /** Ticks without progress since a peer repeated a request that could not be served, or null. */
   askedInVainElapsed: number | null
-  /** The replicas whose last Status was behind this one. */
+  /** The peers whose last Status showed that they are behind this replica. */
   readonly servedFrom: Map<NodeId, Lagging>
   /** Batches sent to each replica in this tick. */
   readonly served: Map<NodeId, number>
@@ -110,10 +110,10 @@ function waitTicks(s: State, gap: number): number {
   if (fetching !== null) return BEHIND_TICKS_MAX
   if (diverged) return 0
   const kept = s.hasFetchedState ? heldIndicesMax(options) : keptIndicesMax(options)
-  // The others probably have the batches. This is long enough to replace a source that withholds them.
+  // The peers probably still have the batches, so wait long enough to replace a withholding source.
   if (lastExecuted > 0 && gap <= kept) return Math.max(BEHIND_TICKS_MAX, options.viewChangeTicks)
-  // The others have deleted batches so far below their snapshot. Waiting would only bring their next
-  // snapshot closer, with which they delete those after this one.
+  // For a large gap, fetch at once: the peers have deleted those batches, and their next snapshot
+  // would also delete the batches that follow the current snapshot.
   return gap > 2 * options.windowIndices ? 0 : BEHIND_TICKS_MAX
 }
 
@@ -132,8 +132,7 @@ function indexOf(proof: readonly SnapshotVote[] | null): Index {
 }
 
 function isAhead(s: State, index: Index): boolean {
-  // A file with the index of this replica's own is never fetched, as its log refers to its own
-  // file.
+  // Never fetch a snapshot at the index of this replica's own, because its log refers to that file.
   return index > (s.snapshot?.index ?? 0) && (index > s.lastExecuted || s.diverged)
 }
 
@@ -180,8 +179,8 @@ export function onSnapshotVote(s: State, from: NodeId, vote: SnapshotVote, out: 
 }
 
 /**
- * Handles the certified snapshot when it is on disk. It determines what is executed, but never h,
- * which needs Q.
+ * Installs a fetched, certified snapshot. It advances `lastExecuted`, but never the low watermark,
+ * which needs a full quorum.
  */
 export function onSnapshotReceived(
   s: State,
@@ -207,15 +206,15 @@ export function onSnapshotReceived(
   s.restoredThrough = snapshot.index
   s.keptAfter = snapshot.index
   s.hasFetchedState = true
-  // If this replica's state had diverged, time and index may go back. The repeated execution has
-  // the same times as everywhere.
+  // After a divergence, the time and index may go back. Re-execution uses the agreed timestamps.
   s.agreedTime = vote.time
   s.diverged = false
   s.takingSnapshot = null
   s.ownDigests.clear()
-  // Which of these requests the snapshot includes is unknown. The driver fails them (PROTOCOL 2).
+  // Drop the waiting requests, since the snapshot may include any of them. The driver fails them
+  // (PROTOCOL 2).
   clearWaiting(s)
-  // Queued requests are dropped as well. Clients that ask this primary again get an index.
+  // Drop the primary's queue as well, so that clients' retries are proposed again.
   if (s.primary !== null) s.primary.queue = []
   s.primary?.proposed.clear()
   for (const [index, slot] of s.slots) {
@@ -232,7 +231,7 @@ export function onSnapshotReceived(
   for (const index of [...s.checkpoints.keys()].sort((a, b) => a - b)) settle(s, index, out)
   release(s, out)
   executeCommitted(s, out)
-  // Requests the batches from here on.
+  // Send a Status, so that the peers respond with the batches after the snapshot.
   for (const id of others(s)) sendStatus(s, id, out)
 }
 

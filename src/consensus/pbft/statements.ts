@@ -74,7 +74,7 @@ export function signNewView(
   return sign<NewView>(s, { type: 'NewView', ...of })
 }
 
-/** Counts a statement once everything persisted so far is on disk. */
+/** Counts this replica's own statement once all records written so far are on disk. */
 export function countOnceDurable(s: State, statement: OwnStatement['statement']): void {
   s.ownStatements.push({ batch: s.batch, statement })
 }

@@ -33,9 +33,9 @@ import { digestOf } from './statements.js'
 import { isUnfit } from './tenure.js'
 import { holdsLate } from './time.js'
 
-/** Each replica may get at least this many Status responses per tick. */
+/** Each peer may get at least this many responses to its Status messages per tick. */
 const ANSWERS_MIN = 4
-/** A replica that lacks more batches gets them only from the source that it has chosen. */
+/** A replica that lacks more batches than this gets them only from the source that it chose. */
 const COPIED_BATCHES_MAX = 64
 /** Approximate size of a statement, for limits. */
 const STATEMENT_BYTES = 128
@@ -53,15 +53,15 @@ export function tickStatus(s: State, out: PbftOut): void {
   if (++s.statusElapsed >= s.options.statusTicks) broadcastStatus(s, out)
 }
 
-/** The tick of a node that is not a replica in its epoch. Peers reply with the next proof. */
+/** The tick of a node that is not a replica in its epoch. Peers reply with an epoch proof. */
 export function tickStatusAlone(s: State, out: PbftOut): void {
   s.served.clear()
   if (++s.statusElapsed >= s.options.statusTicks) broadcastStatus(s, out)
 }
 
 /**
- * Handles the status of a replica with which this one shares no epoch. If it is ahead, it is asked
- * for the proofs: all replicas of this epoch may have been removed.
+ * Handles a Status from a replica that shares no epoch with this one. If the sender is ahead, it is
+ * asked for the epoch proofs, because all replicas of this epoch may have been removed.
  */
 export function onStatusAcrossEpochs(s: State, from: NodeId, m: Status, out: PbftOut): void {
   if (!mayServe(s, from, s.options.catchUpBatchesMax)) return
@@ -107,7 +107,7 @@ export function mayServe(s: State, to: NodeId, batches: number): boolean {
   return true
 }
 
-/** Like `mayServe`, in bytes, because a short request may ask for a batch of any size. */
+/** Charges bytes to a peer's limit for this tick, as a short request may ask for a large batch. */
 function mayServeBytes(s: State, to: NodeId, bytes: number): boolean {
   const given = s.servedBytes.get(to) ?? 0
   if (given > 0 && given + bytes > s.options.answerBytesMax) return false
@@ -121,12 +121,12 @@ export function onStatus(s: State, from: NodeId, m: Status, out: PbftOut): void 
   if (mayResend(s, from)) repeatProofs(s, from, m, out)
   if (m.executed < s.lastExecuted) return sendCommitted(s, from, m, out)
   s.servedFrom.delete(from)
-  // A mute replica may lack some of its votes, so it repeats none.
+  // A replica whose disk lost votes (`mute`) may lack some of them, so it repeats none.
   if (s.mute) return
   if (m.view === s.view && m.active && s.active) repeatVotes(s, from, m.executed, out)
 }
 
-/** Sends what the other replica lacks of views, snapshots and checkpoints. */
+/** Sends a peer the view, snapshot and checkpoint proofs that its Status shows it lacks. */
 function repeatProofs(s: State, from: NodeId, m: Status, out: PbftOut): void {
   chargeResend(s, from, 0)
   helpIntoView(s, from, m, out)
@@ -156,17 +156,17 @@ function helpIntoView(s: State, from: NodeId, m: Status, out: PbftOut): void {
 
 /**
  * Sends some batches that the other replica lacks, each with the commits that prove it. If it asks
- * from the same index again, either they are deleted here and no snapshot is certified, or it
- * cannot use them:
+ * from the same index again, either the batches are deleted here and no snapshot is certified, or
+ * it cannot use them:
  * 1. A faulty replica's COMMIT counts by its MAC, but its signature is invalid (decision 14). Q
  *    commit an index with it, and none of them can prove that.
- * 2. It signs the next checkpoint, as do the others. The index is complete, and no view will agree
- *    on it again.
+ * 2. The faulty replica signs the next checkpoint, as do the others. The index is complete, and no
+ *    view will agree on it again.
  * 3. It falls silent. A replica that missed the index cannot pass it. Without its vote no further
  *    checkpoint becomes stable, and the window fills.
  *
  * A replica whose state differs from that of Q cannot use them either, as it executes nothing until
- * it has their state. In each case a snapshot is due at the current index, if it stays stuck.
+ * it has their state. In each case a snapshot is due at the current index if the peer stays stuck.
  */
 function sendCommitted(s: State, to: NodeId, m: Status, out: PbftOut): void {
   const { executed } = m
@@ -175,14 +175,15 @@ function sendCommitted(s: State, to: NodeId, m: Status, out: PbftOut): void {
   const isStuck = again > 0 && (executed < s.stable.index || m.isUnfit)
   if (isStuck) {
     s.askedInVainElapsed ??= 0
-    // A snapshot may exist meanwhile, and this replica's vote for it may have been lost or
-    // forgotten in a restart. The batches are still here, so nothing else would announce it.
+    // Offer the snapshot too. Its vote may have been lost, or forgotten in a restart, and nothing
+    // else announces a snapshot while the batches are still here.
     offerSnapshot(s, to, executed, out)
   }
   const stuckTicks = isStuck ? (before?.stuckTicks ?? 0) : undefined
   s.servedFrom.set(to, { index: executed, again, stuckTicks })
   holdLogFor(s, executed)
-  // A replica that joined after a restore lacks the backup, and would replay the log on an empty state.
+  // Send only a snapshot to an empty replica of a restored cluster. It lacks the backup, and would
+  // replay the log on an empty state.
   if (executed === 0 && s.options.isRestored === true && s.epoch > FIRST_EPOCH)
     return offerSnapshot(s, to, executed, out)
   const isFar = executed + s.options.pipelineIndices < s.lastExecuted
@@ -193,15 +194,17 @@ function sendCommitted(s: State, to: NodeId, m: Status, out: PbftOut): void {
     if (!mayResend(s, to, index)) continue
     const slot = s.slots.get(index)
     const size = slot === undefined ? undefined : committedBytes(slot)
-    // Deleted below a checkpoint. The other replica fetches a snapshot if it knows a certified one.
+    // The batch was deleted below a checkpoint, so offer a certified snapshot instead.
     if (slot?.committed == null || size === undefined) return offerSnapshot(s, to, executed, out)
     // Over a long gap, even small batches are too expensive for every replica to send.
     if (isMany && m.wantsNoBatches === true) return
-    // Single commits of an old view would be ignored after later ones, or in a later epoch.
+    // An old view's commits must go with their batch: sent singly, they would be ignored after
+    // later commits, or in a later epoch.
     const isOld = slot.committed[0]?.view !== s.view
     const isNear = !isFar && !isOld
-    // A nearby replica that has advanced since its last Status is about to execute the batch. One
-    // that is far behind will switch from the primary to a backup as its source.
+    // The peer may not need the batch. If it is close and has advanced since its last Status, it is
+    // about to execute it. If it is far behind, it will switch its source from the primary to a
+    // backup.
     const mayNotNeed = again === 0 && (isNear || (isFar && isPrimary(s)))
     if (!isCheapToCopy(size, s.options) && (m.wantsNoBatches === true || mayNotNeed)) {
       if (!isNear || s.mute || !mayResend(s, to)) return
@@ -227,7 +230,7 @@ function offerSnapshot(s: State, to: NodeId, executed: Index, out: PbftOut): voi
 
 /**
  * Sends the same votes again, byte for byte, in case they were lost. A backup that has prepared a
- * proposal has it on disk, and does not get it again while the index waits for others.
+ * proposal has it on disk, so the proposal is not resent to that backup.
  */
 function repeatVotes(s: State, to: NodeId, executed: Index, out: PbftOut): void {
   const through = Math.min(executed + s.options.catchUpBatchesMax, highWatermark(s))
@@ -303,7 +306,7 @@ export function onFetchedBatch(s: State, m: FetchedBatch, out: PbftOut): void {
   const slot = s.slots.get(m.index)
   if (slot === undefined) return
   const wanted = [slot.proposed?.digest, slot.committed?.[0]?.digest]
-  // Hashes nothing if no batch was requested.
+  // Do not hash a batch that was not requested.
   if (wanted.every((digest) => digest === undefined || slot.batches.has(digest))) return
   const digest = digestOf(s, m.batch)
   if (!wanted.includes(digest) || slot.batches.has(digest)) return

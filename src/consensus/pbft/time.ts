@@ -16,7 +16,7 @@ import { bytesOf, ticksFor } from './requests/size.js'
 import { batchAt, preparesFor, type Slot } from './slot.js'
 import { others, type State, unexecuted } from './state.js'
 
-/** A shorter link delay is well within the lower bound, so timestamps do not compensate for it. */
+/** Timestamps do not compensate for a link delay below this, which backups easily tolerate. */
 const DELAY_MS_MIN = 500
 /** Tick length is a moving average over RECENT_TICKS, with each sample capped at TICK_MS_MAX. */
 const RECENT_TICKS = 16
@@ -46,8 +46,8 @@ export function newClockState(): ClockState {
 }
 
 /**
- * Takes the wall clock of a tick, which may go back when it is set. An overloaded host drops ticks,
- * so their length is measured.
+ * Records the wall clock at a tick. The clock may be set back. An overloaded host drops ticks, so
+ * their length is measured.
  */
 export function tickClock(s: State, wallMs: number): void {
   const now = Math.max(0, Math.floor(wallMs))
@@ -57,8 +57,8 @@ export function tickClock(s: State, wallMs: number): void {
 }
 
 /**
- * Returns the time for a new batch. It is ahead by at most half of the batch's timeout, so that the
- * view survives if the links have become fast meanwhile.
+ * Returns the timestamp for a new batch. It is ahead of the clock by at most half of the batch's
+ * timeout, so that the view survives if the links have become fast meanwhile.
  */
 export function timeFor(s: State, requests: readonly Request[]): number {
   const { delayMs = 0 } = s
@@ -77,29 +77,30 @@ export function measureDelay(s: State, slot: Slot): void {
   s.delayMs = ms < DELAY_MS_MIN ? 0 : Math.min(ms, longerDelay(s))
 }
 
-/** Nothing can be measured while all proposals are late, so each such view raises the estimate. */
+/** Raises the link delay estimate once per view, since late proposals yield no measurement. */
 export function expectSlowLinks(s: State): void {
   if (s.lateIn === s.view) return
   s.lateIn = s.view
   s.delayMs = longerDelay(s)
 }
 
-/** The estimate grows in steps, or one outage or false timestamp would delay many batches. */
+/** The delay estimate grows in steps, or one outage or false timestamp would delay many batches. */
 function longerDelay({ delayMs = 0 }: State): number {
   return delayMs + LATE_MS_MAX
 }
 
 /**
- * A time that Q have accepted already is valid even if this replica's clock was set back; otherwise
- * all would wait for their clocks.
+ * Whether a batch's timestamp is too far ahead. A time that a quorum has already accepted is valid
+ * even if this replica's clock was set back, or else all would wait for their clocks.
  */
 export function isEarly(s: State, batch: Batch): boolean {
   return batch.time > Math.max(s.now + s.options.clockBoundMs, s.agreedTime)
 }
 
 /**
- * A proposal is not late if f+1 replicas support it, its primary included: one of them is correct,
- * and received it in time. So a backup that has stalled, or lost the first copy, still votes.
+ * Whether a proposal's timestamp is too old. It is accepted anyway if f+1 replicas support it, its
+ * primary included: one of them is correct, and received it in time. So a backup that has stalled,
+ * or lost the first copy, still votes.
  */
 export function isLate(s: State, proposed: Proposed, batch: Batch): boolean {
   const { lateBoundMs = Number.POSITIVE_INFINITY } = s.options
@@ -109,7 +110,7 @@ export function isLate(s: State, proposed: Proposed, batch: Batch): boolean {
   return supporters < weakQuorum(s.replicas.length)
 }
 
-/** Whether this backup holds a late proposal. Its Status then says that the view should end. */
+/** Whether this backup holds a proposal with an expired timestamp, and so votes to end the view. */
 export function holdsLate(s: State): boolean {
   return s.parked.some(
     ({ proposed, batch }) =>

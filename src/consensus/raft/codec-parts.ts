@@ -17,12 +17,12 @@ import {
 import { isClusterCommand } from '../request-validation.js'
 import type { EntryId, LogEntry } from './messages.js'
 
-/** Encoded entries. An entry never changes, so neither does its encoding. */
+/** Caches the encoding of each entry, which never changes. */
 const ENCODED = new WeakMap<LogEntry, Uint8Array>()
 
-/** With fewer requests an entry is not worth packing. */
+/** An applied entry with fewer requests is not worth replacing by its encoded form. */
 const PACKED_REQUESTS_MIN = 4
-/** Up to this size, an entry may hold its commands twice in memory until it is packed. */
+/** An entry up to this size may hold its commands both decoded and encoded until it is applied. */
 const TWICE_BYTES_MAX = 64 * 1024
 
 /**
@@ -180,8 +180,8 @@ function isOfLaterRelease({ enables, command }: Request): boolean {
 }
 
 /**
- * Tags the user names that follow a list of requests, if clients sent some of them. Releases
- * without the feature `senders` cannot read this.
+ * Tags the user names that follow a request list, if any request has a `user`. Releases without the
+ * feature `senders` cannot read this.
  */
 const SENDERS = 2
 

@@ -1,4 +1,4 @@
-/** Advances how far the log is on this node's disk, committed (§5.3, §5.4.2) and applied. */
+/** Advances the durable, commit (§5.3, §5.4.2) and applied indexes. */
 import { assert, present } from '../../base/assert.js'
 import type { Index } from '../ids.js'
 import { committedIndex } from '../quorum.js'

@@ -1,7 +1,7 @@
 /**
  * Drops the entries that a snapshot covers (§7), except those that peers are about to need. A
- * leader holds them while a peer receives a snapshot, and while its lag shrinks afterwards.
- * Otherwise:
+ * leader holds those entries while a peer receives a snapshot, and while that peer's lag shrinks
+ * afterwards. Otherwise:
  * 1. A snapshot takes a minute to arrive. The peer then lacks the entries of that minute.
  * 2. Before it has them all, the leader takes its next snapshot and drops them.
  * 3. The peer needs another snapshot, which takes a minute. Under load it never catches up.
@@ -13,11 +13,11 @@ import { configurationsCompacted } from './membership.js'
 import { isActive, type Progress } from './progress.js'
 import type { HeldLog, Leader, RaftOut, State } from './state.js'
 
-/** Held entries are limited to the snapshot's size plus this multiple of `keepBytes`. */
+/** The log kept for lagging peers is limited to the snapshot's size plus this many `keepBytes`. */
 const HELD_SHARES = 4
 /**
- * A peer must reduce its lag within this many election timeouts. It may be silent for part of that
- * time, while it restores a large snapshot or restarts.
+ * The log is kept for a lagging peer only if its lag shrinks within this many election timeouts.
+ * The peer may be silent for part of that time, while it restores a snapshot or restarts.
  */
 export const GAIN_TIMEOUTS = 30
 const NOTHING = Number.POSITIVE_INFINITY
@@ -27,13 +27,13 @@ export function coversDamage(s: State, index: Index): boolean {
   return s.damagedThrough > 0 && Log.isWhole(s.log) && index >= s.damagedThrough
 }
 
-/** To be called when a snapshot is on disk. */
+/** Drops the log prefix that the newest snapshot covers. Call it once that snapshot is on disk. */
 export function compactLog(s: State, out: RaftOut): void {
   const { keepBytes } = s.options
   const keepEntries = needsSpace(s) ? 0 : s.options.keepEntries
   const snapshotIndex = Log.snapshotIndex(s.log)
   if (coversDamage(s, snapshotIndex)) {
-    // Keep no entries for slow followers this time, as the corrupted part is among them.
+    // Keep no entries for slow followers this time, as those entries include the corrupted part.
     compactThrough(s, snapshotIndex, [], out)
     s.damagedThrough = 0
   } else compactThrough(s, Log.compactionPoint(s.log, keepEntries, keepBytes), neededAfter(s), out)
@@ -51,8 +51,8 @@ function needsSpace({ disk }: State): boolean {
 }
 
 /**
- * Drops the held entries once no peer needs them. If they exceed their limit, the peer that is
- * furthest behind loses its hold, and gets a snapshot instead.
+ * Drops the entries held for lagging peers once no peer needs them. If they exceed their limit, the
+ * log is no longer held for the peer that is furthest behind, which gets a snapshot instead.
  */
 export function tickHeldLog(s: State, holding: Holding | undefined, out: RaftOut): void {
   const { held, log } = s
@@ -83,7 +83,7 @@ function compactThrough(s: State, through: Index, needed: readonly Index[], out:
   out.note({ rule: '§7', event, index: log.offset.index })
 }
 
-/** Returns for each peer the index after which the log is held for it. */
+/** Returns, for each peer, the index after which it needs the log, or infinity. */
 function neededAfter({ role, log }: State): Index[] {
   if (role.type !== 'leader') return []
   return Array.from(role.progress.values(), (p) => {
@@ -108,7 +108,7 @@ export function measureGains(s: State, leader: Leader): void {
     const lag = s.commitIndex - Math.max(p.matchIndex, p.pendingSnapshot)
     const next = { snapshotIndex: catchUp?.snapshotIndex ?? 0, lag, timeouts: 0, isGaining: true }
     if (isLevel || !isExpected(p)) p.catchUp = undefined
-    // Restart the period during a transfer. The host aborts one that makes no progress.
+    // Restart the lag measurement during a snapshot transfer. The host aborts a stalled transfer.
     else if (catchUp === undefined || (state === 'snapshot' && p.recentActive)) p.catchUp = next
     else if (++catchUp.timeouts < GAIN_TIMEOUTS) catchUp.lag = Math.max(catchUp.lag, lag)
     else p.catchUp = isActive(p) ? { ...next, isGaining: lag < catchUp.lag } : undefined

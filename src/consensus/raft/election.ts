@@ -30,10 +30,7 @@ export function otherVoters(s: State): NodeId[] {
   return [...all].sort(compareNodeIds)
 }
 
-/**
- * Records the term and the vote in it (§5.1). Messages that depend on them wait for the disk: see
- * GATE.
- */
+/** Persists the term and vote (§5.1). Messages that depend on them wait for the sync (see GATE). */
 export function recordTerm(s: State, term: number, votedFor: NodeId | null, out: RaftOut): number {
   assert(term >= s.term, 'the term never decreases')
   assert(
@@ -50,8 +47,8 @@ export function becomeFollower(s: State, term: number, leader: NodeId | null, ou
   if (term > s.term) recordTerm(s, term, null, out)
   if (leader !== null) s.electionWait = s.options.electionTicks
   drawElectionTimeout(s)
-  // A follower's election timer continues. Only its leader and a granted vote reset it; otherwise a
-  // node that cannot win could keep the others from campaigning.
+  // Do not reset a follower's election timer. Only its leader or a granted vote may, or a node that
+  // cannot win could keep the others from campaigning.
   if (s.role.type === 'follower') {
     s.role.leader = leader
     return
@@ -78,8 +75,8 @@ export function mayCampaign(s: State): boolean {
  * may be the only node that has the entry that removes it (thesis §4.2.2):
  * 1. A leads. B is to replace it, and the joint configuration is committed.
  * 2. A appends the configuration with B alone, and crashes before B receives it.
- * 3. B needs the vote of A, and A's log is longer. Only A can be elected, with the vote of B. It
- *    does not count itself.
+ * 3. B needs the vote of A, and A's log is longer. Only A can be elected, with the vote of B. Such
+ *    a node does not count its own vote.
  */
 export function isVoterStill(s: State): boolean {
   const committed = s.configurations.findLastIndex(({ index }) => index <= s.commitIndex)
@@ -88,10 +85,7 @@ export function isVoterStill(s: State): boolean {
   )
 }
 
-/**
- * Asks first whether it would win an election, so that a node that was cut off does not raise the
- * term for all.
- */
+/** Starts a pre-vote, so that a partitioned node does not raise the term of the whole cluster. */
 export function becomePreCandidate(s: State, out: RaftOut): void {
   assert(s.role.type !== 'leader', 'a leader does not campaign')
   answerReadsOnRoleChange(s, out)
@@ -135,7 +129,7 @@ function requestVotes(s: State, out: RaftOut): void {
 }
 
 export function tickElection(s: State, out: RaftOut): void {
-  // A voter ignores the request if it notices the leader's failure a moment later than this node.
+  // Resend every tick during a failover: a voter ignores requests until it notices the failure too.
   const isUrgent = s.role.type === 'pre-candidate' && isFailingOver(s)
   if (isUrgent || s.electionElapsed % s.options.heartbeatTicks === 0) requestVotes(s, out)
 }
@@ -178,8 +172,8 @@ export function becomeLeader(s: State, out: RaftOut): void {
 }
 
 /**
- * Whether a leader was heard within the minimum election timeout. If so, this node votes for no
- * other (thesis §4.2.3).
+ * Whether a leader was heard within the minimum election timeout. If so, this node ignores vote
+ * requests (thesis §4.2.3).
  */
 export function leaderIsAlive(s: State): boolean {
   if (s.role.type === 'leader') return true
@@ -191,8 +185,8 @@ export function leaderIsAlive(s: State): boolean {
 }
 
 /**
- * Whether this node has a vote. A node that belongs to no cluster yet has none. A member that was
- * added has one even with an empty log:
+ * Whether this node may vote. A node that belongs to no cluster yet may not. An added member may
+ * vote even with an empty log, or else:
  * 1. A and B append the joint configuration that makes C a voter. C has received the log before it.
  * 2. C loses power before its log is on disk, and so does A, the leader.
  * 3. Nobody is elected without the vote of C, and only a leader can send C the log.
@@ -215,7 +209,7 @@ export function onRequestVote(s: State, from: NodeId, m: RequestVote, out: RaftO
   if (voteGranted) {
     if (s.votedFor === null) recordTerm(s, s.term, from, out)
     s.electionWait = s.options.electionTicks
-    // This also ends a pre-vote of this node.
+    // Becoming a follower also ends this node's own pre-vote.
     becomeFollower(s, s.term, null, out)
     s.electionElapsed = 0
   }
@@ -293,7 +287,7 @@ export function countOwnVote(s: State, out: RaftOut): void {
 function decideElection(s: State, out: RaftOut): void {
   if (s.role.type !== 'candidate') return
   const result = tally(s, s.role.votes)
-  // Whoever voted, the new term must be on disk before the leader writes entries with it.
+  // Even with a majority, the new term must be on disk before the leader writes entries with it.
   if (result === 'won' && s.role.voteBatch <= s.persistedBatch) becomeLeader(s, out)
   else if (result === 'lost') becomeFollower(s, s.term, null, out)
 }

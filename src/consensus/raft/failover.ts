@@ -18,7 +18,7 @@ import { isUpToDate, lastEntry } from './log.js'
 import type { PreVote } from './messages.js'
 import type { RaftOut, State } from './state.js'
 
-/** The delay between the turns of two voters. */
+/** The delay between the pre-votes of two voters, which campaign in order of their ids. */
 const TURN_TICKS = 3
 
 /** True if this node lost its leader less than an election timeout ago, and has no new one. */
@@ -26,7 +26,7 @@ export function isFailingOver(s: State): boolean {
   return s.failover?.isOver === false
 }
 
-/** True while voters with lower ids have their turn, even if this node's timer has expired. */
+/** True while this node lets voters with lower ids campaign first, even if its timer expired. */
 export function awaitsTurn({ failover, term }: State): boolean {
   return failover?.isTimeout === true && failover.term === term && failover.turnAt !== null
 }
@@ -53,7 +53,7 @@ function onDisconnected(s: State, peers: readonly NodeId[], out: RaftOut): void 
   if (s.role.type !== 'follower' || !isVoterStill(s)) return
   const { leader } = s.role
   if (leader === null || !peers.includes(leader)) return
-  // Otherwise a proxy that keeps resetting all connections would depose every leader at once.
+  // Ignore a repeated disconnect, or a proxy that keeps resetting connections deposes every leader.
   if (s.failover !== undefined) {
     out.note({ rule: 'PROTOCOL 14', event: 'disconnection-ignored', peer: leader })
     return
@@ -85,7 +85,10 @@ function votersBefore(s: State, leader: NodeId): NodeId[] {
   return otherVoters(s).filter((id) => id !== leader && compareNodeIds(id, s.id) < 0)
 }
 
-/** Leaves the election to a candidate that can win, and skips the turn of one that cannot. */
+/**
+ * After responding to a pre-vote, defers to a candidate that can win, or stops waiting for one that
+ * cannot.
+ */
 export function onPreVoteAnswered(
   s: State,
   from: NodeId,
@@ -103,7 +106,7 @@ export function onPreVoteAnswered(
   }
   failover.turnAt = null
   if (!failover.granted.includes(from)) failover.granted.push(from)
-  // If two voters' requests cross, exactly one of them continues.
+  // If two voters start pre-votes at once, the one with the older log or the higher id gives up.
   const precedes = !isUpToDate(lastEntry(s.log), lastLog) || compareNodeIds(from, s.id) < 0
   if (s.role.type === 'pre-candidate' && precedes) becomeFollower(s, s.term, null, out)
 }
@@ -119,7 +122,7 @@ export function endFailover(s: State, out: RaftOut): void {
   if (failover === undefined || failover.isOver) return
   failover.isOver = true
   failover.turnAt = null
-  // Timeouts need no rate limit, so do not ignore the next closed connection.
+  // Only disconnects are rate-limited, so after a timeout do not ignore the next disconnect.
   if (failover.isTimeout) s.failover = undefined
   if (s.term !== failover.term) return
   if (!failover.isTimeout)

@@ -22,21 +22,22 @@ export function onAppendEntries(s: State, from: NodeId, m: AppendEntries, out: R
   const conflict = contradictsCommitted(s, m.prev)
     ? m.prev
     : m.entries.find((id) => contradictsCommitted(s, id))
-  // Both entries are committed, which is possible only if disks were rolled back. The node must
-  // stop, or it would serve reads from a history that its cluster does not have.
+  // Stop the node, or it would serve reads from a history that its cluster does not have. Two
+  // conflicting entries are both committed, which is possible only if disks were rolled back.
   if (conflict !== undefined && conflict.index <= m.leaderCommit) {
     out.note({ rule: '§5.4', event: 'log-diverged', peer: from, index: conflict.index })
     return
   }
+  // Ignore a stale message that contradicts a committed entry:
   // 1. This node follows n2 in term 3.
-  // 2. In term 4 others commit an entry that this node has and n2 has not.
+  // 2. In term 4, other nodes commit an entry that this node has and n2 has not.
   // 3. One of them requests entries that it lost, and reports the commit.
   // 4. An earlier message of n2 arrives late.
   if (conflict !== undefined) {
     out.note({ rule: '§5.4', event: 'stale-message', peer: from, term: m.term, detail: m.type })
     return
   }
-  // The leader's log has everything that is committed here (§5.4), so there is nothing to compare.
+  // Accept without comparing: the leader's log has everything that is committed here (§5.4).
   if (m.prev.index < s.commitIndex && m.prev.index + m.entries.length <= s.commitIndex) {
     out.send(from, acceptance(s, m, s.commitIndex))
     out.note({ rule: '§5.3', event: 'append-below-commit', peer: from, index: m.prev.index })
@@ -44,16 +45,14 @@ export function onAppendEntries(s: State, from: NodeId, m: AppendEntries, out: R
   }
   // Reply false if the log has no entry at prevLogIndex whose term matches prevLogTerm (§5.3).
   const known = m.prev.index < s.commitIndex || Log.hasEntry(s.log, m.prev)
-  // The log counts as ending before its first missing entry, so that the leader sends the entries
-  // from there on.
+  // Treat the log as ending before its first missing entry, so that the leader resends from there.
   if (!known || m.prev.index >= Log.firstMissing(s.log) || s.log.lostBase !== null) {
     out.send(from, rejection(s, m))
     out.note({ rule: '§5.3', event: 'append-rejected', peer: from, index: m.prev.index })
     return
   }
   appendFromLeader(s, m, out)
-  // min(leaderCommit, index of last new entry): after it this log may still differ from the
-  // leader's.
+  // Commit only up to the last new entry, after which this log may differ from the leader's.
   const lastNew = m.prev.index + m.entries.length
   commitTo(s, Math.min(m.leaderCommit, lastNew), out)
   s.ledCommitIndex = Math.max(s.ledCommitIndex, Math.min(m.leaderCommit, lastNew))
@@ -71,9 +70,7 @@ function rejection(s: State, { round, prev }: AppendEntries): Message {
   return { ...reply, accepted: false, rejected: prev.index, hint: hintFor(s, prev) }
 }
 
-/**
- * Returns the last entry here that could match the leader's log. Without the log's base none can.
- */
+/** Returns the last local entry that could match the leader's log, or 0 if the snapshot is lost. */
 function hintFor(s: State, prev: EntryId): EntryId {
   if (s.log.lostBase !== null) return { index: 0, term: 0 }
   const index = Math.min(prev.index, Log.firstMissing(s.log) - 1)
@@ -81,9 +78,9 @@ function hintFor(s: State, prev: EntryId): EntryId {
 }
 
 /**
- * Whether an entry of a leader contradicts one that a later term committed: the message is
- * outdated. A contradiction to an entry that was committed before violates Leader Completeness
- * (§5.4). Then a log is corrupt, and the node stops.
+ * Whether a leader's entry contradicts an entry that a later term committed, so that the message is
+ * stale. Contradicting a commit that a leader confirmed violates Leader Completeness (§5.4): a log
+ * is corrupt, and the assertion stops the node.
  */
 function contradictsCommitted(s: State, id: EntryId): boolean {
   if (id.index > s.commitIndex) return false
@@ -94,8 +91,9 @@ function contradictsCommitted(s: State, id: EntryId): boolean {
 }
 
 /**
- * Appends new entries. The log is truncated only from the first conflicting entry on. A shorter
- * message is an old one, and truncating after it would lose entries that were acknowledged (§5.3).
+ * Appends new entries. The log is truncated only from the first conflicting entry on. A message
+ * that ends earlier is merely delayed, and truncating after it would lose entries that were
+ * acknowledged (§5.3).
  */
 function appendFromLeader(s: State, m: AppendEntries, out: RaftOut): void {
   fillHoles(s, m.entries, out)

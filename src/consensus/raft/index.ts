@@ -134,7 +134,7 @@ export const raft: Omit<Protocol<Message, WalRecord, Options>, 'recover'> & {
   lastIndexOf,
 }
 
-/** Returns the last committed, durable entry. None while an installed snapshot is unsynced. */
+/** Returns the last committed, durable entry, or none while an installed snapshot is unsynced. */
 function settledIn(s: State): EntryId {
   const { log, commitIndex, durableIndex, persistedBatch, batch } = s
   const index = Math.min(commitIndex, durableIndex)

@@ -43,7 +43,7 @@ export function checkState(s: State): string | null {
   return checkHoles(s) ?? checkRole(s) ?? checkBounds(s)
 }
 
-/** No index may reach the first missing entry (docs/internals/decisions/0004). */
+/** The commit and durable indexes must stay below the first missing entry (decision 4). */
 function checkHoles(s: State): string | null {
   const { log } = s
   const missing = firstMissing(log)
@@ -77,16 +77,14 @@ function checkRole(s: State): string | null {
   const { time } = s.role
   if (s.agreedTime > time.base + Math.max(0, s.now - time.at))
     return 'agreed time runs ahead of its leader'
-  // Entries of earlier terms may be committed without this node knowing it.
+  // Count only this term's changes: those of earlier terms may be committed unknown to this node.
   let changes = 0
   for (const { index } of s.configurations)
     if (index > s.commitIndex && termAt(s.log, index) === s.term) changes++
   return changes > 1 ? 'two changes of the configuration at once' : null
 }
 
-/**
- * Everything that waits is limited. Otherwise a slow peer or a busy client could use up the memory.
- */
+/** Checks that every queue is within its limit, so that no peer or client can exhaust memory. */
 function checkBounds(s: State): string | null {
   const { readsMax, uncommittedRequestsMax, inflightMessagesMax } = s.options
   const inflightBytesMax = CATCH_UP_SCALE * s.options.inflightBytesMax
@@ -107,7 +105,7 @@ function checkBounds(s: State): string | null {
   return null
 }
 
-/** The parts of a state that later ones are compared with. */
+/** The fields of a state that `checkTransition` compares with the next state. */
 export interface Before {
   readonly term: number
   readonly votedFor: NodeId | null
@@ -119,7 +117,7 @@ export interface Before {
   readonly agreedTerm: number
   /** The agreed time from which the node would continue as leader. */
   readonly continuedTime: number
-  /** Whether it leads, or has heard from its leader within an election timeout. */
+  /** Whether the node leads, or has heard from its leader within an election timeout. */
   readonly hearsLeader: boolean
 }
 
@@ -145,7 +143,7 @@ export function checkTransition(before: Before, s: State): string | null {
   if (s.commitIndex < before.commitIndex) return 'commitIndex went back'
   if (s.lastApplied < before.lastApplied) return 'lastApplied went back'
   if (s.agreedTerm < before.agreedTerm) return 'the term of agreed time went back'
-  // Compare only within a term: a new leader's time may be behind that of a partitioned one.
+  // Compare only within a term: a new leader's time may be behind a partitioned old leader's.
   if (s.agreedTerm === before.agreedTerm && s.agreedTime < before.agreedTime)
     return 'agreed time went back'
   const stillLeads = before.leading && s.role.type === 'leader' && s.term === before.term

@@ -88,15 +88,14 @@ export function sendAppend(s: State, to: NodeId, out: RaftOut): void {
 }
 
 /**
- * Sends an empty AppendEntries, which carries the heartbeat, the commit index and the round of
- * reads (§5.2). A peer in state `probe` gets its probe again without entries. The reply is just as
- * useful, and an unreachable peer is not sent the same entries ten times a second.
+ * Sends an empty AppendEntries, which carries the heartbeat, the commit index and the ReadIndex
+ * round number (§5.2). A peer in state `probe` gets its probe again without entries. The reply is
+ * just as useful, and an unreachable peer is not sent the same entries ten times a second.
  */
 export function sendHeartbeat(s: State, to: NodeId, out: RaftOut): void {
   assert(s.role.type === 'leader')
   const p = present(s.role.progress.get(to), 'progress')
-  // While a snapshot is being sent, all that is known of the peer's log is that the empty prefix
-  // matches.
+  // During a snapshot transfer, use prev index 0: nothing else is known to match the peer's log.
   if (p.state === 'snapshot' || needsSnapshot(s, p)) {
     if (p.state !== 'snapshot') sendSnapshot(s, to, p, out)
     out.send(to, appendOf(s, p, { index: 0, term: 0 }, []))
@@ -157,7 +156,7 @@ function prevOf(s: State, p: Progress.Progress): EntryId {
   return { index, term: present(Log.termAt(s.log, index), 'term of prev') }
 }
 
-/** Returns a message that the caller sends. */
+/** Builds an AppendEntries message, and records its commit index. The caller must send it. */
 function appendOf(
   s: State,
   p: Progress.Progress,
@@ -192,7 +191,7 @@ export function onAppendEntriesReply(
     out.note({ rule: '§6', event: 'stale-reply', peer: from })
     return
   }
-  // Before the next check, since a report of a message in transit has no round (transit.ts).
+  // Mark the peer active before the round check: a keep-alive reply has round 0 (transit.ts).
   p.recentActive = true
   if (m.round < p.sessionRound) {
     out.note({ rule: '§5.3', event: 'stale-reply', peer: from, detail: 'earlier incarnation' })
@@ -212,7 +211,7 @@ export function onAppendEntriesReply(
  * messages in flight. Only replies to messages sent from now on count. The reply that reveals the
  * restart does not count either, as it could be from the older of the two incarnations:
  * 1. B acknowledges 9 and restarts; its disk has only 1..7.
- * 2. A reply of the new B arrives.
+ * 2. A reply of the restarted B arrives.
  * 3. The old acknowledgement arrives late. If it counted, 8 and 9 would commit, which B does not
  *    have. commitIndex does not decrease: what counted towards it was on disk.
  */
@@ -235,11 +234,11 @@ function onAccepted(
   matchIndex: Index,
   out: RaftOut,
 ): void {
-  // The follower may have entries that this leader lacks: a peer under repair can send it what a
+  // Ignore a match beyond this log. A peer under repair may have sent the follower entries that a
   // later term committed.
   if (matchIndex > Log.lastIndex(s.log)) {
     out.note({ rule: '§5.4', event: 'stale-reply', peer: from, index: matchIndex })
-    // Or its log has diverged, which it notices only if heartbeats name a conflicting entry.
+    // The follower's log may also have diverged. Probe from the end, so that it sees the conflict.
     if (p.state === 'probe') Progress.becomeProbe(p, Log.lastIndex(s.log) + 1)
     return
   }
@@ -267,7 +266,8 @@ function onRejected(
   m: AppendEntriesReply & { accepted: false },
   out: RaftOut,
 ): void {
-  // Replies come late, twice and out of order. One that contradicts a later match is outdated.
+  // Ignore a rejection that contradicts a later match: replies can be late, duplicated or
+  // reordered.
   const stale =
     p.state === 'snapshot' ||
     m.rejected <= p.matchIndex ||
@@ -276,7 +276,7 @@ function onRejected(
     out.note({ rule: '§5.3', event: 'stale-reply', peer: from, index: m.rejected })
     return
   }
-  // The last entry that could match the peer's hint. This skips whole terms as well.
+  // Back up to the last entry that could match the peer's hint, which skips whole terms.
   const match = Log.lastPossibleMatch(s.log, m.hint)
   const next = Math.min(m.rejected, Math.min(match.index, m.hint.index) + 1)
   Progress.becomeProbe(p, next)

@@ -7,18 +7,22 @@ import * as Log from './log.js'
 import type { LogEntry } from './messages.js'
 import type { Leader, State } from './state.js'
 
-/** Caps a request's replay cost: this many bytes of small keys take longer than a 1 MB value. */
+/**
+ * The most bytes that one request counts as replay cost. This many bytes of small keys already take
+ * longer to replay than a 1 MB value.
+ */
 const SLOW_REQUEST_BYTES_MAX = 16 * 1024
 
 /**
  * The fraction by which the log may exceed its limits while no snapshot fits on the disk, so that
- * clients can still delete data. Forwarded requests get less, as this host has not screened them.
+ * clients can still delete data. Forwarded requests get less, as the leader has not checked that
+ * they need no space.
  */
 export const RESERVE = { own: 0.5, forwarded: 0.25 } as const
 
 /**
  * Returns how much an applied entry counts towards the next snapshot: its memory or, with
- * checkpoints, its replay time at startup if that weighs more.
+ * incremental snapshots (`checkpoints`), its replay cost at startup if that is higher.
  */
 export function weightOf({ options, features }: State, entry: LogEntry): number {
   const { snapshotBytes, checkpoints } = options
@@ -29,7 +33,7 @@ export function weightOf({ options, features }: State, entry: LogEntry): number 
   return Math.max(memory, Math.ceil((slowBytes * snapshotBytes) / checkpoints.bytes))
 }
 
-/** Whether requests have to wait until more of a snapshot is written. */
+/** Whether the leader must delay requests until more of its snapshot is written. */
 export function isLogFull(s: State): boolean {
   return s.role.type === 'leader' && (s.role.isLogFull || logRefusal(s, s.role) !== null)
 }

@@ -4,9 +4,9 @@
  *
  * Invariants
  * 1. entries[k].index === offset + 1 + k, and terms never decrease.
- * 2. snapshot.index >= offset: what is not in memory is in the snapshot. If the base is lost there
- *    is no snapshot, and this node has nothing at or below offset.
- * 3. batches[k] is the batch that wrote entries[k]; 0 for entries that recovery found on disk.
+ * 2. snapshot.index >= offset: what is not in memory is in the snapshot. If the snapshot is lost
+ *    (`lostBase`), this node has nothing at or below offset.
+ * 3. batches[k] is the WAL batch that wrote entries[k]; 0 for entries that recovery found on disk.
  * 4. holes ascend and are above offset and snapshot. The entry at a hole has the right index and
  *    term only: its disk lost the content. Only recovery makes holes.
  */
@@ -24,23 +24,23 @@ export interface Log {
   batches: number[]
   snapshot: SnapshotMeta | null
   holes: Index[]
-  /** Not null if the snapshot at `offset` is lost: the newest known configuration from below it. */
+  /** Null unless the snapshot at `offset` is lost. Then the last known configuration before it. */
   lostBase: Configuration | null
   /**
-   * Whether the lost base was the end of a snapshot, and so committed. Otherwise it is the first
-   * entry in a shape, which need not be.
+   * Whether `offset` is the end of a lost snapshot, and so committed. Otherwise it is the first
+   * entry that the log's metadata (shape.ts) lists, which may be uncommitted.
    */
   lostCommitted: boolean
   /**
-   * The newest configuration in a shape (shape.ts), used if its entry is a hole. If a leader
-   * truncates that entry, an earlier configuration may also be in a hole. The node then knows which
-   * peers to ask, but not for certain who votes, and takes no part in decisions. (The field's name
-   * is part of the simulator's public types.)
+   * The newest configuration in the log's metadata (shape.ts), used if its own entry is corrupted.
+   * If a leader truncates that entry, an earlier configuration may be corrupted too. The node then
+   * knows which peers to ask, but not for certain who votes, and takes no part in decisions. (The
+   * field's name is part of the simulator's public types.)
    */
   told: ConfigurationAt | null
 }
 
-/** The entry before the first one of every log. */
+/** The placeholder for the position before a log's first entry. */
 export const NO_ENTRY: EntryId = { index: 0, term: 0 }
 
 export function emptyLog(): Log {
@@ -69,10 +69,7 @@ export function snapshotIndex(log: Log): Index {
   return log.snapshot?.index ?? 0
 }
 
-/**
- * Returns the last entry of the snapshot, whether the snapshot is there or lost; index 0 and term 0
- * without one.
- */
+/** Returns the last entry that the snapshot covers, even if its file is lost. Index 0 if none. */
 export function baseOf(log: Log): EntryId {
   if (log.lostBase !== null) return log.offset
   return { index: log.snapshot?.index ?? 0, term: log.snapshot?.term ?? 0 }
@@ -108,7 +105,7 @@ export function isHole(log: Log, index: Index): boolean {
   return holes[from] === index
 }
 
-/** Returns the entry for a hole, with index and term only. */
+/** Returns a placeholder (hole) for an entry whose content is lost, with index and term only. */
 export function holeAt(id: EntryId): LogEntry {
   return { ...id, time: 0, requests: [], configuration: null, sizeBytes: 0 }
 }
@@ -118,12 +115,12 @@ export function hasContent(log: Log, id: EntryId): boolean {
   return id.index > log.offset.index && hasEntry(log, id) && !isHole(log, id.index)
 }
 
-/** Returns those entries for which there is a hole of the same index and term. */
+/** Returns the entries that match a corrupted entry (hole) of the log by index and term. */
 export function fillable(log: Log, entries: readonly LogEntry[]): LogEntry[] {
   return entries.filter((entry) => hasEntry(log, entry) && isHole(log, entry.index))
 }
 
-/** Puts entries into the holes of the same index and term. */
+/** Replaces corrupted entries (holes) by the given entries of the same index and term. */
 export function fill(log: Log, entries: readonly LogEntry[], batch: number): void {
   const filled = fillable(log, entries)
   for (const entry of filled) {
@@ -166,8 +163,8 @@ export function isUpToDate(candidate: EntryId, mine: EntryId): boolean {
 }
 
 /**
- * Returns the last entry at or below `id.index` with a term of at most `id.term`. It is the highest
- * one that could match a log with `id`. This skips whole terms, so that finding the match takes a
+ * Returns the last entry at or below `id.index` with a term of at most `id.term`. No later entry
+ * could match a log that contains `id`. This skips whole terms, so that finding the match takes a
  * round per term instead of per entry (§5.3).
  */
 export function lastPossibleMatch(log: Log, id: EntryId): EntryId {
@@ -226,8 +223,8 @@ export function resetTo(log: Log, snapshot: SnapshotMeta): void {
 }
 
 /**
- * Replaces everything up to the index of a snapshot that agrees with the log, including holes and a
- * lost base. Later entries remain.
+ * Replaces the log up to the index of a snapshot that agrees with it, including corrupted entries
+ * and a lost snapshot. Later entries remain.
  */
 export function rebase(log: Log, snapshot: SnapshotMeta): void {
   assert(hasEntry(log, snapshot), 'the log goes on from the snapshot')
@@ -239,7 +236,7 @@ export function rebase(log: Log, snapshot: SnapshotMeta): void {
 /** The measured memory overhead of a request. With short commands it dominates the log's size. */
 const REQUEST_MEMORY_BYTES = 250
 
-/** Estimates the memory of an unpacked entry. After a restart, all entries are unpacked. */
+/** Estimates the memory of a decoded entry. After a restart, all entries are decoded. */
 export function memoryOf(entry: LogEntry): number {
   return entry.sizeBytes + REQUEST_MEMORY_BYTES * requestCount(entry)
 }

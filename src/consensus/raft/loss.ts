@@ -1,7 +1,7 @@
 /**
- * Reconstructs a log whose disk has lost a part, from a shape (shape.ts) written after the
- * corruption, or without its last snapshot (docs/internals/decisions/0004). No acknowledged entry
- * is forgotten: each is known at least by index and term, or recovery stops.
+ * Reconstructs a log that has corrupted records or has lost its last snapshot. It uses the log's
+ * metadata (shape.ts) written after the corruption (docs/internals/decisions/0004). No acknowledged
+ * entry is forgotten: each is known at least by index and term, or recovery stops.
  */
 import { assert, present } from '../../base/assert.js'
 import type { Configuration, SnapshotMeta } from '../contract.js'
@@ -13,9 +13,9 @@ import { type Shape, termIn } from './shape.js'
 import { NO_CONFIGURATION } from './state.js'
 
 /**
- * Makes the log match a shape. Known entries remain, all others become holes. By Log Matching
- * (§5.3) one common entry proves that all before it are equal, including those that the shape does
- * not list.
+ * Makes the log match its recorded metadata (`Shape`). Known entries remain, and all others become
+ * placeholders (holes). By Log Matching (§5.3), one common entry proves that all earlier entries
+ * are equal, including those that the metadata does not list.
  */
 export function reconcile(log: Log.Log, written: Shape): void {
   const shape = fromSnapshotOn(log, written)
@@ -23,14 +23,13 @@ export function reconcile(log: Log.Log, written: Shape): void {
   const agreed = agreement(log, shape)
   const firstListed = shape.runs[0]?.from ?? shape.lastIndex + 1
   if (agreed === null || agreed < firstListed - 1) {
-    // The known entries belong to a log that was replaced meanwhile.
+    // Discard the recovered entries, which belong to a log that was replaced afterwards.
     const hasGap = firstListed > shape.base.index + 1
     const first = { index: firstListed, term: termIn(shape, firstListed) }
     const begin = hasGap ? { ...first, term: present(first.term) } : shape.base
     beginAt(log, begin)
     appendHoles(log, shape)
-    // Entries between the base and the first listed one are unknown. Only a snapshot that covers
-    // them helps.
+    // With a gap before the first listed entry, only a peer's snapshot can repair the log.
     if (hasGap) loseBase(log, begin, { configuration, committed: false })
     else if (shape.base.index > Log.snapshotIndex(log)) useBaseOf(log, shape, configuration)
     return
@@ -41,9 +40,10 @@ export function reconcile(log: Log.Log, written: Shape): void {
 }
 
 /**
- * Returns the shape without the entries that the log's snapshot covers. Its base can be older:
+ * Trims log metadata (`Shape`) to start at the log's snapshot. The metadata may start earlier:
  * 1. The file of snapshot 20 is corrupted.
- * 2. The node starts from snapshot 10 and the log after it. Its next shapes begin at 10.
+ * 2. The node starts from snapshot 10 and the log after it. The metadata that it writes next starts
+ *    at 10.
  */
 function fromSnapshotOn(log: Log.Log, shape: Shape): Shape {
   if (log.snapshot === null || shape.base.index >= log.snapshot.index) return shape
@@ -57,25 +57,26 @@ function fromSnapshotOn(log: Log.Log, shape: Shape): Shape {
 }
 
 /**
- * Uses the snapshot in the shape as the base. Its record is lost, but its file may exist. If the
- * file does not have this digest, the base is lost after all (SnapshotLost). The configuration must
- * be the one in effect at the base, since a later one may have other voters.
+ * Starts the log from the snapshot that its metadata (`Shape`) names. That snapshot's record is
+ * lost, but its file may exist. If the file has another digest, a SnapshotLost record follows.
+ * `configuration` must be in effect at the snapshot's index, as a later one may have other voters.
  */
 function useBaseOf(log: Log.Log, shape: Shape, configuration: Configuration): void {
   const { base, snapshot, configuration: known } = shape
-  // Otherwise the base may be the first entry that an earlier shape listed.
+  // The base is committed only if a snapshot ended there. Otherwise it may be just the first entry
+  // that earlier metadata listed.
   const committed = snapshot !== null || shape.snapshotLost === true
   loseBase(log, base, { configuration, committed })
   if (snapshot === null || known === null || known.index > base.index) return
-  // An earlier shape may have listed fewer entries. Those between its base and its first one are
-  // unknown.
+  // Do not use the snapshot if the log does not continue right after it. Earlier metadata may have
+  // listed fewer entries, which leaves a gap.
   if (log.lostBase === null || log.offset.index !== base.index) return
   const meta: SnapshotMeta = { ...base, ...snapshot, configuration: known.configuration }
   log.snapshot = meta
   log.lostBase = null
 }
 
-/** The newest snapshot that the log names does not exist. This record comes after all others. */
+/** Applies a SnapshotLost record, which comes last: the newest snapshot's file is unusable. */
 export function loseSnapshot(log: Log.Log): void {
   const { snapshot } = log
   if (snapshot === null) return
@@ -84,14 +85,12 @@ export function loseSnapshot(log: Log.Log): void {
   loseBase(log, { index, term }, { configuration, committed: true })
 }
 
-/** Applies a later record with missing entries. Nothing is truncated. */
+/** Applies a Filled record, which restores missing entries. Nothing is truncated. */
 export function foldFilled(log: Log.Log, entries: readonly LogEntry[]): void {
   Log.fill(log, entries, 0)
 }
 
-/**
- * Returns the highest index at which log and shape have the same entry, or null if none is known.
- */
+/** Returns the highest index at which the log and its metadata (`Shape`) agree, or null. */
 function agreement(log: Log.Log, shape: Shape): Index | null {
   const low = Math.max(log.offset.index, shape.base.index)
   for (let index = Math.min(Log.lastIndex(log), shape.lastIndex); index >= low; index--) {
@@ -125,7 +124,7 @@ function loseBase(
   known: { readonly configuration: Configuration; readonly committed: boolean },
 ): void {
   log.snapshot = null
-  // This base is from an older log. A later record must name a snapshot that covers it.
+  // Ignore a base from before the log's start. A later record must name a snapshot that covers it.
   if (base.index < log.offset.index) return
   const gone = base.index - log.offset.index
   log.entries = log.entries.slice(gone)
@@ -137,8 +136,8 @@ function loseBase(
 }
 
 /**
- * Returns the configuration at the lost base if it is known. Otherwise any known one: it only
- * serves to find peers to ask.
+ * Returns the configuration at the lost snapshot's index. If that is unknown, any known
+ * configuration will do, as it only serves to find peers to ask.
  */
 function knownBelow(log: Log.Log, shape: Shape): Configuration {
   const latest = shape.configuration

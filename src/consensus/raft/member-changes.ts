@@ -1,8 +1,8 @@
 /**
  * Changes of the members by the leader (§6). Every change is an entry with the new configuration,
- * in effect from its append. One that concerns voters begins with a joint configuration, which the
- * leader leaves once it is committed. What is left to do follows from the log alone, so a new leader
- * completes what another one began.
+ * in effect from its append. A change of the voters begins with a joint configuration, which the
+ * leader leaves once it is committed. What is left to do follows from the log alone, so a new
+ * leader completes what its predecessor began.
  */
 import type { Configuration } from '../contract.js'
 import { addedId, type Index, type NodeId } from '../ids.js'
@@ -51,7 +51,8 @@ export function onChangeMembers(
 ): void {
   if (s.role.type !== 'leader')
     return endChange(s, { number, outcome: { type: 'NotLeader', leader: leaderOf(s) } })
-  // A committed change is reported at the next tick. Another change would overwrite its outcome.
+  // Reject a change until the next tick has reported the last one, or it would overwrite that
+  // outcome.
   const why = s.role.change === null ? beginChange(s, s.role, { change, initialUrls }, out) : 'busy'
   if (why !== null) {
     out.note({ rule: RULE, event: 'change-refused', detail: why })
@@ -110,7 +111,7 @@ function beginChange(
  * 3. B and C have received nothing, and one of them is elected by {A,B,C}. It commits other entries.
  */
 function mayAppendConfiguration(s: State, leader: Leader): boolean {
-  // The successor of a transfer needs every entry before it may campaign.
+  // Also wait during a leadership transfer, whose target needs every entry before it campaigns.
   return leader.transfer === null && configuredAt(s) <= s.commitIndex
 }
 
@@ -158,7 +159,7 @@ function votersIn({ voters, votersOutgoing }: Configuration): string {
     : `${votersOutgoing.join()} and ${voters.join()}`
 }
 
-/** Takes the next step of a change, whoever began it. Called at each tick. */
+/** Takes the next step of a membership change, whichever leader began it. Called at each tick. */
 export function tickMembers(s: State, leader: Leader, out: RaftOut): void {
   if (!mayAppendConfiguration(s, leader)) return
   const configuration = configurationOf(s)
@@ -171,13 +172,13 @@ export function tickMembers(s: State, leader: Leader, out: RaftOut): void {
   }
   dropRemoved(s, leader, out)
   if (isVoter(configuration, s.id)) return promoteNext(s, leader, out)
-  // The leader itself is removed. It has led, without a vote, until that was committed.
+  // The leader's own removal is now committed, so it steps down. Until now it led without a vote.
   out.note({ rule: RULE, event: 'stepped-down-removed', term: s.term })
   handOff(s, leader, out)
   becomeFollower(s, s.term, null, out)
 }
 
-/** Stops replicating to removed members, after notifying those that have the removal's entry. */
+/** Stops replicating to removed members. Those that have the removal entry learn of its commit. */
 function dropRemoved(s: State, leader: Leader, out: RaftOut): void {
   const staying = replicaIds(configurationOf(s))
   for (const [peer, p] of leader.progress) {
@@ -199,7 +200,7 @@ function promoteNext(s: State, leader: Leader, out: RaftOut): void {
     if (details?.promotes !== true) continue
     const lost = details.onlyIfLost === true ? details.replaces : null
     const isBack = lost !== null && isThere(s, leader, lost)
-    // A new leader knows which members are lost only after its first quorum check.
+    // Promote a replacement only after a quorum check, which tells a new leader who is really lost.
     const isKnown = lost === null || leader.progress.get(id)?.wasActive === true
     if (!isBack && !(isKnown && hasCaughtUp(s, leader, id))) continue
     const change = { type: isBack ? 'Remove' : 'Promote', id } as const

@@ -1,6 +1,6 @@
 /**
- * The configuration in effect. It is part of the log: it takes effect when it is appended,
- * committed or not, and ends when its entry is truncated (§6, and the thesis).
+ * The configuration in effect. A configuration takes effect when it is appended, committed or not,
+ * and ends when its entry is truncated (§6, and the thesis).
  */
 import type { Index } from '../ids.js'
 import { isHole, type Log } from './log.js'
@@ -22,10 +22,7 @@ export function configurationsIn(log: Log): ConfigurationAt[] {
   return orFromShape(log, found)
 }
 
-/**
- * Falls back to the configuration in a shape if all entries with one are lost. It tells which peers
- * to ask.
- */
+/** If all configuration entries are lost, uses the copy in the log's metadata to find peers. */
 function orFromShape(log: Log, found: ConfigurationAt[]): ConfigurationAt[] {
   if (found.length > 0 || log.told === null) return found
   return [{ index: log.offset.index, configuration: log.told.configuration }]

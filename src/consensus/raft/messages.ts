@@ -38,7 +38,7 @@ export interface PreVote {
   readonly lastLog: EntryId
 }
 
-/** A grant has the requested term, a rejection that of the voter. */
+/** A grant carries the requested term, and a rejection carries the voter's current term. */
 export interface PreVoteReply {
   readonly type: 'PreVoteReply'
   readonly term: number
@@ -53,8 +53,8 @@ export interface AppendEntries {
   readonly entries: readonly LogEntry[]
   readonly leaderCommit: Index
   /**
-   * The newest round of reads. A reply with it confirms that the leader still led when it sent the
-   * message (thesis §6.4).
+   * The leader's newest ReadIndex round. A reply that echoes it confirms that the sender was still
+   * leader when it sent this message (thesis §6.4).
    */
   readonly round: number
   /** The leader's agreed time (ms). */
@@ -65,7 +65,7 @@ interface AppendEntriesReplyBase {
   readonly type: 'AppendEntriesReply'
   readonly term: number
   readonly round: number
-  /** The follower's incarnation. A new one invalidates what the last one acknowledged. */
+  /** Identifies the follower's current run. A new value voids its earlier acknowledgements. */
   readonly incarnation: number
 }
 
@@ -104,8 +104,8 @@ export interface ReadIndexReply {
 }
 
 /**
- * Requests that a follower's clients sent. The follower responds to its clients when it applies
- * the requests. It sends them again if its host finds that they were lost, or dropped by the leader.
+ * Requests from a follower's clients. The follower responds to its clients when it applies the
+ * requests. Its host resends them if they were lost, or dropped by the leader.
  */
 export interface Forward {
   readonly type: 'Forward'
@@ -121,9 +121,9 @@ export interface Forward {
 export interface FetchEntries {
   readonly type: 'FetchEntries'
   readonly term: number
-  /** Ascending. */
+  /** The missing entries, in ascending order. */
   readonly wanted: readonly EntryId[]
-  /** A snapshot at or above this index is needed, as the node has lost its own. 0 if not. */
+  /** If the node has lost its snapshot, it needs one at or above this index. Otherwise 0. */
   readonly snapshotAtLeast: Index
   /**
    * The end of the lost snapshot. A peer that has this entry knows that it is committed. Index 0 if
@@ -137,7 +137,7 @@ export interface FetchEntriesReply {
   readonly term: number
   /** The incarnation of the replying peer. */
   readonly incarnation: number
-  /** Ascending, possibly with gaps. */
+  /** The requested entries that the peer has, in ascending order and possibly with gaps. */
   readonly entries: readonly LogEntry[]
   /** Entries that the peer has neither in its log nor in a snapshot. */
   readonly absent: readonly EntryId[]
@@ -160,9 +160,10 @@ export type Message =
   | FetchEntriesReply
 
 /**
- * The leader sends entries at once, and writes its disk in parallel with its followers (thesis
- * §10.2.1). Anything that vouches for state waits for the disk: a candidate has voted for itself,
- * and a reply may be a promise. The one exception is a follower's report of a slow sync (transit.ts).
+ * Which messages wait for the disk. The leader sends entries at once, and writes its disk in
+ * parallel with its followers (thesis §10.2.1). Anything that vouches for state waits for the disk:
+ * a candidate has voted for itself, and a reply may be a promise. The one exception is a follower's
+ * report of a slow sync (transit.ts).
  */
 export const GATE: { readonly [K in Message['type']]: Gate } = {
   RequestVote: 'durable',
@@ -180,8 +181,8 @@ export const GATE: { readonly [K in Message['type']]: Gate } = {
 }
 
 /**
- * Identifies a payload that a timer may request again, so that duplicates can be dropped. Only
- * repairs do that. The leader resends entries only after a rejection.
+ * Returns a key by which the host drops duplicates of a large message. Only repair replies need it,
+ * as a timer repeats their requests. The leader resends entries only after a rejection.
  */
 export function payloadOf(m: Message): string | null {
   const first = m.type === 'FetchEntriesReply' ? m.entries[0] : undefined

@@ -5,8 +5,8 @@ export interface Options {
   /** T: a follower waits between T and 2T for its leader (§5.2). Default 50 ticks (1,000 ms). */
   readonly electionTicks: number
   /**
-   * Used instead of T from a start until the node hears from a leader, so that a cluster whose
-   * nodes all stopped has a leader as soon as a quorum is connected. An existing leader is not
+   * Replaces the election timeout from startup until the node hears from a leader, so that a
+   * restarted cluster has a leader as soon as a quorum is connected. An existing leader is not
    * disturbed, as its followers ignore pre-votes. Default 100 ms.
    */
   readonly firstElectionTicks: number
@@ -14,7 +14,7 @@ export interface Options {
   /** Limits of one AppendEntries. A larger entry is sent alone. */
   readonly appendBytesMax: number
   readonly appendEntriesMax: number
-  /** Limits of what is sent to a peer and not acknowledged. One step may have to encode it all. */
+  /** Limits of the unacknowledged messages per peer. One step may have to encode all of them. */
   readonly inflightMessagesMax: number
   readonly inflightBytesMax: number
   /** Limits of one entry, which is a batch of requests. */
@@ -31,15 +31,15 @@ export interface Options {
    */
   readonly snapshotEntries: number
   /**
-   * Maximum number of entries since the last snapshot. More requests wait in the same way.
-   * Default: twice `snapshotEntries`.
+   * Maximum number of entries since the last snapshot. At the limit, requests wait for the next
+   * snapshot. Default: twice `snapshotEntries`.
    */
   readonly logEntriesMax?: number
   readonly snapshotBytes: number
   /**
-   * Keeps startup short with the feature `checkpoints`. `bytes` of small requests count as
-   * `snapshotBytes`. If the last checkpoint is `oldMs` old in agreed time, a weight of `oldBytes`
-   * triggers the next. Absent if all snapshots are full ones, which are expensive.
+   * Takes incremental snapshots (the feature `checkpoints`) early, to keep startup short. One is
+   * due after `bytes` of small requests or, once the last is `oldMs` old in agreed time, after
+   * `oldBytes`. Absent if all snapshots are full ones, which are expensive.
    */
   readonly checkpoints?: {
     readonly bytes: number
@@ -55,9 +55,9 @@ export interface Options {
   readonly readsMax: number
   /** Missing entries that are requested at once. The reply is limited like an AppendEntries. */
   readonly repairEntriesMax: number
-  /** Maximum number of learners that are not to become voters. */
+  /** Maximum number of learners, not counting those that will be promoted automatically. */
   readonly learnersMax: number
-  /** How many runs of equal terms a shape (shape.ts) lists, at most RUNS_MAX. */
+  /** How many runs of equal terms the log's metadata (shape.ts) lists, at most RUNS_MAX. */
   readonly shapeRunsMax: number
 }
 

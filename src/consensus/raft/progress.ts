@@ -7,8 +7,8 @@ import { assert } from '../../base/assert.js'
 import type { Index } from '../ids.js'
 
 /**
- * Multiplies the message size and window of a lagging peer. With the normal limits, it could never
- * catch up while clients write enough to fill them, however fast its link is.
+ * Multiplies the message size and window of a lagging peer. With the normal limits, the peer could
+ * never catch up while clients write enough to fill them, however fast its link is.
  */
 export const CATCH_UP_SCALE = 2
 
@@ -20,7 +20,7 @@ export interface Progress {
    */
   matchIndex: Index
   nextIndex: Index
-  /** In `probe`: true if a message is in flight. The next waits for its reply, or a heartbeat's. */
+  /** In `probe`: true if a probe is in flight. The next waits for a reply to it or a heartbeat. */
   probeSent: boolean
   /** `replicate`: messages that are not acknowledged, oldest first. */
   inflight: { lastIndex: Index; bytes: number }[]
@@ -32,9 +32,9 @@ export interface Progress {
   wasActive: boolean
   /** The peer's incarnation; null until it replies. */
   incarnation: number | null
-  /** Replies to rounds before this one may be from an earlier incarnation and do not count. */
+  /** Replies with a lower round number may be from before the peer's restart, and are ignored. */
   sessionRound: number
-  /** The newest round of reads that the peer has replied to. */
+  /** The newest ReadIndex round that the peer has replied to. */
   round: number
   /** The commit index that the last message gave the peer. */
   sentCommit: Index
@@ -45,10 +45,10 @@ export interface Progress {
 interface CatchUp {
   /** The last snapshot that the peer was sent since it fell behind, or 0. */
   readonly snapshotIndex: Index
-  /** The peer's highest lag in entries during this period, and the election timeouts elapsed. */
+  /** The peer's highest lag (entries) in this measurement, and the election timeouts elapsed. */
   lag: number
   timeouts: number
-  /** False if the peer's lag was at its highest at the end of the previous period. */
+  /** False if the peer did not reduce its lag during the previous measurement. */
   readonly isGaining: boolean
 }
 

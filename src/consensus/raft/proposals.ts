@@ -11,7 +11,10 @@ import { type Leader, leaderOf, type RaftOut, type State } from './state.js'
 import { leaderTime } from './time.js'
 
 const TOO_MANY = 'too many uncommitted requests'
-/** A follower resends within this many election timeouts (replica/driver/forwarding.ts). */
+/**
+ * Delayed forwarded requests are dropped after this many election timeouts. By then the follower
+ * has resent them (replica/driver/forwarding.ts).
+ */
 const DELAYED_TIMEOUTS = 8
 
 /** Handles requests of this node's clients. */
@@ -28,8 +31,8 @@ export function onPropose(
     if (refused.length > 0) noteRefused(reason, out)
     return closeIfUsed(s, s.role)
   }
-  // During a transfer the successor cannot take requests yet. The host keeps those that may be
-  // forwarded until it leads.
+  // Do not forward during a transfer: the target cannot take requests yet. The host holds
+  // forwardable requests until the target leads.
   const leader = transfer?.to ?? leaderOf(s)
   if (!forward || transfer !== null || leader === null) {
     for (const id of requests) out.answer(id, { type: 'NotLeader', leader })
@@ -52,8 +55,8 @@ export function onForward(s: State, from: NodeId, m: Forward, out: RaftOut): voi
 }
 
 /**
- * Checks the log's space now. Before the next tick, fast writers could use many seconds' allowance,
- * and their next requests would time out.
+ * Rechecks the log's space without waiting for a tick. Otherwise fast writers could use up many
+ * seconds' allowance, and their next requests would time out.
  */
 function closeIfUsed(s: State, leader: Leader): void {
   leader.isLogFull = isSpaceUsed(s, leader)
@@ -99,8 +102,8 @@ function delay(
 }
 
 /**
- * Decides whether the log has space again. If so, the delayed requests are accepted and then this
- * node's own, so that neither its clients nor those of the followers take all of it.
+ * Rechecks the log's space. If there is some, the delayed forwarded requests go before this node's
+ * own, so that neither side's clients take all the space.
  */
 export function tickDelayed(s: State, leader: Leader, out: RaftOut): void {
   leader.isLogFull = isSpaceUsed(s, leader)
@@ -189,8 +192,7 @@ function refusal(s: State, leader: Leader): string | null {
  */
 export function proposeTimedBatch(s: State, leader: Leader, out: RaftOut): void {
   if (s.nextDeadline === null || leader.timedBatch.index > s.lastApplied) return
-  // The successor of a transfer needs every entry before it may campaign. It will expire what is
-  // due.
+  // Append nothing during a transfer, whose target needs every entry. It will do the expiry itself.
   if (leader.transfer !== null) return
   const time = leaderTime(s, leader)
   if (time < s.nextDeadline || time - leader.timedBatch.time < s.options.timedBatchMsMin) return

@@ -7,7 +7,7 @@
  * 4. A reply to round 7, sent before B's election, arrives at A. It does not prove that A leads
  *    now: the read waits for round 8.
  *
- * A follower's request confirms the leader as its reply to a round would (PROTOCOL 16).
+ * A follower's ReadIndex request counts as that follower's confirmation (PROTOCOL 16).
  */
 import { assert } from '../../base/assert.js'
 import type { Index, NodeId, ReadId } from '../ids.js'
@@ -20,7 +20,7 @@ import { configurationOf, leaderOf, type PendingRead, type RaftOut, type State }
 /** While the leader's link is busy, a forwarded read waits up to this many election timeouts. */
 const BUSY_TIMEOUTS_MAX = 8
 
-/** Handles a read of this node's own host. */
+/** Handles a linearizable read that was requested on this node. */
 export function onRead(s: State, id: ReadId, out: RaftOut): void {
   if (s.role.type === 'leader') {
     queueRead(s, { id, from: null }, out)
@@ -53,7 +53,7 @@ export function onReadIndex(s: State, from: NodeId, m: ReadIndex, out: RaftOut):
 }
 
 /**
- * Whether this node and the sender of a read are a quorum. Both were in this term after that read
+ * Whether this node and the sender of a read form a quorum. Both were in this term after that read
  * began, so no later leader was elected before it. The request says nothing about other reads:
  * 1. B sends the read r to A, which leads. The message is delayed.
  * 2. B and C elect C, which commits x=2.
@@ -63,7 +63,7 @@ function isQuorumWith(s: State, sender: NodeId): boolean {
   return voteResult(configurationOf(s), (id) => id === s.id || id === sender) === 'won'
 }
 
-/** Until this is true, commitIndex may be lower than what a former leader acknowledged. */
+/** Until the leader commits in its own term, its commitIndex may be below a former leader's. */
 function hasCommittedInTerm(s: State): boolean {
   return termAt(s.log, s.commitIndex) === s.term
 }
@@ -82,8 +82,8 @@ function queueRead(s: State, read: PendingRead, out: RaftOut): void {
 
 /**
  * Starts a round of heartbeats for the queued reads, unless one is running. Called when a read
- * arrives, and when an entry of the current term commits. From the first one on, commitIndex is at
- * least that of every former leader (thesis §6.4 step 1).
+ * arrives, and when an entry of the current term commits. Only after such a commit is commitIndex
+ * at least that of every former leader (thesis §6.4 step 1).
  */
 export function startRound(s: State, out: RaftOut): void {
   assert(s.role.type === 'leader')
@@ -97,9 +97,7 @@ export function startRound(s: State, out: RaftOut): void {
   confirmReads(s, out)
 }
 
-/**
- * Answers the reads of the current round once a quorum has replied to it or to any later message.
- */
+/** Completes the pending reads once a quorum has replied to their heartbeat round, or later. */
 export function confirmReads(s: State, out: RaftOut): void {
   if (s.role.type !== 'leader' || s.role.confirming === null) return
   const { progress, confirming } = s.role
@@ -122,7 +120,7 @@ function answerFollower(
 ): void {
   assert(s.role.type === 'leader')
   const p = s.role.progress.get(answer.to)
-  // The follower must apply the log up to the index first, and needs the commit index for it now.
+  // Send the commit index now, because the follower must apply up to the read index first.
   if (p !== undefined && p.sentCommit < answer.index) sendHeartbeat(s, answer.to, out)
   out.send(answer.to, {
     type: 'ReadIndexReply',
@@ -166,8 +164,8 @@ export function answerAppliedReads(s: State, out: RaftOut): void {
 }
 
 /**
- * Repeats forwarded reads that are not answered, to the current leader. After an election timeout
- * they are rejected. On a busy link both take longer, as a new request would wait just as long.
+ * Resends unanswered forwarded reads to the current leader, and rejects them after an election
+ * timeout. On a busy link both intervals are longer, as a new request would wait just as long.
  */
 export function tickReads(s: State, out: RaftOut): void {
   if (s.role.type !== 'follower' || s.role.reads.length === 0) return
@@ -188,7 +186,7 @@ export function tickReads(s: State, out: RaftOut): void {
   s.role.reads = waiting
 }
 
-/** Sends a new leader the reads that the last one has not answered. */
+/** Sends a new leader the reads that the previous leader has not answered. */
 export function forwardReadsAgain(s: State, leader: NodeId, out: RaftOut): void {
   if (s.role.type !== 'follower') return
   for (const { id, index } of s.role.reads)

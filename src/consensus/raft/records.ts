@@ -52,19 +52,19 @@ export interface SnapshotInstalled {
   readonly snapshot: SnapshotMeta
 }
 
-/** The cluster was formed. It is the same first entry on every member. */
+/** The cluster was bootstrapped with these members. It is the same first entry on every member. */
 export interface Bootstrap {
   readonly type: 'Bootstrap'
   readonly members: readonly Member[]
 }
 
-/** Entries that were missing, each with the index and term of its hole. Nothing is truncated. */
+/** Restores corrupted entries, which keep their index and term. Nothing is truncated. */
 export interface Filled {
   readonly type: 'Filled'
   readonly entries: readonly LogEntry[]
 }
 
-/** Stands in for a corrupted part of the log, with the log's shape after that part. */
+/** Stands in for a corrupted part of the log, with the log's metadata as stored after that part. */
 export interface Lost {
   readonly type: 'Lost'
   readonly shape: Shape
@@ -130,11 +130,10 @@ export function recoverState(records: readonly WalRecord[], self: Self, options:
     log.lostBase === null || log.offset.term !== UNKNOWN_TERM,
     'what a lost snapshot covered is not known',
   )
-  // What is before the first entry is unknown, but the snapshot covers that entry as well. The log
-  // begins after it.
+  // The term before the first entry is unknown, so drop that entry, which the snapshot covers.
   if (log.offset.term === UNKNOWN_TERM && log.offset.index > 0)
     Log.compact(log, log.offset.index + 1)
-  // Entries that a snapshot covers are not missing.
+  // Drop corrupted entries that the snapshot covers, because they need no repair.
   const covered = log.holes.findLast((hole) => hole <= snapshotIndex)
   if (covered !== undefined) Log.compact(log, covered)
   const configurations = configurationsIn(log)
@@ -194,19 +193,19 @@ export function recoverState(records: readonly WalRecord[], self: Self, options:
   }
   Log.compact(log, Log.compactionPoint(log, options.keepEntries, options.keepBytes))
   drawElectionTimeout(state)
-  // A single voter waits for nobody.
+  // A sole voter campaigns immediately.
   const ownVote = (id: NodeId) => (id === self.id ? true : undefined)
   if (voteResult(configurationOf(state), ownVote) === 'won') state.electionTimeout = 0
   return state
 }
 
-/** See contract.ts. The entry may be in a snapshot, or be a hole with a known index and term. */
+/** Whether the log has lost this committed entry. A snapshot or placeholder counts as present. */
 export function hasLostEnd(records: readonly WalRecord[], { index, term }: EntryId): boolean {
   const { log } = fold(records)
   return index > log.offset.index && Log.termAt(log, index) !== term
 }
 
-/** See contract.ts. */
+/** Returns the records as if no snapshot at or above `index` had been taken or installed. */
 export function withoutSnapshots(records: readonly WalRecord[], index: Index): WalRecord[] {
   return records.flatMap((record): WalRecord[] => {
     switch (record.type) {
@@ -271,7 +270,7 @@ function fold(records: readonly WalRecord[]): Folded {
 }
 
 function setHardState(folded: Folded, record: { term: number; votedFor: NodeId | null }): void {
-  // A Lost record's shape already includes the next batch, so ignore that batch's older term.
+  // A Lost record already reflects the batch that follows it, so ignore that batch's older term.
   if (folded.term === folded.lostTerm && record.term < folded.term) return
   assert(record.term >= folded.term, 'the term went backwards in the WAL')
   assert(
@@ -306,14 +305,13 @@ function foldAppend(log: Log.Log, entries: readonly LogEntry[]): void {
 }
 
 /**
- * After a Lost record come records that its shape includes already, up to the batch that the shape
- * followed. Applied again they lead to the same result, but on the way one may not fit, as a later
- * one replaced it:
+ * Replays entries after a Lost record, whose log metadata (shape) may already include them. The
+ * result is the same, but a batch that a later batch overwrote may not fit, and is skipped:
  * 1. Batch 7 writes entry 10 of term 3. Batch 8 replaces it with entry 5 of term 4 and continues
  *    with 6 to 9.
  * 2. Everything before batch 7 is damaged, and the first remaining shape is that of batch 8.
- * 3. Batch 7 comes after that shape. Its entry 10 does not follow entry 9 of term 4. The one that
- *    reaches back the furthest always fits, and so do all after it.
+ * 3. Batch 7 comes after that shape. Its entry 10 does not follow entry 9 of term 4. The batch with
+ *    the lowest first index always fits, and so do all later batches.
  */
 function foldAfterLoss(log: Log.Log, entries: readonly LogEntry[]): void {
   const base = Log.baseOf(log).index
@@ -328,13 +326,13 @@ function foldAfterLoss(log: Log.Log, entries: readonly LogEntry[]): void {
  * Applies this node's own snapshot. It agrees with the log, whether or not the log still has its
  * entry:
  * 1. The snapshot at 10 takes a long time, and its record comes after entry 40.
- * 2. The one at 30 lets the segments up to 20 be deleted.
+ * 2. The snapshot at 30 lets the segments up to 20 be deleted.
  * 3. A restart finds 21..40, then the record of 10. No entry may be dropped for it.
  */
 function foldTaken(log: Log.Log, snapshot: SnapshotMeta): void {
   if (snapshot.index < Log.baseOf(log).index) return
   if (snapshot.index > Log.lastIndex(log)) return Log.resetTo(log, snapshot)
-  // With the same index the later record counts: a peer's file replaced this node's lost one.
+  // At the same index the later record wins: a peer's file replaced this node's lost file.
   log.snapshot = snapshot
   log.lostBase = null
   if (snapshot.index < log.offset.index) return
@@ -344,8 +342,8 @@ function foldTaken(log: Log.Log, snapshot: SnapshotMeta): void {
 }
 
 /**
- * Applies the snapshot in a segment's State record. The record is one step ahead of the batch after
- * it, which may install this very snapshot over a conflicting log.
+ * Applies the snapshot in a segment's State record. That record already reflects the batch after
+ * it, which may install the same snapshot over a conflicting log.
  */
 function foldState(log: Log.Log, snapshot: SnapshotMeta): void {
   const known = Log.termAt(log, snapshot.index)

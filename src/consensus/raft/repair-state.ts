@@ -12,21 +12,21 @@ export interface Repair {
   askTicks: number
   /** Number of requests, which determines the next peer to ask. */
   asked: number
-  /** The first missing index, or 0 for a lost base, that each peer has reported not to have. */
+  /** For each peer, the first missing index that it reported not to have. 0 means the snapshot. */
   readonly absent: Map<NodeId, Index>
   /** The number of requests to each peer since its last reply. */
   readonly unanswered: Map<NodeId, number>
   /** The voters that have campaigned recently, which shows that their logs are complete. */
   readonly candidates: Set<NodeId>
-  /** Ticks for which the peers are expected to elect a leader. */
+  /** The ticks left in which the peers may still elect a leader, before data is reported lost. */
   electionTicksLeft: number
-  /** The first missing index in the last note, so that each is noted once. */
+  /** The missing index that was logged last, so that each is logged only once. */
   noted: Index
   /** Whether it was reported that no peer has what is missing. */
   hopeless: boolean
 }
 
-/** A snapshot that is being sent to a peer. It is resent only after a failure, or `ticks`. */
+/** A snapshot that is being sent to a peer. It is resent only on failure, or after `ticks`. */
 export interface SnapshotOut {
   readonly index: Index
   ticks: number

@@ -27,8 +27,8 @@ const SNAPSHOT_TIMEOUTS = 10
 const RULE = 'PROTOCOL 9'
 
 /**
- * Puts entries into the holes of the same index and term, whoever sent them. The same index and
- * term mean the same entry (Log Matching, §5.3).
+ * Replaces corrupted entries by entries of the same index and term, whoever sent them. These are
+ * identical by Log Matching (§5.3). Returns how many were replaced.
  */
 export function fillHoles(s: State, entries: readonly LogEntry[], out: RaftOut): number {
   if (s.repair === null) return 0
@@ -46,10 +46,7 @@ export function fillHoles(s: State, entries: readonly LogEntry[], out: RaftOut):
   return found.length
 }
 
-/**
- * Reports the end of the repair, whether an entry, a snapshot or a leader's overwrite removed the
- * last hole.
- */
+/** Reports the end of the repair, once no entry is missing any more. */
 export function noteIfHealed(s: State, out: RaftOut): void {
   if (s.repair === null || !Log.isWhole(s.log)) return
   s.repair = null
@@ -69,11 +66,10 @@ export function tickRepair(s: State, isReceivingSnapshot: boolean, out: RaftOut)
   if (repair === null) return
   repair.silentTicks++
   if (repair.electionTicksLeft > 0) repair.electionTicksLeft--
-  // A node under repair never campaigns, so nothing else would make it drop a leader that has
-  // failed.
+  // Forget a silent leader here, because a node under repair never starts an election.
   const silent = repair.silentTicks >= 2 * s.options.electionTicks
   if (silent && s.role.type === 'follower') s.role.leader = null
-  // Do not ask the next peer, which would also send a snapshot, and might write one for that.
+  // While a snapshot arrives, ask no other peer, which might write and send a second snapshot.
   if (isReceivingSnapshot) {
     repair.askElapsed = 0
     return
@@ -102,7 +98,7 @@ export function onCandidate(s: State, from: NodeId): void {
   if (!isVoter(configuration, from)) return
   repair.candidates.add(from)
   if (voteResult(configuration, (id) => repair.candidates.has(id)) !== 'won') return
-  // To extend the wait, each must campaign again, since its log may get corrupted later.
+  // Each peer must campaign again to extend the wait, since its log may get corrupted later.
   repair.candidates.clear()
   repair.electionTicksLeft = HOPELESS_TIMEOUTS * s.options.electionTicks
 }
@@ -149,8 +145,8 @@ function ask(s: State, repair: Repair, peer: NodeId, out: RaftOut): void {
 }
 
 /**
- * Returns the first missing entry, and a window of the others that moves on when all peers were
- * asked, since no peer may have some of them.
+ * Returns the entries to request: the first missing entry, and a window of the others. The window
+ * moves on once all peers were asked, since some entries may exist on no peer.
  */
 function wantedNow(s: State, repair: Repair): EntryId[] {
   const { holes } = s.log
@@ -170,8 +166,8 @@ function wantedNow(s: State, repair: Repair): EntryId[] {
  * The peer may also report a commit that no other node knows of:
  * 1. Three nodes have the same log, and only n2 has a snapshot of it.
  * 2. The power fails. n3 stays away, and n2's snapshot file is damaged.
- * 3. n1 leads but commits nothing of its own term, as n2 acknowledges nothing without a base. So n1
- *    would never have a snapshot to send.
+ * 3. n1 leads but commits nothing of its own term, as n2 acknowledges nothing without its snapshot.
+ *    So n1 would never have a snapshot to send.
  */
 export function onFetchEntries(s: State, from: NodeId, m: FetchEntries, out: RaftOut): void {
   const { committed } = m
@@ -205,7 +201,7 @@ export function onFetchEntries(s: State, from: NodeId, m: FetchEntries, out: Raf
 }
 
 /**
- * Sends a snapshot at or above the requested index, or takes one and sends it when asked again.
+ * Sends a snapshot at or above the requested index, or takes one to send at the next request.
  * Returns false if neither is possible.
  */
 function offerSnapshot(s: State, wish: { to: NodeId; least: Index }, out: RaftOut): boolean {
@@ -217,9 +213,9 @@ function offerSnapshot(s: State, wish: { to: NodeId; least: Index }, out: RaftOu
   }
   const p = s.role.type === 'leader' ? s.role.progress.get(wish.to) : undefined
   // The peer has not replied to this leader yet, so no snapshot is sent:
-  // 1. A new leader sends one at once.
+  // 1. A new leader sends a snapshot at once.
   // 2. The peer stops before the leader has recorded its incarnation.
-  // 3. The next start looks like the first one, and the leader would wait for the snapshot
+  // 3. The leader cannot detect the restart, and the leader would wait for the snapshot
   //    indefinitely. The peer will ask again soon.
   if (p?.incarnation === null) return true
   const sending = p?.state === 'snapshot' ? p.pendingSnapshot : 0
@@ -249,7 +245,7 @@ export function onFetchEntriesReply(
   const without = missing === 0 ? m.snapshotAbsent : m.absent.some((id) => id.index === missing)
   if (without) s.repair.absent.set(from, missing)
   else s.repair.absent.delete(from)
-  // A peer that had some entries may have more, and is asked again at once.
+  // If the peer restored some entries, it may have more, so ask it again at once.
   if (filled === 0) return
   s.repair.askTicks = s.options.heartbeatTicks
   ask(s, s.repair, from, out)

@@ -16,9 +16,9 @@ export function onLogDamaged(s: State, out: RaftOut): void {
     if (isIdle && s.lastApplied > Log.snapshotIndex(s.log)) takeSnapshot(s, out)
     return
   }
-  // The first record makes a start ignore what is left of the old log:
+  // Begin with SnapshotInstalled, so that recovery ignores any rest of the old log. Otherwise:
   // 1. The old segments have the entries 11 to 90, after the snapshot at 10.
-  // 2. Power is lost when only the first one is deleted, so that they begin at 40.
+  // 2. Power is lost when only the first segment is deleted, so that the rest begin at 40.
   // 3. The new entries from 11 on would follow an entry of which the term is unknown.
   const records: WalRecord[] = [{ type: 'SnapshotInstalled', snapshot }]
   if (entries.length > 0) records.push({ type: 'Append', entries })

@@ -1,8 +1,9 @@
 /**
- * The shape of a log is everything except the content of its entries: term, vote, the end of the
- * snapshot, the configuration in effect, and the runs of equal terms up to the last entry. Each
- * batch on disk is followed by the resulting shape (docs/internals/decisions/0004). If part of the
- * log is corrupted, the next shape shows which entries are missing and how this node voted.
+ * The shape of a log is its metadata, everything except the content of its entries: term, vote, the
+ * end of the snapshot, the configuration in effect, and the runs of equal terms up to the last
+ * entry. Each batch on disk is followed by the resulting shape (docs/internals/decisions/0004). If
+ * part of the log is corrupted, the next shape shows which entries are missing and how this node
+ * voted.
  *
  * A shape has a limited size. Runs are written newest first, and the oldest ones may be left out. A
  * reader must not guess them.
@@ -32,21 +33,18 @@ const SNAPSHOT_LOST = 1
 export interface Shape {
   readonly term: number
   readonly votedFor: NodeId | null
-  /** The end of the snapshot; index 0 without one. */
+  /** The last entry that the snapshot covers, or index 0 if there is no snapshot. */
   readonly base: EntryId
-  /**
-   * The snapshot file that ends at the base. Null if there is none, or if an earlier version wrote
-   * the shape.
-   */
+  /** The snapshot file that ends at `base`. Null if there is none, or in an older format. */
   readonly snapshot: ShapeSnapshot | null
   /**
-   * Set if the snapshot that ended at the base is lost. The base is committed, which perhaps no
+   * Set if the snapshot that ended at `base` is lost. That entry is committed, which perhaps no
    * other node knows:
    * 1. A, one of two voters, loses its snapshot up to 7. B has the entries, but no snapshot.
-   * 2. The older records of A are damaged, too. Only a shape can tell that 7 is committed.
+   * 2. The older records of A are damaged, too. Only this flag can tell that 7 is committed.
    * 3. B takes a snapshot up to 7 only if A reports that. Without A nothing commits.
    *
-   * Written once the members have changed, which is a feature: 0.1.0 cannot read it.
+   * The flag is written only once the members have changed, because 0.1.0 cannot read it.
    */
   readonly snapshotLost?: true
   readonly lastIndex: Index
@@ -55,46 +53,40 @@ export interface Shape {
    * lost. Null before the cluster has formed.
    */
   readonly configuration: ConfigurationAt | null
-  /**
-   * Oldest first. If the first run begins later than the base, the entries in between are not
-   * listed.
-   */
+  /** The runs of equal terms, oldest first. The first run may start well after `base`. */
   readonly runs: readonly TermRun[]
 }
 
 /**
- * Maximum number of runs, of at most 16 bytes each. There are more only after that many elections
- * since the snapshot.
+ * Maximum number of term runs (16 bytes at most) in the log's metadata. A log has more only after
+ * that many elections since its snapshot.
  */
 export const RUNS_MAX = 64
 
-/** Maximum size that the log accepts. */
+/** The maximum size of an encoded shape that the WAL accepts. */
 const BYTES_MAX = 32 * 1024
 
-/**
- * If names and uids of the members take more than this, fewer runs are written, so that everything
- * fits.
- */
+/** With a larger configuration, only RUNS_MIN term runs are written, so that the metadata fits. */
 const CONFIGURATION_BYTES_USUAL = 800
 const RUNS_MIN = 16
 
 /**
- * Maximum size of a configuration, so that a shape has space for it. 20 members fit whose names and
- * hosts have 253 characters, the most that DNS allows.
+ * Maximum size of a configuration, so that it fits into the log's metadata. It allows 20 members
+ * whose names and hosts have 253 characters, the most that DNS allows.
  */
 export const CONFIGURATION_BYTES_MAX = 30_000
 
 /**
- * Maximum size before `longMemberLists` is enabled. A release without that feature stops at a shape
- * of more than 2,048 bytes.
+ * Maximum size of a configuration until `longMemberLists` is enabled. A release without that
+ * feature stops at log metadata of more than 2,048 bytes.
  */
 export const CONFIGURATION_BYTES_BEFORE = 1_300
 
-/** Encoded configurations. One is written with every batch, and changes only with the members. */
+/** Caches encoded configurations, because every WAL batch repeats the current configuration. */
 const ENCODED = new WeakMap<Configuration, Uint8Array>()
 
 /**
- * Returns the runs of equal terms after an index. Terms never decrease, so the begin of a run is
+ * Returns the runs of equal terms after an index. Terms never decrease, so the start of a run is
  * found by binary search and nothing has to be updated with each batch.
  */
 export function runsOf(log: Log, after: Index, max = RUNS_MAX): TermRun[] {
@@ -132,7 +124,10 @@ export function shapeOf(
   return isLost && haveChanged(configuration) ? { ...shape, snapshotLost: true } : shape
 }
 
-/** True once the members have changed. The feature set is lost with the snapshot, so infer it. */
+/**
+ * True once the members have changed. This implies the feature `memberChanges`, whose flag is lost
+ * with the snapshot.
+ */
 function haveChanged(members: ConfigurationAt | null): boolean {
   return members?.configuration.members.some(({ details }) => details !== undefined) === true
 }
@@ -162,7 +157,7 @@ export function reachableBytes(configuration: Configuration): number {
   })
 }
 
-/** Returns a member at its largest: a new one still gets a name, a uid and perhaps a token. */
+/** Returns a member at its largest size, after it has received a name, a uid and a join token. */
 function largest(member: Member): Member {
   const { uid, details } = member
   if (uid !== '' || details === undefined) return member
@@ -184,7 +179,7 @@ function encoded(configuration: Configuration): Uint8Array {
   return bytes
 }
 
-/** Returns the term at an index, or null if the shape does not list it. */
+/** Returns the term at an index, or null if this log metadata does not list it. */
 export function termIn(shape: Shape, index: Index): number | null {
   if (index === shape.base.index) return shape.base.term
   if (index > shape.lastIndex) return null
@@ -253,8 +248,8 @@ function readRuns(
   let below = whole.term + 1
   for (let i = 0; i < count; i++) {
     const run = { term: r.varint(), from: end - r.varint() }
-    // Newest first: each run has an earlier term than the one after it, and ends where that one
-    // begins.
+    // Runs are encoded newest first, so each must have a lower term and end before the previous
+    // run.
     const fits = run.from > whole.base.index && run.from <= end && run.term < below
     if (!fits || run.term < whole.base.term || run.term === 0) return null
     runs.push(run)

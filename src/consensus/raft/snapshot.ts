@@ -47,7 +47,7 @@ function isCheckpointOld(s: State): boolean {
 export function takeSnapshot(s: State, out: RaftOut): void {
   assert(s.takingSnapshot === null)
   const { snapshot } = s.log
-  // There is one snapshot per index, unless its file was lost.
+  // Take a second snapshot at the same index only if the first file is unreadable.
   const again = s.snapshotUnreadable && snapshot?.index === s.lastApplied
   assert(again || s.lastApplied > Log.snapshotIndex(s.log))
   const last = again ? present(snapshot) : Log.entryAt(s.log, s.lastApplied)
@@ -71,17 +71,13 @@ export function tickSnapshot(s: State, out: RaftOut): void {
   maybeTakeSnapshot(s, out)
 }
 
-/**
- * The file is on disk. The log before it can be deleted, except for some entries that slow
- * followers may need.
- */
+/** Called when a snapshot is on disk. Compacts the log, keeping some for slow followers. */
 export function onSnapshotTaken(s: State, snapshot: SnapshotMeta, out: RaftOut): void {
   s.takingSnapshot = null
   const again = s.snapshotUnreadable && snapshot.index === Log.snapshotIndex(s.log)
   if (snapshot.index <= Log.snapshotIndex(s.log) && !again) {
     out.note({ rule: '§7', event: 'snapshot-stale', index: snapshot.index })
-    // Another one may have become due while this one was written, and perhaps no entry follows that
-    // would start it.
+    // Another snapshot may have become due meanwhile, and no further entry may come to trigger it.
     maybeTakeSnapshot(s, out)
     return
   }
@@ -100,7 +96,7 @@ export function onSnapshotFailed(
   out: RaftOut,
 ): void {
   if (failed.peer === undefined && failed.unreadable === true) {
-    // If the digest differs, the snapshot has just been replaced at the same index.
+    // Ignore a report with another digest: that file has just been replaced at the same index.
     if (failed.snapshot.digest === s.log.snapshot?.digest) replaceSnapshot(s, failed.snapshot, out)
     return
   }
@@ -118,15 +114,15 @@ export function onSnapshotFailed(
   const p = s.role.progress.get(failed.peer)
   if (p === undefined || p.state !== 'snapshot' || p.pendingSnapshot !== failed.snapshot.index)
     return
-  // The next heartbeat asks whether the peer has the snapshot's last entry, and only a rejection
-  // sends it again. The peer may be down, or have got it from an earlier transfer.
+  // Probe for the snapshot's last entry with the next heartbeat, and resend only after a rejection.
+  // The peer may be down, or may have the snapshot from an earlier transfer.
   Progress.becomeProbe(p, Log.snapshotIndex(s.log) + 1)
   p.probeSent = true
   out.note({ rule: '§7', event: 'snapshot-failed', peer: failed.peer })
 }
 
 /**
- * Replaces an unreadable snapshot by one of the current state, which includes all of it:
+ * Replaces an unreadable snapshot by a snapshot of the current state. Otherwise:
  * 1. A leader's snapshot is damaged on its disk.
  * 2. A peer needs it. Each transfer fails.
  * 3. The cluster is idle, so no further snapshot becomes due, and the peer would never catch up.
@@ -141,7 +137,7 @@ function replaceSnapshot(s: State, damaged: SnapshotMeta, out: RaftOut): void {
 /** Sends a snapshot to a peer that needs entries which are not in the log any more. */
 export function sendSnapshot(s: State, to: NodeId, p: Progress.Progress, out: RaftOut): void {
   const snapshot = present(s.log.snapshot, 'snapshot of a compacted log')
-  // An unreachable peer could not receive it.
+  // Do not send a snapshot to a peer that is not replying.
   if (!p.recentActive) return
   const earlier = p.catchUp?.snapshotIndex ?? 0
   if (earlier > 0 && p.matchIndex >= earlier)
@@ -161,8 +157,7 @@ export function onSnapshotReceived(
   snapshot: SnapshotMeta,
   out: RaftOut,
 ): void {
-  // A snapshot may arrive before any message of its term, and no entry may have a later term than
-  // the node.
+  // Adopt the snapshot's term, which may be new here: no entry may have a later term than the node.
   if (snapshot.term > s.term) becomeFollower(s, snapshot.term, null, out)
   if (snapshot.index <= s.commitIndex) {
     out.note({ rule: '§7', event: 'snapshot-stale', peer: from, index: snapshot.index })
@@ -193,11 +188,11 @@ export function onSnapshotReceived(
 
 /** Returns why a snapshot is rejected although it is newer than the commit index, or null. */
 function refusal(s: State, snapshot: SnapshotMeta): string | null {
-  // The snapshot is of a configuration without this node, which could never take part again. One
-  // from before this node was added is followed by the entry that adds it.
+  // Reject a snapshot that has removed this node, which could then never take part again. A
+  // snapshot from before this node was added is fine, as the entry that adds it follows.
   const isMember = snapshot.configuration.members.some((member) => member.id === s.id)
   if (!isMember && addedAt(s.id) <= snapshot.index) return 'this node is no member in it'
-  // A snapshot below the lost base is rejected:
+  // Reject a snapshot that is older than this node's lost snapshot. Otherwise:
   // 1. This node's snapshot up to 30 is lost. The entries 31..40 are in its log and acknowledged.
   // 2. A peer sends its snapshot up to 20. With it, 31..40 would have to be dropped, although
   //    others count on them.

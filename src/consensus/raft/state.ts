@@ -23,13 +23,13 @@ export interface Follower {
 
 export interface ForwardedRead {
   readonly id: ReadId
-  /** Ticks since it was forwarded. */
+  /** Ticks since the read was forwarded. */
   elapsed: number
   /** This node's commitIndex when the read began. A repeated request keeps it. */
   readonly commitIndex: Index
   /** The index to apply before the read is answered; null until the leader has replied. */
   index: Index | null
-  /** True if the leader's link has been busy since, so the reply may be queued behind entries. */
+  /** True if a large message from the leader was in transit, which may delay the reply. */
   isBehindEntries?: true
 }
 
@@ -42,37 +42,34 @@ export interface PreCandidate {
 export interface Candidate {
   readonly type: 'candidate'
   readonly votes: Map<NodeId, boolean>
-  /** The batch with this node's own vote, which counts once it is on disk. */
+  /** The WAL batch with this node's own vote, which counts once it is on disk. */
   readonly voteBatch: number
   readonly transfer: boolean
 }
 
 export interface PendingRead {
   readonly id: ReadId
-  /** The follower that forwarded it; null for a read of this node. */
+  /** The follower that forwarded the read, or null for a local read. */
   readonly from: NodeId | null
 }
 
 export interface Delayed {
   readonly from: NodeId
   readonly request: Request
-  /** Ticks since it was received. */
+  /** Ticks since the request was received. */
   elapsed: number
 }
 
 export interface Leader {
   readonly type: 'leader'
-  /** One for each other replica. */
+  /** The replication progress of each other member. */
   readonly progress: Map<NodeId, Progress>
   heartbeatElapsed: number
-  /** The first entry of this leader, or the last one committed at the last check for a quorum. */
+  /** The commit index at the last quorum check, but at least this leader's first entry. */
   checkedIndex: Index
-  /**
-   * Agreed time was `base` when this node's clock showed `at` (both ms), at its first tick as
-   * leader.
-   */
+  /** At the leader's first tick, agreed time was `base` and the local clock was `at` (ms). */
   time: { readonly base: number; readonly at: number }
-  /** The last empty entry that advanced the time. The next one waits until it is committed. */
+  /** The last empty entry appended to advance agreed time. The next waits until it is committed. */
   timedBatch: { index: Index; time: number }
   uncommitted: { requests: number; bytes: number }
   /** Whether requests have to wait for a snapshot. Decided at each tick. */
@@ -84,17 +81,14 @@ export interface Leader {
    * index after its requests. (The name is part of the simulator's public types.)
    */
   readonly owedNews: Map<NodeId, Index>
-  /**
-   * Incremented with each round of reads and each restart of a peer. Every AppendEntries carries
-   * it.
-   */
+  /** A counter that every AppendEntries carries. Each ReadIndex round or peer restart raises it. */
   round: number
-  /** Reads that the current round confirms. The round was sent after they arrived. */
+  /** The reads that the heartbeat round in flight confirms. They arrived before it was sent. */
   confirming: { reads: PendingRead[]; index: Index; round: number } | null
-  /** Reads that arrived since, for the next round. */
+  /** Reads that arrived after the current heartbeat round was sent, and wait for the next. */
   queued: PendingRead[]
   transfer: { readonly to: NodeId; elapsed: number; sent: boolean } | null
-  /** The change of the members that a host waits for, and the member concerned. */
+  /** The membership change whose outcome the host awaits, and the member that it concerns. */
   change: { readonly number: number; readonly id: NodeId } | null
 }
 
@@ -134,18 +128,18 @@ export interface State {
   readonly options: Options
   readonly random: RandomState
 
-  // Persistent (§5.1).
+  // Persistent state (§5.1).
   term: number
   votedFor: NodeId | null
   readonly log: Log
-  /** The last one is in effect as soon as it is appended. Truncated with the log (§6). */
+  /** The log's configurations. The last takes effect when appended, and may be truncated (§6). */
   configurations: ConfigurationAt[]
 
-  // Volatile.
+  // Volatile state.
   commitIndex: Index
   /**
-   * The part of commitIndex confirmed by a leader, or by this node as leader. A peer may have
-   * reported the rest, from a later term.
+   * The highest commit index that a leader (possibly this node) has confirmed. `commitIndex` may be
+   * higher if a peer under repair reported a commit of a later term.
    */
   ledCommitIndex: Index
   /** The commit index in a leader's last message. Used only for the status. */
@@ -157,9 +151,9 @@ export interface State {
   /** Drawn from [electionWait, 2 * electionWait) at each change of term or role. */
   electionTimeout: number
   /**
-   * T, the minimum election timeout (§5.2). After a start it is `firstElectionTicks` and doubles
-   * with each election that this node begins, up to T. It becomes T once the node has voted for
-   * another one or heard from a leader.
+   * The minimum election timeout (§5.2). At startup it is `firstElectionTicks`, and doubles with
+   * each election that this node begins, up to `electionTicks`. It jumps to that limit once the
+   * node has voted for another node or heard from a leader.
    */
   electionWait: number
   failover?: Failover | undefined
@@ -168,7 +162,7 @@ export interface State {
   now: number
   /** The highest agreed time (ms) that the leader of `agreedTerm` sent, or this node assigned. */
   agreedTime: number
-  /** The latest term from whose leader a message, or from which an entry, was received. */
+  /** The latest term of any leader message or log entry that this node has received. */
   agreedTerm: number
   nextDeadline: number | null
   /**
@@ -179,24 +173,21 @@ export interface State {
 
   endedChange: EndedChange | null
 
-  /** The last emitted batch, and the last one that is on disk. */
+  /** The number of the last WAL batch emitted, and of the last batch that is on disk. */
   batch: number
   persistedBatch: number
-  /**
-   * This node's own matchIndex: every entry up to it is on disk, written by a batch that is still
-   * valid.
-   */
+  /** This node's own matchIndex: every entry up to it is on disk in its current version. */
   durableIndex: Index
-  /** The batch that last wrote the term, or 0 if none has since the start. */
+  /** The WAL batch that last wrote the term, or 0 if none has since startup. */
   termBatch: number
-  /** The oldest batch seen unsynced at a tick, and for how many ticks. */
+  /** The oldest WAL batch that a tick found unsynced, and for how many ticks it has waited. */
   unsynced: { batch: number; ticks: number }
 
   /** The snapshot that is being written. */
   takingSnapshot: SnapshotMeta | null
   /**
-   * Bytes applied since the last complete snapshot, by `weightOf`, and the part of them in the one
-   * being written.
+   * Bytes applied since the last complete snapshot (see `weightOf`), and how many of them the
+   * snapshot in progress covers.
    */
   appliedBytesSinceSnapshot: number
   takingSnapshotBytes: number
@@ -204,9 +195,7 @@ export interface State {
   writtenSnapshotBytes: number
   /** Ticks until a failed snapshot is tried again; 0 if none failed. */
   snapshotRetryTicks: number
-  /**
-   * The newest snapshot's file could not be read when a peer needed it. It has to be taken again.
-   */
+  /** True if the newest snapshot's file is unreadable, so that the snapshot must be taken again. */
   snapshotUnreadable: boolean
   held?: HeldLog | undefined
   /** The disk's state, as reported by the last Tick. */

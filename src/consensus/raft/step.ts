@@ -66,8 +66,8 @@ export function stepState(s: State, input: Input<Message>, out: RaftOut): void {
 }
 
 function onReceive(s: State, from: NodeId, m: Message, out: RaftOut): void {
-  // Repair messages name entries by index and term, and are independent of the current term. They
-  // neither raise it nor become stale.
+  // Handle repair messages regardless of their term. They name entries by index and term, so they
+  // neither raise the current term nor become stale.
   if (m.type === 'FetchEntries') return Repair.onFetchEntries(s, from, m, out)
   if (m.type === 'FetchEntriesReply') return Repair.onFetchEntriesReply(s, from, m, out)
   if (m.type === 'PreVote' || m.type === 'RequestVote') Repair.onCandidate(s, from)
@@ -119,7 +119,7 @@ function meetHigherTerm(s: State, from: NodeId, m: TermMessage, out: RaftOut): b
     out.note({ rule: 'thesis §4.2.3', event: 'vote-ignored-leader-alive', peer: from })
     return false
   }
-  // A pre-vote and its grant name a term that has not begun.
+  // Do not adopt the term of a pre-vote or its grant, because that term has not begun.
   if (m.type === 'PreVote' || (m.type === 'PreVoteReply' && m.voteGranted)) return true
   Election.becomeFollower(s, m.term, m.type === 'AppendEntries' ? from : null, out)
   return true
@@ -182,8 +182,8 @@ function tickLeader(s: State, leader: Leader, out: RaftOut): void {
     s.electionElapsed = 0
     measureGains(s, leader)
     if (!quorumActive(s, leader)) {
-      // Without a majority another node may lead already, and clients should not wait for this one
-      // (thesis §6.2).
+      // Step down: without a majority, another node may lead already, and clients should not wait
+      // here (thesis §6.2).
       out.note({ rule: 'thesis §6.2', event: 'stepped-down-without-quorum', term: s.term })
       return Election.becomeFollower(s, s.term, null, out)
     }
@@ -200,17 +200,14 @@ function tickLeader(s: State, leader: Leader, out: RaftOut): void {
   const heartbeat = leader.heartbeatElapsed >= s.options.heartbeatTicks
   if (heartbeat) leader.heartbeatElapsed = 0
   for (const [peer, p] of leader.progress) {
-    // The commit index is sent within a tick, unless entries carry it.
+    // Send a new commit index within a tick, unless entries have carried it.
     const hasNews = p.state === 'replicate' && p.sentCommit < Math.min(s.commitIndex, p.matchIndex)
     if (heartbeat || hasNews) sendHeartbeat(s, peer, out)
   }
   Members.tickMembers(s, leader, out)
 }
 
-/**
- * Whether a peer has replied since the last check for a quorum. If none does, the next check ends
- * this leadership.
- */
+/** Whether a peer has replied since the last quorum check. If none does, the leader steps down. */
 function hasActivePeer({ progress }: Leader): boolean {
   return progress.size === 0 || [...progress.values()].some((p) => p.recentActive)
 }

@@ -32,8 +32,8 @@ export function continuedTime(s: State): number {
 }
 
 /**
- * Clock value of a leader before its first tick. Agreed time stands still until then, as the last
- * known clock may be old:
+ * The placeholder for a leader's clock before its first tick. Agreed time stands still until then,
+ * as the last known clock value may be old. Otherwise:
  * 1. A candidate's process is suspended for a minute.
  * 2. When it continues, it handles the deciding vote before the next tick.
  * 3. Counted from the old clock, leases would expire for a minute in which no leader could renew

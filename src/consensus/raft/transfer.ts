@@ -44,7 +44,7 @@ export function onTransferLeadership(
   maybeSendTimeoutNow(s, out)
 }
 
-/** Asks the successor to start an election once its log is complete. It could not win before. */
+/** Asks the transfer's target to start an election once it has the whole log, and so can win. */
 export function maybeSendTimeoutNow(s: State, out: RaftOut): void {
   if (s.role.type !== 'leader' || s.role.transfer === null || s.role.transfer.sent) return
   const { transfer } = s.role
@@ -56,8 +56,8 @@ export function maybeSendTimeoutNow(s: State, out: RaftOut): void {
 
 /**
  * Transfers leadership at once to the peer with the longest log, as this leader cannot continue and
- * no other node would start an election for a while. Among equal ones it chooses one that has
- * replied lately, since another may be down.
+ * no other node would start an election for a while. In a tie it prefers a peer that has replied
+ * lately, since the others may be down.
  */
 export function handOff(s: State, leader: Leader, out: RaftOut): void {
   let best: { readonly to: NodeId; readonly p: Progress } | null = null
@@ -87,8 +87,9 @@ export function tickTransfer(s: State, out: RaftOut): void {
 
 /**
  * Starts an election without a pre-vote. Voters take part although they hear from the leader, which
- * has asked for it. Not before the first tick: a leader's agreed time advances with its clock from
- * its election on. From a clock that was never read it would jump and expire every lease.
+ * has asked for it. The request is rejected before this node's first tick. A leader's agreed time
+ * advances with its clock, so with a clock that was never read it would jump and expire every
+ * lease.
  */
 export function onTimeoutNow(s: State, from: NodeId, m: TimeoutNow, out: RaftOut): void {
   if (m.term !== s.term || s.role.type !== 'follower' || !mayCampaign(s)) return

@@ -32,7 +32,7 @@ export function onArriving(s: State, { from, term }: Arriving, out: RaftOut): vo
 export function reportSlowSync(s: State, leader: NodeId, out: RaftOut): void {
   const { batch, ticks } = s.unsynced
   if (batch <= s.persistedBatch || 2 * ticks < s.options.electionTicks || diskHangs(s)) return
-  // The message vouches for the term, and for nothing else.
+  // Send only if the term is on disk, because the term is all that this message vouches for.
   if (s.termBatch <= s.persistedBatch) out.sendAhead(leader, signOfLife(s))
 }
 

@@ -30,7 +30,7 @@ export interface TokenListener {
     readonly user: string
     /** SHA-256 of the token's secret part, in hex. */
     readonly digest: string
-    /** The log index of the login, which is the other part of the token. */
+    /** The login's log index. A token consists of its secret part and this index. */
     readonly index: number
   }): void
   /** The tokens of a user, or of all users for null, are not valid any more. */
@@ -53,7 +53,7 @@ export function runAuth(store: Store, auth: AuthRequest, context: AuthContext): 
   const { auth: users } = store
   const header = headerOf(store)
   if (context.principal !== null && !isForKeys(auth)) return encodeError(AUTH_ERRORS.keysOnly)
-  // The user that must keep the role `root`, so that authentication can always be disabled.
+  // This user must keep the role `root`, so that somebody can always disable authentication.
   const keeper = context.principal === null ? ROOT : toHex(context.principal)
   switch (auth.type) {
     case 'Status': {
@@ -83,7 +83,7 @@ export function runAuth(store: Store, auth: AuthRequest, context: AuthContext): 
       if (error !== null) return encodeError(error)
       const { name: user, password: digest } = auth.request
       context.tokens?.loggedIn({ user, digest, index: context.index })
-      // The member that generated the token's secret part prepends it.
+      // Return only the token's suffix. The member that generated the secret part prepends it.
       return encodeMessage(AuthenticateResponse, { header, token: `.${context.index}` })
     }
     case 'Disable':
@@ -102,7 +102,7 @@ export function runAuth(store: Store, auth: AuthRequest, context: AuthContext): 
   }
 }
 
-/** Executes one command of a change that Q replicas have signed. Returns why it failed, or null. */
+/** Executes one command of a change that a quorum has signed. Returns why it failed, or null. */
 export function changeAsQuorum(users: AuthStore, auth: AuthRequest): KvError | null {
   return isForKeys(auth) ? change(users, auth, ROOT, BUILT_IN_ROLES) : AUTH_ERRORS.keysOnly
 }
@@ -166,10 +166,10 @@ function change(
 }
 
 /**
- * The password was checked before the command was proposed:
+ * Rejects a login if users or roles have changed since the password was checked. Otherwise:
  * 1. A member compares a password with the hash, which takes 60 ms.
  * 2. Meanwhile the password is changed, and all tokens of the user are revoked.
- * 3. The login is applied. Without the revision, the old password would give a new token.
+ * 3. The login is applied. The old password gives a new token.
  */
 function checkLogin(users: AuthStore, name: string, caller: Caller | null): KvError | null {
   if (!users.enabled) return AUTH_ERRORS.notEnabled

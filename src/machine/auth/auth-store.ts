@@ -5,9 +5,9 @@
  * Invariants:
  * 1. The revision grows with each change except `enable`, so equal revisions mean equal
  *    permissions.
- * 2. While authentication is enabled, some user has the role `root`. That `keeper` is the user
- *    `root` or, where users are keys, the user that made the last change. Only a PBFT cluster file,
- *    or a change that Q replicas have signed, can leave the store without a root.
+ * 2. While authentication is enabled, some user has the role `root`. That user (`keeper`) is the
+ *    user `root` or, where users are keys, the user that made the last change. Only a PBFT cluster
+ *    file, or a change that Q replicas have signed, can leave the store without a root.
  */
 import { Hasher } from '../hash.js'
 import type { KvError } from '../kv/errors.js'
@@ -24,7 +24,7 @@ import { type Rights, ROOT, rightsOf } from './rights.js'
 
 /** Maximum size of all users and roles together. */
 export const AUTH_BYTES_MAX = 16 * 1024 * 1024
-/** Counted for each user, role and permission in addition to its texts. */
+/** Size overhead charged for each user, role and permission, in addition to its strings. */
 const RECORD_BYTES = 64
 /** Limit on the key intervals in the permission cache. Above it, the cache is cleared. */
 const RIGHTS_INTERVALS_MAX = 200_000
@@ -84,7 +84,7 @@ export class AuthStore {
     return roles.includes(ROOT) || (roles.includes(builtIn) && !this.#roles.has(builtIn))
   }
 
-  /** Returns everything, sorted by name. */
+  /** Returns the whole auth state, with users and roles sorted by name. */
   capture(): AuthState {
     return {
       enabled: this.#enabled,
@@ -94,13 +94,12 @@ export class AuthStore {
     }
   }
 
-  /** Like `capture`, but unsorted, which is much faster. */
+  /** Returns the whole auth state unsorted, which is much faster than `capture`. */
   records(): AuthState {
     const [users, roles] = [[...this.#users.values()], [...this.#roles.values()]]
     return { enabled: this.#enabled, revision: this.#revision, users, roles }
   }
 
-  /** Replaces everything. */
   restore(state: AuthState): void {
     this.#users.clear()
     this.#roles.clear()
@@ -149,7 +148,7 @@ export class AuthStore {
     return roots.map(({ name }) => name)
   }
 
-  /** Returns whether authentication was enabled. */
+  /** Disables authentication. Returns false if it was already disabled. */
   disable(): boolean {
     if (!this.#enabled) return false
     this.#enabled = false
@@ -201,7 +200,7 @@ export class AuthStore {
     return this.#changeRole({ name, permissions: [] })
   }
 
-  /** Also revokes the role from all users, so that they do not get a later one of that name. */
+  /** Also revokes the role from all users, so that they do not inherit a new role of that name. */
   deleteRole(name: string): KvError | null {
     if (this.#enabled && name === ROOT) return AUTH_ERRORS.invalidManagement
     const role = this.#roles.get(name)
@@ -213,7 +212,7 @@ export class AuthStore {
     return this.#changed()
   }
 
-  /** Replaces the type of a permission that the role has for the same range. */
+  /** If the role already has a permission for the same range, the new permission replaces it. */
   grantPermission(name: string, permission: Permission): KvError | null {
     const role = this.#roles.get(name)
     if (role === undefined) return AUTH_ERRORS.roleNotFound

@@ -16,15 +16,15 @@ export interface User {
   /** The auth revision when the server identified the user or, with `mustBeCurrent`, at login. */
   readonly revision: number
   /**
-   * Set for a JSON Web Token, which every change of users or roles invalidates. Encoded once the
-   * feature `senders` is enabled.
+   * Set for a JSON Web Token, which every change of users or roles invalidates. The flag is written
+   * to the log only once the feature `senders` is enabled.
    */
   readonly mustBeCurrent?: true
 }
 
 export type Caller =
   | User
-  /** A member's own work, such as automatic compaction. It may do everything. */
+  /** A member's internal operation, such as automatic compaction. It has all permissions. */
   | { readonly type: 'Cluster'; readonly revision: number }
 
 /** Returns the user for a client's public key. Its name is the key in hex. */
@@ -33,7 +33,7 @@ export function callerOfKey(principal: Uint8Array, revision: number): User {
 }
 
 export interface Call {
-  /** Null if the command has none, or a malformed one. */
+  /** Null if the command's caller prefix is missing or malformed. */
   readonly caller: Caller | null
   readonly command: Uint8Array
 }

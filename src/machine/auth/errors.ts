@@ -32,7 +32,7 @@ export const AUTH_ERRORS = {
   roleEmpty: invalid('role name is empty'),
   permissionNotGiven: invalid('permission not given'),
   invalidManagement: invalid('invalid auth management'),
-  /** The same for an unknown user and for a wrong password. */
+  /** An unknown user and a wrong password both get this error. */
   loginFailed: invalid('authentication failed, invalid user ID or password'),
   /** This error makes clientv3 log in again. */
   oldRevision: invalid('revision of auth store is old'),

@@ -16,7 +16,7 @@ import { type Access, allows, BACKUP_ROLE, type Rights } from './rights.js'
 
 type State = Pick<Store, 'auth' | 'leases'>
 
-/** Keys are never empty, so this is the whole store. */
+/** The range of all keys. It can start at '\0' because keys are never empty. */
 const ALL_KEYS: KeyRange = { key: '\0', end: null }
 
 /** Returns why the caller may not send the command, or null. */
@@ -30,7 +30,7 @@ export function permit(state: State, caller: Caller | null, command: Command): K
   if (rights === null) return needsRoot(command) ? AUTH_ERRORS.userNotFound : AUTH_ERRORS.denied
   if (command.type === 'Auth') return permitAuth(state, caller.name, rights, command.request)
   if (needsRoot(command)) return rights.isRoot ? null : AUTH_ERRORS.denied
-  // The password or the certificate may belong to an earlier user of the same name.
+  // Reject an outdated login, which may belong to a deleted user of the same name.
   if (caller.revision < auth.revision) return AUTH_ERRORS.oldRevision
   return rights.isRoot || new Check(state, rights).command(command) ? null : AUTH_ERRORS.denied
 }
@@ -84,11 +84,11 @@ function permitAuth(
   }
 }
 
-/** Checks the parts of one command. */
+/** Checks one user's permissions for each key and lease that a command touches. */
 class Check {
   readonly #state: State
   readonly #rights: Rights
-  /** Leases whose keys were checked, as a transaction may name one many times. */
+  /** Leases already found writable. A transaction may name the same lease many times. */
   readonly #writable = new Set<string>()
 
   constructor(state: State, rights: Rights) {
@@ -120,7 +120,7 @@ class Check {
       case 'LeaseGrant':
       case 'Alarm':
         return true
-      // An invalid command only returns its error. The last two cases are decided by `permit`.
+      // An invalid command only returns its error. `permit` decides Auth and Compact earlier.
       case 'Refused':
         return true
       case 'Auth':
@@ -129,7 +129,7 @@ class Check {
     }
   }
 
-  /** A transaction is allowed only if both branches are, whichever is executed. */
+  /** The user needs the permissions of both branches, whichever branch is executed. */
   #txn({ compare, success, failure }: TxnRequest): boolean {
     return (
       compare.every((one) => this.#may('read', one)) &&
@@ -153,9 +153,7 @@ class Check {
     }
   }
 
-  /**
-   * A user that attaches a key to a lease can delete the lease's other keys by letting it expire.
-   */
+  /** A put with a lease needs write access to all of the lease's keys, which expire with it. */
   #put({ key, prevKv, lease }: PutRequest): boolean {
     const range: KeyRange = { key: latin1Decode(key), end: '' }
     return (
@@ -173,7 +171,7 @@ class Check {
     return allows(this.#rights, access, keyRange(key, rangeEnd))
   }
 
-  /** Whether all keys of a lease are allowed. A lease that does not exist has none. */
+  /** Whether the user has this access to all keys of the lease. True for an unknown lease. */
   #lease(access: Access, id: string): boolean {
     if (access === 'write' && this.#writable.has(id)) return true
     for (const key of this.#state.leases.get(id)?.keys ?? [])

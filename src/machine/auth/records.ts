@@ -20,9 +20,9 @@ export interface User {
 
 export interface Permission {
   readonly type: Permission_Type
-  /** Latin1. */
+  /** The first key of the range, as a latin1 string. */
   readonly key: string
-  /** Latin1. As in etcd: '' for the key alone, and one zero byte for all keys from it on. */
+  /** The range's end in latin1. As in etcd, '' means `key` alone, and '\0' means no limit. */
   readonly end: string
 }
 

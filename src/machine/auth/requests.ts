@@ -98,7 +98,7 @@ export function isAuthQuery({ type }: AuthRequest): boolean {
   )
 }
 
-/** Maximum length of a name in UTF-8: longer ones do not fit into etcd's file. */
+/** Maximum UTF-8 length of a user or role name. Longer names do not fit into etcd's db file. */
 export const NAME_BYTES_MAX = 1_024
 
 const BCRYPT = /^\$2[abxy]?\$\d\d\$[./A-Za-z0-9]{53}$/
@@ -127,7 +127,7 @@ function checkName(name: string): KvError | null {
   return utf8Encode(name).length > NAME_BYTES_MAX ? AUTH_ERRORS.nameTooLong : null
 }
 
-/** Without a hash, the user cannot log in with a password. */
+/** Requires a bcrypt hash or no password. A user without a hash cannot log in with a password. */
 function checkPassword(given: { password: string; hashedPassword: string }): KvError | null {
   const isHash = given.hashedPassword === '' || BCRYPT.test(given.hashedPassword)
   return given.password === '' && isHash ? null : AUTH_ERRORS.passwordNotHashed

@@ -10,7 +10,7 @@ export const BACKUP_ROLE = 'quorate:backup'
 /** PBFT: may read incident recordings and traces. */
 export const INCIDENTS_ROLE = 'quorate:incidents'
 
-/** Like `root`, these are granted without being created. */
+/** The roles that, like `root`, can be granted without being created first. */
 export const BUILT_IN_ROLES: readonly string[] = [BACKUP_ROLE, INCIDENTS_ROLE]
 
 export type Access = 'read' | 'write'
@@ -23,7 +23,7 @@ export interface Rights {
   readonly write: readonly Interval[]
 }
 
-/** `roles` are the names, and `find` returns undefined for a role that does not exist. */
+/** Merges the permissions of the named roles. `find` returns undefined for an unknown role. */
 export function rightsOf(
   roles: readonly string[],
   find: (name: string) => Role | undefined,

@@ -4,11 +4,11 @@
  */
 import { getNumber, setNumber } from '../../base/bytes.js'
 
-/** Page size of the files that are written here. */
+/** Page size of the bbolt files that Quorate writes. */
 export const PAGE_BYTES = 4_096
 /** Header of a page: id, flags, count, overflow. */
 export const PAGE_HEAD_BYTES = 16
-/** A page lists its elements first, then their keys and values. */
+/** Size of an element header. A page has all element headers first, then keys and values. */
 export const ELEMENT_BYTES = 16
 
 export const PAGE_FLAGS = { BRANCH: 0x01, LEAF: 0x02, META: 0x04, FREELIST: 0x10 } as const
@@ -24,7 +24,7 @@ const SUM_AT = 56
 
 export interface Meta {
   readonly pageBytes: number
-  /** Root page of the bucket that holds all others. */
+  /** Root page of the top-level bucket, which contains all other buckets. */
   readonly root: number
   readonly freelist: number
   /** Number of pages. */

@@ -27,10 +27,10 @@ export interface BackupFile {
   read(at: number, length: number): Uint8Array
 }
 
-/** Smallest and largest page size of the machines that etcd runs on. */
+/** The range of OS page sizes on the platforms that etcd supports. */
 const PAGE_BYTES_MIN = 1_024
 const PAGE_BYTES_MAX = 64 * 1_024
-/** Longest page with its overflow: far more than the largest request of etcd. */
+/** Maximum size of a page with its overflow pages. It far exceeds etcd's largest request. */
 const RUN_BYTES_MAX = 256 * 1_024 * 1_024
 
 const { BRANCH, LEAF } = PAGE_FLAGS
@@ -128,7 +128,7 @@ function newestMeta(file: BackupFile): Meta {
   demand(file.bytes > 0, 'it is empty')
   const first = readMeta(file.read(0, PAGE_BYTES_MIN))
   const metas = typeof first === 'string' ? [] : [first]
-  // If the first is damaged, the page size is unknown, and each is tried.
+  // If the first meta page is corrupted, the page size is unknown, so try every size.
   const sizes: number[] = []
   for (let size = PAGE_BYTES_MIN; size <= PAGE_BYTES_MAX; size *= 2) sizes.push(size)
   for (const size of typeof first === 'string' ? sizes : [first.pageBytes]) {
@@ -163,7 +163,7 @@ function childrenOf(page: Uint8Array, id: number): number[] {
   )
 }
 
-/** Checks that all elements lie within the page. */
+/** Reads the page header, and checks that all element headers lie within the page. */
 function headOf(page: Uint8Array, id: number): { count: number; flags: number } {
   demand(page.length >= PAGE_HEAD_BYTES, `page ${id} is truncated`)
   const head = readPageHead(page)

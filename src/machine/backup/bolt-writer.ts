@@ -1,6 +1,7 @@
 /**
- * Writes a bbolt file as a stream. The first pages name the root, so each bucket is measured before
- * it is written. Only a number and a key for each page are kept in memory.
+ * Writes a bbolt file as a stream. The meta pages come first and need the root's page number, so
+ * each bucket is measured before it is written. Only a number and a key for each page are kept in
+ * memory.
  */
 import { assert, present } from '../../base/assert.js'
 import { setNumber } from '../../base/bytes.js'
@@ -21,7 +22,7 @@ export interface Content<T> {
   readonly name: string
   /** Length of the longest key. */
   readonly keyBytesMax: number
-  /** In the order of the keys' bytes. */
+  /** Iterates over the entries in byte order of their keys. */
   items(): Iterator<T>
   keyBytes(item: T): number
   valueBytes(item: T): number
@@ -29,7 +30,7 @@ export interface Content<T> {
   writeValue(item: T, out: Uint8Array, at: number): void
 }
 
-/** Maximum size of a blob. */
+/** Maximum size of one chunk of the output stream. */
 export const BLOB_BYTES: number = 32 * 1_024
 /** The number of items that one step of `measure` handles. */
 const MEASURED_AT_ONCE = 1_024
@@ -39,7 +40,7 @@ const FREELIST = 2
 /** A bucket that is written into a file: first measured, then written. */
 export interface Bucket {
   readonly name: string
-  /** Pages of the whole bucket, once it is measured. */
+  /** The number of pages in the whole bucket. Valid after `measure`. */
   readonly pages: number
   /** The number of pages of the bucket's root, which comes last. */
   readonly top: number
@@ -48,7 +49,10 @@ export interface Bucket {
   write(from: number): Generator<Uint8Array, void>
 }
 
-/** Yields null after each step of the measuring, then the file's length, then its content in blobs. */
+/**
+ * Yields null after each step of measuring the buckets, then the file's length, then its content in
+ * chunks.
+ */
 export function* writeBolt(
   buckets: readonly Bucket[],
 ): Generator<Uint8Array | number | null, undefined> {
@@ -84,12 +88,15 @@ interface Child {
   readonly page: number
 }
 
-/** Fills each leaf with as many items as fit. An item that is longer than a page has a leaf of its own. */
+/**
+ * Lays out a bucket as a B+ tree. Each leaf gets as many items as fit, and an item that is longer
+ * than a page gets its own leaf.
+ */
 export class BucketOf<T> implements Bucket {
   readonly #content: Content<T>
   /** Number of items in each leaf. */
   readonly #leaves: number[] = []
-  /** Pages of each level above the leaves; empty where there is one leaf. */
+  /** The page count of each level above the leaves. Empty if there is only one leaf. */
   readonly #levels: number[] = []
   pages = 0
   top = 0
@@ -169,7 +176,7 @@ export class BucketOf<T> implements Bucket {
     return ELEMENT_BYTES + this.#content.keyBytes(item) + this.#content.valueBytes(item)
   }
 
-  /** Returns the first key. */
+  /** Writes one leaf page, and returns its first key. */
   #writeLeaf(out: Uint8Array, id: number, items: readonly T[]): Uint8Array {
     const content = this.#content
     const count = items.length
@@ -195,7 +202,7 @@ export class BucketOf<T> implements Bucket {
   }
 }
 
-/** Pages that are yielded together. */
+/** A buffer of consecutive pages that are yielded together. */
 class Blob {
   readonly #bytes: Uint8Array
   #used = 0

@@ -31,10 +31,10 @@ export const META_KEYS = {
 export const OWN_BUCKET = 'quorate'
 export const CLUSTER_ID = 'clusterId'
 
-/** Length of a revision and its position within the revision: 8 bytes, `_`, 8 bytes. */
+/** Length of an encoded revision: 8 bytes of main revision, `_`, 8 bytes of sub-revision. */
 export const REVISION_BYTES = 17
 const SEPARATOR = 0x5f
-/** Follows the revision of a deletion. */
+/** The tombstone marker `t`, which etcd appends to the revision of a deletion. */
 export const DELETED = 0x74
 
 export interface Revision {
@@ -42,7 +42,7 @@ export interface Revision {
   readonly sub: number
 }
 
-/** 64 bits, big-endian. */
+/** Writes a 64-bit big-endian integer. */
 export function writeNumber(out: Uint8Array, at: number, value: number): void {
   let rest = value
   for (let i = 7; i >= 0; i--) {
@@ -86,17 +86,14 @@ export function readRevision(bytes: Uint8Array): Revision | null {
 
 export const LEASE_KEY_BYTES = 8
 
-/** Returns the key for an unsigned id. */
+/** Returns a lease's key in the lease bucket. `id` must be unsigned. */
 export function leaseKey(id: bigint): Uint8Array {
   const out = new Uint8Array(8)
   new DataView(out.buffer).setBigUint64(0, id)
   return out
 }
 
-/**
- * Encodes leasepb.Lease: the id and the time to live (s), which begins anew when the file is
- * restored.
- */
+/** Encodes a leasepb.Lease: the id and the TTL (s). The TTL restarts when the file is restored. */
 export function leaseValue(id: bigint, ttl: number): Uint8Array {
   const out = new Uint8Array(LEASE_BYTES_MAX)
   let at = 0
@@ -111,7 +108,7 @@ export function leaseValue(id: bigint, ttl: number): Uint8Array {
 /** Two numbers of up to 10 bytes, each with its tag. */
 const LEASE_BYTES_MAX = 22
 
-/** Returns null if it is malformed. Ignores the remaining time, which etcd may have stored. */
+/** Decodes a leasepb.Lease, or returns null if it is malformed. Ignores the remaining TTL. */
 export function readLease(value: Uint8Array): { id: string; ttl: number } | null {
   const fields = [0n, 0n, 0n]
   try {

@@ -57,7 +57,7 @@ const WITHOUT_EFFECT: ReadonlySet<number> = new Set([
   ...[1300, 1301, 1302, 9900],
 ])
 
-/** Returns the index of the last entry that the file contains. Throws BackupError. */
+/** Returns the index of the last log entry applied to the db file. Throws BackupError. */
 export function appliedIndexOf(file: BoltReader): number {
   for (const { key, value } of file.entries(BUCKETS.meta)) {
     if (latin1Decode(key) !== META_KEYS.consistentIndex) continue
@@ -76,7 +76,7 @@ const REJECTED: readonly KvError[] = [
   AUTH_ERRORS.permissionNotGiven,
 ]
 
-/** The log is intact, but only etcd can say what one of its entries does. */
+/** The log is intact, but the effect that one of its entries had in etcd cannot be determined. */
 export class UnknownOutcome extends BackupError {
   constructor(index: number, why: string) {
     super(`entry ${index} of its log cannot be executed: ${why}`)
@@ -84,7 +84,7 @@ export class UnknownOutcome extends BackupError {
 }
 
 export interface Replay {
-  /** The file that the store was read from, with its users. */
+  /** The db file from which the store, including its users, was read. */
   readonly file: Pick<BoltReader, 'entries'>
   /** `log.earlier` must include the entries for which `concernsAlarms` is true. */
   readonly log: Pick<EtcdLog, 'earlier' | 'entries'>
@@ -104,7 +104,7 @@ function alarmChangeOf({ request }: EtcdEntry): AlarmRequest | null {
 
 /** Replays the log, then clears and returns the active alarms. Throws BackupError. */
 export function replay(store: Store, { file, log, hash }: Replay): readonly Alarm[] {
-  // The earlier alarms are repeated, since the file of etcd 3.4 can be ahead of its own index:
+  // Replay older alarm entries too, because etcd 3.4's file can be ahead of its consistent index:
   // 1. A key is deleted during an alarm. The file gets the index of that entry.
   // 2. A put is rejected, and the alarm is cleared. Neither moves the index.
   // 3. The file has no alarm, so the put would be executed here.
@@ -116,7 +116,7 @@ export function replay(store: Store, { file, log, hash }: Replay): readonly Alar
   for (const { index, request } of [...repeated, ...log.entries]) {
     const fields = fieldsOf(request)
     if (fields === null) throw new BackupError(`entry ${index} of its log is malformed`)
-    // A request of the v2 API has a method in field 2, and other fields with other meanings.
+    // Skip requests of the v2 API, which have a method in field 2 and a different schema.
     if (fields.messages.includes(2)) continue
     for (const field of fields.messages.filter((one) => !WITHOUT_EFFECT.has(one))) {
       const tag = TAGS.get(field)
@@ -155,7 +155,7 @@ function execute(store: Store, logged: Command, execution: Execution): void {
   const command = withHash(logged, hash)
   const invalid = checkCommand(command)
   if (invalid !== null && REJECTED.includes(invalid)) return
-  // A transaction in the log was within etcd's limit, which a flag can raise.
+  // Accept a logged transaction with too many operations: a flag can raise etcd's limit.
   if (invalid !== null && invalid !== KV_ERRORS.tooManyOps)
     throw new UnknownOutcome(index, invalid.message)
 
@@ -167,15 +167,15 @@ function execute(store: Store, logged: Command, execution: Execution): void {
     const context = { caller, context: { index, time: 0 }, readAt: null, ...listeners }
     const result = decodeResult(finish(runCommand(store, one, context)))
     store.commit()
-    // Without a change it does not matter whether etcd has executed it.
+    // It is unknown whether etcd executed the command, which matters only if it changes state.
     if (doubt !== null && state() !== before) throw new UnknownOutcome(index, doubt)
-    // All errors with this code are limits that etcd does not have.
+    // RESOURCE_EXHAUSTED here means a limit of Quorate that etcd does not have.
     if (result?.ok === false && result.error.code === KV_ERRORS.answerTooLarge.code)
       throw new UnknownOutcome(index, result.error.message)
     return result?.ok === true
   }
   if (run(command, verdict === 'executed' ? null : verdict.doubt) || command.type !== 'Txn') return
-  // In etcd, only the member that responds to the client executes a transaction's ranges.
+  // The Txn failed, so retry it without its ranges. In etcd, only the responding member runs them.
   const isWrite = ({ request }: RequestOp) => request?.$case !== 'requestRange'
   const { compare, success, failure } = command.request
   const request = { compare, success: success.filter(isWrite), failure: failure.filter(isWrite) }
@@ -187,7 +187,7 @@ function callerOf(header: Fields | null): Caller | null {
   return name === '' ? null : { type: 'User', name, revision: Number(header?.number(3)) }
 }
 
-/** From 3.5 on, etcd's log has the hash of a password, in base64. */
+/** Replaces a logged password by its hash. Since 3.5, etcd logs the hash itself, in base64. */
 function withHash(command: Command, hash: Replay['hash']): Command {
   if (command.type !== 'Auth') return command
   const hashed = <T extends { password: string; hashedPassword: string }>(request: T): T => ({

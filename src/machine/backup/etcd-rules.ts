@@ -19,7 +19,7 @@ export type Verdict = 'executed' | 'rejected' | { readonly doubt: string }
 interface Circumstances {
   /** The user in the request's header. */
   readonly caller: Caller | null
-  /** The alarms that etcd enforces if it has not restarted since they changed. */
+  /** The alarms that etcd enforces, provided that it has not restarted since the last change. */
   readonly obeyed: Alarms
 }
 
@@ -32,7 +32,8 @@ export function verdictOf(
     command.type === 'Txn' ? { ...command, request: shallowTxn(command.request) } : command
   if (obeyed.refusal(shallow) !== null) return 'rejected'
   const isDenied = !isUnchecked(store, command) && permit(store, caller, command) !== null
-  // A new alarm also disables etcd's permission checks, until it is cleared or etcd restarts.
+  // A denial is certain only without an alarm: a new alarm disables etcd's permission checks until
+  // it is cleared or etcd restarts.
   if (isDenied && obeyed.size === 0 && isAlwaysDenied(store, shallow, caller)) return 'rejected'
   if (store.alarms.refusal(command) !== null || (isDenied && obeyed.size > 0))
     return { doubt: 'etcd does not always reject it during an alarm' }
@@ -43,7 +44,7 @@ export function verdictOf(
   return 'executed'
 }
 
-/** Strips what some versions do not check: nested transactions, and a put's lease and prevKv. */
+/** Strips what some etcd versions do not check: nested Txns, and a put's lease and prevKv. */
 function shallowTxn(txn: TxnRequest): TxnRequest {
   const shallow = ({ request }: RequestOp): RequestOp[] => {
     if (request?.$case === 'requestTxn') return []
@@ -60,25 +61,25 @@ function isUnchecked({ leases }: Store, command: Command): boolean {
 }
 
 function isAlwaysDenied(store: Store, shallow: Command, caller: Caller | null): boolean {
-  // etcd looks at the user only when it checks a key.
+  // etcd authorizes a Txn key by key, so it never denies an empty Txn.
   if (shallow.type === 'Txn') {
     const { compare, success, failure } = shallow.request
     if (compare.length + success.length + failure.length === 0) return false
   }
-  // etcd 3.5.16 accepts this from root with an outdated login, and 3.4.23 does not.
+  // etcd 3.5.16 lets root revoke a lease with an outdated login, but 3.4.23 does not.
   const isRoot = caller?.type === 'User' && store.auth.rightsOf(caller.name)?.isRoot === true
   if (shallow.type === 'LeaseRevoke' && isRoot) return false
   return permit(store, caller, shallow) !== null
 }
 
 function isDisputed({ auth }: Store, change: AuthRequest): boolean {
-  // An empty password then allows a login in etcd 3.4, but in 3.5 no password does.
+  // After a change to an empty password, etcd 3.4 accepts it at login, but 3.5 accepts none.
   if (change.type === 'UserChangePassword')
     return change.request.password === '' && change.request.hashedPassword === ''
   if (change.type !== 'RoleGrantPermission' || change.request.perm === undefined) return false
   const { name, perm } = change.request
   const [key, end] = [latin1Decode(perm.key), latin1Decode(perm.rangeEnd)]
-  // etcd replaces only the first permission that starts at a key, and their order is undefined.
+  // Of a role's permissions with the same start key, etcd replaces an arbitrary one.
   const rivals = auth.role(name)?.permissions.filter((one) => one.key === key) ?? []
   return key === '' || (rivals.length > 1 && rivals.some((one) => one.end === end))
 }

@@ -15,7 +15,7 @@ import { BUCKETS, readNumber } from './etcd-file.js'
 
 export const AUTH_KEYS = { enabled: 'authEnabled', revision: 'authRevision' } as const
 
-/** The key of a user or role, in latin1. */
+/** Returns the bucket key of a user or role: the name's UTF-8 bytes as a latin1 string. */
 export function nameKey(name: string): string {
   return latin1Decode(utf8Encode(name))
 }

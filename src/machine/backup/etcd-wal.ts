@@ -11,7 +11,7 @@ const RECORD = { metadata: 1, entry: 2, state: 3, crc: 4, snapshot: 5 } as const
 const ENTRY = { normal: 0n, change: 1n } as const
 const LENGTH_BYTES = 8
 const SECTOR_BYTES = 512
-/** etcd begins the next file once one has this size. */
+/** etcd starts a new WAL file once the current file has this size. */
 const FULL_FILE_BYTES = 64_000_000
 const FILE_NAME = /^[0-9a-f]{16}-[0-9a-f]{16}\.wal$/
 
@@ -21,24 +21,24 @@ interface Position {
 }
 
 export interface EtcdEntry extends Position {
-  /** An InternalRaftRequest. Empty for a change of the members and for a new leader's entry. */
+  /** An encoded InternalRaftRequest. Empty for a membership change or a leader's no-op entry. */
   readonly request: Uint8Array
   /** A ConfChange, or empty. */
   readonly change: Uint8Array
 }
 
 export interface EtcdLog {
-  /** The member that wrote it, in hex. */
+  /** The id of the member that wrote the log, in hex. */
   readonly memberId: string
   /** The entries after the requested index, without a gap. */
   readonly entries: readonly EtcdEntry[]
-  /** The entries between `wholeAfter` and the requested index that `isWanted` selects. */
+  /** The entries up to the requested index that the caller's `isWanted` filter selected. */
   readonly earlier: readonly EtcdEntry[]
   /** The files have every entry after this index. */
   readonly wholeAfter: number
-  /** Oldest first. */
+  /** The snapshots that the log records, oldest first. */
   readonly snapshots: readonly Position[]
-  /** Of two members, the one with the higher term, and then index, has the newer log. */
+  /** The position of the last entry. Compare the term, then the index, to find the newer log. */
   readonly last: Position
 }
 
@@ -59,8 +59,8 @@ export function readEtcdLog(
   let committed = 0
   const snapshots: Position[] = []
   let kept: EtcdEntry[] = []
-  // A snapshot from the leader replaces the log. After a crash etcd may continue without it, so it
-  // counts only once an entry follows it, or at the end.
+  // A snapshot from the leader replaces the log. After a crash etcd may ignore the snapshot, so
+  // install it only when an entry follows it or the log ends.
   const installSnapshotBefore = (index: number): void => {
     const snapshot = snapshots.at(-1)
     if (snapshot === undefined || snapshot.index >= index) return
@@ -135,7 +135,7 @@ interface FileContext {
   readonly isLast: boolean
 }
 
-/** Returns the last checksum. */
+/** Yields the records of one WAL file, and returns the last checksum. */
 function* recordsIn(
   file: Uint8Array,
   { name, sumBefore, isLast }: FileContext,
@@ -159,9 +159,9 @@ function* recordsIn(
     at = frame.end
     lastType = type
   }
-  // etcd syncs the first two records before the file gets its name.
+  // A file has at least two records, because etcd syncs them before it renames the file.
   if (count < 2 || (at < file.length && !isEnd(file, view, { at, isLast }))) throw damaged()
-  // Only the record of a snapshot can fill a file without beginning the next.
+  // A full file must have a successor, unless a snapshot record filled it.
   if (isLast && at >= FULL_FILE_BYTES && lastType !== RECORD.snapshot)
     throw new BackupError(`its log file after ${name} is missing`)
   return sum
@@ -210,9 +210,9 @@ function frameEnd(view: DataView, at: number): number | null {
 }
 
 /**
- * True if only preallocated space follows, or a torn write, of which etcd has acknowledged nothing.
- * A power loss can also leave whole records after an empty sector. But so does a sector that the
- * disk lost later, and then they were acknowledged, so that counts as corruption.
+ * True if the log ends at `at`: only preallocated space or an unacknowledged torn write follows.
+ * Valid records after a zeroed sector count as corruption. A power loss can cause that pattern, but
+ * so can a sector that the disk lost after those records were acknowledged.
  */
 function isEnd(
   file: Uint8Array,
@@ -238,11 +238,11 @@ function hasEmptySector(file: Uint8Array, from: number, end: number): boolean {
 }
 
 export interface Fields {
-  /** 0 if it is absent. */
+  /** Returns a varint field, or 0 if it is absent. */
   number(field: number): bigint
-  /** Empty if it is absent. */
+  /** Returns a length-delimited field, or no bytes if it is absent. */
   bytes(field: number): Uint8Array
-  /** The numbers of the fields that have bytes. */
+  /** The field numbers of the length-delimited fields that are present. */
   readonly messages: readonly number[]
 }
 

@@ -21,7 +21,7 @@ import {
 } from './etcd-file.js'
 import { AUTH_KEYS, nameKey, roleValue, userValue } from './etcd-users.js'
 
-/** The cluster, and the position in its log. */
+/** The cluster that a backup comes from, and the log position of its state. */
 export interface Origin {
   /** The cluster's id. A cluster that is restored from the file gets a different one. */
   readonly clusterId: string
@@ -38,7 +38,7 @@ const STORAGE_VERSION = '3.6.0'
 
 /**
  * Yields null after each step of the preparation, then the file's length, then its content in
- * blobs. The caller has to close the store.
+ * chunks. The caller has to close the store.
  */
 export function* exportStore(
   store: ExportedStore,
@@ -63,7 +63,7 @@ export function* exportStore(
     entries(BUCKETS.cluster, [['clusterVersion', latin1Encode(STORAGE_VERSION)]]),
     keys(store),
     leases(store),
-    // The members are set by the flags of the restore.
+    // Leave the members empty, because the flags of the restore command define them.
     entries(BUCKETS.members, []),
     entries(BUCKETS.membersRemoved, []),
     entries(BUCKETS.meta, metaOf(store.compactRevision, origin)),
@@ -87,7 +87,7 @@ function metaOf(compactRevision: number, { appliedIndex, term }: Origin): Entry[
   return compactRevision >= 0 ? all : all.filter(([, value]) => value !== compacted)
 }
 
-/** Returns a small bucket. The entries are in the order of their keys. */
+/** Builds a small bucket from entries that are sorted by key. */
 function entries(name: string, all: readonly Entry[]): Bucket {
   return new BucketOf<Entry>({
     name,

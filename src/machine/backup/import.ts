@@ -37,9 +37,9 @@ export interface ImportOptions {
   readonly markCompacted?: boolean
   /** Also restores users and roles, and whether authentication is enabled. */
   readonly users?: boolean
-  /** Starts the leases' TTLs at the first log entry instead of at time 0. */
+  /** Starts the leases' TTLs at the restored cluster's first log entry instead of at time 0. */
   readonly leasesRest?: boolean
-  /** Applies what has happened since the file was written. */
+  /** Called with the imported store, to apply the changes made since the file was written. */
   readonly later?: (store: Store) => void
 }
 
@@ -73,7 +73,6 @@ export function bumped(
   return store
 }
 
-/** Whether the file has users. */
 export function hasUsers(file: BoltReader): boolean {
   return file.entries(BUCKETS.authUsers).next().done !== true
 }
@@ -87,7 +86,7 @@ export function originOf(file: BoltReader): string | null {
 
 const COLLECTED_AT_ONCE = 100_000
 
-/** What is known only after a first pass over the file, by key (latin1). */
+/** The results of a first pass over the file. Both maps have latin1 keys. */
 interface Survey {
   /** Keys that were last changed before the compact revision, and still existed at it. */
   readonly bases: ReadonlyMap<string, Revision>
@@ -98,7 +97,7 @@ interface Survey {
 interface Change {
   readonly at: Revision
   readonly deleted: boolean
-  /** Latin1. Empty for the marker that `etcdutl --bump-revision` writes. */
+  /** The key in latin1. Empty for the marker that `etcdutl --bump-revision` writes. */
   readonly key: string
   readonly kv: KeyValue
 }
@@ -158,7 +157,7 @@ function decoded(value: Uint8Array, { main }: Revision): KeyValue {
   }
 }
 
-/** A compaction that was scheduled and not finished counts too. */
+/** Returns the compact revision, counting a compaction that was scheduled but not finished. */
 function compactRevisionOf(file: BoltReader): number {
   let compacted = -1
   for (const { key, value } of file.entries(BUCKETS.meta)) {

@@ -17,7 +17,8 @@ const ORDINAL_DIGITS = 11
 const ORDINAL_MIN = 2 ** 44
 
 /**
- * Returns the content of a snapshot at `index`. Session ids start from a hash of the state, or:
+ * Returns the content of a snapshot at `index`. Session ids start from a hash of the state, so that
+ * they differ from the old cluster's ids. Otherwise:
  * 1. A client of the old cluster has session 5.
  * 2. The restored cluster opens its own session 5 for another client.
  * 3. The first client retries a request at the same endpoints, and gets the other client's result.
@@ -31,7 +32,7 @@ export function machineSnapshot(
   return withoutSessions(place, new SnapshotView(store, () => {}, features))
 }
 
-/** The same for a custom state machine. Its time continues, but the old votes are dropped. */
+/** Builds the first snapshot from a custom machine's backup. Keeps its time, but drops votes. */
 export function ownSnapshot(
   { clusterId, place, chunks }: MachineBackup,
   index: Index,
@@ -55,7 +56,7 @@ function withoutSessions(
   return writeSnapshot(place, { view, inner, onClose: () => sessions.close(view) }, MACHINE_LIMITS)
 }
 
-/** Returns the features without which the store cannot be read. */
+/** Returns the cluster features that a node needs in order to read this store's snapshot. */
 export function featuresOf(store: Store): Features {
   const needed: Feature[] = []
   if (store.leases.first?.deadline === AT_REST) needed.push('restingLeases')

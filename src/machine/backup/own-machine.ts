@@ -23,11 +23,14 @@ export interface MachineBackup {
   /** The machine's name, and the version that the cluster had reached. */
   readonly machine: MachineIdentity
   readonly place: SnapshotPosition
-  /** As the state machine's `snapshot` returned them. */
+  /** The chunks that the state machine's `snapshot` method returned. */
   readonly chunks: readonly Uint8Array[]
 }
 
-/** The machine must be between two entries at the first pull. Call `return` to end it early. */
+/**
+ * Yields a backup of the machine. The first `next()` must be called between two log entries. Call
+ * `return()` to stop early.
+ */
 export function* exportMachine(
   machine: SessionMachine,
   clusterId: string,
@@ -37,14 +40,14 @@ export function* exportMachine(
     const head = { format: FORMAT, clusterId, name: machine.identity.name }
     yield MAGIC
     yield utf8Encode(`${JSON.stringify(head)}\n`)
-    // Copied, since all pieces use the same memory.
+    // Copy each chunk, because the snapshot reuses one buffer.
     for (const piece of pieces) yield new Uint8Array(piece)
   } finally {
     pieces.return?.()
   }
 }
 
-/** `start`: the first bytes of a file. */
+/** Whether a file that begins with these bytes is the backup of a custom state machine. */
 export function isMachineBackup(start: Uint8Array): boolean {
   return equalBytes(start.subarray(0, MAGIC.length), MAGIC)
 }

@@ -36,7 +36,7 @@ export interface Losses {
 
 export class SalvagedStore extends KvMachine {
   unreadablePages = 0
-  /** The version index of the most recently created store. */
+  /** Holds the `PagedVersions` that the base class created last. */
   readonly #made: { versions?: PagedVersions }
   readonly #uncertain: Interval[] = []
   /** True once a replayed command may have had a different outcome than it originally had. */
@@ -98,7 +98,7 @@ export class SalvagedStore extends KvMachine {
     return { compactRevision, users, versions, gather, leases }
   }
 
-  /** Passes on all chunks except those of the pages, whose versions it restores directly. */
+  /** Restores the readable versions from the page chunks, and yields all other chunks. */
   *#withoutPages(chunks: Iterable<Uint8Array>, source: PageSource): Generator<Uint8Array> {
     let pages: SalvagedPages | undefined
     for (const chunk of chunks) {
@@ -110,7 +110,7 @@ export class SalvagedStore extends KvMachine {
     for (const version of found.versions(LOST_VALUE)) this.#made.versions?.restore(version)
     this.unreadablePages = found.unreadablePages
     for (const range of found.unknown) this.#uncertain.push(range)
-    // Whether a deletion or a lease expiry creates a revision depends on the unknown keys.
+    // If keys are missing, a replayed deletion or lease expiry may not create its revision.
     this.#mayDiffer = found.unknown.length > 0
   }
 

@@ -1,6 +1,7 @@
 /**
  * Finds the newest version of each key in the readable pages of a checkpoint. Every version is in
- * two trees. The revision tree has its value. The key tree does not, but shows which are lost.
+ * two trees. The revision tree has its value. The key tree has no values, but shows which values
+ * are lost.
  */
 import { concat } from '../../base/bytes.js'
 import { latin1Decode } from '../../base/latin1.js'
@@ -20,7 +21,7 @@ type Found = Position & Generation & Pick<Version, 'key'>
 
 export class SalvagedPages {
   unreadablePages = 0
-  /** Ranges that may have had more keys, or newer versions. Set once `versions` has finished. */
+  /** Key ranges in which keys or newer versions may be lost. Set once `versions` has finished. */
   unknown: Interval[] = []
   readonly #source: PageSource
   readonly #files: readonly KeptFile[]
@@ -29,7 +30,7 @@ export class SalvagedPages {
   readonly #versionCount: number
   #ids = 0
 
-  /** `head`: as `PagedVersions.writeHead` wrote it. */
+  /** `head` is the checkpoint's header, as written by `PagedVersions.writeHead`. */
   constructor(source: PageSource, head: Reader) {
     this.#source = source
     this.#files = source.files.map((file, i) => ({ serial: i + 1, file, liveBytes: 0, number: i }))
@@ -67,8 +68,8 @@ export class SalvagedPages {
   }
 
   /**
-   * Notes the versions in the key tree, and returns the leaves of the revision tree in order. A
-   * leaf's cells show which tree it belongs to, so no inner page is needed.
+   * Passes each version in the key tree to `note`, and returns the leaves of the revision tree in
+   * order. A leaf's cells show which tree it belongs to, so no inner page is needed.
    */
   #survey(note: (found: Found) => void): { leaves: number[]; positions: Positions } {
     const leaves: (Position & { readonly part: number; readonly id: number })[] = []
@@ -76,7 +77,7 @@ export class SalvagedPages {
     for (const id of this.#locations.idsRead()) {
       const page = this.#read(id)
       if (page === null) this.unreadablePages++
-      // The tree of leases has no revisions.
+      // Skip all but the leaves with versions. Cells of the lease tree have revision 0.
       if (page === null || page.level > 0 || page.count === 0 || page.modOf(0) === 0) continue
       if (page.keyOf(0) === '') {
         leaves.push({ id, ...positionOf(page, 0), part: page.partOf(0) })
@@ -93,7 +94,7 @@ export class SalvagedPages {
     return { leaves: leaves.map(({ id }) => id), positions }
   }
 
-  /** Yields the changes whose key can be read. The value is null if a part of it cannot. */
+  /** Yields the changes whose key is readable. `value` is null if any part of it is unreadable. */
   *#changes(leaves: readonly number[]): Generator<{ found: Found; value: Uint8Array | null }> {
     for (const { at, parts } of this.#parts(leaves)) {
       const bytes = concat(parts)
@@ -150,7 +151,7 @@ export class SalvagedPages {
   }
 }
 
-/** A set of positions. It is sharded, since one Set holds only a few million members. */
+/** A set of (revision, sub-revision) pairs. It is sharded, as a Set holds only a few million. */
 class Positions {
   size = 0
   readonly #sets = new Map<number, Set<number>>()

@@ -1,4 +1,4 @@
-/** Atomically executes the commands of an administrative change that Q replicas have signed. */
+/** Atomically executes the commands of an administrative change that a quorum has signed. */
 import type { UnsignedAdminChange } from '../../consensus/admin-change.js'
 import { changeAsQuorum } from '../auth/auth-commands.js'
 import { AuthStore } from '../auth/auth-store.js'
@@ -8,13 +8,13 @@ import { KV_ERRORS } from './errors.js'
 import type { Store } from './store.js'
 import { checkCommand } from './validate.js'
 
-/** Returns why nothing was changed, or null. */
+/** Returns null on success. Otherwise it changes nothing, and returns the reason. */
 export function runAdminCommands(
   { auth, alarms }: Pick<Store, 'auth' | 'alarms'>,
   { commands, replacesUsers }: UnsignedAdminChange,
 ): string | null {
   const { users, roles } = replacesUsers ? { users: [], roles: [] } : auth.records()
-  // Authentication stays disabled in the draft, which lifts the rule that a root must remain.
+  // Edit a copy with authentication disabled, so that the change may remove the last root user.
   const draft = new AuthStore()
   draft.restore({ enabled: false, revision: auth.revision + 1, users, roles })
   let enabled = auth.enabled || replacesUsers

@@ -13,12 +13,12 @@ const DEACTIVATE = 2
 const ACTION_FIELD = 0x08
 
 /**
- * Activates the alarm type NONE, which changes nothing in any release and requires root. Nodes
- * interpret it as a request for a snapshot.
+ * A command that asks every node to take a snapshot. It activates the alarm type NONE, which
+ * requires root and raises no alarm in any release.
  */
 export const ASK_FOR_SNAPSHOT: Uint8Array = Uint8Array.of(CommandTag.ALARM, ACTION_FIELD, ACTIVATE)
 
-/** Deactivates the alarm type NONE. In a signed change, this clears all alarms. */
+/** Deactivates the alarm type NONE. In a quorum-signed admin change, this clears all alarms. */
 export const DISARM_ALL: Uint8Array = Uint8Array.of(CommandTag.ALARM, ACTION_FIELD, DEACTIVATE)
 
 export function isDisarmAll(command: Uint8Array): boolean {

@@ -22,7 +22,7 @@ import { walk } from './walk.js'
 
 /** An upper bound on the encoding overhead of one key-value pair, or of one reply. */
 const AROUND_BYTES = 80
-/** A key and its value arrived in one command, which bounds their size. */
+/** Bounds one key-value pair, because its key and value arrived in a single command. */
 const KV_BYTES_MAX = COMMAND_BYTES_MAX + AROUND_BYTES
 
 const NO_BOUND = Number.POSITIVE_INFINITY
@@ -34,9 +34,9 @@ export type Step =
   | { readonly type: 'Txn'; readonly steps: readonly Step[] }
 
 /**
- * Returns whether the response at `revision` fits. All nodes agree even though their uncollected
- * garbage differs: garbage only raises the first, rough bound, and whatever fits that bound also
- * fits the exact one.
+ * Returns whether the response at `revision` is within the size limit. All nodes agree, although
+ * their uncollected garbage differs. Garbage only raises the quick estimate, and a response that
+ * passes the estimate also passes the exact count.
  */
 export function* answerFits(
   store: Store,

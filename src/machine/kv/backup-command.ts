@@ -31,7 +31,7 @@ export function runBackup(
   { index, principal, features }: ApplyContext,
   ordered: ((order: BackupOrder) => void) | null,
 ): Uint8Array {
-  // A 0.5.0 replica returns this error, and sessions store results, so all must agree on it.
+  // Return the same error as a 0.5.0 replica: sessions store results, so replicas must agree.
   if (principal === undefined || features?.has('confirmedBackups') !== true)
     return encodeError(KV_ERRORS.unknownCommand)
   const isPermitted = caller?.type === 'User' && auth.actsAs(caller.name, BACKUP_ROLE)

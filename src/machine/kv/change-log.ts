@@ -1,7 +1,8 @@
 /**
  * A B-tree of all versions, with their keys and values, in revision order. Writes only append to
  * it, so a checkpoint writes each value once. Key and value are split into parts of a quarter page,
- * so a large value fills pages of its own. Ranks count only the first part of a version.
+ * so a large value fills pages of its own. The tree's ranks count each version once, at its first
+ * part.
  */
 import { assert } from '../../base/assert.js'
 import type { Span } from '../../base/bytes.js'
@@ -11,15 +12,15 @@ import { CELL_HEAD_BYTES, copy, Probe, SLOT_BYTES } from '../pages/page.js'
 import { Cursor, type Tree } from '../pages/tree.js'
 import type { Generation, Position } from './version.js'
 
-/** The first part begins with the sums, then has creation, version, both lengths and the lease. */
+/** A version's first part starts with its `Sums`, then create, version, lengths and lease. */
 const SUMS_BYTES = 12
 const PARTS_MAX = 0xffff
 
 /** Prefix sums of hashes over all changes so far, so that hashing a state visits no versions. */
 export interface Sums {
-  /** Hash lane A, summed over all versions before this one. */
+  /** The first 32-bit half of the version hash, summed over all earlier versions. */
   readonly addedA: number
-  /** Both lanes, summed over what a compaction right after this change would make garbage. */
+  /** Both hash halves, summed over the versions that a compaction after this change frees. */
   readonly garbageA: number
   readonly garbageB: number
 }
@@ -35,7 +36,7 @@ export class ChangeLog {
   readonly #probe = new Probe()
   readonly #cursor: Cursor
   readonly #partBytes: number
-  /** The cursor of a running `visit`. The value under it is copied without a search. */
+  /** The cursor of the running `visit`, which lets `copyValue` skip the tree search. */
   #visiting: Cursor | null = null
 
   constructor(tree: Tree) {
@@ -44,7 +45,7 @@ export class ChangeLog {
     this.#partBytes = Math.floor(tree.pages.limits.pageBytes / 4) - CELL_HEAD_BYTES - SLOT_BYTES
   }
 
-  /** To be called when the pages have shrunk. */
+  /** Call after `Pages.shrink` has moved pages, which invalidates the cursor. */
   resetCursor(): void {
     this.#cursor.reset()
   }
@@ -89,8 +90,8 @@ export class ChangeLog {
   }
 
   /**
-   * Removes a version, and returns how many parts it had. It goes leaf by leaf from the last part,
-   * so that none is moved before it is removed.
+   * Removes a version, and returns how many parts it had. It starts at the last part and goes leaf
+   * by leaf, so that rebalancing does not move parts that are about to be removed.
    */
   remove({ mod, sub }: Position): number {
     for (let parts = 0; ; ) {
@@ -128,13 +129,13 @@ export class ChangeLog {
     }
   }
 
-  /** Returns the sums of the first change from a revision on, or null. */
+  /** Returns the hash sums stored with the first change at or after `revision`, or null. */
   sumsFrom(revision: number): Sums | null {
     const cursor = this.#seek({ mod: revision, sub: 0 }, 0)
     return cursor.here() ? sumsAt(cursor) : null
   }
 
-  /** Returns the sums of the last change in these revisions, or null. */
+  /** Returns the hash sums stored with the last change in this revision range, or null. */
   lastSums(from: number, through: number): Sums | null {
     const cursor = this.#seek({ mod: through + 1, sub: 0 }, 0)
     if (!cursor.previous() || cursor.leaf.modOf(cursor.slot) < from) return null
@@ -151,7 +152,7 @@ export class ChangeLog {
     } else this.#copy(change, { from: change.key.length, to: total, total }, out, at)
   }
 
-  /** Copies a range of the bytes of key and value, which have `total` bytes together. */
+  /** Copies bytes [from, to) of a version's key and value, which have `total` bytes together. */
   #copy(
     of: Position,
     { from, to, total }: { readonly from: number; readonly to: number; readonly total: number },
@@ -195,7 +196,7 @@ export class ChangeLog {
   }
 }
 
-/** Reads what the first part of a change has before its key. */
+/** Decodes the metadata that precedes the key in the first cell of a change. */
 export function firstPartOf(
   bytes: Uint8Array,
   from: number,
@@ -212,12 +213,12 @@ export function firstPartOf(
   return { create, version, keyBytes, length, lease, keyAt }
 }
 
-/** Returns the bytes of a span from one offset to another, as far as it has them. */
+/** Returns the subspan [begin, end), clamped to the end of the span. */
 function within({ bytes, from, to }: Span, begin: number, end: number): Span {
   return { bytes, from: from + begin, to: Math.min(to, from + end) }
 }
 
-/** Views of a plain array are made much faster than those of a Buffer. */
+/** Rewraps a span as a plain Uint8Array, whose `subarray` is much faster than a Buffer's. */
 function plain({ bytes, from, to }: Span): Span {
   return { bytes: new Uint8Array(bytes.buffer, bytes.byteOffset, to), from, to }
 }

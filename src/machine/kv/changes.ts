@@ -66,7 +66,10 @@ export function runChanges(
   })
 }
 
-/** Filters changes. A hidden revision keeps one event with an empty key, so watches advance. */
+/**
+ * Keeps the changes of readable keys. A revision with none keeps one event with an empty key, so
+ * that watches still advance.
+ */
 function within(changes: readonly Version[], readable: readonly Interval[]): Version[] {
   const shown: Version[] = []
   for (const [at, version] of changes.entries()) {
@@ -78,7 +81,7 @@ function within(changes: readonly Version[], readable: readonly Interval[]): Ver
   return shown
 }
 
-/** Returns complete revisions up to the limit, or a part of the first if that alone is larger. */
+/** Returns whole revisions up to the size limit, or part of the first revision if it is larger. */
 function changesFrom(
   { versions, visibleRevision, compactRevision }: Store,
   from: ChangePosition,

@@ -1,7 +1,8 @@
 /**
  * Groups a snapshot's records into chunks, each of which becomes a frame with a header. If chunks
  * end by size alone, one new key moves all later headers, and a PBFT replica can reuse almost
- * nothing of its previous snapshot. With the feature `keyedFrames`, a hash of the key ends them.
+ * nothing of its previous snapshot. With the feature `keyedFrames`, a hash of each record's key
+ * decides whether the chunk ends there.
  *
  * The constants and the hash determine a snapshot's digest. A change needs another feature.
  */
@@ -9,7 +10,7 @@ import { Writer } from '../../base/varint.js'
 import { Hasher } from '../hash.js'
 import { NO_CHUNK } from '../state-machine.js'
 
-/** A keyed chunk's minimum size, and its mean size beyond that, as fractions of the limit. */
+/** A hash-delimited chunk's minimum and mean extra size, as fractions of the size limit. */
 const MIN_SHARE = 1 / 16
 const MEAN_SHARE = 1 / 8
 const SEED = 0x6b66
@@ -17,7 +18,7 @@ const SEED = 0x6b66
 export class ChunkWriter {
   /** One buffer for all chunks. */
   readonly out: Writer
-  /** Whether the last record has ended its chunk. */
+  /** True if the current chunk must end after the record that was written last. */
   isComplete = false
   readonly #bytesMax: number
   readonly #isKeyed: boolean
@@ -50,7 +51,7 @@ export class ChunkWriter {
     this.isComplete = length >= this.#bytesMax
     if (this.isComplete || !this.#isKeyed || length < MIN_SHARE * this.#bytesMax) return
     const draw = (this.#hasher.begin(SEED).latin1(key).number(revision).finish().a >>> 0) / 2 ** 32
-    // The chance is proportional to the record's size, so chunks have similar sizes for any values.
+    // End the chunk with a probability proportional to the record's size, to even out chunk sizes.
     this.isComplete = draw * MEAN_SHARE * this.#bytesMax < recordBytes
   }
 
@@ -61,8 +62,8 @@ export class ChunkWriter {
   }
 
   /**
-   * Yields so that other work can run. A pause must not end a keyed chunk: a scan also visits
-   * garbage and keys that are newer than the snapshot, so replicas pause at different keys.
+   * Yields so that other work can run. A pause must not end a hash-delimited chunk. Replicas pause
+   * at different keys, because a scan also visits garbage and keys newer than the snapshot.
    */
   *pause(): Generator<Uint8Array, void> {
     if (this.#isKeyed && !this.isComplete) yield NO_CHUNK

@@ -6,7 +6,7 @@ import { assert } from '../../base/assert.js'
 
 export interface Expiring {
   readonly number: bigint
-  /** Agreed time (ms). */
+  /** The expiry in the log's agreed time (ms). */
   deadline: number
   /** Position in the heap, or -1. */
   place: number

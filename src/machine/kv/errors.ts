@@ -50,9 +50,9 @@ export const KV_ERRORS = {
     message: 'quorate: the answer would be larger than 256 MiB: ask for less at once',
   },
   tooManyAlarms: { code: RESOURCE_EXHAUSTED, message: 'etcdserver: too many requests' },
-  /** Servers choose an id before they propose the command. */
+  /** A client's grant without an id never causes this error, as the server chooses an id first. */
   leaseWithoutId: { code: INVALID_ARGUMENT, message: 'quorate: a lease needs an id' },
-  /** An unknown message, or a protobuf group. */
+  /** The command is not a valid request message, or contains a protobuf group. */
   malformed: { code: INVALID_ARGUMENT, message: 'quorate: malformed command' },
   unknownCommand: { code: UNIMPLEMENTED, message: 'quorate: unknown command' },
   notAQuery: { code: INVALID_ARGUMENT, message: 'quorate: not a query' },

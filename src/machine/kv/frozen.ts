@@ -1,6 +1,7 @@
 /**
- * The store at one revision, which can be read for minutes while it changes. Versions are not
- * copied: they are kept from garbage collection until `close`. They are returned by revision.
+ * The store at one revision, which can be read for minutes while the live store changes. Versions
+ * are not copied: they are kept from garbage collection until `close`. They are returned in
+ * revision order.
  */
 
 import type { AuthState } from '../auth/records.js'
@@ -55,7 +56,7 @@ export class FrozenStore {
     return true
   }
 
-  /** Yields everything readable, and deletions, by revision. */
+  /** Yields all versions that are not compacted, including deletions, in revision order. */
   *versions(): Generator<Version> {
     const { versions, limits } = this.#store
     for (let from: Position = { mod: 0, sub: 0 }; ; ) {
@@ -72,7 +73,7 @@ export class FrozenStore {
     }
   }
 
-  /** Yields the leases by id. */
+  /** Yields the leases in id order. */
   leases(): Generator<FrozenLease> {
     return merged(this.#leases, byId)
   }

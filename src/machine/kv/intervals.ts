@@ -1,6 +1,6 @@
 /** Sets of keys as sorted, disjoint intervals. Keys are latin1. */
 
-/** Keys from `low` on, below `high`. */
+/** The half-open key range [low, high). */
 export interface Interval {
   readonly low: string
   readonly high: string
@@ -21,7 +21,7 @@ export function union(intervals: Interval[]): Interval[] {
   return out
 }
 
-/** Returns the interval of a union that has the key, or null. */
+/** Returns the interval that contains the key, or null. `intervals` must come from `union`. */
 export function intervalWith(intervals: readonly Interval[], key: string): Interval | null {
   let low = 0
   let high = intervals.length

@@ -9,14 +9,17 @@ import { type Page, Probe } from '../pages/page.js'
 import { Cursor, type Tree } from '../pages/tree.js'
 import type { Bounds, Generation, Position } from './version.js'
 
-/** A cell's value: flags and, except for a deletion, hash, creation, version, length, lease. */
+/**
+ * A cell's value starts with these flags. Unless it is a deletion, the hash, create revision,
+ * version, value length and lease follow.
+ */
 const NEWEST = 1
 const DELETED = 2
 const HASH_AT = 1
 const NUMBERS_AT = 9
 
 const LAST = Number.POSITIVE_INFINITY
-/** The maximum older versions of a key to step over. Beyond that, seeking is faster. */
+/** A scan steps over at most this many old versions of a key. Beyond that, a seek is faster. */
 const PASSED_MAX = 8
 
 /** A version that is not a deletion. */
@@ -30,7 +33,7 @@ export class KeyIndex {
   readonly tree: Tree
   readonly #probe = new Probe()
   readonly #cursor: Cursor
-  /** The leaf of the last `pack`. */
+  /** The id of the leaf that the cursor was on at the last `pack` call. */
   #packedAt = -1
 
   constructor(tree: Tree) {
@@ -56,19 +59,19 @@ export class KeyIndex {
     return leaf.keyOf(slot)
   }
 
-  /** To be called when the pages have shrunk. */
+  /** Call after `Pages.shrink` has moved pages, which invalidates the cursor. */
   resetCursor(): void {
     this.#cursor.reset()
   }
 
-  /** Packs the pages behind the cursor. Call it at each step of a bulk deletion in key order. */
+  /** Merges sparse leaves before the cursor. Call it at each step of an ordered bulk deletion. */
   pack(): void {
     const { id } = this.#cursor.leaf
     if (id !== this.#packedAt) this.#cursor.packBehind()
     this.#packedAt = id
   }
 
-  /** As `Versions.scan`. */
+  /** Visits the keys in the bounds as of `revision`. See `Versions.scan`. */
   scan(
     { low, high }: Bounds,
     revision: number,
@@ -94,8 +97,8 @@ export class KeyIndex {
   }
 
   /**
-   * Begins a new version, which `add` completes. Returns the key, valid until then, and the version
-   * that is replaced, if the key exists.
+   * Begins a new version of a key, which `add` must complete. Returns the key's bytes, which are
+   * valid until that call, and the replaced version if the key exists.
    */
   replace(key: Span | string, { mod, sub }: Position): { key: Span; old: Entry | null } {
     const probe = this.#probe.of(key).at(mod, sub)
@@ -112,7 +115,7 @@ export class KeyIndex {
     return { key: probe.key, old }
   }
 
-  /** Null adds a deletion. */
+  /** Inserts the version that `replace` began. A null entry is a deletion. */
   add(entry: Entry | null): void {
     const cursor = this.#cursor
     if (entry === null) {
@@ -135,9 +138,7 @@ export class KeyIndex {
     cursor.addWeight(1)
   }
 
-  /**
-   * Removes the version before this one if it is older than `revision`, and returns its position.
-   */
+  /** Removes the key's previous version if it is older than `revision`. Returns its position. */
   removeBefore(key: string, { mod, sub }: Position, revision: number): Position | null {
     const cursor = this.#cursor.seek(this.#probe.of(key).at(mod, sub))
     if (!this.#toOlder(cursor)) return null
@@ -147,12 +148,12 @@ export class KeyIndex {
     return older
   }
 
-  /** Moves to the previous cell, and returns whether it has the probe's key. */
+  /** Moves to the previous cell, and returns whether that is a version of the searched key. */
   #toOlder(cursor: Cursor): boolean {
     return cursor.previous() && cursor.leaf.hasKey(cursor.slot, this.#probe)
   }
 
-  /** The key must have a change after this revision. */
+  /** Returns the revision of the key's first change after `revision`. Such a change must exist. */
   #nextChange(key: string, revision: number): number {
     const cursor = this.#cursor.seek(this.#probe.of(key).at(revision + 1))
     cursor.here()

@@ -54,17 +54,17 @@ export interface StoreListener {
   changed(keys?: ChangedKeys | null): void
   /** Called before a compaction: the last chance to read below this revision. */
   compacting?(revision: number): void
-  /** There is garbage to collect. */
+  /** Called when there is garbage to collect. */
   compacted?(): void
-  /** The store was replaced by a snapshot. */
+  /** Called after a snapshot has replaced the store. */
   restored(): void
 }
 
-/** Observes state that the key history does not show. It must not change the state. */
+/** Observes changes that the key history omits, such as users. It must not modify the store. */
 export interface StoreFollower {
-  /** Called at first, and whenever a snapshot replaces the store. */
+  /** Called on registration, and whenever a snapshot replaces the store. */
   begins(store: Store): void
-  /** A command was applied that may have changed users or roles. */
+  /** Called after each command that may have changed users or roles. */
   commanded(): void
 }
 
@@ -90,13 +90,13 @@ function viewOf(current: () => AuthStore): AuthView {
     capture: () => current().capture(),
   }
 }
-/** The state's hash is recorded at this interval of entries. */
+/** The state's hash is recorded once every this many log entries. */
 const HASH_ENTRIES = 1_024
 const HASHES_MAX = 8
 
 export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
   readonly identity: MachineIdentity = STORE
-  /** A cache, not part of the replicated state. */
+  /** Caches the last decoded Txn. It is not part of the replicated state. */
   readonly checked: CheckedCommands = new CheckedCommands()
   #store: Store
   #restores = 0
@@ -128,12 +128,12 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
     return this.#store.revision
   }
 
-  /** Reads below it are rejected. -1 before the first compaction. */
+  /** Reads below this revision are rejected. It is -1 before the first compaction. */
   get compactRevision(): number {
     return this.#store.compactRevision
   }
 
-  /** Changes kept for readers and watchers, including garbage. */
+  /** The number of change events in memory, including compacted ones not yet collected. */
   get eventsHeld(): number {
     return this.#store.versions.eventsHeld
   }
@@ -153,7 +153,7 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
     return Math.max(0, this.bytesHeld - this.#store.space.keptDeletionBytes)
   }
 
-  /** Valid until a restore. */
+  /** The store's space accounting. A snapshot restore replaces this object. */
   get space(): StoreSpace {
     return this.#store.space
   }
@@ -188,12 +188,12 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
     return this.#store.leases
   }
 
-  /** Enables authentication with this hex key as `root`. Only before the first entry. */
+  /** Enables authentication with this hex key as a root user. Call before the first entry. */
   installRoot(name: string): void {
     this.#store.auth.installRoot(name)
   }
 
-  /** Enables authentication without any user. Only before the first entry. */
+  /** Enables authentication without a root user. Call before the first entry. */
   enableWithoutRoot(): void {
     this.#store.auth.enableWithoutRoot()
   }
@@ -220,28 +220,28 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
     return permitRange(this.#store, caller, 'read', range)
   }
 
-  /** Returns a 32-bit hash of everything readable between the compact revision and this one. */
+  /** Returns a 32-bit hash of all versions readable from the compact revision to `revision`. */
   hashAt(revision: number): number {
     return this.#store.hashAt(revision)
   }
 
-  /** Sets the one listener, which is called after each change. */
+  /** Sets the only listener, which is called after each change. */
   listen(listener: StoreListener): void {
     this.#listener = listener
   }
 
-  /** Sets the one follower. */
+  /** Sets the only `StoreFollower`, and passes it the current store. */
   follow(follower: StoreFollower): void {
     this.#follower = follower
     follower.begins(this.#store)
   }
 
-  /** Sets the one listener for logins, which are not part of the state. */
+  /** Sets the only listener for logins, which are not part of the replicated state. */
   listenTokens(listener: TokenListener): void {
     this.#tokens = listener
   }
 
-  /** Sets the one listener for ordered backups. It may `freeze` the store. */
+  /** Sets the only listener for applied backup commands. The listener may `freeze` the store. */
   listenBackups(listener: (order: BackupOrder) => void): void {
     this.#backups = listener
   }
@@ -260,7 +260,7 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
   /** Expires leases that are due. If there are many, the next entry continues. */
   advanceInSteps(context: ApplyContext): Steps<void> | null {
     const { index, time } = context
-    // Before anything of this entry is applied.
+    // Record the previous index's hash now, before this entry changes the state.
     if (index % HASH_ENTRIES === 1) this.#noteHash(index - 1)
     this.#time = time
     const { first } = this.#store.leases
@@ -301,7 +301,7 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
     const compact = { type: 'Compact', request } as const
     if (compactRevision > 0 && store.alarms.refusal(compact) === null)
       finish(runCommand(store, compact, this.#runContext(null, context, null)))
-    // Only once per compaction, as a faulty replica could raise the agreed value in many steps.
+    // Request one snapshot per compaction at most: a faulty replica could raise the vote in steps.
     if (snapshotAfter > Math.max(0, store.space.snapshotAsked?.compactRevision ?? 0))
       store.space.snapshotAsked = { index: context.index, compactRevision: store.compactRevision }
   }
@@ -319,8 +319,8 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
   }
 
   /**
-   * Accepts a Range, a Txn that only reads, LeaseLeases, an Alarm that only lists, Changes, or what
-   * only reads users and roles.
+   * Runs a read-only command: Range, a read-only Txn, LeaseLeases, an Alarm listing, Changes, or a
+   * query of users and roles.
    */
   queryInSteps(
     query: Uint8Array,
@@ -334,7 +334,7 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
     const { compactRevision } = store
     store.pin(compactRevision)
     const rest = this.#unpinned(steps, () => store.unpin(compactRevision))
-    // `return` skips the `finally` of a generator that has not started, which would leak the pin.
+    // Start the generator. Otherwise `return()` would skip its `finally` and leak the pin.
     rest.next()
     return rest
   }
@@ -394,10 +394,7 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
     return checkpointOf(this.#store, unreadable)
   }
 
-  /**
-   * Returns the store as of this call, to be read while it changes. Garbage is kept until it is
-   * closed.
-   */
+  /** Returns a read-only view of the store as of now. Garbage is kept until the view is closed. */
   freeze(): FrozenStore {
     return new FrozenStore(this.#store)
   }
@@ -410,7 +407,7 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
     return this.restorePages(chunks, null)
   }
 
-  /** `isPartial`: versions are left out on purpose, so the hash differs. */
+  /** Set `isPartial` if versions were left out on purpose, to skip the check of the hash. */
   *restorePages(
     chunks: Iterable<Uint8Array>,
     stored: StoredPages | null,
@@ -442,10 +439,7 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
     return this.#store.hash()
   }
 
-  /**
-   * Returns the time at which the next lease expires. For one that is overdue this is the current
-   * time.
-   */
+  /** Returns when the next lease expires, or the current agreed time if a lease is overdue. */
   nextDeadline(): number | null {
     const first = this.#store.leases.first
     return first === null ? null : Math.max(first.deadline, this.#time)
@@ -459,7 +453,7 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
     return this.#store.collect(eventsMax)
   }
 
-  /** Sets how much of the memory that `collect` frees is kept for new writes, until a restore. */
+  /** Sets how many freed bytes stay allocated for new writes. A restore resets the setting. */
   keepFree(bytes: number): void {
     this.space.pages?.keepFree(bytes)
   }
@@ -494,8 +488,8 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
   }
 
   /**
-   * Visits every key from this one on, in order, until `visit` returns false. A deleted key that is
-   * not collected yet has no version.
+   * Visits the keys in order, starting at `from`, until `visit` returns false. `version` is null
+   * for a deleted key that is not collected yet.
    */
   browse(from: string, visit: (key: string, version: Version | null) => boolean): void {
     this.#store.versions.scan({ low: from, high: null }, this.#store.revision, visit)
@@ -506,7 +500,7 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
     return this.#store.versions.count(bounds)
   }
 
-  /** Returns the first key that exists now, without passing the deleted ones before it. */
+  /** Returns the first existing key in the bounds, without scanning the deleted keys before it. */
   firstKey(bounds: Bounds): string | undefined {
     const { versions } = this.#store
     if (versions.count(bounds) === 0) return undefined
@@ -524,12 +518,12 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
     return new RevisionReader(() => (restores === this.#restores ? this.#store : null))
   }
 
-  /** Returns the next revision that changes a key of the range, from the given one on. */
+  /** Returns the first revision, at or after `revision`, that may change a key of the range. */
   quietUntil(range: KeyRange, revision: number): number {
     return this.#store.quietUntil(range, revision)
   }
 
-  /** A signed command has the key as its caller, and cannot name another. */
+  /** Determines the caller. For a signed command it is the signing key, never a caller prefix. */
   #callOf(bytes: Uint8Array, { principal }: Pick<ApplyContext, 'principal'>): Call {
     if (principal === undefined) return decodeCall(bytes)
     const { enabled, revision } = this.#store.auth
@@ -589,7 +583,7 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
   }
 }
 
-/** Whether all members know the command. */
+/** Whether every member can decode the command, given the enabled features. */
 function isReadable(bytes: Uint8Array, features: Features | undefined): boolean {
   return (bytes[0] ?? 0) <= CommandTag.CHANGES || features?.has('users') === true
 }

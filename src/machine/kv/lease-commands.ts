@@ -1,4 +1,4 @@
-/** Lease commands and lease expiry. They run within a change that the caller commits. */
+/** Lease commands and lease expiry. The caller commits the revision that a command writes. */
 import type { Steps } from '../../base/steps.js'
 import { LEASE_GRACE_MS } from '../../consensus/time-bounds.js'
 import {
@@ -28,8 +28,8 @@ const ID_TAG = 0x08
 type LeaseContext = Pick<ApplyContext, 'time' | 'features' | 'principal'>
 
 /**
- * Returns the agreed time from which a TTL counts. PBFT, where all commands are signed, adds a
- * grace period, because the real time may be later than the entry's.
+ * Returns the agreed time from which a TTL counts. Over PBFT (`principal` is set), it adds a grace
+ * period, because the real time may be later than the entry's timestamp.
  */
 function startOf({ time, features, principal }: LeaseContext): number {
   return principal !== undefined && features?.has('leaseGrace') ? time + LEASE_GRACE_MS : time
@@ -42,7 +42,7 @@ function startOf({ time, features, principal }: LeaseContext): number {
 export function* expireLeases(store: Store, { time, features }: LeaseContext): Steps<void> {
   const { leases } = store
   const hasGrace = features?.has('leaseGrace') === true
-  // A faulty primary can make a restored cluster begin with a null batch, which has no time.
+  // Wait for a real timestamp. A faulty primary can start a restored cluster with a null batch.
   if (hasGrace && time === 0) return
   for (let first = leases.first; first?.deadline === AT_REST; first = leases.first)
     leases.renew(first.id, hasGrace ? time + LEASE_GRACE_MS : time)
@@ -55,7 +55,7 @@ export function* expireLeases(store: Store, { time, features }: LeaseContext): S
   }
 }
 
-/** The request is valid, so its TTL is within the limits. */
+/** The request must have passed `checkGrant`, which bounds its TTL. */
 export function grantLease(
   store: Store,
   request: LeaseGrantRequest,
@@ -79,7 +79,7 @@ export function* revokeLease(store: Store, request: LeaseRevokeRequest): Steps<U
   return encodeMessage(LeaseRevokeResponse, { header: headerOf(store) })
 }
 
-/** A lease that is due is not renewed any more, even if its deletion is still waiting. */
+/** Renews leases. An overdue lease is not renewed, even if it has not been deleted yet. */
 export function keepAlive(
   store: Store,
   { ids }: LeaseKeepAlives,
@@ -121,7 +121,7 @@ export function* timeToLive(
 
 export function* listLeases(store: Store): Steps<Uint8Array> {
   const head = encodeMessage(LeaseLeasesResponse, { header: headerOf(store), leases: [] })
-  // Copied, because leases may be renewed between the steps of a query.
+  // Copy the leases, because they may be renewed between the steps of a query.
   const leases = Array.from(store.leases.all(), ({ id, deadline }) => ({ id, deadline }))
   const sorting = new Foremost<Pick<Lease, 'id' | 'deadline'>>(
     (a, b) => a.deadline - b.deadline || compareLeases(a.id, b.id),
@@ -145,7 +145,7 @@ export function checkGrant({ ID, TTL }: LeaseGrantRequest): KvError | null {
   return BigInt(TTL) > BigInt(LEASE_TTL_S_MAX) ? KV_ERRORS.leaseTtlTooLarge : null
 }
 
-/** Deletes a lease and its keys. Key order gives the deletions the same `sub` on every node. */
+/** Deletes a lease and its keys, in key order so that all nodes assign the same sub-revisions. */
 function* end(store: Store, lease: Lease): Steps<void> {
   let deleted = 0
   for (const key of lease.keys) {

@@ -1,4 +1,4 @@
-/** Lease ids are any 64 bits, kept as decimal strings. Only this file uses bigint. */
+/** Encodes and compares lease ids, which are int64 values kept as decimal strings. */
 
 /** Returns the length of the id as a varint. */
 export function leaseLength(lease: string): number {
@@ -28,7 +28,7 @@ export function compareLeases(a: string, b: string): number {
   return difference < 0n ? -1 : difference > 0n ? 1 : 0
 }
 
-/** Whether the text is an int64 as the decoder writes it. */
+/** Whether the text is an int64 in canonical decimal form. */
 export function isLeaseId(text: string): boolean {
   return /^(0|-?[1-9][0-9]{0,18})$/.test(text) && BigInt.asIntN(64, BigInt(text)) === BigInt(text)
 }

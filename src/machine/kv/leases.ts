@@ -1,5 +1,5 @@
 /**
- * Leases with their deadlines. Their keys are kept with the versions. Time is the log's agreed
+ * Leases with their deadlines. The attached keys are stored in `Versions`. Time is the log's agreed
  * time, so all nodes have the same leases and expire them at the same entry.
  *
  * Invariants:
@@ -16,8 +16,9 @@ export const LEASE_TTL_S_MIN = 2
 export const LEASE_TTL_S_MAX = 9_000_000_000
 
 /**
- * The deadline of a lease whose TTL starts at the next entry. A restored PBFT cluster has such
- * leases, because all replicas must start from the same state, before any time is agreed.
+ * The placeholder deadline of a lease whose TTL starts at the next log entry. A restored PBFT
+ * cluster has such leases, because all replicas must start from the same state, before any time is
+ * agreed.
  */
 export const AT_REST = 0
 
@@ -32,7 +33,7 @@ export interface Lease {
   readonly id: string
   /** The granted TTL (s). */
   readonly ttl: number
-  /** Agreed time (ms). The lease expires at the first entry with this time or a later one. */
+  /** The lease expires at the first entry whose agreed time (ms) is this or later. */
   readonly deadline: number
   /** The attached keys, in latin1 and in order. */
   readonly keys: Iterable<string> & { readonly size: number }
@@ -64,7 +65,7 @@ class LeaseEntry implements Lease, Expiring {
   }
 }
 
-/** The keys may change while they are iterated. */
+/** A live view of a lease's keys, which may change during an iteration. */
 class AttachedKeys {
   readonly #lease: string
   readonly #versions: ReturnType<Attachments>
@@ -106,7 +107,7 @@ export class Leases {
     return this.#byId.size
   }
 
-  /** Sum of the hashes of all leases, in two lanes. */
+  /** The sum of the hashes of all leases, as two 32-bit halves. */
   get sum(): { readonly a: number; readonly b: number } {
     return { a: this.#sumA, b: this.#sumB }
   }
@@ -156,7 +157,7 @@ export class Leases {
     this.onChange?.(id, null)
   }
 
-  /** Removes all leases for a restore, which must add those with keys again. */
+  /** Removes all leases. The caller must add back every lease that still has keys. */
   clear(): void {
     for (const lease of this.#byId.values()) {
       this.#discount(lease)

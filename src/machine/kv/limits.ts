@@ -1,33 +1,33 @@
 /**
- * Limits of the store's work and memory. The first two affect execution and results, so they must
- * be the same on all nodes of a cluster.
+ * Limits of the store's work and memory. `expiredPerEntryMax` and `leasesMax` affect execution and
+ * results, so they must be the same on all nodes of a cluster.
  */
 
 export interface KvLimits {
-  /** Maximum number of leases that expire with one entry. The next entry continues. */
+  /** Maximum number of leases that one log entry expires. The next entry expires more. */
   readonly expiredPerEntryMax: number
   /** Maximum number of leases. */
   readonly leasesMax: number
 
-  /** Events whose garbage is freed after each command, so that collection keeps up. */
+  /** The number of events garbage-collected after each command, so that collection keeps up. */
   readonly collectPerCommand: number
-  /** Maximum number of events whose garbage is freed at once, as this delays everything else. */
+  /** Maximum number of events garbage-collected in one step, which blocks all other work. */
   readonly trimmedAtOnceMax: number
-  /** Rows that an iterator fetches together. */
+  /** The number of events that an iterator fetches at a time. */
   readonly blockEvents: number
   /** Size of the slabs for values that are copied out of their pages. */
   readonly slabBytes: number
   /** Maximum number of pages in one block of memory. */
   readonly slabValuesMax: number
-  /** The copy of a longer value has a buffer of its own. */
+  /** A value longer than this is copied into its own buffer instead of a shared slab. */
   readonly sharedValueBytesMax: number
-  /** Size of a page, from 256 bytes to 128 KiB. Optional like `stepKeys`. */
+  /** Size of a page, from 256 bytes to 128 KiB. Optional, for backward compatibility. */
   readonly pageBytes?: number
-  /** Checkpoints merge page files below this size. Optional like `stepKeys`. */
+  /** Checkpoints merge page files below this size. Optional, for backward compatibility. */
   readonly pageFileBytes?: number
   /**
-   * Maximum number of keys that are checked to find the next change in a range. More would take
-   * longer than reading as many events.
+   * Maximum number of keys scanned to find the next change in a watched range. For a larger range,
+   * it is faster to read the events.
    */
   readonly quietKeysMax: number
   /**
@@ -35,12 +35,12 @@ export interface KvLimits {
    * Optional, because applications written for 0.2.0 pass limits without it.
    */
   readonly stepKeys?: number
-  /** The maximum bytes that a query collects without a reservation. Optional like `stepKeys`. */
+  /** The bytes of results that a query may gather without reserving memory. Optional. */
   readonly collectedBytesMax?: number
   /** The maximum bytes and keys per step of a snapshot (chunk-writer.ts). */
   readonly snapshotChunkBytes: number
   readonly snapshotChunkKeys: number
-  /** Maximum number of open snapshots, as each keeps garbage. One more closes the oldest. */
+  /** Maximum number of open snapshots, which pin garbage. Opening another closes the oldest. */
   readonly snapshotsMax: number
 }
 
@@ -53,7 +53,7 @@ export const KV_LIMITS: Required<KvLimits> = {
   trimmedAtOnceMax: 256,
   blockEvents: 256,
   slabBytes: 32 * KIB,
-  // 32 MiB, the size from which glibc always gives a block its own mapping.
+  // 4,096 pages are 32 MiB, the size from which glibc always allocates with a separate mmap.
   slabValuesMax: 4_096,
   sharedValueBytesMax: 4 * KIB,
   pageBytes: 8 * KIB,

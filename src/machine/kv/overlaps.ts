@@ -1,7 +1,7 @@
 /**
- * A transaction is one revision, so it may not put a key twice, or put and delete it (etcd's
- * `checkIntervals`). Branches that exclude each other may put the same key, and deletions may
- * overlap.
+ * Rejects conflicting writes. A transaction is one revision, so it may not put a key twice, or put
+ * and delete it (etcd's `checkIntervals`). Branches that exclude each other may put the same key,
+ * and deletions may overlap.
  *
  * Sorted, disjoint intervals keep the cost near n log n. A transaction of 1.5 MiB can have 10^5
  * nested operations, and comparing each put with each deletion would stop every node for seconds.
@@ -14,8 +14,8 @@ import { type Interval, intervalWith, union } from './intervals.js'
 interface Writes {
   readonly puts: Set<string>
   /**
-   * Each list is sorted, disjoint and less than half as long as the one before, so that an interval
-   * is merged log n times.
+   * The deleted ranges, as lists of sorted, disjoint intervals. Each list is less than half as long
+   * as the previous list, so an interval is merged only log n times.
    */
   readonly deletes: Interval[][]
 }
@@ -25,7 +25,7 @@ export function checkOverlaps(ops: readonly RequestOp[]): KvError | null {
   return collect(ops) === null ? KV_ERRORS.duplicateKey : null
 }
 
-/** Returns null if a key is written twice. */
+/** Collects the puts and deletions of the operations. Returns null if a key is written twice. */
 function collect(ops: readonly RequestOp[]): Writes | null {
   const writes: Writes = { puts: new Set(), deletes: [union(ownDeletes(ops))] }
   for (const op of ops) {
@@ -35,7 +35,7 @@ function collect(ops: readonly RequestOp[]): Writes | null {
     if (success === null || failure === null) return null
     for (const key of success.puts) if (!addPut(writes, key)) return null
     for (const key of failure.puts) {
-      // The other branch's put of the same key is never executed together with this one.
+      // Both branches may put the same key, because only one of them runs.
       if (success.puts.has(key)) continue
       if (!addPut(writes, key)) return null
     }
@@ -57,9 +57,9 @@ function addPut(writes: Writes, key: string): boolean {
 }
 
 /**
- * A deletion "from the key on" (range_end of one zero byte) conflicts with no put, as etcd treats
- * the zero byte like any other end. A key may then have two events in one revision, which the store
- * supports.
+ * Returns the ranges that these operations delete, without nested transactions. An open-ended
+ * deletion (range_end of one zero byte) conflicts with no put, as etcd treats the zero byte like
+ * any other end. A key may then have two events in one revision, which the store supports.
  */
 function ownDeletes(ops: readonly RequestOp[]): Interval[] {
   const out: Interval[] = []

@@ -26,23 +26,23 @@ import {
 
 const ITEM_SEED = 0x51
 const NO_VALUE = spanOf(EMPTY)
-/** Fill factors. Keys that arrive in order, as from a snapshot, leave space for later versions. */
+/** Page fill factors. Key pages that are filled in order keep space for later versions. */
 const FILLS = { keys: 0.85, changes: 1, leases: 1 }
-/** From this `sub` on, deletions come from a range or a lease, so their pages are packed. */
+/** From this sub-revision on, deletions count as a bulk deletion, and their pages are merged. */
 const PACKED_FROM = 128
 
 /** What a checkpoint keeps besides the pages. */
 interface Head {
-  /** Sums of the hashes of all versions ever added, and of those that are replaced or deletions. */
+  /** Hash sums: `added` covers all versions ever added, `garbage` the replaced and deleted. */
   addedA: number
   addedB: number
   garbageA: number
   garbageB: number
-  /** The garbage sums as of the compact revision. */
+  /** The values of `garbageA` and `garbageB` as of the compact revision. */
   givenUpA: number
   givenUpB: number
   compactRevision: number
-  /** What is garbage at this revision may be collected. */
+  /** Garbage may be collected up to this revision. */
   released: number
   /** Position of the next change whose garbage is collected. */
   nextMod: number
@@ -61,17 +61,17 @@ export class PagedVersions implements Versions {
   }
   readonly #keys: KeyIndex
   readonly #changes: ChangeLog
-  /** A cell `LEASE:KEY` for each attached key. */
+  /** The index by lease, with one cell `LEASE:KEY` for each attached key. */
   readonly #leases: Tree
   readonly #probe = new Probe()
   readonly #hasher = new Hasher()
   /** A slab for copies of small values, since a separate buffer takes three times as long. */
   #slab = EMPTY
   #slabAt = 0
-  /** How often the pages had shrunk when the cursors were last reset. */
+  /** The value of `pages.shrinks` when the cursors were last reset. */
   #shrinks = 0
 
-  /** With `from`, restores a checkpoint from its head. Its page table must be read next. */
+  /** With `from`, restores a checkpoint from its header. The caller then reads the page table. */
   constructor(limits: Required<KvLimits>, from?: { head: Reader; stored: StoredPages }) {
     this.#limits = limits
     const pageBytes = from?.head.varint() ?? limits.pageBytes
@@ -95,7 +95,7 @@ export class PagedVersions implements Versions {
     for (const name of REVISIONS) this.#head[name] = from.head.varint() - 1
   }
 
-  /** Writes what the constructor reads, for a checkpoint that begins next. */
+  /** Writes the header that the constructor reads. Call it just before a checkpoint begins. */
   writeHead(out: Writer): Writer {
     // Dirty one page, so that no checkpoint has an empty file.
     this.pages.change(this.pages.get(this.#leases.root))
@@ -220,7 +220,7 @@ export class PagedVersions implements Versions {
   release(revision: number): void {
     const head = this.#head
     if (revision <= head.released) return
-    // The changes at the old revision were kept, and can be freed now.
+    // Revisit the previously released revision, whose changes were kept for watches until now.
     if (head.nextMod >= head.released) this.#collectFrom(head.released, 0)
     head.released = revision
   }
@@ -235,7 +235,7 @@ export class PagedVersions implements Versions {
         (one) => one.mod <= released && due.push(one) < eventsMax,
       )
     let passed = 0
-    // A large value counts as its parts.
+    // Count each page cell of a large value as one unit of work.
     for (let work = 0; passed < due.length && work < eventsMax; passed++) {
       const change = due[passed] as Change
       work += Math.max(1, this.#free(change))
@@ -308,7 +308,7 @@ export class PagedVersions implements Versions {
     const length = value === null ? 0 : value.to - value.from
     const entry = { mod, sub, create, version, length, lease, hashA, hashB }
     const head = this.#head
-    // A deletion is counted as garbage when it is added.
+    // Add the replaced version to the garbage sums. A deletion is itself garbage from the start.
     head.garbageA = (head.garbageA + (old?.hashA ?? 0) + (value === null ? hashA : 0)) | 0
     head.garbageB = (head.garbageB + (old?.hashB ?? 0) + (value === null ? hashB : 0)) | 0
     this.#changes.add(entry, key, value ?? NO_VALUE, head)
@@ -319,7 +319,7 @@ export class PagedVersions implements Versions {
     if (held !== lease) this.#move(latin1Decode(key.bytes, key.from, key.to), held, lease)
   }
 
-  /** Attaches a key to another lease. '0' stands for none. */
+  /** Moves a key from one lease to another. The id '0' means no lease. */
   #move(key: string, from: string, to: string): void {
     if (from !== '0') {
       const cursor = this.#seekLease(`${from}:${key}`)
@@ -342,8 +342,8 @@ export class PagedVersions implements Versions {
   }
 
   /**
-   * Frees the version that a change has replaced, and a deletion itself. Changes come in order, so
-   * the key has no older one. Returns the number of parts.
+   * Frees the version that this change replaced and, if the change is a deletion, the change too.
+   * Changes are freed in order, so no older version remains. Returns the number of cells freed.
    */
   #free({ key, mod, sub, version }: Change): number {
     const removeBefore = (at: Position): number => {
@@ -354,7 +354,7 @@ export class PagedVersions implements Versions {
     const parts = removeBefore({ mod, sub })
     if (version !== GONE.version) return parts
     const own = removeBefore({ mod, sub: sub + 1 })
-    // The deletion stays for watches, in a page that has become half empty.
+    // The tombstone is kept for watches, so merge the half-empty pages of a bulk deletion.
     if (mod === this.#head.released && sub >= PACKED_FROM) this.#keys.pack()
     return parts + own
   }

@@ -44,7 +44,7 @@ export function plainPutsOf(bytes: Uint8Array): PlainPut[] | null {
   return hashes.size === puts.length ? puts : null
 }
 
-/** The caller commits the change. */
+/** Executes the puts. The caller commits the revision. */
 export function* runPlainPuts(store: Store, puts: readonly PlainPut[]): Steps<Uint8Array> {
   if (puts.length > 1) store.counts.txns++
   for (let i = 0; i < puts.length; i++) {

@@ -25,7 +25,7 @@ export class PutFields {
     return this.keyTo > this.keyFrom && !this.prevKv && !this.ignoreValue && !this.ignoreLease
   }
 
-  /** Returns false if the message, which starts at `from`, must be decoded otherwise. */
+  /** Parses the PutRequest at `from`. Returns false if it needs the generated decoder. */
   read(bytes: Uint8Array, from: number, end: number = bytes.length): boolean {
     this.keyFrom = this.keyTo = this.valueFrom = this.valueTo = 0
     this.prevKv = this.ignoreValue = this.ignoreLease = false

@@ -1,4 +1,7 @@
-/** Reads a range in small parts. Nothing is pinned in between, so a compaction can fail it. */
+/**
+ * Reads a range in small parts. No revision is pinned between parts, so a compaction can make the
+ * next part fail.
+ */
 import type { KvError } from './errors.js'
 import { checkReadRevision } from './range.js'
 import { KvList } from './replies.js'
@@ -12,12 +15,12 @@ export interface PartRequest extends Bounds {
   readonly revision: number
   readonly keysOnly: boolean
   readonly keysMax: number
-  /** The part ends with the key that reaches this size. */
+  /** The part ends after the key with which its encoded size reaches this limit. */
   readonly bytesMax: number
 }
 
 export interface RangePart {
-  /** An encoded RangeResponse with nothing but keys. */
+  /** An encoded RangeResponse that has only the `kvs` field. */
   readonly kvs: Uint8Array
   readonly count: number
   /** The key to continue from, or null at the end of the range. */

@@ -10,10 +10,7 @@ import type { KeyRange, Store } from './store.js'
 import type { Version } from './version.js'
 import { countAt, walk } from './walk.js'
 
-/**
- * Returns etcd's interpretation of (key, range_end): '' is the key alone, one zero byte is without
- * end.
- */
+/** Interprets (key, range_end) as etcd does: '' means the key alone, and '\0' means no limit. */
 export function keyRange(key: Uint8Array, rangeEnd: Uint8Array): KeyRange {
   const end = latin1Decode(rangeEnd)
   return { key: latin1Decode(key), end: end === '\0' ? null : end }
@@ -27,9 +24,10 @@ export function checkReadRevision(store: Store, revision: number): KvError | nul
 }
 
 /**
- * Reads a range that has passed `checkReadRevision`. `visible` is the reader's revision, which the
- * store may since have passed. Beyond `collectedBytesMax`, keys in key order are only measured, and
- * are read again when the reply is encoded. That requires a revision that no longer changes.
+ * Reads a range that has passed `checkReadRevision`. `visible` is the reader's revision, which may
+ * be older than the store's. Once a result in key order exceeds `collectedBytesMax`, further keys
+ * are only measured, and are read again when the reply is encoded. Pass that limit only for a
+ * committed revision.
  */
 export function* readRange(
   store: Store,
@@ -65,7 +63,7 @@ export function* readRange(
   return sized({ type: 'Range', revision: visible, kvs, rest, keysOnly, more, count }, list.bytes)
 }
 
-/** Returns the function that reads the measured keys again, directly into the response. */
+/** Returns a function that encodes the keys that `readRange` only measured into the response. */
 function restWriter(
   store: Store,
   request: RangeRequest,
@@ -90,7 +88,7 @@ function restWriter(
   }
 }
 
-/** Passes the versions on in the requested order, until `take` returns false. */
+/** Passes the range's versions to `take` in the requested order, until it returns false. */
 function* readKvs(
   store: Store,
   request: RangeRequest,
@@ -104,8 +102,7 @@ function* readKvs(
     return yield* walk(store, range, revision, visit, request.sortOrder === SORT_DESCEND)
   }
   const most = request.limit > 0 ? request.limit + 1 : Number.POSITIVE_INFINITY
-  // As in etcd, a sort target without an order sorts only what the limit has left, unless there is
-  // a filter.
+  // As in etcd, with a sort target but no order and no filter, the limit applies before sorting.
   const fetchMax = !filtered && request.sortOrder === SORT_NONE ? most : Number.POSITIVE_INFINITY
   const foremost = new Foremost(order, most)
   let fetched = 0
@@ -113,7 +110,7 @@ function* readKvs(
   yield* walk(store, range, revision, (version) => {
     if (!passes(request, version)) return true
     foremost.add(version)
-    // Without a limit, all are in the response, which is rejected if it is too large.
+    // Without a limit, every version is returned, so stop once the response is too large.
     if (request.limit <= 0) bytes += kvSize(version, request.keysOnly)
     return ++fetched < fetchMax && bytes <= ANSWER_BYTES_MAX
   })
@@ -143,7 +140,7 @@ function passes(request: RangeRequest, kv: Version): boolean {
 const SORT_BY_KEY = 0
 const SORT_NONE = 0
 const SORT_DESCEND = 2
-/** Returns null for the order of the keys, forwards or backwards. */
+/** Returns the comparator for the sort target, or null when sorting by key. */
 function orderOf({ sortOrder, sortTarget }: RangeRequest): Order<Version> | null {
   const sign = sortOrder === SORT_DESCEND ? -1 : 1
   switch (sortTarget) {

@@ -29,7 +29,7 @@ export type Reply =
       readonly size: number
       readonly revision: number
       readonly kvs: Kvs
-      /** The keys after `kvs`. */
+      /** Encodes the keys that follow `kvs`, which were measured but not kept. */
       readonly rest?: WriteRest | undefined
       readonly keysOnly: boolean
       readonly more: boolean
@@ -173,7 +173,7 @@ export function decodeResult(bytes: Uint8Array): Result | null {
 /** The keys encoded per step. After startup, each may need a disk read. */
 const STEP_KVS = 20
 const STEP_BYTES = 1024 * 1024
-/** Above this size, a step's versions take less memory as objects than encoded. */
+/** A batch of STEP_KVS versions above this size stays as objects, which then take less memory. */
 const PACKED_BYTES_MAX = STEP_KVS * 512
 
 /** Tags of the lists of keys in a RangeResponse and in a DeleteRangeResponse. */
@@ -181,8 +181,8 @@ const KVS_TAG = 0x12
 export const PREVS_TAG = 0x1a
 
 /**
- * The keys of a reply. Small ones are encoded as they are added, since millions of objects would
- * fill the heap.
+ * The key-value pairs of a reply. Small pairs are encoded as they are added, since millions of
+ * objects would fill the heap.
  */
 export class KvList {
   readonly items: (Version | Uint8Array)[] = []
@@ -206,7 +206,7 @@ export class KvList {
     return this.bytes <= ANSWER_BYTES_MAX
   }
 
-  /** Like `add`, but only counts the version. No `add` may follow. */
+  /** Counts the version and its size without storing it. Do not call `add` afterwards. */
   measure(version: Version): boolean {
     this.count++
     this.bytes += fieldSize(kvSize(version, this.#keysOnly))
@@ -297,7 +297,7 @@ function writeCount(out: Uint8Array, at: number, tag: number, count: number): nu
   return writeVarint(out, at + 1, count)
 }
 
-/** Returns the size of previous values in a reply, with their fields. */
+/** Returns the encoded size of these versions as `prev_kvs`, including tags and lengths. */
 export function prevsSize(kvs: readonly Version[]): number {
   return kvsSize(kvs, false)
 }
@@ -309,7 +309,7 @@ function kvsSize(kvs: Kvs, keysOnly: boolean): number {
   return size
 }
 
-/** Returns the size of the message alone. */
+/** Returns the size of a KeyValue message, without its tag and length prefix. */
 export function kvSize(kv: Version, keysOnly: boolean): number {
   const value = keysOnly ? 0 : kv.length
   return (
@@ -343,7 +343,7 @@ function* writeKvs(
 ): Steps<number> {
   let at = from
   let left = STEP_KVS
-  /** Where a step ends, since values may be large. */
+  /** Values may be large, so also yield once the output passes this offset. */
   let end = from + STEP_BYTES
   for (const kv of kvs) {
     if (left-- === 0 || at > end) {
@@ -363,7 +363,7 @@ function* writeKvs(
   return at
 }
 
-/** Returns the offset after the message. */
+/** Encodes a KeyValue message, and returns the offset after it. */
 export function writeKv(out: Uint8Array, from: number, kv: Version, keysOnly: boolean): number {
   const { key } = kv
   out[from] = 0x0a

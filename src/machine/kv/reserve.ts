@@ -1,26 +1,26 @@
 /**
- * Marks commands that may bypass the NOSPACE alarm (the feature `reserve`). Tables must write in
- * order to free space: a deletion puts a receipt, and a job is claimed before it completes. etcd
- * and earlier releases ignore the mark. The member that accepts a marked command bounds the space
- * that it may take (server/etcd/space-reserve.ts).
+ * Marks commands that may bypass the NOSPACE alarm (the feature `reserve`). `quorate/tables` must
+ * write in order to free space: deleting a row puts a commit receipt, and a job must be claimed
+ * before it completes. etcd and earlier releases ignore the mark. The member that accepts a marked
+ * command bounds the space that it may take (server/etcd/space-reserve.ts).
  */
 import type { Compare, TxnRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import type { Command } from './commands.js'
 
 /** No key ever reaches this version, so the comparison "version < MARK_VERSION" always holds. */
 const MARK_VERSION = 0x1f_7ab1_e5f0_0d00
-/** The upper bits of a marked lease's id. The others are random. */
+/** The upper bits of the id of a lease that may bypass NOSPACE. The lower bits are random. */
 const MARK_LEASE = 0x7a_b1e5n
 const RANDOM_BITS = 40n
 const LEASE_SECONDS_MAX = 600
 
-/** Returns the comparison that marks a Txn. The sender needs permission to read the key. */
+/** Returns the comparison that lets a Txn bypass NOSPACE. The sender must be able to read `key`. */
 export function reserveMark(key: Uint8Array): Compare {
   const targetUnion = { $case: 'version', value: MARK_VERSION } as const
   return { key, rangeEnd: new Uint8Array(), target: 0, result: 2, targetUnion }
 }
 
-/** Returns an id that marks the grant of a lease of up to ten minutes. `random` is below 2^40. */
+/** Returns a lease id whose grant bypasses NOSPACE if TTL <= 600 s. `random` is below 2^40. */
 export function reserveLeaseId(random: number): string {
   return String((MARK_LEASE << RANDOM_BITS) | BigInt(random))
 }
@@ -38,7 +38,7 @@ function isMark({ target, result, targetUnion }: Compare): boolean {
   return target === 0 && result === 2 && targetUnion?.value === MARK_VERSION
 }
 
-/** Whether the Txn stores a value without a lease. A deletion by tables never does. */
+/** Whether the Txn stores a value without a lease. A Txn that only deletes table rows does not. */
 export function storesValues({ success, failure }: TxnRequest): boolean {
   return [...success, ...failure].some(({ request }) => {
     if (request?.$case === 'requestTxn') return storesValues(request.value)

@@ -28,7 +28,7 @@ export function* restoreStore(
   const filling = new Filling(store)
   let paged: PagedVersions | null = null
   const users = new AuthReader()
-  /** Position in the order of chunks. */
+  /** The index in CHUNK_ORDER of the last chunk read. */
   let stage = -1
   let hash = ''
   for (const chunk of chunks) {
@@ -139,7 +139,7 @@ function readAlarm(reader: Reader, store: Store): void {
   store.alarms.add({ memberID, alarm })
 }
 
-/** Adds the versions of a snapshot or backup to an empty store that has its compact revision. */
+/** Loads the versions of a snapshot or backup into an empty store whose compact revision is set. */
 export class Filling {
   bases = 0
   events = 0
@@ -158,7 +158,7 @@ export class Filling {
     this.bases++
   }
 
-  /** Adds a change from the compact revision on, after all earlier ones. */
+  /** Adds a change at or after the compact revision. Changes must be added in order. */
   addEvent(event: Version): void {
     const { mod, sub } = event
     const { compactRevision } = this.#store
@@ -178,7 +178,7 @@ export class Filling {
     this.events++
   }
 
-  /** The store must have its revision and its leases by now. */
+  /** Finishes and checks the load. The store's revision and leases must be set first. */
   *end(): Steps<void> {
     const { versions, leases, limits, revision, compactRevision } = this.#store
     demand((this.#last?.mod ?? 0) <= revision, 'event above the store revision')

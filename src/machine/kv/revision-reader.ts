@@ -13,8 +13,8 @@ export class RevisionReader {
   readonly #find: () => Store | null
 
   /**
-   * Defaults to the last committed revision, even while a command writes the next. `find` returns
-   * null once a snapshot has replaced the store, so that an idle reader does not retain it.
+   * `revision` defaults to the last committed one, even while a command writes the next. `find`
+   * returns null once a snapshot has replaced the store, so that an idle reader does not retain it.
    */
   constructor(find: () => Store | null, revision?: number) {
     this.#find = find

@@ -1,4 +1,4 @@
-/** Executes valid commands. What depends on the state is checked here. */
+/** Executes commands that have passed validation, and makes the checks that depend on the state. */
 
 import { SMALL_RESPONSE_BYTES_MAX } from '../../base/response-size.js'
 import type { Steps } from '../../base/steps.js'
@@ -35,7 +35,7 @@ export interface RunContext {
   readonly readAt: number | null
 }
 
-/** The caller commits the change. */
+/** Executes a command, and returns its encoded result. The caller commits the revision. */
 export function* runCommand(
   store: Store,
   command: Command,
@@ -78,14 +78,14 @@ export function* runCommand(
         yield
       }
       const result = yield* encodeReply(reply)
-      // Last, because a query may be dropped at any step, and restarted.
+      // Update the metrics last, because a query may be dropped at any step and restarted.
       if (countRanges(store.counts, reply) > 1) store.counts.txns++
       return result
     }
   }
 }
 
-/** Counts the ranges of a reply. Returns the number of its operations. */
+/** Adds the reply's ranges to the metrics. Returns the number of operations in the reply. */
 function countRanges(counts: Counts, reply: Reply): number {
   if (reply.type === 'Range') counts.ranges++
   if (reply.type !== 'Txn') return 1

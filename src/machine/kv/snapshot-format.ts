@@ -11,7 +11,7 @@ export const CHUNK = {
   LEASES: 4,
   ALARMS: 5,
   END: 6,
-  /** Only if there ever were users or roles. 0.1.0 does not know it and rejects the snapshot. */
+  /** Written only if users or roles ever existed. 0.1.0 rejects a snapshot with this chunk. */
   USERS: 7,
   /** In a checkpoint, the tree roots and the page table replace BASE and EVENTS. */
   TREES: 8,

@@ -3,9 +3,9 @@
  * granted; the alarms; users and roles; an end with counts. The header has the state's hash, which
  * is computed again when the snapshot is restored.
  *
- * A whole snapshot has the readable versions from below the compact revision, by key, and the
- * events from there on. Versions never change, so nothing is copied when it is taken: it stops
- * garbage collection until it is closed. A checkpoint has the table of its pages instead.
+ * A full snapshot has the readable versions below the compact revision, by key, and then all later
+ * events. Versions never change, so a snapshot copies nothing: it only stops garbage collection
+ * until it is closed. A checkpoint has a page table instead of the versions.
  */
 import { assert } from '../../base/assert.js'
 import { latin1Decode, latin1Encode } from '../../base/latin1.js'
@@ -24,7 +24,7 @@ const { HEADER, TREES, PAGES, BASE, EVENTS, LEASES, ALARMS, USERS, END } = CHUNK
 
 type Chunks<T = void> = Generator<Uint8Array, T>
 
-/** Numbers of the versions that were written. */
+/** How many base versions and events a snapshot has written. */
 interface Written {
   readonly bases: number
   readonly events: number
@@ -36,7 +36,7 @@ export class SnapshotView implements IterableIterator<Uint8Array> {
   #close: (() => void) | null
   #superseded = false
 
-  /** `onClose` is called once. `features`: those of the state that is captured. */
+  /** `onClose` is called once. `features` are the cluster features enabled in this state. */
   constructor(store: Store, onClose: () => void, features?: Features) {
     const { revision, compactRevision } = store
     const isKeyed = features?.has('keyedFrames') === true
@@ -69,14 +69,14 @@ export class SnapshotView implements IterableIterator<Uint8Array> {
     return { done: true, value: undefined }
   }
 
-  /** Ends the view with an error, so that its reader does not take the part for the whole. */
+  /** Closes the view so that `next` throws. A reader then cannot mistake it for complete. */
   supersede(): void {
     this.#superseded = this.#close !== null
     this.return()
   }
 }
 
-/** As `PagedMachine.checkpointPages`. */
+/** Starts an incremental checkpoint. `unreadable` has the digests of page files to rewrite. */
 export function checkpointOf(store: Store, unreadable: ReadonlySet<string>): Checkpoint {
   const { versions } = store
   assert(versions instanceof PagedVersions, 'a checkpoint of a store without pages')
@@ -90,7 +90,7 @@ export function checkpointOf(store: Store, unreadable: ReadonlySet<string>): Che
   return { pages, chunks }
 }
 
-/** Captures everything but the versions at once. */
+/** Captures everything except the versions immediately, and returns the snapshot's chunks. */
 function capture(
   store: Store,
   isKeyed: boolean,
@@ -145,8 +145,7 @@ function* writeBases(
   for (let low: string | null = ''; low !== null; ) {
     const bounds = { low, high: null }
     low = null
-    // Keys are limited as well, since those without versions from below the compact revision give
-    // no bytes.
+    // Limit the keys per step too, because keys without a base version add no bytes to the chunk.
     let keys = 0
     versions.scan(bounds, compacted, (key, version) => {
       if (keys++ === limits.snapshotChunkKeys || chunk.isComplete) low = key

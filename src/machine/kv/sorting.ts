@@ -4,7 +4,7 @@ import type { Steps } from '../../base/steps.js'
 
 export type Order<T> = (a: T, b: T) => number
 
-/** Length of a run, and how many items are merged in a step. */
+/** The length of a sorted run, and the number of items that one step merges. */
 const RUN_ITEMS = 1_024
 
 /**
@@ -16,7 +16,7 @@ export class Foremost<T> {
   readonly #max: number
   readonly #runs: T[][] = []
   #run: T[] = []
-  /** The cutoff: at least `#max` items sort before this one or equal to it. */
+  /** The cutoff: at least `#max` of the added items sort at or before this item. */
   #last: T | null = null
 
   constructor(order: Order<T>, max: number = Number.POSITIVE_INFINITY) {
@@ -92,7 +92,7 @@ export function* merged<T>(runs: readonly (readonly T[])[], order: Order<T>): Ge
   }
 }
 
-/** Replaces the first run of the heap, then moves it to its place. */
+/** Puts `run` at the top of the heap, and sifts it down. */
 function sink<T>(heap: SortedRun<T>[], run: SortedRun<T>, order: Order<SortedRun<T>>): void {
   let at = 0
   for (;;) {

@@ -1,7 +1,9 @@
 /**
- * The space that a store takes on this member, and would take after a deletion. A deletion is a
- * version with its key, so deleting needs space before a compaction frees any. Sums over many keys
- * are estimated from a sample. They differ between members, and decide nothing in the log.
+ * Estimates the space that the store takes on this member, now and after a deletion. A deletion
+ * adds a tombstone with the key, so it needs space until a compaction frees the old version.
+ *
+ * Sums over many keys come from a sample. They differ between members, so they must not affect how
+ * the log is applied.
  */
 import type {
   DeleteRangeRequest,
@@ -18,12 +20,12 @@ import { isReadOnly } from './txn.js'
 import type { Bounds, Version } from './version.js'
 
 const SAMPLES = 128
-/** The golden ratio spreads samples evenly, whatever pattern the keys repeat. */
+/** Stepping by the golden ratio spreads samples evenly, even if key sizes follow a pattern. */
 const GOLDEN_SHARE = (Math.sqrt(5) - 1) / 2
-/** The overhead of a deletion besides its key: in the key index, and in the change log. */
+/** The bytes that a tombstone takes besides its key: in the key index, and in the change log. */
 const KEY_CELL_BYTES = 25
 const CHANGE_CELL_BYTES = 41
-/** Kept deletions below this size are ignored. */
+/** Tombstones at the compact revision are ignored if they total fewer bytes than this. */
 const DELETIONS_BYTES_MIN = 64 * 1024
 const GRACE = { revisions: 10_000, bytes: 1024 * 1024 }
 const ALL_KEYS: Bounds = { low: '', high: null }
@@ -33,7 +35,7 @@ export class StoreSpace {
   snapshotAsked: { readonly index: number; readonly compactRevision: number } | null = null
   readonly #store: Store
   #kept = { revision: -1, bytes: 0, putBytes: 0 }
-  /** What deleting one key takes on average, and the size of the store when that was estimated. */
+  /** The mean bytes needed to delete a key, and the store's size and revision at that estimate. */
   #mean = { bytes: 0, bytesHeld: 0, revision: 0 }
 
   constructor(store: Store) {
@@ -46,7 +48,7 @@ export class StoreSpace {
     return versions instanceof PagedVersions ? versions.pages : null
   }
 
-  /** Bytes of the deletions at the compact revision, which stay for a watch that starts there. */
+  /** Bytes of the tombstones at the compact revision, which are kept for watches from there. */
   get keptDeletionBytes(): number {
     const { versions, compactRevision: revision } = this.#store
     if (this.#kept.revision === revision) return this.#kept.bytes
@@ -65,8 +67,8 @@ export class StoreSpace {
   }
 
   /**
-   * Whether many deletions are kept, and little was written since. Only the compaction of a later
-   * revision frees them, so some writes have to be accepted even without space.
+   * Whether the compact revision has many tombstones, and little was written since. Only compacting
+   * a later revision frees them, so some writes must be accepted even without space.
    */
   get needsWrite(): boolean {
     const { revision, compactRevision, counts } = this.#store
@@ -77,7 +79,7 @@ export class StoreSpace {
     )
   }
 
-  /** The memory of all pages if every key were deleted now. Cheap enough for each write. */
+  /** The page memory needed if every key were deleted now. Cheap enough to call per write. */
   get emptyingBytes(): number {
     const { versions, revision } = this.#store
     const { existing, bytesHeld } = versions
@@ -99,7 +101,7 @@ export class StoreSpace {
     )
   }
 
-  /** Estimates the range bytes in a write's response, up to the maximum that apply permits. */
+  /** Estimates the bytes of key-value pairs in a write's response, up to the response limit. */
   responseBytes(command: Command): number {
     let bytes = 0
     if (command.type === 'DeleteRange') bytes = this.#ofPrevious(command.request)
@@ -115,7 +117,7 @@ export class StoreSpace {
     return request.prevKv ? this.#encodedBytes(request) : 0
   }
 
-  /** A sample of the current keys says nothing about a filter, or an older revision. */
+  /** Estimates a range's size. Returns 0 for a filter or an old revision, which defy sampling. */
   #ofRead(request: RangeRequest): number {
     if (request.countOnly || request.revision > 0 || isFiltered(request)) return 0
     return this.#encodedBytes(request, request.limit, request.keysOnly)
@@ -167,7 +169,7 @@ function ofLargerBranch(
   return Math.max(ofBranch(success), ofBranch(failure))
 }
 
-/** The sum is exact for a small count. */
+/** Estimates the sum of `count` values from a sample. It is exact for up to SAMPLES values. */
 function estimateSum(count: number, valueAt: (rank: number) => number): number {
   const samples = Math.min(count, SAMPLES)
   let sum = 0

@@ -1,7 +1,7 @@
 /**
  * The multi-version store: versions of keys with etcd's rules for revisions, and leases, alarms and
- * users. Writes happen within one change: `put` and `delete` get revision+1 and increasing `sub`,
- * and `commit` makes the revision current if anything changed.
+ * users. Each `put` and `delete` writes at revision+1 with the next sub-revision, and `commit`
+ * makes that revision current if anything was written.
  */
 import { assert } from '../../base/assert.js'
 import type { Span } from '../../base/bytes.js'
@@ -18,7 +18,7 @@ import type { Version, Versions } from './version.js'
 const STATE_SEED = 0x52
 const NOTED_KEYS_MAX = 128
 
-/** Keys as bytes or in latin1. */
+/** The keys that a command changed, each as bytes or as a latin1 string. */
 export type ChangedKeys = readonly (Span | string)[]
 
 /**
@@ -33,9 +33,9 @@ export interface KeyRange {
 export class Store {
   /** Revision of the last committed change. An empty store has 1. */
   revision = 1
-  /** Reads below it are rejected. -1 before the first compaction, as in etcd. */
+  /** Reads below this revision are rejected. It is -1 before the first compaction, as in etcd. */
   compactRevision = -1
-  /** Changed through the store only, and replaced only while it is restored. */
+  /** Only the store's methods may modify the versions, and only a restore may replace them. */
   versions: Versions
   readonly leases: Leases = new Leases(() => this.versions)
   readonly alarms = new Alarms()
@@ -44,10 +44,10 @@ export class Store {
   readonly counts: Counts
   readonly limits: Required<KvLimits>
   readonly #hasher = new Hasher()
-  /** Number of events in the current change. */
+  /** The number of events in the uncommitted revision. */
   #changes = 0
   #noted: (Span | string)[] | null = null
-  /** Revisions that are being read. */
+  /** The revisions that open readers have pinned against garbage collection. */
   readonly #pins: number[] = []
 
   constructor(counts: Counts = new Counts(), limits: KvLimits = KV_LIMITS, versions?: Versions) {
@@ -56,7 +56,7 @@ export class Store {
     this.versions = versions ?? new PagedVersions(this.limits)
   }
 
-  /** The revision that a read sees now. Within a change it includes the change's own writes. */
+  /** The revision that a read sees now, which includes the running command's own writes. */
   get visibleRevision(): number {
     return this.#changes === 0 ? this.revision : this.revision + 1
   }
@@ -67,8 +67,8 @@ export class Store {
   }
 
   /**
-   * Returns the next revision that changes a key of the range, from the given one on, which must
-   * not be compacted. Collection keeps at least one version for each such revision.
+   * Returns the first revision, at or after `revision`, that may change a key of the range.
+   * `revision` must not be compacted, so that garbage collection has kept those changes.
    */
   quietUntil({ key, end }: KeyRange, revision: number): number {
     let until = this.revision + 1
@@ -81,7 +81,7 @@ export class Store {
     return left < 0 ? revision : until
   }
 
-  /** The lease must exist, or be '0'. */
+  /** Writes a key. `lease` must be the id of an existing lease, or '0' for none. */
   put(key: Span, value: Span, lease: string): void {
     this.#note(key)
     this.counts.puts++
@@ -111,7 +111,7 @@ export class Store {
     if (this.#noted !== null && this.#noted.push(key) > NOTED_KEYS_MAX) this.#noted = null
   }
 
-  /** Ends the change and returns the current revision. */
+  /** Commits the pending writes, if any, as one revision. Returns the current revision. */
   commit(): number {
     if (this.#changes > 0) {
       this.#changes = 0
@@ -150,9 +150,7 @@ export class Store {
     return Math.min(this.compactRevision, ...this.#pins)
   }
 
-  /**
-   * Keeps what can be read at this revision and later, until `unpin`. It must not be compacted yet.
-   */
+  /** Keeps this and later revisions readable until `unpin`. It must not be compacted yet. */
   pin(revision: number): void {
     this.#pins.push(revision)
   }
@@ -169,10 +167,7 @@ export class Store {
     this.versions.release(this.oldestKept)
   }
 
-  /**
-   * Hash of everything that can be read at or above the compact revision, of both revisions, of
-   * leases, alarms and users.
-   */
+  /** Hashes all readable versions, the current and compact revisions, leases, alarms and users. */
   hash(): string {
     const { leases, alarms, auth } = this
     const { a, b } = this.versions.sum
@@ -185,14 +180,14 @@ export class Store {
       .number(leases.size)
       .pair(alarms.sum.a, alarms.sum.b)
       .number(alarms.size)
-    // Left out without users, so that the result is the same as in 0.1.0.
+    // Omit the auth state if users never existed, so that the hash equals that of 0.1.0.
     if (!auth.untouched) hasher.pair(auth.sum.a, auth.sum.b)
     return hasher.finish().hex()
   }
 
   /**
-   * Returns a 32-bit hash of everything readable between the compact revision and this one. It is
-   * the same on all members, whatever garbage they have collected.
+   * Returns a 32-bit hash of all versions readable from the compact revision to `revision`. The
+   * hash is the same on all members, whatever garbage they have collected.
    */
   hashAt(revision: number): number {
     return (this.versions.sum.a - this.versions.sumFrom(revision + 1)) >>> 0

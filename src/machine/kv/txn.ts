@@ -24,7 +24,7 @@ import type { Version } from './version.js'
 import { hasNewer, walk } from './walk.js'
 import { checkTxnPutState, runDeleteRange, runPut } from './writes.js'
 
-/** The operations per step. Each Put may have to read or copy a page of both trees. */
+/** The number of operations between yields. A Put may read or copy a page in each of two trees. */
 export const STEP_OPERATIONS = 8
 
 /** A transaction with its chosen branches. */
@@ -41,8 +41,8 @@ type Step =
   | Plan
 
 /**
- * Executes a valid transaction within a change that the caller commits. `readAt`: the revision that
- * a query sees, since the store may change between its steps.
+ * Executes a valid transaction, which the caller commits. For a query, `readAt` is the revision to
+ * read, since the store may change between the query's steps.
  */
 export function* runTxn(
   store: Store,
@@ -50,13 +50,14 @@ export function* runTxn(
   readAt: number | null = null,
 ): Steps<Reply | KvError> {
   const revision = readAt ?? store.revision
-  // The store may be compacted while a query compares, and all PBFT replicas must decide alike.
+  // Capture the compact revision first. A compaction may run during a query's comparisons, and all
+  // PBFT replicas must return the same result.
   const readable = { revision, compactRevision: store.compactRevision }
   const plan = yield* choose(store, request, revision)
   const error = checkPuts(store, plan, { from: null }) ?? checkRanges(readable, plan)
   if (error !== null) return error
   if (!(yield* answerFits(store, plan.steps, revision))) return KV_ERRORS.answerTooLarge
-  // A write may change the keys that an earlier operation has read, so those cannot be read again.
+  // A writing Txn must hold all its results in memory: a later write may change the keys read.
   const collectedBytesMax =
     readAt === null ? Number.POSITIVE_INFINITY : store.limits.collectedBytesMax / plan.steps.length
   const responses = yield* run(store, plan, readAt, { operations: 0, collectedBytesMax })
@@ -64,10 +65,7 @@ export function* runTxn(
   return sized({ type: 'Txn', revision: readAt ?? store.visibleRevision, succeeded, responses })
 }
 
-/**
- * Whether the transaction only reads. As in etcd, one with a nested transaction does not count as
- * such.
- */
+/** Whether the transaction only reads. As in etcd, it is false if there is a nested Txn. */
 export function isReadOnly(request: TxnRequest): boolean {
   return [...request.success, ...request.failure].every(
     (op) => op.request?.$case === 'requestRange',
@@ -99,10 +97,7 @@ function* choose(store: Store, request: TxnRequest, revision: number): Steps<Pla
   return { type: 'Txn', succeeded, steps }
 }
 
-/**
- * Checks puts in the order of execution, since a deletion "from a key on" may come before a put of
- * such a key.
- */
+/** Checks puts in execution order, since an open-ended deletion may precede a put in its range. */
 function checkPuts(store: Store, plan: Plan, gone: { from: string | null }): KvError | null {
   for (const step of plan.steps) {
     let error: KvError | null = null
@@ -152,7 +147,7 @@ function checkRangeRevision(store: Readable, revision: number): KvError | null {
 /** Shared by a transaction and its nested transactions. */
 interface Progress {
   operations: number
-  /** The limit for each range. */
+  /** The bytes of results that each range may hold in memory (see `readRange`). */
   readonly collectedBytesMax: number
 }
 

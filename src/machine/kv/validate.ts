@@ -1,6 +1,6 @@
 /**
- * Checks commands independently of the state. Servers call it before they propose a command, and
- * every node again when it applies one, as others may propose without it. The checks are in etcd's
+ * Checks commands independently of the state. A server validates a command before proposing it.
+ * Every node validates it again on apply, because not every proposer does. The checks are in etcd's
  * order (`server/etcdserver/api/v3rpc/key.go`), since the client gets the first error.
  */
 import type {
@@ -17,8 +17,8 @@ import { checkGrant } from './lease-commands.js'
 import { checkOverlaps } from './overlaps.js'
 
 /**
- * The maximum operations in one list of a transaction. A nested transaction gets what its parent's
- * longest list leaves.
+ * The maximum operations in one list of a transaction. For a nested transaction, the limit is
+ * reduced by the length of its parent's longest list.
  */
 export const TXN_OPS_MAX = 128
 /**

@@ -1,16 +1,16 @@
 /** The interface between the key-value machine and its multi-version storage. */
 import { EMPTY, type Span } from '../../base/bytes.js'
 
-/** The revision of a change, and its place within the revision. */
+/** The revision (`mod`) and sub-revision (`sub`) of a change. */
 export interface Position {
   readonly mod: number
   readonly sub: number
 }
 
-/** No revision has a change with this `sub`, or a higher one. */
+/** An exclusive upper bound on sub-revisions. */
 export const SUB_MAX = 0xffff_fffe
 
-/** The fields of a version except its value. A deletion has GONE. */
+/** A version's metadata. For a deletion it equals `GONE`. */
 export interface Generation {
   /** Revision that created the key. */
   readonly create: number
@@ -27,14 +27,14 @@ export const GONE: Generation = { create: 0, version: 0, lease: '0' }
  * version is garbage collected.
  */
 export interface Version extends Position, Generation {
-  /** Latin1: one code unit per byte. */
+  /** The key as a latin1 string, with one code unit per byte. */
   readonly key: string
   readonly deleted: boolean
   /** The length of the value. */
   readonly length: number
   /** Empty for a deletion. It must not be modified. Once fetched, it survives a compaction. */
   readonly value: Uint8Array
-  /** The key as a reader at the previous revision saw it, which must not be compacted. */
+  /** The key's version at the previous revision. That revision must not be compacted. */
   readonly before: Version | null
   copyValue(out: Uint8Array, at: number): void
 }
@@ -66,8 +66,8 @@ export interface Bounds {
 }
 
 /**
- * Returns false to end the scan, and must not change the versions. `version`: what the reader sees,
- * or null. `changedAt`: the revision of the key's next change, or infinity.
+ * Returns false to end the scan, and must not modify the store. `version` is the key at the scan's
+ * revision, or null. `changedAt` is the revision of the key's next change, or infinity.
  */
 export type KeyVisitor = (key: string, version: Version | null, changedAt: number) => boolean
 
@@ -75,18 +75,18 @@ export type KeyVisitor = (key: string, version: Version | null, changedAt: numbe
  * All versions of all keys, by key and in the order of their changes.
  *
  * A version is garbage at compact revision C if its successor's mod <= C, or if it is a deletion
- * with mod <= C. Changes at exactly C are kept for a watch that starts there. Garbage is in no
- * sum, so nodes may collect it at different times.
+ * with mod <= C. Changes at exactly C are kept for a watch that starts there. The state hash
+ * excludes garbage, so nodes may collect it at different times.
  */
 export interface Versions {
   /** Number of keys that exist now. */
   readonly existing: number
-  /** Number of versions, and the bytes that they take, both with garbage. */
+  /** The number of versions and their size in bytes, both including garbage. */
   readonly size: number
   readonly bytesHeld: number
   /** Number of changes that are not compacted, or not collected yet. */
   readonly eventsHeld: number
-  /** Sum of the hashes of the versions that are not garbage, in two lanes. */
+  /** The sum of the hashes of all versions that are not garbage, as two 32-bit halves. */
   readonly sum: { readonly a: number; readonly b: number }
   /** Whether `collect` has work. */
   readonly collectable: boolean
@@ -97,17 +97,17 @@ export interface Versions {
   scan(bounds: Bounds, revision: number, visit: KeyVisitor, isBackwards?: boolean): void
   /** Returns how many keys exist now. */
   count(bounds: Bounds): number
-  /** Returns the existing key at this zero-based rank. Absent if that would be slow. */
+  /** Returns the existing key at this zero-based rank. Implemented only if it is fast. */
   keyAt?(rank: number): string
   /** Visits the versions from a position on, oldest first, without the first `skipped` ones. */
   changes(from: Position, visit: (version: Version) => boolean, skipped?: number): void
-  /** Returns how many changes there are from a revision on, which must not be compacted. */
+  /** Counts the changes at or after `revision`, which must not be compacted. */
   changesFrom(revision: number): number
-  /** Returns hash lane A, summed over the changes from this revision on. */
+  /** Sums the first 32-bit half of the hashes of all changes at or after `revision`. */
   sumFrom(revision: number): number
   /**
-   * Returns hash lane A, summed over the versions that a reader at this revision sees, regardless
-   * of compactions. The revision's changes must not have been collected yet.
+   * Sums the first 32-bit half of the hashes of the versions that a reader at this revision sees,
+   * regardless of compactions. The revision's changes must not have been collected yet.
    */
   liveSumAt?(revision: number): number
   /** Returns up to `keysMax` keys whose newest version has this lease, in order, from a key on. */
@@ -115,19 +115,19 @@ export interface Versions {
   /** Returns the number of keys attached to the lease, or to any lease if it is null. */
   attachedCount(lease: string | null): number
 
-  /** Copies key and value. The position is after all others. */
+  /** Adds a version, copying its key and value. `at` must be after all existing positions. */
   put(key: Span, value: Span, lease: string, at: Position): void
-  /** The key must exist. */
+  /** Adds a tombstone for a key, which must exist. */
   delete(key: string, at: Position): void
-  /** Takes what is garbage at this revision out of the sum. */
+  /** Subtracts the versions that are garbage at this revision from the hash `sum`. */
   compact(revision: number): void
   /** Lets `collect` free what is garbage at this revision. The revision never decreases. */
   release(revision: number): void
-  /** Frees the garbage of up to `eventsMax` changes, and returns how many it has passed. */
+  /** Frees the garbage of up to `eventsMax` changes, and returns how many it has processed. */
   collect(eventsMax: number): number
 
-  /** Adds a snapshot's version after its key's earlier ones. False if its position is taken. */
+  /** Adds a version from a snapshot, oldest first per key. False if its position is taken. */
   restore(version: Version): boolean
-  /** All versions of a snapshot with this compact revision were added. */
+  /** Called after all versions of a snapshot were added. */
   restored(compactRevision: number): void
 }

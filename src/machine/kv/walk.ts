@@ -1,12 +1,12 @@
 /**
- * Reads of many keys in steps. The store may change between two steps of a query, which has pinned
- * what it reads.
+ * Scans many keys in steps. The store may change between the steps of a query, so the query must
+ * have pinned its revision.
  */
 import type { Steps } from '../../base/steps.js'
 import type { KeyRange, Store } from './store.js'
 import type { Bounds, Position, Version, Versions } from './version.js'
 
-/** The maximum newer changes to search for deleted keys that the reader still sees. */
+/** To skip deleted keys, a scan searches at most this many changes newer than its revision. */
 const NEWER_MAX = 256
 
 /**
@@ -51,8 +51,9 @@ export function* walk(
 }
 
 /**
- * Trims the deleted keys at both ends, of which there may be millions until a compaction. Returns
- * null if the reader sees no key. A reader that is far behind has to pass them one by one.
+ * Narrows the bounds past the deleted keys at both ends, of which there may be millions until a
+ * compaction. Returns null if no key exists at `revision`. For an old revision, returns the bounds
+ * unchanged.
  */
 function withoutDeleted(versions: Versions, bounds: Bounds, revision: number): Bounds | null {
   if (versions.keyAt === undefined || versions.changesFrom(revision + 1) > NEWER_MAX) return bounds

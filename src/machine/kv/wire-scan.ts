@@ -1,20 +1,17 @@
 /**
  * Checks a message's fields before the generated decoder reads them, without recursion. All nodes
  * must reject the same commands, but a decoder that runs out of stack on deep nesting does so at
- * different depths. It rejects protobuf groups, which no message here has, lengths beyond the
- * message, and transactions with too many levels or parts. 1.5 MiB can hold 750,000 empty parts,
- * which take seconds to decode.
+ * different depths. The scan rejects protobuf groups (no command uses them), lengths beyond the
+ * message, and transactions with too many levels or operations. 1.5 MiB can hold 750,000 empty
+ * operations, which take seconds to decode.
  */
 import { Reader } from '../../base/varint.js'
 
-/**
- * Maximum number of levels of a transaction, including the outermost. etcd's limit on operations
- * allows 128.
- */
+/** Maximum nesting depth of a Txn, counting the outermost. etcd's limits allow a depth of 128. */
 export const TXN_DEPTH_MAX = 48
 /**
- * Far above the limit of a list, so that for a list that is slightly too long other errors are
- * reported first, as in etcd.
+ * The scan's limit on one list of a Txn. It is far above TXN_OPS_MAX, so that a list that is
+ * slightly too long gets its errors in the same order as in etcd.
  */
 const TXN_LIST_MAX = 1_024
 /**
@@ -61,7 +58,7 @@ export function scanMessage(bytes: Uint8Array, from: number, shape: Shape): Scan
   return 'ok'
 }
 
-/** Returns how many bytes of the field's content follow, or -1 if there is no such field. */
+/** Returns how many bytes of the field's content follow, or -1 if the field is malformed. */
 function fieldLength(reader: Reader, wireType: number): number {
   switch (wireType) {
     case 0:

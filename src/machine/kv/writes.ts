@@ -1,4 +1,4 @@
-/** Put and DeleteRange within a change that the caller commits. */
+/** Executes Put and DeleteRange. The caller commits the revision. */
 import { EMPTY, spanOf } from '../../base/bytes.js'
 import { latin1Decode } from '../../base/latin1.js'
 import type { Steps } from '../../base/steps.js'
@@ -15,7 +15,7 @@ export function checkPutState(store: Store, request: PutRequest): KvError | null
   return checkLease(store, request) ?? checkIgnore(store, request)
 }
 
-/** Like `checkPutState`, within a transaction, where etcd checks in the reverse order. */
+/** Checks a Put inside a transaction, where etcd checks the key before the lease. */
 export function checkTxnPutState(store: Store, request: PutRequest): KvError | null {
   return checkIgnore(store, request) ?? checkLease(store, request)
 }
@@ -29,7 +29,7 @@ function checkLease(store: Store, { lease }: PutRequest): KvError | null {
   return lease === '0' || store.leases.get(lease) !== null ? null : KV_ERRORS.leaseNotFound
 }
 
-/** The request must have passed the checks above, so it cannot fail. */
+/** Executes a Put that has passed `checkPutState` or `checkTxnPutState`, so it cannot fail. */
 export function runPut(store: Store, request: PutRequest): Reply {
   const needsBefore = request.prevKv || request.ignoreValue || request.ignoreLease
   const before = needsBefore ? store.get(latin1Decode(request.key)) : null

@@ -33,7 +33,7 @@ export class Checkpoint implements PageWrite {
   readonly #setup: Setup
   readonly #pages: number
   readonly #table = new Rows(FIELDS)
-  /** The pages before this id are in the table. */
+  /** The next page id to write. All lower ids are already in the page table. */
   #next = 0
   #bytes = 0
   #isOver = false
@@ -108,7 +108,7 @@ export class Checkpoint implements PageWrite {
     yield out.subarray(0, filled)
   }
 
-  /** Returns the page as of the checkpoint. Null if it did not exist, or a kept file has it. */
+  /** Returns the page as of the checkpoint's start. Null if it was absent or is already on disk. */
   #toWrite(id: number): Page | null {
     const { slabs, locations, checkpoints } = this.#setup
     const old = slabs.pageAt(copyRowOf(id))

@@ -13,7 +13,7 @@ export interface PageFile {
 
 /** The pages of a checkpoint that is being written. */
 export interface PageWrite {
-  /** Earlier files that the checkpoint still needs. Its table numbers the new file after them. */
+  /** Earlier files that the checkpoint still needs. The page table numbers the new file last. */
   readonly kept: readonly PageFile[]
   /** The content of the new file. Each chunk is valid until the next one is pulled. */
   content: Iterator<Uint8Array>
@@ -28,7 +28,7 @@ export interface StoredPages {
   readonly files: readonly PageFile[]
   /** Returns null after an error. The bytes are valid until the next call. */
   readNow(file: PageFile, at: number, length: number): Uint8Array | null
-  /** One read at a time. No callback follows an error. The bytes are valid until the next call. */
+  /** One read at a time. `done` is skipped on error, and its bytes last until the next call. */
   read(file: PageFile, at: number, length: number, done: (bytes: Uint8Array) => void): void
   /** Reports that the page at this offset is corrupted. */
   damaged(file: PageFile, at: number): void
@@ -62,23 +62,23 @@ export interface KeptFile {
   readonly serial: number
   /** Null while the file is being written, and permanently if that failed. */
   file: PageFile | null
-  /** Bytes of its pages that have not changed since. */
+  /** The bytes of the file's pages that have not changed since it was written. */
   liveBytes: number
-  /** Its number in the newest checkpoint's table, or -1 if that checkpoint rewrites its pages. */
+  /** The file's number in the newest page table, or -1 if that checkpoint rewrites its pages. */
   number: number
 }
 
 /** The maximum ratio of dead bytes to live bytes on disk. */
 const DEAD_SHARE_MAX = 1 / 2
 const DEFRAGMENTED_SHARE_MAX = 1 / 16
-/** Files with this share of all pages are not merged with others, unless they are small. */
+/** A file with at least this fraction of all live bytes is not merged, unless it is small. */
 const JOINED_SHARE_MAX = 1 / 64
 
 interface Choice {
   /** The approximate number of bytes that the checkpoint has to write anyway. */
   readonly changedBytes: number
   readonly isDefragmenting?: boolean
-  /** Files below this size are small. */
+  /** Files below this size may always be merged. */
   readonly fileBytes: number
   /** The oldest file is rewritten if its live bytes do not exceed this. */
   readonly renewedBytes: number
@@ -105,7 +105,7 @@ export function filesToKeep(files: readonly KeptFile[], choice: Choice): KeptFil
     written += one.liveBytes
   }
   const joinedBytesMax = Math.max(choice.fileBytes, JOINED_SHARE_MAX * live)
-  // Merge as in a binary counter: a page is rewritten only into a file of twice the size.
+  // Merge small files as in a binary counter: each rewrite at least doubles a page's file size.
   for (const one of [...kept].sort((a, b) => a.liveBytes - b.liveBytes)) {
     if (one.liveBytes > written || one.liveBytes >= joinedBytesMax) break
     kept.delete(one)

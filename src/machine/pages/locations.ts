@@ -16,7 +16,7 @@ export interface PageLocation {
   readonly checksum: number
 }
 
-/** The fields of a row. `NEXT` links the pages of one file as read at startup; 0 ends the list. */
+/** The fields of a page's row. `NEXT` links the pages of one restored file, and 0 ends the list. */
 const FILE = 0
 const AT = 1
 const BYTES = 2
@@ -28,7 +28,7 @@ export class PageLocations {
   readonly #rows = new Rows(FIELDS)
   /** The files that have pages, by their serial numbers. */
   readonly #files = new Map<number, KeptFile>()
-  /** The ids of the first and last page of each file that was read at startup, by file number. */
+  /** For each restored file, by file number, the ids of its first and last page. */
   readonly #ends = new Map<number, { readonly first: number; last: number }>()
 
   of(id: number): PageLocation | null {
@@ -76,7 +76,7 @@ export class PageLocations {
     return true
   }
 
-  /** Yields the ids of the rows that were read, file by file and by their offsets. */
+  /** Yields the page ids from the restored page table, in order of file and offset. */
   *idsRead(): Generator<number> {
     for (const [, { first }] of [...this.#ends].sort(([a], [b]) => a - b)) {
       let id: number | undefined = first

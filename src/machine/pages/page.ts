@@ -7,7 +7,7 @@
 import type { Span } from '../../base/bytes.js'
 import { latin1Decode } from '../../base/latin1.js'
 
-/** The fields of a cell, after the length of its key. Key and value follow. */
+/** Offsets in a cell's header, which starts with the key's length. The key and value follow it. */
 const VALUE_LENGTH = 4
 const MOD = 6
 const SUB = 14
@@ -70,7 +70,7 @@ export function memoryOf(size: number): Memory {
 
 const NO_MEMORY = memoryOf(0)
 
-/** The fields of a page's metadata row. Rows are allocated in arrays of 2^PART_BITS. */
+/** The fields of a page's metadata row. Rows are allocated in blocks of 2^PART_BITS rows. */
 const SLAB = 0
 const BASE = 1
 const SIZE = 2
@@ -104,7 +104,7 @@ export function loosePage(size: number): Page {
  */
 export class Page {
   readonly row: number
-  /** Its memory is `bytes[base..base + size)`. */
+  /** The page's memory is `bytes[base..base + size)`. */
   bytes: Uint8Array
   view: DataView
   base: number
@@ -144,7 +144,7 @@ export class Page {
     return this.#part[this.#at + CELL_BYTES] as number
   }
 
-  /** The number of checkpoints before its last change. */
+  /** The number of checkpoints that had begun when the page was last changed. */
   get changedIn(): number {
     return this.#part[this.#at + CHANGED_IN] as number
   }
@@ -186,7 +186,7 @@ export class Page {
     this.#setCells(0, 0)
   }
 
-  /** Replaces the content. It must fit. */
+  /** Replaces the page's content, which must fit into its memory. */
   fill(level: number, slots: Span, cells: Span): void {
     this.empty(level)
     this.#setCells((slots.to - slots.from) / SLOT_BYTES, cells.to - cells.from)
@@ -194,7 +194,7 @@ export class Page {
     copy(this.bytes, this.base + this.size - this.cellBytes, cells)
   }
 
-  /** A slot holds twice its cell's distance from the page's end, plus the cell's weight. */
+  /** Returns a cell's offset. A slot stores 2 * (distance from page end) + the cell's weight. */
   cellAt(slot: number): number {
     return this.base + this.size - (this.view.getInt32(this.base + SLOT_BYTES * slot) >> 1)
   }

@@ -30,13 +30,13 @@ const RENEWED_SHARE = 1 / 8
 
 export class Pages {
   readonly limits: PageLimits
-  /** Whether checkpoints replace even those files that have few changed pages. */
+  /** Whether checkpoints also rewrite files in which only a few pages are outdated. */
   isDefragmenting = false
   readonly #slabs: Slabs
   readonly #locations = new PageLocations()
   #ids = 0
   readonly #freeIds: number[] = []
-  /** Oldest first. */
+  /** The page files in use, oldest first. */
   #files: KeptFile[]
   readonly #stored: StoredPages | null
   /** Set after a page could not be read, which may have left a tree half changed. */
@@ -47,7 +47,7 @@ export class Pages {
   #changedBytes = 0
   #renewedBytes = 0
 
-  /** With `stored`, the pages are those of the table that `readTable` is given. */
+  /** If `stored` is given, call `readTable` next to load the checkpoint's page table. */
   constructor(limits: PageLimits, stored: StoredPages | null = null) {
     this.limits = limits
     this.#slabs = new Slabs(limits.pageBytes, limits.slabValuesMax)
@@ -75,12 +75,12 @@ export class Pages {
     this.#slabs.keptBytes = bytes
   }
 
-  /** Releases some free memory. Every `Page` handle becomes invalid if that changes `shrinks`. */
+  /** Releases some free memory. If that increments `shrinks`, all `Page` handles are invalid. */
   shrink(): void {
     this.#slabs.shrink()
   }
 
-  /** Throws PageError. */
+  /** Returns a page, reading it from disk if needed. Throws PageError if that fails. */
   get(id: number): Page {
     if (this.#isBroken) throw new PageError()
     return this.#slabs.pageAt(rowOf(id)) ?? this.#read(id)
@@ -217,7 +217,7 @@ export class Pages {
     throw new PageError()
   }
 
-  /** Returns null if the bytes are damaged. */
+  /** Verifies a page read from disk, and loads it into memory. Returns null if it is corrupted. */
   #install(location: PageLocation, bytes: Uint8Array): Page | null {
     if (!isIntact(location, bytes)) {
       this.#stored?.damaged(present(location.file.file), location.at)

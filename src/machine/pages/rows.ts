@@ -11,7 +11,7 @@ export class Rows {
     this.#fields = fields
   }
 
-  /** Returns 0 unless it was set. */
+  /** Returns the field's value, or 0 if it was never set. */
   get(row: number, field: number): number {
     const part = this.#parts[row >> PART_BITS]
     // `floor` returns a small integer where possible, which V8 stores without boxing.

@@ -1,6 +1,6 @@
 /**
  * Allocates page memory in slabs outside the JavaScript heap, each with frames of the same size. A
- * page that is larger, because of a very long key, has a slab of its own.
+ * frame holds one page. A page that is larger, because of a very long key, has a slab of its own.
  *
  * All but the first slabs are so large that the C library maps each separately. A frame then takes
  * no memory before its first use, and a dropped slab returns to the system. Smaller slabs would
@@ -13,23 +13,23 @@ import { present } from '../../base/assert.js'
 import { type Memory, memoryOf, PART_BITS, Page, ROW_FIELDS, rowOf, slabIn } from './page.js'
 
 interface Slab extends Memory {
-  /** For each frame that was ever used, the row of its page, or -1. Empty for a larger page. */
+  /** The page row in each frame used so far, or -1 if it is free. Empty for an oversized page. */
   readonly rows: number[]
   /** The frames that were used before and are free now. */
   readonly free: number[]
 }
 
 const FRAMES_MIN = 4
-/** Up to this share of the largest slab, each new one doubles the memory. */
+/** Until the slabs total this fraction of a full-size slab, each new slab doubles the memory. */
 const SMALL_SHARE = 1 / 8
-/** Free frames are kept while they are below these shares of all frames, or of a full slab. */
+/** `shrink` keeps free frames up to these fractions of all frames, or of a full-size slab. */
 const FREE_SHARE = 1 / 8
 const FREE_SLAB_SHARE = 1 / 16
 /** Pages that one call of `shrink` moves. */
 const MOVED_MAX = 64
 
 export class Slabs {
-  /** How often `shrink` has moved pages. */
+  /** How many times `shrink` has moved pages. */
   shrinks = 0
   /** This much free memory is never released. */
   keptBytes = 0
@@ -70,7 +70,7 @@ export class Slabs {
     return slab === null ? null : new Page(row, part, slab)
   }
 
-  /** Gives memory to a row that has none. The page has to be filled. */
+  /** Allocates memory for a page row that has none. The caller must fill the page. */
   add(row: number, size: number): Page {
     const number = row >> PART_BITS
     while (this.#parts.length <= number) this.#parts.push(null)

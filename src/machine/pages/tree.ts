@@ -13,7 +13,7 @@ import type { Span } from '../../base/bytes.js'
 import { CHILD_BYTES, loosePage, type Page, Probe, SLOT_BYTES } from './page.js'
 import type { Pages } from './pages.js'
 
-/** Neighbours are joined if they fill at most this share of a page. */
+/** Sibling pages are merged if together they fill at most this fraction of a page. */
 const JOINED_SHARE_MAX = 0.9
 
 /** The leaf of a cursor that has not been used. */
@@ -34,9 +34,9 @@ export function newTree(pages: Pages, fill: number): Tree {
   return { pages, root: pages.add(0).id, weight: 0, bytes: 0, fill }
 }
 
-/** A position in a tree, valid until another cursor changes the tree or its pages shrink. */
+/** A position in a tree. It is valid until another cursor writes, or `Pages.shrink` moves pages. */
 export class Cursor {
-  /** After `seek` the slot may be the one after the leaf's last cell. */
+  /** The current leaf and slot. After `seek`, the slot may be one past the leaf's last cell. */
   leaf: Page = NOWHERE
   slot = 0
   readonly #tree: Tree
@@ -44,7 +44,7 @@ export class Cursor {
   readonly #path: Page[] = []
   readonly #slots: number[] = []
   #depth = 0
-  /** The value of `pages.shrinks` at the last `seekEnd`, or -1 if the path has changed since. */
+  /** The value of `pages.shrinks` at the last `seekEnd`, or -1 if the cursor has left that leaf. */
   #atEndAfter = -1
 
   constructor(tree: Tree) {
@@ -184,8 +184,9 @@ export class Cursor {
   }
 
   /**
-   * Moves cells from the previous leaf into the one before it. Inserting cells in order throughout
-   * a tree would otherwise leave its pages half empty. Seek again afterwards.
+   * Packs the two leaves before the cursor's leaf, by moving cells from the second into the first.
+   * Inserting cells in order throughout a tree would otherwise leave its pages half empty. Seek
+   * again afterwards.
    */
   packBehind(): void {
     const slot = this.#depth === 0 ? 0 : this.#slotAt(this.#depth - 1) - 1
@@ -261,7 +262,7 @@ export class Cursor {
     return true
   }
 
-  /** A page with too few cells to split grows instead. Only very long keys cause that. */
+  /** Whether the page must split. A page with too few cells (very long keys) grows instead. */
   #isFull({ usedBytes, count, level }: Page, bytes: number): boolean {
     if (usedBytes + bytes <= this.#tree.pages.limits.pageBytes) return false
     return count >= 2 * cellsMin(level)
@@ -325,7 +326,7 @@ export class Cursor {
     parent.view.setUint32(at + 4, child.weightBefore(child.count))
   }
 
-  /** Joins a child and the next one if they are small enough. */
+  /** Merges the children at `slot` and `slot + 1` if they are small enough. */
   #join(parent: Page, slot: number, shareMax = JOINED_SHARE_MAX): boolean {
     if (slot < 0 || slot + 1 >= parent.count) return false
     const { pages } = this.#tree

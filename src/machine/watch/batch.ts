@@ -1,6 +1,4 @@
-/**
- * Complete revisions that are sent together, and the parts of them that concern a key or a range.
- */
+/** The events of whole revisions that are sent together, indexed for lookup by key or range. */
 import type { Version } from '../kv/version.js'
 import { lowerBound } from './ranges.js'
 import { isInRange, type WatchRange } from './watcher.js'
@@ -28,13 +26,13 @@ export class Batch {
     return this.#byKey
   }
 
-  /** Ascending. */
+  /** The changed keys, in ascending order. */
   get keys(): readonly string[] {
     this.#keys ??= [...this.#byKey.keys()].sort((a, b) => (a < b ? -1 : 1))
     return this.#keys
   }
 
-  /** Returns the events of a range, oldest first. Not for a single key. */
+  /** Returns the events of a range, oldest first. The range must not be a single key. */
   within(range: WatchRange): readonly Version[] {
     const { keys } = this
     const from = lowerBound(keys, range.key)

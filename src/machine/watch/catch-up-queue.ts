@@ -18,7 +18,7 @@ export class CatchUpQueue {
   readonly #turns = new RoundRobin<StreamQueue>()
   /** Watchers whose next events have to be fetched first. */
   readonly #waiting = new RoundRobin<Watcher>()
-  /** How many of the waiting watchers may find their events now. */
+  /** How many waiting watchers are still to be retried since the last `wake`. */
   #woken = 0
   #size = 0
 
@@ -62,7 +62,7 @@ export class CatchUpQueue {
     return true
   }
 
-  /** Returns the next watcher, which stays queued. After null, call it again while `ready`. */
+  /** Returns the next watcher, which stays queued. If it returns null, retry while `ready`. */
   take(): Watcher | null {
     this.#wakeOne()
     const queue = this.#turns.next()
@@ -81,12 +81,12 @@ export class CatchUpQueue {
     this.#settle(queue)
   }
 
-  /** Events that watchers wait for may have arrived. */
+  /** Retries all waiting watchers, because their events may have arrived. */
   wake(): void {
     this.#woken = this.#waiting.size
   }
 
-  /** The stream accepts data again. */
+  /** Called when a full stream accepts data again. */
   drained(sink: WatchSink): void {
     const queue = this.#queues.get(sink)
     if (queue !== undefined && queue.ready.size > 0) this.#turns.add(queue)

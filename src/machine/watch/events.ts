@@ -14,12 +14,11 @@ export interface WatchSource {
    */
   eventsSince(revision: number, eventsMax: number): Version[] | Pending | null
   /**
-   * Returns the next revision that changes a key of the range, from the given one on, which must
-   * not be compacted. If finding it would take long it returns the given one. Absent if this is
-   * unknown.
+   * Returns the first revision, at or after `revision`, that may change a key of the range.
+   * `revision` must not be compacted, and is returned as is if the search would take long.
    */
   quietUntil?(range: WatchRange, revision: number): number
-  /** Returns how many changes a revision has, which must not be compacted. */
+  /** Counts the changes of a revision. The revision must not be compacted. */
   changesOf?(revision: number): number
   /** Returns up to `eventsMax` changes of a revision, without the first `from` ones. */
   partOf?(revision: number, from: number, eventsMax: number): Version[]
@@ -30,7 +29,7 @@ export type Pending = 'pending'
 const PUT = 0
 const DELETE = 1
 
-/** Limits of what is sent together. */
+/** Size limits of one batch of watch events. */
 export interface BatchLimits {
   readonly batchEvents: number
   /** A batch becomes one response for each watch, so it must be small enough to send quickly. */
@@ -50,14 +49,14 @@ export function batchSince(
     const events = source.eventsSince(revision, most)
     if (events === null || events === 'pending') return events
     if (events.length < most) return bounded(events, source.compactRevision, batchBytes)
-    // The last revision may continue after the limit.
+    // Drop the last revision, because the event limit may have cut it off.
     const last = events[events.length - 1]?.mod
     const whole = events.findLastIndex(({ mod }) => mod !== last) + 1
     if (whole > 0) return bounded(events.slice(0, whole), source.compactRevision, batchBytes)
   }
 }
 
-/** Returns the first revisions, at least one, up to a size that includes previous values. */
+/** Keeps whole revisions, at least one, up to `bytesMax`, counting previous values too. */
 function bounded(events: Version[], compactRevision: number, bytesMax: number): Version[] {
   let bytes = 0
   const first = events[0]?.mod
@@ -81,7 +80,7 @@ export function eventOf(version: Version, withPrevious: boolean, compactRevision
   }
 }
 
-/** Caches events without and with previous values. Watchers of the same keys share an array. */
+/** Two event caches: without and with previous values. Watchers of the same keys share an entry. */
 const SHARED = [
   new WeakMap<readonly Version[], Event[]>(),
   new WeakMap<readonly Version[], Event[]>(),
@@ -114,9 +113,9 @@ export function keyValueOf(version: Version): KeyValue {
 }
 
 /**
- * Returns the key as a reader at the previous revision saw it, without what the same transaction
- * put and then deleted. Null if it did not exist, is compacted, or was created again after a
- * deletion in the same transaction.
+ * Returns an event's `prev_kv`: the key at the previous revision, ignoring earlier writes of the
+ * same transaction. Null if the key did not exist, is compacted, or was recreated in this
+ * transaction.
  */
 function previousOf(version: Version, compactRevision: number): Version | null {
   const { mod, create, deleted } = version

@@ -1,11 +1,12 @@
 /**
- * Sends changes to all watchers of a node. A watcher that is "in step" (synced, in etcd's terms) is
- * found through the key that changed. One that asked for past events, or whose stream was full,
- * catches up from the store's history. So no events are queued, and a slow watcher delays no other.
+ * Sends changes to all watchers of a node. A synced watcher (`inStep`) is found through the key
+ * that changed. A watcher that asked for past events, or whose stream was full, catches up from the
+ * store's history. So no events are queued, and a slow watcher delays no other.
  *
- * Watchers in step are served in rounds of a few revisions, and a round may take many time slices.
- * Each watcher that was in step when the round began gets its events once, whatever is added,
- * removed or compacted meanwhile. A watcher that is added during a round catches up until its end.
+ * Synced watchers are served in rounds. A round delivers one batch of revisions, and may take many
+ * time slices. Each watcher that was synced when the round began gets its events once, whatever is
+ * added, removed or compacted meanwhile. A watcher that is added during a round catches up until
+ * its end.
  */
 import { latin1Decode } from '../../base/latin1.js'
 import type { ChangedKeys } from '../kv/store.js'
@@ -21,8 +22,8 @@ export interface WatchLimits extends BatchLimits {
   /** Length of a slice of work, after which other work gets its turn. */
   readonly sliceMs: number
   /**
-   * Maximum number of compacted events that are kept for watchers in step. If there are more, those
-   * watchers lose them.
+   * Maximum number of compacted events kept for synced watchers that have not received them yet.
+   * Beyond it, those watchers get a compaction error.
    */
   readonly savedEventsMax: number
 }
@@ -34,19 +35,19 @@ export const WATCH_LIMITS: WatchLimits = {
   savedEventsMax: 10_000,
 }
 
-/** For metrics. */
+/** The watch statistics that the metrics report. */
 export interface WatchNumbers {
   readonly watchers: number
   /** Watchers that are catching up. */
   readonly slow: number
   /** Events sent since the start. */
   readonly eventsSent: number
-  /** Revisions that were not sent to the watchers in step yet. */
+  /** The number of revisions not yet sent to the synced watchers. */
   readonly pending: number
 }
 
 interface Round {
-  /** At the end of the round, all watchers in step have the events up to this revision. */
+  /** The last revision of the batch that is being delivered to the synced watchers. */
   readonly through: number
   /** Each step serves about one watcher. */
   readonly steps: Iterator<void>
@@ -57,18 +58,18 @@ export class WatchHub {
   readonly #soon: (task: () => void) => void
   readonly #now: () => number
   readonly #limits: WatchLimits
-  /** Watchers in step. */
+  /** The synced watchers, which have received all earlier events. */
   readonly #inStep = new WatcherIndex()
   readonly #catchingUp = new CatchUpQueue()
   readonly #large: LargeRevisions
-  /** All watchers in step have the events up to this revision. */
+  /** All synced watchers have received the events up to this revision. */
   #sentRevision: number
   #round: Round | null = null
-  /** Events that were compacted before watchers in step had received them, oldest first. */
+  /** Events that were compacted before the synced watchers received them, oldest first. */
   #saved: readonly Version[] = []
-  /** Whether a slice is scheduled or running. */
+  /** Whether a time slice of event delivery is scheduled or running. */
   #isScheduled = false
-  /** Whether another slice was requested since the current one began. */
+  /** Whether another time slice was requested since the current slice began. */
   #again = false
   #eventsSent = 0
   readonly #onStep = new Set<() => void>()
@@ -86,7 +87,7 @@ export class WatchHub {
     this.#sentRevision = source.revision
   }
 
-  /** The revision up to which all watchers in step have received their events. */
+  /** The revision up to which all synced watchers have received their events. */
   get sentRevision(): number {
     return this.#sentRevision
   }
@@ -113,7 +114,7 @@ export class WatchHub {
     return () => this.#onStep.delete(callback)
   }
 
-  /** Schedules a slice, so that the callbacks of `onStep` run. */
+  /** Schedules a time slice of work, so that the `onStep` callbacks run. */
   requestStep(): void {
     this.#schedule()
   }
@@ -146,7 +147,7 @@ export class WatchHub {
     }
   }
 
-  /** Called when the store changed or pending events arrived. `keys` are the last revision's. */
+  /** Called when the store changed or fetched events arrived. `keys` are the last revision's. */
   changed(keys: ChangedKeys | null = null): void {
     const hasWork = !this.#inStep.isEmpty || this.#catchingUp.size + this.#onStep.size > 0
     if (!hasWork || (keys !== null && this.#isUnwatched(keys))) return this.#skipToCurrent()
@@ -155,8 +156,8 @@ export class WatchHub {
   }
 
   /**
-   * Called before the store drops events below this revision. Watchers in step may not have
-   * received the last ones yet, without being slow, so these are kept.
+   * Called before the store drops events below this revision. Saves the events that synced watchers
+   * have not received yet, since those watchers are not slow.
    */
   compacting(revision: number): void {
     const from = Math.max(this.#roundEnd, this.#saved.at(-1)?.mod ?? 0) + 1
@@ -171,15 +172,15 @@ export class WatchHub {
   }
 
   /**
-   * The store was replaced by a snapshot, which may be newer or older than what was sent. Events
-   * are never sent twice, and the next round finds out whether some are compacted.
+   * Called after a snapshot replaced the store, which may now be newer or older than what was sent.
+   * No event is sent twice, and the next delivery detects whether events were compacted.
    */
   restored(): void {
     this.#large.forget(null)
     this.changed()
   }
 
-  /** The stream accepts data again. */
+  /** Called when a full stream accepts data again. */
   drained(sink: WatchSink): void {
     this.#catchingUp.drained(sink)
     if (this.#catchingUp.ready) this.#schedule()
@@ -212,7 +213,7 @@ export class WatchHub {
     const { sliceMs } = this.#limits
     const from = this.#now()
     const until = from + sliceMs
-    // Split the slice, so that neither watchers in step nor those catching up starve the others.
+    // Split the time slice, so that synced and catching-up watchers cannot starve each other.
     let more = this.#advance(this.#catchingUp.ready ? from + sliceMs / 2 : until)
     this.#catchUp(until)
     if (more && this.#now() < until) more = this.#advance(until)
@@ -224,7 +225,7 @@ export class WatchHub {
   }
 
   /**
-   * Serves watchers in step until the given time, but at least one step. Returns false if there is
+   * Serves synced watchers until the given time, for at least one step. Returns false if there is
    * nothing to send for now.
    */
   #advance(until: number): boolean {
@@ -244,7 +245,7 @@ export class WatchHub {
     return true
   }
 
-  /** Skips to the current revision, when no watcher in step needs the earlier events. */
+  /** Skips to the current revision. Call it only if no synced watcher needs earlier events. */
   #skipToCurrent(): void {
     this.#round = null
     this.#saved = []
@@ -252,8 +253,8 @@ export class WatchHub {
   }
 
   /**
-   * The last revision of the current round, or of the last one. A watcher that needs events up to
-   * here is not in step, as the round may have passed its keys already.
+   * The last revision of the batch that is being, or was last, delivered. A new watcher that needs
+   * events up to here must catch up, as the delivery may have passed its keys already.
    */
   get #roundEnd(): number {
     return this.#round?.through ?? this.#sentRevision
@@ -272,7 +273,7 @@ export class WatchHub {
     }
     const through = events[events.length - 1]?.mod
     if (through === undefined) return null
-    // Keep the values, because the round may outlast a compaction.
+    // Copy the values, because a compaction may run before all watchers have received this batch.
     return { through, steps: this.#sendBatch(new Batch(keepValues(events)), through) }
   }
 
@@ -302,9 +303,7 @@ export class WatchHub {
     }
   }
 
-  /**
-   * Notifies the watchers in step that a compaction has dropped events which they did not receive.
-   */
+  /** Notifies the synced watchers that a compaction has dropped events which they still needed. */
   *#reportCompacted(compactRevision: number): Generator<void, void> {
     const { all } = this.#inStep
     for (const watcher of all) {
@@ -319,10 +318,10 @@ export class WatchHub {
     }
   }
 
-  /** Moves the watchers in step to the catch-up queue, which sends a large revision in parts. */
+  /** Moves the synced watchers to the catch-up queue, which sends a large revision in parts. */
   *#leaveLarge(revision: number): Generator<void, void> {
     for (const watcher of this.#inStep.all) {
-      // Some may be back in step already.
+      // Skip watchers that have meanwhile received this revision and are synced again.
       if (watcher.next <= revision) this.#fallBehind(watcher, revision)
       yield
     }
@@ -370,7 +369,7 @@ export class WatchHub {
       watcher.next = revision + 1
       if (own.length > 0) this.#send(watcher, own, revision)
     }
-    // The watcher is in step once it is ahead of the current round.
+    // The watcher becomes synced once it is past the batch that is being delivered.
     if ((revision === null || watcher.next > this.#roundEnd) && this.#catchingUp.remove(watcher))
       this.#inStep.add(watcher)
   }
@@ -378,8 +377,8 @@ export class WatchHub {
   /**
    * Skips revisions without changes of the watcher's keys:
    * 1. Ten thousand clients each watch a quiet key, and a busy key changes a million times.
-   * 2. Their member restarts, and all of them ask another one for the changes since then.
-   * 3. Without this it would check ten thousand million changes, for minutes.
+   * 2. Their member restarts, and all of them ask another member for the changes since then.
+   * 3. Without skipping, that member would check ten billion changes, which takes minutes.
    */
   #skipQuietRevisions(watcher: Watcher): void {
     const { next, range } = watcher

@@ -13,7 +13,7 @@ const BATCHES = 4
 interface Delivery {
   readonly watcher: Watcher
   readonly revision: number
-  /** Number of changes that were checked. */
+  /** How many of the revision's changes have been matched against the watcher so far. */
   checked: number
   /** True once the watcher's stream has received a part. */
   isBegun: boolean
@@ -39,8 +39,8 @@ export class LargeRevisions {
   }
 
   /**
-   * Handles the next part for the watcher that is being served, or else for this one. At the end of
-   * the revision, returns that delivery with its last changes. Otherwise returns null.
+   * Sends the next part of the running delivery, or starts a delivery to `watcher`. Returns the
+   * delivery with its last changes once the revision is complete, otherwise null.
    */
   goOn(watcher: Watcher): Omit<Delivery, 'checked'> | null {
     if (this.#delivery !== null && !this.has(this.#delivery.revision)) this.#delivery = null

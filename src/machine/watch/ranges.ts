@@ -15,7 +15,7 @@ export interface RangeNode<T extends Ranged> {
   readonly left: RangeTree<T>
   readonly right: RangeTree<T>
   readonly height: number
-  /** The furthest end at or below this node; null if one has no end. */
+  /** The greatest range end in this subtree, or null if a range in it is open-ended. */
   readonly furthest: string | null
 }
 
@@ -30,7 +30,7 @@ export function findRange<T extends Ranged>(tree: RangeTree<T>, range: WatchRang
   return null
 }
 
-/** Adds an item. No other may have the same range. */
+/** Returns the tree with an item added. No other item may have the same range. */
 export function withRange<T extends Ranged>(tree: RangeTree<T>, added: T): RangeNode<T> {
   if (tree === null) return nodeOf(null, added, null)
   const { item, left, right } = tree
@@ -63,8 +63,8 @@ export function holds(tree: RangeTree<Ranged>, key: string): boolean {
 }
 
 /**
- * Yields each item whose range contains one of the ascending keys. Yields null after a node without
- * any, so that the caller can pause.
+ * Yields each item whose range contains one of the sorted keys. Yields null for each visited node
+ * that does not match, so that the caller can pause.
  */
 export function* holding<T extends Ranged>(
   tree: RangeTree<T>,
@@ -74,11 +74,11 @@ export function* holding<T extends Ranged>(
   for (let part = open.pop(); part !== undefined; part = open.pop()) {
     const { node, from } = part
     if (node === null) continue
-    // No range from here on contains the keys at or after the furthest end.
+    // Drop the keys at or after the subtree's greatest range end, as no range contains them.
     const to = node.furthest === null ? part.to : lowerBound(keys, node.furthest, from, part.to)
     if (from >= to) continue
     const { key, end } = node.item.range
-    // Ranges on the right begin here or later.
+    // Ranges in the right subtree start at `key` or later, so they need no smaller keys.
     const first = lowerBound(keys, key, from, to)
     open.push({ node: node.left, from, to })
     if (first < to) open.push({ node: node.right, from: first, to })
@@ -87,10 +87,7 @@ export function* holding<T extends Ranged>(
   }
 }
 
-/**
- * Returns the position of the first key that is not before `key` within [from, to]. The keys
- * ascend.
- */
+/** Binary search: the first index in [from, to) whose key is at least `key`, or else `to`. */
 export function lowerBound(
   keys: readonly string[],
   key: string,

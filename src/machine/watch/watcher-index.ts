@@ -8,7 +8,7 @@ import type { Watcher, WatchRange } from './watcher.js'
 interface Group {
   readonly range: WatchRange
   readonly watchers: Set<Watcher>
-  /** Whether it is in the list of groups to be removed from the tree. */
+  /** Whether this group is queued for removal from the interval tree. */
   emptied: boolean
 }
 
@@ -42,7 +42,7 @@ export class WatcherIndex {
     return this.#emptied.length === 0
   }
 
-  /** Whether some group has this key. */
+  /** Whether a watched key or range covers this key. */
   covers(key: string): boolean {
     return this.#keys.has(key) || holds(this.#ranges, key)
   }
@@ -73,9 +73,9 @@ export class WatcherIndex {
   }
 
   /**
-   * Yields each watcher that is present from the start once, unless it is removed meanwhile. Later
-   * ones may be included. Yields null after work that found no watcher, so that the caller can
-   * check its time.
+   * Yields the watchers that the batch concerns. Each watcher appears once, unless it is removed
+   * meanwhile, and watchers added meanwhile may appear too. Yields null after a lookup without a
+   * match, so that the caller can check its time budget.
    */
   *matches(batch: Batch): Generator<Match | null, void> {
     const ranges = this.#ranges

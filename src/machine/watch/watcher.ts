@@ -2,7 +2,7 @@
 import type { Version } from '../kv/version.js'
 
 export interface WatchRange {
-  /** Latin1. */
+  /** The first key of the range, as a latin1 string. */
   readonly key: string
   /** '' for the key alone, null for all keys from `key` on. */
   readonly end: string | null
@@ -17,7 +17,7 @@ export interface Watcher {
   readonly fragment: boolean
   readonly progressNotify: boolean
   readonly sink: WatchSink
-  /** The first unsent revision. It is not advanced while the watcher is in step (hub.ts). */
+  /** The first unsent revision. It is not advanced while the watcher is synced (hub.ts). */
   next: number
 }
 
@@ -25,16 +25,16 @@ export interface Watcher {
 export interface WatchSink {
   /** False while the stream is full. The stream notifies the hub when it has drained. */
   readonly writable: boolean
-  /** Sends complete revisions, oldest first. With them the watcher is up to date at `revision`. */
+  /** Sends whole revisions, oldest first, which bring the watcher up to date at `revision`. */
   events(watcher: Watcher, events: readonly Version[], revision: number): void
   /**
    * Buffers part of a very large revision, to be sent when `events` is called with the rest. If
    * absent, `events` gets the whole revision.
    */
   part?(watcher: Watcher, events: readonly Version[], isFirst: boolean): void
-  /** The requested changes are compacted. */
+  /** Called when the changes that the watcher needs are compacted. */
   compacted(watcher: Watcher, compactRevision: number): void
-  /** The watcher has lost permission to read its keys. If absent, `compacted` is called. */
+  /** Called when the watcher loses read permission. If absent, `compacted` is called instead. */
   refused?(watcher: Watcher, reason: string): void
 }
 

@@ -5,7 +5,8 @@ import { type Behaviour, type FaultyReplica, instead } from './faulty-replica.js
 
 /**
  * An equivocating primary: it proposes two batches for one index, each to half of the backups, and
- * votes for whichever the receiver knows. f+1 such replicas together can split the correct ones.
+ * votes for whichever batch the receiver has. f+1 such replicas together can split the correct
+ * ones.
  */
 export const equivocate = (): Behaviour => ({
   send: (flight, replica) =>
@@ -51,7 +52,7 @@ export const wrongDigest = (): Behaviour => ({
       case 'PrePrepare': {
         if (m.proposed.sender !== replica.id) return [flight]
         const half = m.proposed.index % 2 === 0
-        // Half of the replicas get another batch under the true digest, which all votes are for.
+        // Send half of the replicas a different batch under the correct digest, which all vote for.
         if (m.batch !== null && replica.isOther(to))
           return instead(flight, { ...m, batch: { ...m.batch, time: m.batch.time + 1 } })
         return half

@@ -33,7 +33,7 @@ export interface Behaviour {
   clock?(now: number): number
   /** Intercepts an input before the correct core receives it. */
   hear?(input: Input<Message>, replica: FaultyReplica): Heard
-  /** Returns the messages to send instead of this one. Returning it unchanged is correct. */
+  /** Returns the messages to send instead. Returning `[flight]` is the correct behaviour. */
   send?(flight: Flight, replica: FaultyReplica): readonly Flight[]
   /** Returns additional messages in each tick. */
   tick?(replica: FaultyReplica): readonly Flight[]
@@ -43,7 +43,7 @@ export interface Behaviour {
   records?(records: readonly WalRecord[]): readonly WalRecord[]
   /** Returns the reply to send to a client instead of this one, or null to send none. */
   answer?(answer: Uint8Array): Uint8Array | null
-  /** Returns what is sent instead of a part of a snapshot. */
+  /** Returns the bytes to send instead of this snapshot part. */
   part?(part: Uint8Array): Uint8Array
 }
 
@@ -86,7 +86,7 @@ export class FaultyReplica {
     return this.state.replicas.filter((id) => id !== this.id && !partners.has(id))
   }
 
-  /** True if this replica is in the half of the victims that gets the conflicting message. */
+  /** True if `to` is in the half of the deceived replicas that gets the conflicting message. */
   isOther(to: NodeId): boolean {
     return this.victims.indexOf(to) % 2 === 1
   }
@@ -105,7 +105,7 @@ export class FaultyReplica {
     return toHex(this.#setup.crypto.digest(utf8Encode(`garbage ${salt}`)))
   }
 
-  /** Signs a statement with its own key. */
+  /** Signs a statement as this replica. */
   signed<S extends Statement>(statement: S): S {
     const { clusterId, crypto } = this.#setup
     const unsigned = { ...statement, sender: this.id }
@@ -118,7 +118,7 @@ export class FaultyReplica {
     return { ...statement, signature: crypto.sign(hollowBytes(clusterId, statement)) }
   }
 
-  /** Returns a statement in its own name and epoch. */
+  /** Builds and signs a statement with this replica's name and current epoch. */
   says<S extends Statement>(body: Omit<S, 'sender' | 'epoch' | 'signature'>): S {
     const { epoch } = this.state
     const unsigned = { ...body, sender: this.id, epoch, signature: new Uint8Array(0) }
@@ -168,7 +168,7 @@ export function lying(
   }
   return {
     step: (input: Input<Message>) => {
-      // Before its cluster has formed there is nobody to deceive.
+      // Behave correctly until the cluster has bootstrapped, as there is nobody to deceive.
       if (replica.state.replicas.length === 0) return core.step(input)
       const { first, said } = behaviour.hear?.(input, replica) ?? { first: true, said: [] }
       const effects = first ? core.step(timed(input)) : []
@@ -184,7 +184,7 @@ export function lying(
   }
 }
 
-/** Returns the same delivery with another message. */
+/** Returns a delivery of `message` to the same receiver. */
 export function instead(flight: Flight, message: Message): readonly Flight[] {
   return message === flight.message ? [flight] : [{ to: flight.to, message }]
 }

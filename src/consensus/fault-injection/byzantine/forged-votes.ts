@@ -26,9 +26,7 @@ export const forgedVotes = (): Behaviour => ({
   },
 })
 
-/**
- * Claims that the next index has a batch that nobody proposed, with Q votes that are all its own.
- */
+/** Forges a commit certificate for the next index, in which all votes are this replica's own. */
 function neverCommitted(replica: FaultyReplica): Flight[] {
   const { view, lastExecuted, agreedTime, replicas } = replica.state
   const batch = { time: agreedTime + 1, requests: [] }

@@ -37,7 +37,7 @@ export const BEHAVIOURS = {
   'wrong-time': wrongTime,
 } as const satisfies { readonly [name: string]: () => Behaviour }
 
-/** A public type. It omits names added after 0.5.0, which would break exhaustive lists. */
+/** The public type omits behaviours added after 0.5.0, which would break exhaustive lists. */
 export type BehaviourName = Exclude<keyof typeof BEHAVIOURS, 'wrong-time'>
 
 export function isBehaviourName(name: string): name is BehaviourName {

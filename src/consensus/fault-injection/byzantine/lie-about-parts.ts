@@ -20,7 +20,7 @@ export const lieAboutParts: PartLie = (part, random) => {
     case 3:
       return { part: new Uint8Array(part?.length ?? 1) }
     default:
-      // A single bit is the hardest to detect.
+      // Flip a single bit, which is the hardest corruption to detect.
       return { part: part?.with(at, (part[at] ?? 0) ^ (1 << nextInt(random, 0, 7))) ?? null }
   }
 }

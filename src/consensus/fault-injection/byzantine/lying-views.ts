@@ -42,7 +42,7 @@ export function lyingNewView(): Behaviour {
       lies = Math.max(lies, m.view)
       return instead(flight, lieOf(m, replica, lies))
     },
-    // Asks for its own view until another replica suspects the primary.
+    // Keep requesting a view in which this replica is primary, until the others join.
     tick: (replica) => hurried(replica),
     isLie: ({ message }) => message.type === 'NewView',
   }
@@ -83,7 +83,7 @@ function nothing(proposed: Proposed, replica: FaultyReplica): Proposed {
   return replica.signed({ ...proposed, digest: replica.digestOf(null) })
 }
 
-/** Returns what would follow if the oldest certificate of each index counted. */
+/** Returns the proposals that would result from choosing each index's oldest certificate. */
 function ofLowestView(m: NewView, replica: FaultyReplica): Proposed[] {
   const lowest = new Map<number, Proposed>()
   for (const { prepared } of m.viewChanges)
@@ -100,7 +100,7 @@ function ofLowestView(m: NewView, replica: FaultyReplica): Proposed[] {
 
 const HURRY_TICKS = 60
 
-/** Requests the next view in which it is primary. Others join only if f more replicas do so. */
+/** Requests the next view in which this replica is primary. Others join only if f more ask. */
 function hurried(replica: FaultyReplica): Flight[] {
   const { view, replicas, stable, viewChange } = replica.state
   if (replica.ticks % HURRY_TICKS !== 0) return []

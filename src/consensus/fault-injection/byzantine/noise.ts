@@ -23,7 +23,7 @@ export function replay(): Behaviour {
       const ofNoEpoch = replica.signed({ ...m, epoch: m.epoch + 1 })
       return [flight, flight, ...again, { to, message: ofNoEpoch }]
     },
-    // Until the first view has ended, everything it repeats is still current.
+    // A replay counts as a fault only if the message belongs to an earlier view.
     isLie: ({ message: m }, { state }) => 'view' in m && m.view < state.view,
   }
 }
@@ -40,7 +40,7 @@ export const farFuture = (): Behaviour => ({
       case 'Commit':
         return [flight, ...instead(flight, replica.signed({ ...m, index: m.index + FAR_INDEX }))]
       case 'Checkpoint': {
-        // At valid checkpoint indices, so that only the distance is wrong.
+        // Use a valid checkpoint index, so that only its distance is wrong.
         const { checkpointInterval } = replica.state.options
         const index = m.index + FAR_INDEX * checkpointInterval
         return [flight, ...instead(flight, replica.signed({ ...m, index }))]
@@ -69,7 +69,7 @@ export const flood = (): Behaviour => ({
       flights.push(...replica.toVictims(replica.says<Commit>({ type: 'Commit', ...slot })))
       flights.push(...replica.toVictims({ type: 'FetchBatch', index, digest: slot.digest }))
     }
-    // It claims to be behind, so that others send it everything they have.
+    // Claim to be behind, so that the others retransmit everything they have.
     const executed = Math.max(0, lastExecuted - 32)
     const told = { view: 0, active: true, stable: 0, executed, isOver: true, isUnfit: false }
     return [...flights, ...replica.toVictims({ type: 'Status', ...told })]
@@ -78,10 +78,7 @@ export const flood = (): Behaviour => ({
 
 const EVERY_TICKS = 20
 
-/**
- * Its checkpoints and snapshot votes name states that no replica has, a different one for each
- * receiver.
- */
+/** Sends checkpoints and snapshot votes with a different false digest to each receiver. */
 export const garbageCheckpoints = (): Behaviour => ({
   send: (flight, replica) => {
     const { message: m, to } = flight

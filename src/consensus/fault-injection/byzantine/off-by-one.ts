@@ -14,7 +14,7 @@ export interface Change {
   readonly change: (typeof CHANGES)[number]
 }
 
-/** All combinations, except index changes of a VIEW-CHANGE, which has no index. */
+/** All pairs of message type and mutation, except index mutations of a VIEW-CHANGE (no index). */
 export const SMALL_CHANGES: readonly Change[] = KINDS.flatMap((kind) =>
   CHANGES.filter((change) => kind !== 'ViewChange' || !change.startsWith('index')).map(
     (change) => ({ kind, change }),
@@ -23,7 +23,7 @@ export const SMALL_CHANGES: readonly Change[] = KINDS.flatMap((kind) =>
 
 export type Sign = <S extends Statement>(statement: S) => S
 
-/** Applies a change to a message. `before` is the previous message of its type, if any. */
+/** Mutates a message. `before` is the previous message of its type, if any. */
 export function changed(
   m: Message,
   { change }: Change,
@@ -49,7 +49,7 @@ function shifted<S extends SlotId & Statement>(s: S, field: 'view' | 'index', by
   return { ...s, [field]: Math.max(0, s[field] + by) }
 }
 
-/** How long each change is used: half a request timeout, so that a view survives some. */
+/** How long each mutation is used: half a request timeout, so that a view sees several. */
 const TICKS_OF_EACH = 25
 
 export function offByOne(): Behaviour {
@@ -66,7 +66,7 @@ export function offByOne(): Behaviour {
   }
 }
 
-/** The last message of each kind. One sent to several replicas counts once. */
+/** Remembers the last message of each type. A message sent to several replicas counts once. */
 export class LastSaid {
   readonly #last = new Map<string, readonly [Message, Message | null]>()
 

@@ -58,15 +58,15 @@ function heardBySecond(second: Second, input: Input<Message>, ofSecond: boolean)
 const DIGESTS_MAX = 8
 
 /**
- * A second node with the same key: a copy of the honest core that continues independently. Its disk
- * completes everything at once, and its machine has the same states as that of the first.
+ * The second twin: a copy of the correct core that continues independently with the same key. Its
+ * writes complete immediately, and it reuses the first twin's checkpoint digests.
  */
 class Second {
   readonly #core: Pbft
   readonly #digests = new Map<number, string>()
   /** Checkpoints that this twin has requested, and the first has not reached yet. */
   #awaited: number[] = []
-  /** Two nodes with one key may violate an invariant. The second one then stops. */
+  /** Set once this twin has failed an assertion, which two nodes with one key may cause. */
   #dead = false
   #said: Flight[] = []
 

@@ -8,8 +8,9 @@ const FAR_MS = 60_000
 const SHARE = 0.8
 
 /**
- * The clock cycles: a minute behind, swinging between both skew limits, then a minute ahead. The
- * phases follow the real clock, so several such replicas vote for each other's proposals.
+ * Cycles the clock through three phases: a minute behind, swinging between both skew limits, then a
+ * minute ahead. The phases follow the real clock, so several such replicas vote for each other's
+ * proposals.
  */
 export const wrongTime = (): Behaviour => ({
   clock: (now) => {

@@ -7,25 +7,28 @@ import type { Request } from '../../contract.js'
 import type { Primary, State } from '../state.js'
 import { clientOf } from './quota.js'
 
-/** The time from a batch's execution until the first of its clients must have sent again. */
+/** After a batch is executed, the primary waits this long for its first client's next request. */
 const REPLY_TICKS = 4
 /**
- * The primary does not wait for this last fraction of the clients. Once the first is back, this
- * fraction must return in each tick, or slow clients would set the pace of the fast ones.
+ * The primary does not wait for this last fraction of a batch's clients. After the first client has
+ * sent again, this fraction must follow in each tick, or slow clients would set the pace.
  */
 const SHARE = 1 / 4
-/** The most batches that skip the wait. The count quadruples on failure, halves on success. */
+/**
+ * The most batches proposed without waiting for clients. It is a backoff: the count quadruples when
+ * a wait times out, and halves when a wait succeeds.
+ */
 const SKIPPED_MAX = 255
 
 export interface Lockstep {
-  /** The clients of the last batch without a new request. Empty if the primary does not wait. */
+  /** The last batch's clients that have not sent again. Empty if the primary is not waiting. */
   readonly awaited: Set<string>
-  /** The number of clients in that batch, and the ticks since it was executed. */
+  /** The number of clients in the last batch, and the ticks since it was executed. */
   clients: number
   ticks: number
   /** The size of `awaited` at the last tick. */
   awaitedBefore: number
-  /** How many of the next batches skip the wait, now and after the next failure. */
+  /** How many more batches skip waiting for clients: now, and after the next timed-out wait. */
   skippedLeft: number
   skippedNext: number
 }
@@ -45,7 +48,7 @@ export function isAwaiting({ awaited, clients }: Lockstep): boolean {
   return awaited.size > SHARE * clients
 }
 
-/** The primary has proposed these requests. */
+/** Starts waiting for the next requests of the clients whose requests were just proposed. */
 export function awaitClients(s: State, { lockstep }: Primary, requests: readonly Request[]): void {
   const { awaited } = lockstep
   awaited.clear()
@@ -58,18 +61,18 @@ export function awaitClients(s: State, { lockstep }: Primary, requests: readonly
   lockstep.clients = awaited.size
   lockstep.ticks = 0
   lockstep.awaitedBefore = awaited.size
-  // Clients with several requests do not wait for their replies, and nothing keeps them together.
+  // Do not wait for pipelining clients: they send regardless of replies, so they never line up.
   if (awaited.size < (1 - SHARE) * requests.length) giveUp(lockstep)
 }
 
-/** The request is new in the primary's queue. */
+/** Called when a request enters the primary's queue, whose client is then no longer awaited. */
 export function onQueued({ lockstep }: Primary, request: Request): void {
   if (!isAwaiting(lockstep)) return
   lockstep.awaited.delete(clientOf(request) ?? '')
   if (!isAwaiting(lockstep)) lockstep.skippedNext >>= 1
 }
 
-/** Returns true if the wait has just timed out. */
+/** Returns true if the primary's wait for the last batch's clients has just timed out. */
 export function tickLockstep(s: State): boolean {
   const p = s.primary
   if (p === null || !isAwaiting(p.lockstep) || s.lastExecuted < p.lastProposed) return false

@@ -10,9 +10,12 @@ import { flowRequestsMin, unanswered } from './quota.js'
 import { isLarge } from './size.js'
 
 const FRONT_BYTES = 128 * 1024
-/** Request timeouts for which a request may wait while the primary orders others. */
+/** How many request timeouts a request may wait while the primary keeps ordering other requests. */
 export const WORKING_TIMEOUTS = 3
-/** How often that limit can double. Twice would let a faulty primary stop all writes for 12 timeouts. */
+/**
+ * How many times the starvation limit can double. Twice would let a faulty primary stop all writes
+ * for 12 timeouts.
+ */
 export const STARVED_DOUBLINGS_MAX = 1
 
 /**
@@ -24,14 +27,15 @@ export function workingFactor({ starvedViews = 0, replicas }: State): number {
   return WORKING_TIMEOUTS * 2 ** Math.min(doublings, STARVED_DOUBLINGS_MAX)
 }
 
-/** Returns the wait after which this replica votes to end the tenure of a working primary. */
+/** Returns the wait after which this replica votes out a primary that starves a request. */
 export function starvedTicks(s: State): number {
   return Math.max(workingFactor(s) * s.options.requestTicks, s.requestTicks)
 }
 
 /**
- * Returns the requests that are proposed, or at the front of a flow. The front is no more than a
- * correct primary accepts and proposes promptly. Otherwise:
+ * Returns the requests whose timers run: those proposed, or among the first from each client and
+ * sender. That front part is no more than a correct primary accepts and proposes promptly.
+ * Otherwise:
  * 1. A faulty backup forwards a backlog to one peer.
  * 2. That peer times all of it, although the primary needs longer than any timeout for it.
  * 3. It suspects each correct primary in turn.
@@ -57,9 +61,8 @@ export function isProposed(s: State, waiting: Waiting): boolean {
 }
 
 /**
- * Returns a function that, given a wait, returns how long the primary has made no progress in it. A
- * large request gets one timeout for transit (docs/sizing.md#network), unless the primary is
- * silent.
+ * Returns a function that gives the ticks of a wait in which the primary made no progress. A large
+ * request gets one timeout for transit (docs/sizing.md#network), unless the primary is silent.
  */
 export function stalledTicks(s: State): (waitedTicks: number, transitTimeouts?: number) => number {
   if (s.primaryElapsed >= s.requestTicks) return (ticks) => ticks
@@ -80,7 +83,7 @@ export function restartTimers(s: State): void {
 }
 
 /**
- * Forwards all waiting requests again, from the first step on. After an interruption they may have
+ * Restarts the forwarding schedule of all waiting requests. After an interruption they may have
  * reached no other replica, and this one would leave a primary that never received them. Their
  * timers continue, or an unstable network could renew them indefinitely.
  */
