@@ -8,33 +8,15 @@ import { assert } from '../base/assert.js'
 import { EMPTY, equalBytes } from '../base/bytes.js'
 import { finish, type Steps } from '../base/steps.js'
 import { utf8Encode } from '../base/utf8.js'
-import { type AdminChange, adminChangeIn } from '../consensus/admin-change.js'
 import { principalOf, type RequestIdentity } from '../consensus/auth.js'
 import type { Entry, Request, Voters } from '../consensus/contract.js'
-import {
-  decodeFeatures,
-  encodeFeatures,
-  type Features,
-  featureSet,
-  featuresUpTo,
-  NO_FEATURES,
-  unreadable,
-} from '../consensus/features.js'
+import { type Features, NO_FEATURES } from '../consensus/features.js'
 import type { Index } from '../consensus/ids.js'
-import { decodeKeyChange, featuresOf } from '../consensus/key-change.js'
-import { decodeVersion, encodeVersion, FIRST_VERSION } from '../consensus/machine-version.js'
-import { type Vote, voteIn } from '../consensus/maintenance-vote.js'
-import {
-  type AdminResult,
-  encodeAdminResult,
-  encodeLastChange,
-  type LastAdminChange,
-  recordOf,
-  resultWithoutExecution,
-} from './admin-changes.js'
+import { voteIn } from '../consensus/maintenance-vote.js'
 import { encodeAnswer, encodeOk, encodeOkInSteps, NO_ANSWER } from './answers.js'
+import { ClusterState } from './cluster-state.js'
 import { Hasher } from './hash.js'
-import { identityOf, needsVersion } from './identity.js'
+import { identityOf } from './identity.js'
 import { isCustom } from './isolated.js'
 import { MACHINE_LIMITS, type MachineLimits } from './limits.js'
 import type { StoredPages } from './pages/files.js'
@@ -51,17 +33,13 @@ import {
   type StateMachine,
   stepsOf,
 } from './state-machine.js'
-import { agreed, counted, disarmed, encodeTally, NO_VOTES, type Tally } from './tally.js'
+import type { Tally } from './tally.js'
 
 /** Responses without a body, encoded once. Never modified. */
 const EXPIRED = encodeAnswer({ type: 'SessionExpired' })
 const OVERLOADED = encodeAnswer({ type: 'Overloaded' })
 /** The response to a read for which the state machine threw. It is invalid on purpose. */
 const UNANSWERED = Uint8Array.of(0)
-const VOTED = encodeOk(EMPTY)
-const DENIED = encodeOk(EMPTY)
-/** Features that any key may enable, as in earlier releases, whose log must replay unchanged. */
-const UNGUARDED_FEATURES = featuresUpTo('0.6.0')
 const FULL_SEED = 0x71
 
 export class SessionMachine {
@@ -83,13 +61,10 @@ export class SessionMachine {
   readonly #steps: MachineSteps
   readonly #hasher = new Hasher()
   readonly #limits: MachineLimits
+  readonly #cluster: ClusterState
   #sessions: Sessions
-  #features: Features
   #appliedIndex: Index = 0
   #time = 0
-  #version: number = FIRST_VERSION
-  #tally: Tally = NO_VOTES
-  #lastChange: LastAdminChange | null = null
   #ordinal = 0
   /** Bytes of the responses to reads in the current entry. */
   #readBytes = 0
@@ -103,11 +78,11 @@ export class SessionMachine {
     limits: MachineLimits = MACHINE_LIMITS,
     features: Features = NO_FEATURES,
   ) {
-    this.#features = features
     this.#inner = inner
     this.identity = identityOf(inner)
     this.isCustom = isCustom(inner)
     this.#steps = stepsOf(inner)
+    this.#cluster = new ClusterState(this.#steps, this.identity.version, features)
     this.#limits = limits
     this.#sessions = new Sessions(limits)
   }
@@ -139,23 +114,22 @@ export class SessionMachine {
 
   /** The cluster features enabled so far. The object is replaced only when they change. */
   get features(): Features {
-    return this.#features
+    return this.#cluster.features
   }
 
   /** The version of the state machine for the next entry. */
   get version(): number {
-    return this.#version
+    return this.#cluster.version
   }
 
   /** The maintenance votes of PBFT's replicas. */
   get tally(): Tally {
-    const isDisarmed = this.#tally.isFull && this.#steps.hasVotedAlarm === false
-    return isDisarmed ? disarmed(this.#tally) : this.#tally
+    return this.#cluster.tally
   }
 
   /** The number of the next signed admin change. Undefined without the feature `governance`. */
   get nextChangeNumber(): number | undefined {
-    return this.#features.has('governance') ? (this.#lastChange?.number ?? 0) + 1 : undefined
+    return this.#cluster.nextChangeNumber
   }
 
   get hasPages(): boolean {
@@ -183,12 +157,12 @@ export class SessionMachine {
     this.#isBetweenEntries = false
     this.#time = Math.max(this.#time, entry.time)
     this.#sessions.expire(this.#time)
-    this.#sessions.isFair = this.#features.has('userSessions')
+    this.#sessions.isFair = this.#cluster.features.has('userSessions')
     const context = {
       index: entry.index,
       time: this.#time,
-      features: this.#features,
-      version: this.#version,
+      features: this.#cluster.features,
+      version: this.#cluster.version,
     }
     const advancing = this.#steps.advanceInSteps(context)
     if (advancing !== null) yield* advancing
@@ -202,7 +176,7 @@ export class SessionMachine {
       const answer =
         vote === null
           ? this.#applyRequest(request, context, entry.voters)
-          : this.#count(vote, principalOf(request.auth), entry.voters, context)
+          : this.#cluster.countVote(vote, principalOf(request.auth), entry.voters, context)
       answers.push(ArrayBuffer.isView(answer) ? answer : yield* answer)
     }
     this.#appliedIndex = entry.index
@@ -268,11 +242,7 @@ export class SessionMachine {
     const { a, b } = this.#sessions.hash()
     const outer = this.#hasher.begin(FULL_SEED).pair(a, b).number(this.#sessions.size)
     outer.number(this.#time).number(this.#ordinal)
-    // Omit features while there are none, so that the hash equals that of 0.1.0.
-    if (this.#features.size > 0) outer.bytes(encodeFeatures(this.#features))
-    if (this.#version > FIRST_VERSION) outer.number(this.#version)
-    if (this.#tally.ballots.size > 0) outer.bytes(encodeTally(this.#tally))
-    if (this.#lastChange !== null) outer.bytes(encodeLastChange(this.#lastChange))
+    this.#cluster.addTo(outer)
     return `${this.#inner.hash()}:${outer.finish().hex()}`
   }
 
@@ -281,7 +251,9 @@ export class SessionMachine {
    * `return`. Each chunk is valid until the next one is pulled.
    */
   snapshot(): IterableIterator<Uint8Array> {
-    return this.#around(pagesOf(this.#inner)?.snapshot(this.#features) ?? this.#inner.snapshot())
+    return this.#around(
+      pagesOf(this.#inner)?.snapshot(this.#cluster.features) ?? this.#inner.snapshot(),
+    )
   }
 
   /**
@@ -291,24 +263,21 @@ export class SessionMachine {
    */
   checkpoint(unreadable: ReadonlySet<string>): Checkpoint<IterableIterator<Uint8Array>> | null {
     const paged = pagesOf(this.#inner)
-    if (paged === null || !this.#features.has('checkpoints')) return null
+    if (paged === null || !this.#cluster.features.has('checkpoints')) return null
     const { pages, chunks } = paged.checkpointPages(unreadable)
     return { pages, chunks: this.#around(chunks) }
   }
 
   #around(inner: Iterable<Uint8Array>): IterableIterator<Uint8Array> {
     const hash =
-      this.isCustom && this.#features.has('snapshotHashes') ? this.hashForSnapshot() : null
+      this.isCustom && this.#cluster.features.has('snapshotHashes') ? this.hashForSnapshot() : null
     const view = this.#sessions.capture()
     const sessions = this.#sessions
     const place: SnapshotPosition = {
       appliedIndex: this.#appliedIndex,
       time: this.#time,
       ordinal: this.#ordinal,
-      features: this.#features,
-      version: this.#version,
-      tally: this.#tally,
-      lastChange: this.#lastChange,
+      ...this.#cluster.capture(),
       stateHash: hash === null ? null : shortHash(hash),
     }
     return writeSnapshot(place, { view, inner, onClose: () => sessions.close(view) }, this.#limits)
@@ -340,10 +309,7 @@ export class SessionMachine {
     this.#appliedIndex = place.appliedIndex
     this.#time = place.time
     this.#ordinal = place.ordinal
-    this.#features = place.features
-    this.#version = place.version ?? FIRST_VERSION
-    this.#tally = place.tally ?? NO_VOTES
-    this.#lastChange = place.lastChange ?? null
+    this.#cluster.restore(place)
     this.#mismatchedSnapshot = this.#differsFrom(place.stateHash ?? null)
       ? place.appliedIndex
       : null
@@ -351,7 +317,7 @@ export class SessionMachine {
 
   #differsFrom(savedHash: string | null): boolean {
     // Newer code may hash the same state differently.
-    if (savedHash === null || this.#version !== this.identity.version) return false
+    if (savedHash === null || this.#cluster.version !== this.identity.version) return false
     try {
       return shortHash(this.hash()) !== savedHash
     } catch {
@@ -369,7 +335,7 @@ export class SessionMachine {
     // again.
     if (request.readOnly === true) {
       const isEntryFull = this.#readBytes >= this.#limits.entryAnswerBytesMax
-      if (this.executeRead === null || !this.#features.has('concurrentReads'))
+      if (this.executeRead === null || !this.#cluster.features.has('concurrentReads'))
         return isEntryFull ? OVERLOADED : this.#read(request)
       // Replicas skip different reads, so send no reply at the limit instead of Overloaded.
       return isEntryFull ? NO_ANSWER : this.#readWith(this.executeRead, request)
@@ -377,10 +343,7 @@ export class SessionMachine {
     const ordinal = ++this.#ordinal
     const time = this.#time
     const { seq, ackedThrough } = request
-    const change = adminChangeIn(request)
-    if (change !== null) return encodeOk(encodeAdminResult(this.#administer(change, seq, voters)))
-    if (request.enables === true)
-      return this.#mayEnable(request) ? this.#enable(request.command) : DENIED
+    if (request.enables === true) return this.#cluster.execute(request, voters)
     if (request.session === 0) return this.#openSession(request, ordinal)
     // Check the owner, or anybody could guess a session id, use its seqs, and read its responses.
     if (!this.mayUse(request)) return EXPIRED
@@ -440,90 +403,6 @@ export class SessionMachine {
   }
 
   /**
-   * Whether a request may enable features. A faulty primary can order it unchecked, so it is
-   * authorized here. Unknown features are covered too, so that later releases deny the same
-   * requests.
-   */
-  #mayEnable({ auth, command }: Request): boolean {
-    if (auth === undefined || this.#steps.mayUpgrade?.(principalOf(auth)) !== false) return true
-    const features = decodeFeatures(command)
-    // Allow a key change, which a quorum signed, and a version raise, as earlier releases do.
-    if (features === null) return (decodeKeyChange(command) ?? decodeVersion(command)) !== null
-    return unreadable(features, UNGUARDED_FEATURES).size === 0
-  }
-
-  /**
-   * Enables features from the next entry on, since the requests of this entry were proposed before.
-   * The result lists all enabled features.
-   */
-  #enable(command: Uint8Array): Uint8Array {
-    // A key change also enables features, since earlier releases cannot read the log after it.
-    const change = decodeKeyChange(command)
-    const features =
-      change === null ? (decodeFeatures(command) ?? this.#raise(command)) : featuresOf(change)
-    if (features === null)
-      throw new Error('the cluster has enabled a feature of a later release: upgrade this node')
-    const all = new Set([...this.#features, ...features])
-    if (all.size > this.#features.size) this.#features = all
-    return encodeOk(encodeFeatures(this.#features))
-  }
-
-  /** Executes a signed admin change. A failed change uses up its number, so it never runs later. */
-  #administer(change: AdminChange, nonce: number, voters: Voters | undefined): AdminResult {
-    // Reject the change over Raft, which has no `voters` and verifies no signatures.
-    if (voters === undefined || !this.#features.has('governance')) return { verdict: 'not-enabled' }
-    const position = { last: this.#lastChange, epoch: voters.epoch }
-    const result = resultWithoutExecution(change, nonce, position)
-    if (result !== null) return result
-    const failure = this.#runAdminCommands(change) ?? ''
-    if (failure === '' && change.features.length > 0) this.#enable(change.features)
-    this.#lastChange = recordOf(change, nonce, failure)
-    return { verdict: 'executed', failure }
-  }
-
-  #runAdminCommands(change: AdminChange): string | null {
-    if (change.commands.length === 0 && !change.replacesUsers) return null
-    if (this.#steps.administer === undefined) return 'only the key-value store has users'
-    return this.#steps.administer(change)
-  }
-
-  /** Counts a PBFT replica's maintenance vote, and does what f+1 replicas have voted for. */
-  #count(
-    vote: Vote,
-    key: Uint8Array,
-    voters: Voters | undefined,
-    context: ApplyContext,
-  ): Uint8Array {
-    if (voters === undefined || !this.#features.has('maintenanceVotes')) return VOTED
-    const before = this.tally
-    const tally = counted(before, key, vote, voters)
-    this.#tally = tally
-    const snapshot = agreed(tally, 'snapshot', voters)
-    const decision = {
-      isFull: tally.isFull,
-      compactRevision: agreed(tally, 'compaction', voters),
-      snapshotAfter: snapshot > agreed(before, 'snapshot', voters) ? snapshot : 0,
-    }
-    this.#steps.maintain?.(decision, context)
-    // Cap at this vote's version, which a quorum runs. Older votes may be for a rolled-back deploy.
-    const asked = vote.subject === 'version' ? vote.value : FIRST_VERSION
-    const version = Math.min(asked, agreed(tally, 'version', voters))
-    if (version > this.#version) this.#enable(encodeVersion(version))
-    return VOTED
-  }
-
-  /** Raises the machine version, and returns the features needed. Null for any other command. */
-  #raise(command: Uint8Array): Features | null {
-    const version = decodeVersion(command)
-    if (version === null) return null
-    // This node was downgraded while the entry was in flight.
-    if (version > this.identity.version)
-      throw new Error(needsVersion(version, this.identity.version))
-    this.#version = Math.max(this.#version, version)
-    return featureSet(['upgrade', 'machineVersions'])
-  }
-
-  /**
    * Opens a session. For a client that signs, one nonce gives one session, however often the
    * request is ordered. So a replica that repeats old requests cannot displace the client's
    * sessions.
@@ -542,7 +421,7 @@ export class SessionMachine {
 
   /** Returns the user to record in the session, or null while 0.2.0 members may take part. */
   #senderOf({ auth, user }: Request): Sender {
-    return auth === undefined && this.#features.has('senders') ? user : null
+    return auth === undefined && this.#cluster.features.has('senders') ? user : null
   }
 }
 

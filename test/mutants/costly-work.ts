@@ -103,7 +103,7 @@ export const BUGS: Bugs = {
   },
   'reads-beside-apply-before-the-upgrade': {
     file: 'machine/machine.ts',
-    find: " || !this.#features.has('concurrentReads')",
+    find: " || !this.#cluster.features.has('concurrentReads')",
     replace: '',
     why: 'A replica replies differently from those that run 0.7.0.',
     caughtBy: { test: { file: READS, title: 'until the cluster has enabled' } },

@@ -82,14 +82,14 @@ export const BUGS: Bugs = {
     },
   },
   'votes-left-out-of-the-snapshot': {
-    file: 'machine/machine.ts',
-    find: 'place.tally ?? NO_VOTES',
+    file: 'machine/cluster-state.ts',
+    find: 'saved.tally ?? NO_VOTES',
     replace: 'NO_VOTES',
     why: 'A replica that has loaded a snapshot counts other votes than its peers.',
     caughtBy: { test: { file: 'machine/tally.test.ts', title: 'keeps the votes' } },
   },
   'votes-outlast-a-disarm': {
-    file: 'machine/machine.ts',
+    file: 'machine/cluster-state.ts',
     find: 'isDisarmed ? disarmed(this.#tally) : this.#tally',
     replace: 'this.#tally',
     why: 'Any vote raises an alarm again that an operator has cleared.',

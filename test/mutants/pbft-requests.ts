@@ -60,7 +60,7 @@ export const BUGS: Bugs = {
     caughtBy: { test: { file: FORWARDED, title: 'an earlier release' } },
   },
   'upgrade-executed-for-any-key': {
-    file: 'machine/machine.ts',
+    file: 'machine/cluster-state.ts',
     find: 'this.#mayEnable(request) ?',
     replace: 'true ?',
     why: 'A faulty primary finishes an upgrade with a key that is not a user.',

@@ -43,7 +43,7 @@ export const BUGS: Bugs = {
   },
   'machine-applies-with-its-own-version': {
     file: 'machine/machine.ts',
-    find: '      version: this.#version,\n    }\n    const advancing',
+    find: '      version: this.#cluster.version,\n    }\n    const advancing',
     replace: '      version: this.identity.version,\n    }\n    const advancing',
     why: 'New code replays old entries by its new rules, so a deploy changes the past.',
     caughtBy: { mode: 'raft-deploys' },
@@ -84,8 +84,8 @@ export const BUGS: Bugs = {
     caughtBy: { mode: 'pbft-deploys' },
   },
   'machine-version-lost-in-a-snapshot': {
-    file: 'machine/machine.ts',
-    find: '    this.#version = place.version ?? FIRST_VERSION\n',
+    file: 'machine/cluster-state.ts',
+    find: '    this.#version = saved.version ?? FIRST_VERSION\n',
     replace: '',
     why: 'A member that starts from a snapshot goes back to the first rules.',
     caughtBy: { mode: 'raft-deploys' },
