@@ -54,7 +54,7 @@ export function preparedProblem(certificate: PreparedCertificate, rules: Rules):
   const { proposed, prepares } = certificate
   const primary = primaryOf(rules.replicas, proposed.view)
   if (proposed.epoch !== rules.epoch) return 'a proposal of another epoch'
-  if (proposed.sender !== primary) return 'a proposal of somebody else than the primary'
+  if (proposed.sender !== primary) return 'a proposal that is not from the primary'
   if (prepares.some((prepare) => prepare.sender === primary)) return 'a prepare of the primary'
   const problem = signersProblem(prepares, quorum(rules.replicas.length) - 1, rules)
   if (problem !== null) return problem

@@ -54,7 +54,7 @@ describe('certificates', () => {
     {
       why: '6: prepared: a proposal of another replica',
       of: { proposed: proposed(0, 1, D1, 'n2'), prepares },
-      problem: 'than the primary',
+      problem: 'not from the primary',
     },
     {
       why: '6: prepared: a stranger',

@@ -94,7 +94,7 @@ describe('new views', () => {
 
   it("only the view's own primary opens it", () => {
     const m = { ...newView(1, { viewChanges: three() }), sender: 'n4' }
-    expect(newViewProblem(state(), m)).toContain('than the primary')
+    expect(newViewProblem(state(), m)).toContain('not from the primary')
     const cluster = new PbftCluster(4)
     const replica = cluster.replica('n3')
     replica.step({ type: 'Receive', from: 'n4', message: m })
