@@ -12,11 +12,11 @@ import {
   type ClientInput,
   type ClientOutcome,
   type ClientState,
+  type NoResponseReason,
   newClient,
   OPENING,
   type Operation,
   QUEUE_FULL,
-  type Unanswered,
 } from '../consensus/client/state.js'
 import { isOverdue, stepClient } from '../consensus/client/step.js'
 import type { NodeId } from '../consensus/ids.js'
@@ -404,7 +404,7 @@ function indeterminate(reason: string, last: Verdict | null): ClientError {
 }
 
 /** Builds the error for a failed operation from the verdict of its last attempt. */
-function failed(reason: Unanswered, last: Verdict | null): ClientError {
+function failed(reason: NoResponseReason, last: Verdict | null): ClientError {
   if (reason === QUEUE_FULL) return new ClientError('Overloaded', reason)
   switch (last?.type) {
     case 'NotLeader':

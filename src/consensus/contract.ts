@@ -291,7 +291,7 @@ export interface Note {
 }
 
 /** A summary of the Status messages that a PBFT replica has received since startup. */
-export interface Reported {
+export interface PeerStatusSummary {
   /** An honest replica has executed this index, unless more than f are faulty or silent. */
   readonly executed: Index
   /** The number of Status messages received so far, which also numbers the latest message. */
@@ -319,7 +319,7 @@ export interface CoreStatus {
   /** The highest commit index that a leader has reported. Absent if the protocol has none. */
   readonly leaderCommit?: Index
   /** PBFT: what the other replicas report. Absent until a quorum, counting this replica, has. */
-  readonly reported?: Reported | undefined
+  readonly reported?: PeerStatusSummary | undefined
   /** The last index whose Apply was emitted. */
   readonly appliedIndex: Index
   /** The last committed entry that is known to be on this node's disk, if any. */

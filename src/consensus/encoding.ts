@@ -190,18 +190,18 @@ const ENABLES = 1
  * it would mistake a cluster command for a request to open a session, and continue without the
  * features.
  */
-export function writeEnabling(w: Writer, requests: readonly Request[]): void {
+export function writeEnablesMarker(w: Writer, requests: readonly Request[]): void {
   if (requests.some((request) => request.enables === true)) w.byte(ENABLES)
 }
 
 /** Reads the optional ENABLES marker, and sets `enables` on the requests. Null if it is invalid. */
-export function readEnabling(r: Reader, requests: Request[]): Request[] | null {
+export function readEnablesMarker(r: Reader, requests: Request[]): Request[] | null {
   if (r.left === 0) return requests
   if (r.byte() !== ENABLES || !requests.some(impliesEnables)) return null
   return requests.map((one) => (impliesEnables(one) ? { ...one, enables: true } : one))
 }
 
-/** Average command length from which `keepEncoded` is worthwhile. */
+/** Average command length from which `shareEncodedCommands` is worthwhile. */
 const COMMAND_BYTES_MIN = 256
 
 /** True if the commands are long enough that keeping a second copy in memory is wasteful. */
@@ -210,7 +210,7 @@ export function hasLongCommands(requests: readonly Request[], encodedBytes: numb
 }
 
 /** Points the commands at their encoded copies, so that their original buffers can be freed. */
-export function keepEncoded(
+export function shareEncodedCommands(
   requests: readonly Request[],
   encoded: readonly Request[] | null,
 ): void {

@@ -84,7 +84,7 @@ export function featuresOf(change: Unsigned): Features {
 }
 
 /** Whether the change can be made to a cluster of these replicas. */
-export function fits(change: Unsigned, replicas: readonly NodeId[]): boolean {
+export function isChangeApplicable(change: Unsigned, replicas: readonly NodeId[]): boolean {
   const kind = kindOf(change)
   if (kind === 'remove' && replicas.length <= REPLICAS_MIN) return false
   return replicas.includes(change.replica) !== (kind === 'add')
@@ -122,7 +122,7 @@ function sorted(uids: ReadonlyMap<NodeId, string>): Member[] {
 }
 
 /** What a change is checked against: the replicas and keys of the epoch that it ends. */
-export interface KeyHolders {
+export interface EpochKeys {
   readonly clusterId: string
   readonly replicas: readonly NodeId[]
   /** The number of replicas in the first epoch. */
@@ -137,7 +137,7 @@ export interface KeyHolders {
 /**
  * Returns why the change is invalid, or null. Signatures are verified last, as they cost the most.
  */
-export function keyChangeProblem(change: KeyChange, holders: KeyHolders): string | null {
+export function keyChangeProblem(change: KeyChange, holders: EpochKeys): string | null {
   // Reject epoch 0: no replicas precede it, so an empty list of signatures would be a quorum.
   if (change.epoch <= FIRST_EPOCH) return 'no change begins the first epoch'
   const problem = contentProblem(change, holders)
@@ -149,7 +149,7 @@ export function keyChangeProblem(change: KeyChange, holders: KeyHolders): string
 export function signaturesProblem(
   bytes: Uint8Array,
   signatures: readonly KeyChangeSignature[],
-  holders: KeyHolders,
+  holders: EpochKeys,
 ): string | null {
   const { replicas, needed } = holders
   const signers = new Set(signatures.map(({ signer }) => signer))
@@ -162,7 +162,7 @@ export function signaturesProblem(
 }
 
 /** Returns why the change is invalid whoever signs it, or null. */
-export function contentProblem(change: Unsigned, holders: KeyHolders): string | null {
+export function contentProblem(change: Unsigned, holders: EpochKeys): string | null {
   const { replica, formerKey, publicKey } = change
   const { replicas, initialCount } = holders
   const kind = kindOf(change)
@@ -174,7 +174,8 @@ export function contentProblem(change: Unsigned, holders: KeyHolders): string | 
   } else {
     if (!replicas.includes(replica)) return `${replica} is not a replica`
     if (!holders.isKeyOf(replica, formerKey)) return `${replica} has another key now`
-    if (!fits(change, replicas)) return `a cluster needs at least ${REPLICAS_MIN} replicas`
+    if (!isChangeApplicable(change, replicas))
+      return `a cluster needs at least ${REPLICAS_MIN} replicas`
   }
   if (kind === 'remove' || holders.isFree(publicKey)) return null
   return 'the new key is invalid or already in use'

@@ -13,7 +13,7 @@ import {
   isWanted,
   nameOf,
   predecessorsOf,
-  wantedWithout,
+  wantedNamesWithout,
 } from './wanted-members.js'
 
 export type MemberChange =
@@ -171,7 +171,7 @@ export function changed(
       return withVoters(withMember(c, promoted), voters)
     }
     case 'Dismiss': {
-      const wanted = wantedWithout(c, member)
+      const wanted = wantedNamesWithout(c, member)
       return changed({ ...c, wanted }, { type: 'Remove', id: member.id }, context)
     }
     case 'Remove': {
@@ -234,7 +234,7 @@ function scaled(c: Configuration, wanted: readonly string[]): Configuration | Ch
 }
 
 /** Returns the configuration after a joint one: the new voters decide alone. */
-export function afterJoint(c: Configuration): Configuration {
+export function leaveJoint(c: Configuration): Configuration {
   const learners = sorted([...c.learners, ...c.learnersNext])
   return withoutFormerMembers({
     ...c,

@@ -30,7 +30,7 @@ export function isWanted(c: Configuration, applicant: Applicant): boolean {
 }
 
 /** Returns the names that may auto-join after a removal. A name stays if another member has it. */
-export function wantedWithout(c: Configuration, removed: Member): string[] {
+export function wantedNamesWithout(c: Configuration, removed: Member): string[] {
   const listed = (c.wanted ?? []).filter((name) => name !== nameOf(removed))
   const staying = c.members.filter(({ id }) => id !== removed.id).map(nameOf)
   return [...new Set([...listed, ...staying])].filter((name) => name !== '').sort()

@@ -45,7 +45,11 @@ export function resultWithoutExecution(
   return null
 }
 
-export function recordOf(change: AdminChange, nonce: number, failure: string): LastAdminChange {
+export function adminChangeRecord(
+  change: AdminChange,
+  nonce: number,
+  failure: string,
+): LastAdminChange {
   return { number: change.number, digest: digestOf(change), nonce, failure }
 }
 

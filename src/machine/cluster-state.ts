@@ -21,10 +21,10 @@ import { decodeVersion, encodeVersion, FIRST_VERSION } from '../consensus/machin
 import type { Vote } from '../consensus/maintenance-vote.js'
 import {
   type AdminResult,
+  adminChangeRecord,
   encodeAdminResult,
   encodeLastChange,
   type LastAdminChange,
-  recordOf,
   resultWithoutExecution,
 } from './admin-changes.js'
 import { encodeOk } from './answers.js'
@@ -32,7 +32,14 @@ import type { Hasher } from './hash.js'
 import { needsVersion } from './identity.js'
 import type { SnapshotPosition } from './snapshot.js'
 import type { ApplyContext, MachineSteps } from './state-machine.js'
-import { agreed, counted, disarmed, encodeTally, NO_VOTES, type Tally } from './tally.js'
+import {
+  agreedValue,
+  encodeTally,
+  NO_VOTES,
+  type Tally,
+  tallyWithVote,
+  withoutSpaceVotes,
+} from './tally.js'
 
 const VOTED = encodeOk(EMPTY)
 const DENIED = encodeOk(EMPTY)
@@ -66,7 +73,7 @@ export class ClusterState {
 
   get tally(): Tally {
     const isDisarmed = this.#tally.isFull && this.#steps.hasVotedAlarm === false
-    return isDisarmed ? disarmed(this.#tally) : this.#tally
+    return isDisarmed ? withoutSpaceVotes(this.#tally) : this.#tally
   }
 
   get nextChangeNumber(): number | undefined {
@@ -89,18 +96,18 @@ export class ClusterState {
   ): Uint8Array {
     if (voters === undefined || !this.#features.has('maintenanceVotes')) return VOTED
     const before = this.tally
-    const tally = counted(before, key, vote, voters)
+    const tally = tallyWithVote(before, key, vote, voters)
     this.#tally = tally
-    const snapshot = agreed(tally, 'snapshot', voters)
+    const snapshot = agreedValue(tally, 'snapshot', voters)
     const decision = {
       isFull: tally.isFull,
-      compactRevision: agreed(tally, 'compaction', voters),
-      snapshotAfter: snapshot > agreed(before, 'snapshot', voters) ? snapshot : 0,
+      compactRevision: agreedValue(tally, 'compaction', voters),
+      snapshotAfter: snapshot > agreedValue(before, 'snapshot', voters) ? snapshot : 0,
     }
     this.#steps.maintain?.(decision, context)
     // Cap at this vote's version, which a quorum runs. Older votes may be for a rolled-back deploy.
     const asked = vote.subject === 'version' ? vote.value : FIRST_VERSION
-    const version = Math.min(asked, agreed(tally, 'version', voters))
+    const version = Math.min(asked, agreedValue(tally, 'version', voters))
     if (version > this.#version) this.#enable(encodeVersion(version))
     return VOTED
   }
@@ -167,7 +174,7 @@ export class ClusterState {
     if (result !== null) return result
     const failure = this.#runAdminCommands(change) ?? ''
     if (failure === '' && change.features.length > 0) this.#enable(change.features)
-    this.#lastChange = recordOf(change, nonce, failure)
+    this.#lastChange = adminChangeRecord(change, nonce, failure)
     return { verdict: 'executed', failure }
   }
 

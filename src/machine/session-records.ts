@@ -5,7 +5,7 @@
 import { PassingMap } from '../base/passing-map.js'
 import { utf8Decode } from '../base/utf8.js'
 import { Reader, Writer } from '../base/varint.js'
-import type { Owner, Sender, Session, Sessions, SessionsView } from './sessions.js'
+import type { Sender, Session, SessionOwner, Sessions, SessionsView } from './sessions.js'
 import { demand } from './state-machine.js'
 
 const SESSION = 1
@@ -50,7 +50,7 @@ export class SessionsReader {
   readonly #ordinal: number
   readonly #time: number
   #open: Session | null = null
-  #owner: Owner | null = null
+  #owner: SessionOwner | null = null
   #user: Sender = null
   #answersDue = 0
   #lastOrdinal = 0

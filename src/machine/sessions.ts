@@ -29,12 +29,12 @@ export interface Session {
    */
   user: Sender
   /** If clients sign: the client's key, and the seq of the request that opened the session. */
-  readonly owner?: Owner
+  readonly owner?: SessionOwner
 }
 
 export type Sender = string | undefined | null
 
-export interface Owner {
+export interface SessionOwner {
   /** The client's public key. */
   readonly principal: Uint8Array
   readonly nonce: number
@@ -119,7 +119,7 @@ export class Sessions {
   }
 
   /** Returns the session that this client opened with this nonce, or null. */
-  openedBy(owner: Owner): Session | null {
+  openedBy(owner: SessionOwner): Session | null {
     const id = this.#owners.find(owner)
     return id === null ? null : this.get(id)
   }
@@ -128,7 +128,7 @@ export class Sessions {
    * Opens a session. If there are too many, the one that has been idle longest expires, first among
    * those of the same owner, or of the user that has the most.
    */
-  open(id: number, time: number, user: Sender, owner?: Owner): void {
+  open(id: number, time: number, user: Sender, owner?: SessionOwner): void {
     const own = owner === undefined ? [] : this.#owners.sessionsOf(owner.principal)
     if (own.length >= this.#limits.ownerSessionsMax) this.#expireOldestOf(this.#unusedOf(own))
     this.add({
@@ -176,7 +176,7 @@ export class Sessions {
    * Handles the arrival of a request: the session is active, and acknowledged responses are
    * dropped. Returns null if the session is unknown.
    */
-  touch(id: number, now: Activity): Session | null {
+  touch(id: number, now: SessionActivity): Session | null {
     const session = this.#byId.get(id)
     if (session === undefined) return null
     this.#willChange(session)
@@ -394,7 +394,7 @@ export class Sessions {
 }
 
 /** The time and position of an arriving request. */
-export interface Activity {
+export interface SessionActivity {
   readonly time: number
   readonly ordinal: number
   readonly ackedThrough: number
@@ -436,7 +436,7 @@ class Owners {
   /** Maps a client key in hex to its session ids by nonce. */
   readonly #byPrincipal = new Map<string, Map<number, number>>()
 
-  find({ principal, nonce }: Owner): number | null {
+  find({ principal, nonce }: SessionOwner): number | null {
     return this.#byPrincipal.get(toHex(principal))?.get(nonce) ?? null
   }
 
@@ -444,14 +444,14 @@ class Owners {
     return [...(this.#byPrincipal.get(toHex(principal))?.values() ?? [])]
   }
 
-  add({ principal, nonce }: Owner, session: number): void {
+  add({ principal, nonce }: SessionOwner, session: number): void {
     const key = toHex(principal)
     const own = this.#byPrincipal.get(key)
     if (own === undefined) this.#byPrincipal.set(key, new Map([[nonce, session]]))
     else own.set(nonce, session)
   }
 
-  remove({ principal, nonce }: Owner, session: number): void {
+  remove({ principal, nonce }: SessionOwner, session: number): void {
     const key = toHex(principal)
     const own = this.#byPrincipal.get(key)
     if (own?.get(nonce) !== session) return

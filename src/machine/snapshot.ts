@@ -62,7 +62,7 @@ export interface SnapshotPosition {
 }
 
 /** The captured state to write, which `onClose` releases. */
-export interface Captured {
+export interface CapturedState {
   readonly view: SessionsView
   readonly inner: Iterable<Uint8Array>
   /** Called once when the snapshot ends or is abandoned, even if no chunk was read. */
@@ -79,7 +79,7 @@ export interface Captured {
  */
 export function writeSnapshot(
   place: SnapshotPosition,
-  { view, inner, onClose }: Captured,
+  { view, inner, onClose }: CapturedState,
   limits: MachineLimits,
 ): IterableIterator<Uint8Array> {
   const chunks = inner[Symbol.iterator]()

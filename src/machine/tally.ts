@@ -32,7 +32,7 @@ export function lacksSpace({ space }: Ballot): boolean {
 }
 
 /** Returns the tally with this vote added, and without the ballots of former replica keys. */
-export function counted(tally: Tally, key: Uint8Array, vote: Vote, voters: Voters): Tally {
+export function tallyWithVote(tally: Tally, key: Uint8Array, vote: Vote, voters: Voters): Tally {
   const ballots = new Map(tally.ballots)
   const before = ballotOf(tally, key)
   if (vote.epoch <= voters.epoch && vote.value > before[vote.subject])
@@ -43,13 +43,13 @@ export function counted(tally: Tally, key: Uint8Array, vote: Vote, voters: Voter
 }
 
 /** Returns the highest value that f+1 replicas have reached. */
-export function agreed({ ballots }: Tally, subject: Subject, { needed }: Voters): number {
+export function agreedValue({ ballots }: Tally, subject: Subject, { needed }: Voters): number {
   const values = [...ballots.values()].map((ballot) => ballot[subject])
   return values.sort((a, b) => b - a)[needed - 1] ?? 0
 }
 
 /** Withdraws the votes when an operator clears the alarm. Replicas without space vote again. */
-export function disarmed(tally: Tally): Tally {
+export function withoutSpaceVotes(tally: Tally): Tally {
   const ballots = new Map(tally.ballots)
   for (const [key, ballot] of ballots) {
     // Clamp the increment, as a faulty replica may have voted with the largest safe integer.

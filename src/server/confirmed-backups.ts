@@ -6,7 +6,10 @@ import { createHash } from 'node:crypto'
 import { setImmediate as nextLoop } from 'node:timers/promises'
 import { toHex } from '../base/bytes.js'
 import { messageOf } from '../base/error-code.js'
-import { claimBytes, confirmationBytes } from '../consensus/authentication/backup-statements.js'
+import {
+  confirmationBytes,
+  downloadRequestBytes,
+} from '../consensus/authentication/backup-statements.js'
 import type { Voice } from '../consensus/authentication/sealed.js'
 import { SIGNATURE_BYTES } from '../consensus/authentication/suite.js'
 import type { NodeId } from '../consensus/ids.js'
@@ -16,7 +19,7 @@ import type {
   ConfirmBackupResponse,
 } from '../gen/quorate/v1/quorate.js'
 import { exportStore } from '../machine/backup/export.js'
-import { BACKUP_ID_BYTES, type BackupOrder } from '../machine/kv/backup-command.js'
+import { BACKUP_ID_BYTES, type BackupRequest } from '../machine/kv/backup-command.js'
 import type { FrozenStore } from '../machine/kv/frozen.js'
 import type { KvMachine } from '../machine/kv/kv-machine.js'
 import { Code, RpcError } from '../rpc/status.js'
@@ -39,7 +42,7 @@ interface Setup {
   readonly lie?: (piece: Uint8Array) => Uint8Array
 }
 
-interface Held extends BackupOrder {
+interface Held extends BackupRequest {
   readonly store: FrozenStore
   readonly silence: NodeJS.Timeout
   isClaimed: boolean
@@ -90,7 +93,7 @@ export class ConfirmedBackups {
     stream.write({ step: { $case: 'replica', value: this.#setup.replica } })
   }
 
-  #hold(order: BackupOrder): void {
+  #hold(order: BackupRequest): void {
     const id = toHex(order.id)
     if (this.#held.has(id)) return
     if (this.#held.size >= HELD_MAX) {
@@ -124,7 +127,7 @@ export class ConfirmedBackups {
 
   #isSigned({ signature }: BackupClaim, { id, principal }: Held): boolean {
     const { replica, voice } = this.#setup
-    const bytes = claimBytes({ clusterId: voice.clusterId, replica, id })
+    const bytes = downloadRequestBytes({ clusterId: voice.clusterId, replica, id })
     return voice.suite.verifier(principal).verify(bytes, signature)
   }
 

@@ -9,11 +9,11 @@ import { adminChangeIn } from '../consensus/admin-change.js'
 import { principalOf } from '../consensus/auth.js'
 import type { Keyring } from '../consensus/authentication/keyring.js'
 import type { ReplicaKeys } from '../consensus/authentication/replica-keys.js'
-import { MACED_MAX } from '../consensus/authentication/request-macs.js'
+import { MAC_REQUESTS_MAX } from '../consensus/authentication/request-macs.js'
 import {
-  type Answered,
   forgetDigest,
   macReplies,
+  type RequestResult,
   readDigest,
   requestDigest,
   signReplies,
@@ -71,7 +71,7 @@ export interface SignedRepliesSetup {
 interface PendingReply {
   readonly request: Request
   readonly digest: Uint8Array
-  readonly answered: Answered
+  readonly answered: RequestResult
   readonly hear: readonly Hear[]
   readonly waiting: readonly ReplyWaiter[]
 }
@@ -85,7 +85,7 @@ interface ReplyBatch {
   readonly hear: Hear
   /** The replies, in the same order as `answers`. */
   readonly replies: PendingReply[]
-  readonly answers: Answered[]
+  readonly answers: RequestResult[]
   bytes: number
   /** The number of replies, including those left out as duplicates. */
   asked: number
@@ -265,7 +265,9 @@ export class SignedReplies implements SignedSubmissions {
   #seals(told: readonly ReplyBatch[], view: number): Uint8Array[] {
     const { replica, voice } = this.#setup
     const words = told.map(({ answers }) => ({ replica, view, answers }))
-    const keys = told.map((one) => (one.answers.length > MACED_MAX ? null : this.#keyFor(one)))
+    const keys = told.map((one) =>
+      one.answers.length > MAC_REQUESTS_MAX ? null : this.#keyFor(one),
+    )
     const signed = signReplies(
       voice,
       words.filter((_, i) => keys[i] === null),

@@ -4,17 +4,17 @@
  * whichever took the request.
  */
 
-import type { Answered } from '../consensus/authentication/sealed.js'
+import type { RequestResult } from '../consensus/authentication/sealed.js'
 import type { Request } from '../consensus/contract.js'
 import type { NodeId } from '../consensus/ids.js'
 
 /**
  * Signed results of a replica. The seal is a signature (Keyring.verifyReplies), or a MAC for the
- * client (areMaced).
+ * client (verifyRepliesMac).
  */
 export interface Vouched {
   readonly voucher: { readonly replica: NodeId; readonly view: number; readonly seal: Uint8Array }
-  readonly answers: Answered[]
+  readonly answers: RequestResult[]
 }
 
 /**

@@ -157,7 +157,7 @@ export const BUGS: Bugs = {
   },
   'client-macs-for-former-replicas': {
     file: 'consensus/authentication/request-macs.ts',
-    find: '    this.#replicas = inOrder(replicas)\n',
+    find: '    this.#replicas = inMacOrder(replicas)\n',
     replace: '',
     why: 'A client derives its secrets from the former keys again after a change of the replicas.',
     caughtBy: {
@@ -166,7 +166,7 @@ export const BUGS: Bugs = {
   },
   'client-macs-ahead-of-the-replicas': {
     file: 'consensus/authentication/request-macs.ts',
-    find: '    this.#bare = BARE_SIGNATURES\n',
+    find: '    this.#bare = SIGNATURES_BEFORE_MACS\n',
     replace: '',
     why: 'A client sends MACs for the new replicas at once, and a replica that is behind rejects their number.',
     caughtBy: {

@@ -4,7 +4,7 @@ import type { Bugs } from './support/mutant.js'
 export const BUGS: Bugs = {
   'epochs-end-forgotten': {
     file: 'consensus/pbft/recovery.ts',
-    find: 'if (last !== undefined) noteEnding(s, committedBatch(last)?.requests ?? [])\n',
+    find: 'if (last !== undefined) detectEpochEnd(s, committedBatch(last)?.requests ?? [])\n',
     replace: '\n',
     why: 'A replica that restarts with the last state of an epoch forgets that the epoch has ended, and continues in it.',
     caughtBy: {
@@ -73,9 +73,9 @@ export const BUGS: Bugs = {
   },
   'pbft-catch-up-without-certificate': {
     file: 'consensus/pbft/status.ts',
-    find: 'const problem = commitsProblem(m.commits, rulesAt(s, index))',
+    find: 'const problem = commitsProblem(m.commits, certificateRulesAt(s, index))',
     replace:
-      'const problem = m.commits.length > 0 ? null : commitsProblem(m.commits, rulesAt(s, index))',
+      'const problem = m.commits.length > 0 ? null : commitsProblem(m.commits, certificateRulesAt(s, index))',
     why: 'A replica that is behind executes batches without checking their commit certificates.',
     caughtBy: {
       mode: 'pbft',

@@ -104,8 +104,8 @@ export const BUGS: Bugs = {
   },
   'admin-change-failure-keeps-number': {
     file: 'machine/cluster-state.ts',
-    find: 'this.#lastChange = recordOf',
-    replace: "if (failure === '') this.#lastChange = recordOf",
+    find: 'this.#lastChange = adminChangeRecord',
+    replace: "if (failure === '') this.#lastChange = adminChangeRecord",
     why: 'A failed change takes effect later.',
     caughtBy: { test: { file, title: 'uses up its number' } },
   },

@@ -90,7 +90,7 @@ export const BUGS: Bugs = {
   },
   'votes-outlast-a-disarm': {
     file: 'machine/cluster-state.ts',
-    find: 'isDisarmed ? disarmed(this.#tally) : this.#tally',
+    find: 'isDisarmed ? withoutSpaceVotes(this.#tally) : this.#tally',
     replace: 'this.#tally',
     why: 'Any vote raises an alarm again that an operator has cleared.',
     caughtBy: { test: { file: 'machine/tally.test.ts', title: 'needs new votes' } },

@@ -93,7 +93,7 @@ export const BUGS: Bugs = {
   },
   'epochs-votes-not-passed-on': {
     file: 'consensus/pbft/status.ts',
-    find: 'helpToEnd(s, from, m.executed, out)',
+    find: 'sendEpochEndVotes(s, from, m.executed, out)',
     replace: '',
     why: 'A replica that has missed the votes for the state before a key change never executes it, so the epoch never ends.',
     caughtBy: {

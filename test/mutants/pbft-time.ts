@@ -47,7 +47,7 @@ export const BUGS: Bugs = {
   },
   'pbft-late-proposal-waits-for-the-timeout': {
     file: 'consensus/pbft/view-change.ts',
-    find: ' && !hasProposedInVain(s)',
+    find: ' && !hasUnpreparableProposal(s)',
     replace: '',
     why: 'One slow sync stops the cluster for a whole timeout.',
     caughtBy: { test: { file: 'consensus/pbft/time-bounds.test.ts', title: 'without a timeout' } },

@@ -173,8 +173,8 @@ export function countOwn`,
   },
   'pbft-patience-before-it-has-met': {
     file: 'consensus/pbft/view-change.ts',
-    find: 'hasQuorumContact(s) && isTiming(s)',
-    replace: 'isTiming(s)',
+    find: 'hasQuorumContact(s) && areRequestTimersRunning(s)',
+    replace: 'areRequestTimersRunning(s)',
     why: 'View-change timers run without contact to a quorum, so a replica that starts early or is cut off leaves the view alone.',
     caughtBy: {
       test: {

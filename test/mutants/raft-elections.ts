@@ -11,8 +11,8 @@ export const BUGS: Bugs = {
   },
   'campaigns-with-holes': {
     file: 'consensus/raft/election.ts',
-    find: 'return isVoterStill(s) && isWhole(s.log)',
-    replace: 'return isVoterStill(s)',
+    find: 'return mayStillBeVoter(s) && isWhole(s.log)',
+    replace: 'return mayStillBeVoter(s)',
     why: 'A node that lost entries of its log campaigns, and as leader cannot send them.',
     caughtBy: { mode: 'raft' },
   },
@@ -130,7 +130,7 @@ export const BUGS: Bugs = {
   },
   'members-removed-leader-not-elected': {
     file: 'consensus/raft/election.ts',
-    find: 'return isVoterStill(s) &&',
+    find: 'return mayStillBeVoter(s) &&',
     replace: 'return isVoter(configurationOf(s), s.id) &&',
     why: 'A removed voter does not campaign although only it has the entry that removes it, so no leader can be elected (thesis §4.2.2).',
     caughtBy: {
@@ -142,14 +142,14 @@ export const BUGS: Bugs = {
   },
   'new-leader-takes-its-own-clock': {
     file: 'consensus/raft/election.ts',
-    find: 'const base = continuedTime(s)',
-    replace: 'const base = Math.max(continuedTime(s), s.now)',
+    find: 'const base = newLeaderTime(s)',
+    replace: 'const base = Math.max(newLeaderTime(s), s.now)',
     why: 'A new leader continues with its own clock instead of the agreed time, so all leases can expire at once.',
     caughtBy: { mode: 'raft' },
   },
   'no-empty-entry-in-a-new-term': {
     file: 'consensus/raft/election.ts',
-    find: `  appendOwn(s, [], out)
+    find: `  appendAsLeader(s, [], out)
 `,
     replace: '',
     why: 'A new leader appends no entry of its own term, so older entries are not committed until a client writes.',

@@ -176,8 +176,8 @@ export const BUGS: Bugs = {
   },
   'matched-when-sent': {
     file: 'consensus/raft/leader-replication.ts',
-    find: 'Progress.sent(p, present(entries.at(-1)).index, bytes)',
-    replace: `Progress.sent(p, present(entries.at(-1)).index, bytes)
+    find: 'Progress.recordSent(p, present(entries.at(-1)).index, bytes)',
+    replace: `Progress.recordSent(p, present(entries.at(-1)).index, bytes)
     p.matchIndex = p.nextIndex - 1`,
     why: 'Entries count as replicated when they are sent, so a committed entry can be lost (CCF 5674).',
     caughtBy: { mode: 'raft' },

@@ -110,7 +110,7 @@ export const BUGS: Bugs = {
   },
   'pbft-key-with-any-stranger': {
     file: 'consensus/authentication/request-macs.ts',
-    find: `    if ((this.#counts.get(id) ?? 0) < BARE_SIGNATURES) return null
+    find: `    if ((this.#counts.get(id) ?? 0) < SIGNATURES_BEFORE_MACS) return null
 `,
     replace: '',
     why: 'A replica computes a shared secret for any client that sends MACs, which costs ten times a verification, so strangers can slow it down.',

@@ -163,7 +163,7 @@ export const BUGS: Bugs = {
   'node-long-names-refused': {
     file: 'consensus/raft/member-changes.ts',
     find: "if (bytes > CONFIGURATION_BYTES_MAX) return 'too-long'",
-    replace: "if (bytes > CONFIGURATION_BYTES_BEFORE) return 'too-long'",
+    replace: "if (bytes > LEGACY_CONFIGURATION_BYTES_MAX) return 'too-long'",
     why: 'The members of a cluster with long names cannot be changed, not even to fewer.',
     caughtBy: { mode: 'raft-nodes' },
   },

@@ -7,8 +7,8 @@ import { equalBytes } from '../../base/bytes.js'
 import { messageOf } from '../../base/error-code.js'
 import {
   type BackupSum,
-  claimBytes,
   confirmationBytes,
+  downloadRequestBytes,
 } from '../../consensus/authentication/backup-statements.js'
 import type { Keyring } from '../../consensus/authentication/keyring.js'
 import type { Signer } from '../../consensus/authentication/suite.js'
@@ -159,7 +159,7 @@ export class ConfirmedBackup {
     // Prefer the known name. With a false one, a replica could get a claim for another's copy.
     source.replica ??= greeting.value
     const copy = { clusterId, replica: source.replica, id }
-    const claim = { id, signature: signer.sign(claimBytes(copy)) }
+    const claim = { id, signature: signer.sign(downloadRequestBytes(copy)) }
     source.stream.write({ step: { $case: 'claim', value: claim } })
     const step = (await source.responses.next(CONFIRM_MS_MAX))?.step
     if (step?.$case !== 'confirmation') throw new Error('it has sent no digest')

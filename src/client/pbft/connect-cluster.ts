@@ -4,7 +4,7 @@ import { randomInt } from 'node:crypto'
 import { Keyring } from '../../consensus/authentication/keyring.js'
 import { ReplicaKeys } from '../../consensus/authentication/replica-keys.js'
 import { RequestMacs } from '../../consensus/authentication/request-macs.js'
-import { signListen, type Voice } from '../../consensus/authentication/sealed.js'
+import { signSubscription, type Voice } from '../../consensus/authentication/sealed.js'
 import type { Signer } from '../../consensus/authentication/suite.js'
 import {
   newPbftClient,
@@ -96,7 +96,7 @@ export async function connectCluster(meeting: ClusterOptions): Promise<Connected
       liveness: channels.liveness,
       key: signer.publicKey,
       expected,
-      proof: (replica) => signListen(voice, replica),
+      proof: (replica) => signSubscription(voice, replica),
       learn: ({ epochProofs }) => {
         const later = epochProofs.slice(replicaKeys.epoch)
         replicaKeys.learnEpochs(later.flatMap((bytes) => decodeEpochProof(bytes) ?? []))

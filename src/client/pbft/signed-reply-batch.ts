@@ -7,7 +7,7 @@
 import { equalBytes } from '../../base/bytes.js'
 import type { Keyring } from '../../consensus/authentication/keyring.js'
 import { MAC_BYTES } from '../../consensus/authentication/macs.js'
-import { areMaced, type Voice } from '../../consensus/authentication/sealed.js'
+import { type Voice, verifyRepliesMac } from '../../consensus/authentication/sealed.js'
 import type { NodeId } from '../../consensus/ids.js'
 import type { VouchedAnswer, VouchedAnswers, Voucher } from '../../gen/quorate/v1/quorate.js'
 
@@ -51,7 +51,7 @@ export class SignedReplyBatch {
   #isMaced(voice: Voice): boolean {
     const { publicKey } = voice.signer
     if (this.#client === null) {
-      this.#isGood = areMaced(voice, this, this.#voucher.seal)
+      this.#isGood = verifyRepliesMac(voice, this, this.#voucher.seal)
       this.#client = publicKey
     }
     return this.#isGood && equalBytes(this.#client, publicKey)

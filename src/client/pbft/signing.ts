@@ -6,11 +6,11 @@
  */
 import { randomBytes } from 'node:crypto'
 import {
+  type DelegatedRequest,
+  signAsDelegate,
   signRequests,
   signWarrant,
-  signWarranted,
   type Voice,
-  type Warranted,
 } from '../../consensus/authentication/sealed.js'
 import type { Signer } from '../../consensus/authentication/suite.js'
 import type { Warrant } from '../../consensus/authentication/warrants.js'
@@ -122,7 +122,7 @@ export class Program {
     }
     this.#signer ??= nodeSuite.signer(new Uint8Array(randomBytes(32)))
     const signer = this.#signer
-    const together: Warranted[] = []
+    const together: DelegatedRequest[] = []
     const shares = asked.flatMap(({ asker, requests, inSession }) => {
       const from = together.length
       const signed = errors.of(() => {
@@ -139,7 +139,7 @@ export class Program {
       })
       return signed === null ? [] : [{ asker, signed, from, to: together.length }]
     })
-    const sealed = signWarranted({ suite: nodeSuite, signer }, together)
+    const sealed = signAsDelegate({ suite: nodeSuite, signer }, together)
     for (const { asker, signed, from, to } of shares)
       errors.of(() => asker.signed([...signed, ...sealed.slice(from, to)]))
   }

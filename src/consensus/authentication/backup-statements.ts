@@ -17,7 +17,7 @@ export interface BackupSum {
 }
 
 /** What a client signs to request a copy. A faulty replica cannot replay it to another replica. */
-export function claimBytes(copy: BackupCopy): Uint8Array {
+export function downloadRequestBytes(copy: BackupCopy): Uint8Array {
   return begin('quorate-pbft-backup-claim-1', copy).finish()
 }
 

@@ -16,11 +16,11 @@ import { MAC_BYTES } from './macs.js'
 import { isInManifest } from './manifest.js'
 import type { Realm } from './realm.js'
 import type { ReplicaKeys } from './replica-keys.js'
-import { OwnMacs } from './request-macs.js'
+import { RequestMacVerifier } from './request-macs.js'
 import { requestDigest } from './sealed.js'
 import type { Signatures } from './signatures.js'
 import { KeyError, type NamedKey, type Signer, type Verifier } from './suite.js'
-import { readWarranted, type Warrant, warrantBytes } from './warrants.js'
+import { readWarrantProof, type Warrant, warrantBytes } from './warrants.js'
 
 /** Size of each cache of verifiers: for anonymous clients, and for delegated keys. */
 const ANONYMOUS_KEYS_MAX = 4_096
@@ -48,7 +48,7 @@ export class ClientKeys {
   readonly #delegates = new Map<string, Verifier | null>()
   /** Each client's verified delegations (warrants), newest last. */
   readonly #warrants = new WeakMap<Verifier, VerifiedWarrant[]>()
-  readonly #macs: OwnMacs | null
+  readonly #macs: RequestMacVerifier | null
   readonly #replicas: ReplicaKeys
   /** The valid numbers of MACs per request: 0, or the replica count of an epoch up to `#epoch`. */
   readonly #macCounts: Set<number>
@@ -62,7 +62,9 @@ export class ClientKeys {
     this.#signatures = signatures
     const { own } = options
     this.#macs =
-      own === undefined ? null : new OwnMacs(own.name, { ...options, signer: own.signer })
+      own === undefined
+        ? null
+        : new RequestMacVerifier(own.name, { ...options, signer: own.signer })
   }
 
   /** Number of requests that were accepted by their MAC. */
@@ -88,7 +90,7 @@ export class ClientKeys {
     if (auth === undefined) return false
     const client = this.find(principalOf(auth))
     if (client === null) return false
-    const warranted = readWarranted(proofOf(auth))
+    const warranted = readWarrantProof(proofOf(auth))
     if (warranted !== null) {
       const delegate = this.#delegateOf(client, request.session, warranted.warrant)
       return delegate !== null && this.#isListed(delegate, request, warranted.place)

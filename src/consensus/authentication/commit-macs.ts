@@ -19,7 +19,7 @@ import { concat, EMPTY } from '../../base/bytes.js'
 import { Reader, Writer } from '../../base/varint.js'
 import type { NodeId } from '../ids.js'
 import type { Commit } from '../pbft/messages.js'
-import { inOrder, isMacAt, MAC_BYTES, type MacOptions, macKey, macOf } from './macs.js'
+import { inMacOrder, isMacAt, MAC_BYTES, type MacOptions, macKey, macOf } from './macs.js'
 import type { NamedKey } from './suite.js'
 
 const CONTEXT = 'quorate-commit-mac-1'
@@ -29,14 +29,14 @@ const MACED = 255
 export const VERIFIED_ONE_IN = 16
 
 /** A received message, split into its MAC vector and the encoded message. */
-export interface Maced {
+export interface MessageWithMacs {
   readonly bytes: Uint8Array
   /** One MAC per replica, or empty if the message has none. */
   readonly macs: Uint8Array
 }
 
 /** Splits the MAC vector off a received message. Returns null if the bytes are malformed. */
-export function readMaced(bytes: Uint8Array): Maced | null {
+export function readMaced(bytes: Uint8Array): MessageWithMacs | null {
   if (bytes[0] !== MACED) return { bytes, macs: EMPTY }
   const r = new Reader(bytes, 1)
   const macs = r.chunk()
@@ -71,7 +71,7 @@ export class CommitMacs {
   constructor(name: NodeId, options: MacOptions, host: CommitMacsHost) {
     this.#options = options
     this.#host = host
-    this.#replicas = inOrder(options.replicas)
+    this.#replicas = inMacOrder(options.replicas)
     this.#place = this.#replicas.findIndex((one) => one.name === name)
   }
 
@@ -92,7 +92,7 @@ export class CommitMacs {
   }
 
   /** True if a COMMIT is accepted by its MAC. Otherwise the caller must verify its signature. */
-  isVouchedFor(commit: Commit, { bytes, macs }: Maced): boolean {
+  isVouchedFor(commit: Commit, { bytes, macs }: MessageWithMacs): boolean {
     if (macs.length === 0 || this.#hollow.has(commit.sender)) return false
     const key = this.#keyFrom(commit.sender)
     const { suite } = this.#options

@@ -15,29 +15,29 @@ const FOUND_OF_REPLICA_MAX = 8
 const ASIDE_OF_REPLICA_MAX = 512
 
 /** The statement types for which a correct replica signs only one digest per view and index. */
-export type SingleKind = 'Proposed' | 'Prepare' | 'Commit' | 'Checkpoint'
+export type EquivocationKind = 'Proposed' | 'Prepare' | 'Commit' | 'Checkpoint'
 
-export interface Said {
+export interface SignedDigest {
   readonly digest: Digest
   readonly signature: Uint8Array
 }
 
 export interface Contradiction {
   readonly replica: NodeId
-  readonly kind: SingleKind
+  readonly kind: EquivocationKind
   readonly epoch: number
   /** The view of the statements, or 0 for a checkpoint, which belongs to no view. */
   readonly view: number
   readonly index: number
-  readonly first: Said
-  readonly second: Said
+  readonly first: SignedDigest
+  readonly second: SignedDigest
 }
 
 export class Evidence {
   readonly #onFound: (contradiction: Contradiction) => void
   readonly #isGenuine: (statement: Statement) => boolean
   readonly #aside = new Map<NodeId, Map<string, Prepare | Commit>>()
-  readonly #said = new Map<NodeId, Map<string, Said>>()
+  readonly #said = new Map<NodeId, Map<string, SignedDigest>>()
   readonly #found = new Map<NodeId, Contradiction[]>()
 
   /**
@@ -96,7 +96,7 @@ export class Evidence {
   }
 
   #note(
-    kind: SingleKind,
+    kind: EquivocationKind,
     view: number,
     statement: {
       readonly sender: NodeId
@@ -111,7 +111,7 @@ export class Evidence {
     const key = keyOf(kind, view, statement)
     const first = ofSender.get(key) ?? this.#fromAside(sender, key, digest)
     // Copy the signature, which is a view that would keep the whole message in memory.
-    const said: Said = { digest, signature: new Uint8Array(signature) }
+    const said: SignedDigest = { digest, signature: new Uint8Array(signature) }
     ofSender.set(key, first ?? said)
     keepNewest(ofSender, SAID_OF_REPLICA_MAX)
     if (first === undefined || first.digest === digest) return
@@ -119,7 +119,7 @@ export class Evidence {
   }
 
   /** Returns a stored unverified vote that contradicts `digest`, if its signature is valid. */
-  #fromAside(sender: NodeId, key: string, digest: Digest): Said | undefined {
+  #fromAside(sender: NodeId, key: string, digest: Digest): SignedDigest | undefined {
     const ofSender = this.#aside.get(sender)
     const aside = ofSender?.get(key)
     if (ofSender === undefined || aside === undefined) return undefined
@@ -141,7 +141,7 @@ export class Evidence {
 }
 
 function keyOf(
-  kind: SingleKind,
+  kind: EquivocationKind,
   view: number,
   { epoch, index }: { readonly epoch: number; readonly index: number },
 ): string {

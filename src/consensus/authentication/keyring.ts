@@ -17,12 +17,12 @@ import { isWellFormed } from '../request-validation.js'
 import { ClientKeys, type ClientKeysOptions } from './client-keys.js'
 import type { Realm } from './realm.js'
 import { ReplicaKeys } from './replica-keys.js'
-import { listenDigest, type Replies, repliesDigest } from './sealed.js'
+import { type Replies, repliesDigest, subscriptionDigest } from './sealed.js'
 import { Signatures } from './signatures.js'
 import { KeyError, type NamedKey, type Signer, type Suite, type Verifier } from './suite.js'
 
 /** A Forward with this many forged requests is rejected without verifying the rest. */
-export const FORGED_OF_FORWARD_MAX = 2
+export const FORGED_PER_FORWARD_MAX = 2
 
 export { VERIFIED_MAX } from './signatures.js'
 export type { NamedKey } from './suite.js'
@@ -115,7 +115,7 @@ export class Keyring {
    * Returns the message for the core, null if a signature or a proposed request is invalid, or
    * `unneeded` if it is from an unknown client. From a Forward, only malformed and badly signed
    * requests are dropped, so that one client does not affect the others (but see
-   * FORGED_OF_FORWARD_MAX). Requests that Q replicas certified are not verified again, as their
+   * FORGED_PER_FORWARD_MAX). Requests that Q replicas certified are not verified again, as their
    * clients' keys may have been removed.
    */
   admit(message: Message): Message | null | 'unneeded' {
@@ -193,7 +193,7 @@ export class Keyring {
       // An unknown client's request is not counted: it costs nothing, and the sender may know the
       // key.
       else if (this.#signatures.verifications > before) forged++
-      if (forged >= FORGED_OF_FORWARD_MAX) return null
+      if (forged >= FORGED_PER_FORWARD_MAX) return null
     }
     return genuine
   }
@@ -222,7 +222,7 @@ export class Keyring {
     const principal = new Uint8Array(principalOf(auth))
     const verifier = this.#clients.find(principal)
     if (verifier === null) return null
-    const leaf = listenDigest(this.#realm, { replica, principal })
+    const leaf = subscriptionDigest(this.#realm, { replica, principal })
     return this.#signatures.verifySeal(verifier, leaf, proofOf(auth)) ? principal : null
   }
 }

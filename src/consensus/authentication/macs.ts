@@ -17,7 +17,7 @@ export interface MacOptions extends Realm {
 }
 
 /** Sorts the replicas by name, which is the order of their MACs in a MAC vector. */
-export function inOrder(replicas: readonly NamedKey[]): NamedKey[] {
+export function inMacOrder(replicas: readonly NamedKey[]): NamedKey[] {
   return [...replicas].sort((a, b) => compareNodeIds(a.name, b.name))
 }
 

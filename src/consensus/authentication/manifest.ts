@@ -34,7 +34,7 @@ export function signatureIn(manifest: Uint8Array): Uint8Array {
 }
 
 /** Returns the bytes that the signature must cover, or null if `digest` is not at `place`. */
-export function signedIn(
+export function manifestSignedBytes(
   manifest: Uint8Array,
   of: { readonly suite: Suite; readonly digest: Uint8Array; readonly place: number },
 ): Uint8Array | null {

@@ -6,8 +6,8 @@ import type { NodeId } from '../ids.js'
 import {
   contentProblem,
   decodeKeyChange,
+  type EpochKeys,
   type KeyChange,
-  type KeyHolders,
   keyChangeProblem,
   kindOf,
   signaturesProblem,
@@ -197,7 +197,7 @@ export class ReplicaKeys {
     )
   }
 
-  #holdersIn(before: number): KeyHolders {
+  #holdersIn(before: number): EpochKeys {
     const replicas = this.replicasIn(before)
     return {
       clusterId: this.#realm.clusterId,

@@ -18,11 +18,11 @@ import { equalBytes } from '../../base/bytes.js'
 import { latin1Decode } from '../../base/latin1.js'
 import { keepNewest } from '../../base/oldest.js'
 import type { NodeId } from '../ids.js'
-import { inOrder, isMacAt, MAC_BYTES, type MacOptions, macKey } from './macs.js'
+import { inMacOrder, isMacAt, MAC_BYTES, type MacOptions, macKey } from './macs.js'
 import type { NamedKey } from './suite.js'
 
 /** If more requests or replies than this share a signature, it is cheaper than a MAC for each. */
-export const MACED_MAX = 8
+export const MAC_REQUESTS_MAX = 8
 const CONTEXT = 'quorate-request-mac-1'
 /**
  * A client's first signatures, up to this number, have no MACs, and a replica derives the client's
@@ -31,11 +31,11 @@ const CONTEXT = 'quorate-request-mac-1'
  * can at most double the work. It counts signatures, not requests, because one signature can cover
  * many requests.
  */
-export const BARE_SIGNATURES = 16
+export const SIGNATURES_BEFORE_MACS = 16
 /** Maximum number of derived keys kept for reuse. */
 export const KEYS_MAX = 4_096
 /** Maximum number of clients without a MAC key whose signatures are counted, at 100 bytes each. */
-export const COUNTED_MAX = 16_384
+export const COUNTED_CLIENTS_MAX = 16_384
 
 /** The client's side: creates the MACs for requests and verifies those of replies. */
 export class RequestMacs {
@@ -46,9 +46,9 @@ export class RequestMacs {
   readonly #keys = new Map<NodeId, Uint8Array | null>()
 
   /** `bare`: the number of initial signatures that are sent without MACs. */
-  constructor(options: MacOptions, bare: number = BARE_SIGNATURES) {
+  constructor(options: MacOptions, bare: number = SIGNATURES_BEFORE_MACS) {
     this.#options = options
-    this.#replicas = inOrder(options.replicas)
+    this.#replicas = inMacOrder(options.replicas)
     this.#bare = bare
   }
 
@@ -61,13 +61,13 @@ export class RequestMacs {
       const now = replicas.find((one) => one.name === name)
       if (now === undefined || !equalBytes(now.publicKey, publicKey)) this.#keys.delete(name)
     }
-    this.#replicas = inOrder(replicas)
-    this.#bare = BARE_SIGNATURES
+    this.#replicas = inMacOrder(replicas)
+    this.#bare = SIGNATURES_BEFORE_MACS
   }
 
   /** Whether a signature over `requests` requests needs MACs. Call once per signature. */
   areDue(requests: number): boolean {
-    if (this.#bare === 0) return requests <= MACED_MAX
+    if (this.#bare === 0) return requests <= MAC_REQUESTS_MAX
     this.#bare--
     return false
   }
@@ -110,11 +110,11 @@ export class RequestMacs {
  * a derived key is evicted only by another derived key. An evicted client is counted from zero, and
  * verified by its signatures meanwhile.
  */
-export class OwnMacs {
+export class RequestMacVerifier {
   readonly #options: MacOptions
   readonly #name: NodeId
   #place = -1
-  /** Verified signatures per client public key, up to BARE_SIGNATURES. */
+  /** Verified signatures per client public key, up to SIGNATURES_BEFORE_MACS. */
   readonly #counts = new Map<string, number>()
   /** Derived MAC keys by client public key. */
   readonly #keys = new Map<string, Uint8Array | null>()
@@ -131,16 +131,16 @@ export class OwnMacs {
    * another index, and is then verified by its signature.
    */
   follow(replicas: readonly NamedKey[]): void {
-    this.#place = inOrder(replicas).findIndex((one) => one.name === this.#name)
+    this.#place = inMacOrder(replicas).findIndex((one) => one.name === this.#name)
   }
 
   /** Counts one verified signature of this client towards deriving its MAC key. */
   verified(client: Uint8Array): void {
     const id = latin1Decode(client)
     if (this.#keys.has(id)) return
-    const count = Math.min((this.#counts.get(id) ?? 0) + 1, BARE_SIGNATURES)
+    const count = Math.min((this.#counts.get(id) ?? 0) + 1, SIGNATURES_BEFORE_MACS)
     setNewest(this.#counts, id, count)
-    keepNewest(this.#counts, COUNTED_MAX)
+    keepNewest(this.#counts, COUNTED_CLIENTS_MAX)
   }
 
   /**
@@ -161,7 +161,7 @@ export class OwnMacs {
   #keyWith(id: string, client: Uint8Array): Uint8Array | null {
     const known = this.#keys.get(id)
     if (known !== undefined) return known
-    if ((this.#counts.get(id) ?? 0) < BARE_SIGNATURES) return null
+    if ((this.#counts.get(id) ?? 0) < SIGNATURES_BEFORE_MACS) return null
     this.#counts.delete(id)
     const to = this.#options.signer.publicKey
     const key = macKey(this.#options, { context: CONTEXT, from: client, to })

@@ -13,9 +13,9 @@ import { macOf } from './macs.js'
 import { MANIFEST_REQUESTS_MAX, makeManifest } from './manifest.js'
 import { isSameRealm, type Realm, writeRealm } from './realm.js'
 import type { RequestMacs } from './request-macs.js'
-import { SEALED_MAX, seal } from './seals.js'
+import { SEAL_LEAVES_MAX, seal } from './seals.js'
 import type { Signer } from './suite.js'
-import { type Warrant, warrantBytes, warrantedProof } from './warrants.js'
+import { encodeWarrantProof, type Warrant, warrantBytes } from './warrants.js'
 
 const REQUEST_CONTEXT = utf8Encode('quorate-pbft-request-1')
 const READ_CONTEXT = utf8Encode('quorate-pbft-unordered-read-1')
@@ -29,7 +29,7 @@ export interface Voice extends Realm {
 }
 
 /** The result of a request. */
-export interface Answered {
+export interface RequestResult {
   readonly session: number
   readonly seq: number
   /** The requestDigest, so that the reply is not valid for another request. */
@@ -45,7 +45,7 @@ export interface Replies {
   readonly replica: NodeId
   /** The replica's view when it replied, from which clients find the primary. */
   readonly view: number
-  readonly answers: readonly Answered[]
+  readonly answers: readonly RequestResult[]
 }
 
 /** A reused buffer for the input of hashes. */
@@ -143,16 +143,16 @@ export function signWarrant(voice: Voice, session: number, delegate: Uint8Array)
 }
 
 /** A client's request that a delegated key signs. */
-export interface Warranted {
+export interface DelegatedRequest {
   readonly voice: Voice
   readonly request: Request
   readonly warrant: Warrant
 }
 
 /** Signs requests of several clients with the delegated key, one signature per manifest. */
-export function signWarranted(
+export function signAsDelegate(
   { suite, signer }: Pick<Voice, 'suite' | 'signer'>,
-  asked: readonly Warranted[],
+  asked: readonly DelegatedRequest[],
 ): Request[] {
   return inPieces(asked, (some) => {
     const digests = some.map(({ voice, request }) =>
@@ -161,7 +161,11 @@ export function signWarranted(
     const manifest = makeManifest(suite, signer, digests)
     return some.map(({ voice, request, warrant }, place) => {
       const digest = digests[place] ?? EMPTY
-      return withProof(voice, request, { digest, proof: warrantedProof(warrant, place), manifest })
+      return withProof(voice, request, {
+        digest,
+        proof: encodeWarrantProof(warrant, place),
+        manifest,
+      })
     })
   })
 }
@@ -188,7 +192,7 @@ export function macReplies(realm: Realm, key: Uint8Array, replies: Replies): Uin
 }
 
 /** True if the MAC was made for this client by the replica named in `replies`. */
-export function areMaced(voice: Voice, replies: Replies, mac: Uint8Array): boolean {
+export function verifyRepliesMac(voice: Voice, replies: Replies, mac: Uint8Array): boolean {
   return voice.macs?.isGood(mac, replies.replica, repliesDigest(voice, replies)) === true
 }
 
@@ -196,14 +200,16 @@ export function areMaced(voice: Voice, replies: Replies, mac: Uint8Array): boole
 export function signReplies(voice: Voice, all: readonly Replies[]): Uint8Array[] {
   const { suite, signer } = voice
   const seals: Uint8Array[] = []
-  for (let at = 0; at < all.length; at += SEALED_MAX) {
-    const leaves = all.slice(at, at + SEALED_MAX).map((replies) => repliesDigest(voice, replies))
+  for (let at = 0; at < all.length; at += SEAL_LEAVES_MAX) {
+    const leaves = all
+      .slice(at, at + SEAL_LEAVES_MAX)
+      .map((replies) => repliesDigest(voice, replies))
     seals.push(...seal(suite.digest, signer.sign, leaves))
   }
   return seals
 }
 
-export function listenDigest(
+export function subscriptionDigest(
   realm: Realm,
   of: { readonly replica: NodeId; readonly principal: Uint8Array },
 ): Uint8Array {
@@ -216,8 +222,8 @@ export function listenDigest(
 }
 
 /** Signs a subscription that lets its holder receive this client's replies from one replica. */
-export function signListen(voice: Voice, replica: NodeId): Uint8Array {
+export function signSubscription(voice: Voice, replica: NodeId): Uint8Array {
   const { suite, signer } = voice
-  const leaf = listenDigest(voice, { replica, principal: signer.publicKey })
+  const leaf = subscriptionDigest(voice, { replica, principal: signer.publicKey })
   return makeAuth(signer.publicKey, seal(suite.digest, signer.sign, [leaf])[0] ?? leaf)
 }

@@ -12,7 +12,7 @@ const HASH_BYTES = 32
 /** Maximum depth of the Merkle tree. */
 const PATH_HASHES_MAX = 12
 /** Maximum number of items under one signature. */
-export const SEALED_MAX: number = 2 ** PATH_HASHES_MAX
+export const SEAL_LEAVES_MAX: number = 2 ** PATH_HASHES_MAX
 /** Distinguishes the hash of a node from that of a leaf. */
 const NODE_CONTEXT = utf8Encode('quorate-seal-node-1')
 const ROOT_CONTEXT = utf8Encode('quorate-seal-root-1')
@@ -37,7 +37,7 @@ export function seal(
   sign: (bytes: Uint8Array) => Uint8Array,
   leaves: readonly Uint8Array[],
 ): Uint8Array[] {
-  assert(leaves.length > 0 && leaves.length <= SEALED_MAX, 'too many under one signature')
+  assert(leaves.length > 0 && leaves.length <= SEAL_LEAVES_MAX, 'too many under one signature')
   const levels = [leaves]
   for (let below = leaves; below.length > 1; ) {
     const level: Uint8Array[] = []

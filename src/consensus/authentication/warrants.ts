@@ -38,14 +38,14 @@ export function warrantBytes(
 }
 
 /** Encodes a delegated request's proof. `place` is the request's position in the manifest. */
-export function warrantedProof(warrant: Warrant, place: number): Uint8Array {
+export function encodeWarrantProof(warrant: Warrant, place: number): Uint8Array {
   const { delegate, signature } = warrant
   const w = new Writer(2 + PUBLIC_KEY_BYTES + SIGNATURE_BYTES)
   return w.byte(WARRANTED).raw(delegate).raw(signature).byte(place).finish()
 }
 
 /** Parses a delegated request's proof into views, unverified. Null if it has no warrant. */
-export function readWarranted(
+export function readWarrantProof(
   proof: Uint8Array,
 ): { readonly warrant: Warrant; readonly place: number } | null {
   if (proof[0] !== WARRANTED) return null

@@ -54,7 +54,7 @@ export interface Attempt {
   readonly timeoutMs: number
 }
 
-export type Opening = Pick<Operation, 'attempt' | 'retryAt' | 'failures' | 'unanswered'> & {
+export type SessionOpening = Pick<Operation, 'attempt' | 'retryAt' | 'failures' | 'unanswered'> & {
   /** The number of the last attempt made before this session was requested. */
   readonly after: number
 }
@@ -67,7 +67,7 @@ export interface ClientState extends SessionState {
   /** Index of the node in `nodes` that is asked when no leader is known. */
   rotation: number
   lastAttempt: number
-  opening: Opening | null
+  opening: SessionOpening | null
   readonly underWay: Map<number, Operation>
   queue: Operation[]
 }
@@ -132,12 +132,12 @@ export type ClientEffect =
 export type ClientOutcome =
   | { readonly type: 'Answer'; readonly bytes: Uint8Array }
   /** The operation was certainly not executed. */
-  | { readonly type: 'Failed'; readonly reason: Unanswered }
+  | { readonly type: 'Failed'; readonly reason: NoResponseReason }
   /** The operation may have been executed, or may still be executed. */
-  | { readonly type: 'Indeterminate'; readonly reason: Unanswered }
+  | { readonly type: 'Indeterminate'; readonly reason: NoResponseReason }
 
 /** Why an operation failed without a response. */
-export type Unanswered = typeof QUEUE_FULL | typeof DEADLINE_PASSED | typeof SESSION_EXPIRED
+export type NoResponseReason = typeof QUEUE_FULL | typeof DEADLINE_PASSED | typeof SESSION_EXPIRED
 export const QUEUE_FULL = 'too many operations wait'
 export const DEADLINE_PASSED = 'the deadline passed'
 export const SESSION_EXPIRED = 'the session has expired'

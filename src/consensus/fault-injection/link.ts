@@ -38,7 +38,7 @@ export interface LinkClock {
   lastDueMs: number
 }
 
-export type Fate =
+export type DeliveryDecision =
   | { readonly type: 'drop'; readonly why: 'blocked' | 'lost' }
   /** Deliver one copy of the message after each of these delays. 0 means now. */
   | { readonly type: 'deliver'; readonly delaysMs: readonly number[] }
@@ -46,9 +46,9 @@ export type Fate =
 /** Minimum delay of reordered and duplicated messages, so that others can overtake them. */
 const HOLD_MS_MIN = 10
 
-const NOW: Fate = { type: 'deliver', delaysMs: [0] }
-const BLOCKED: Fate = { type: 'drop', why: 'blocked' }
-const LOST: Fate = { type: 'drop', why: 'lost' }
+const NOW: DeliveryDecision = { type: 'deliver', delaysMs: [0] }
+const BLOCKED: DeliveryDecision = { type: 'drop', why: 'blocked' }
+const LOST: DeliveryDecision = { type: 'drop', why: 'lost' }
 
 export function isBlocked(plan: FaultPlan, to: NodeId): boolean {
   return plan.blocked.length > 0 && plan.blocked.includes(to)
@@ -65,13 +65,13 @@ function faultsTowards(plan: FaultPlan, to: NodeId): TargetFaults | undefined {
  * Decides what happens to one message. Random numbers are drawn only if the plan has faults for the
  * target.
  */
-export function fateOf(
+export function decideDelivery(
   plan: FaultPlan,
   to: NodeId,
   link: LinkClock,
   nowMs: number,
   random: RandomState,
-): Fate {
+): DeliveryDecision {
   if (plan.blocked.length + plan.targets.length === 0 && link.lastDueMs <= nowMs) return NOW
   if (isBlocked(plan, to)) return BLOCKED
   const faults = faultsTowards(plan, to)

@@ -26,7 +26,7 @@ import { utf8Decode, utf8Encode } from '../../base/utf8.js'
 import { Reader, Writer } from '../../base/varint.js'
 import type { Member } from '../contract.js'
 import { compareNodeIds, type NodeId } from '../ids.js'
-import { advance, type Majority, type Vote } from './majority.js'
+import { advance, type PaxosState, type Vote } from './majority.js'
 
 /** A node's bootstrap state in a handshake: whether it has bootstrapped, and its member list. */
 export interface FormationState {
@@ -58,7 +58,7 @@ export interface Formation {
   /** A running cluster's member list, if it no longer matches the initial members. */
   changed: readonly Member[] | null
   /** The Paxos state for bootstrapping with a majority. Null if all initial members are needed. */
-  readonly majority: Majority | null
+  readonly majority: PaxosState | null
 }
 
 export function newFormation(

@@ -29,7 +29,7 @@ export interface Vote {
   readonly accepted: { readonly ballot: Ballot; readonly members: readonly Member[] } | null
 }
 
-export interface Majority {
+export interface PaxosState {
   vote: Vote
   /** True once the node has waited for the other members, and for news of an existing cluster. */
   hasWaited: boolean
@@ -38,7 +38,7 @@ export interface Majority {
 }
 
 /** A snapshot of what a node knows about its peers. */
-export interface View {
+export interface PeerView {
   readonly self: Member
   /** All initial members, sorted. The uid is empty for those without an open stream. */
   readonly members: readonly Member[]
@@ -53,7 +53,7 @@ export const FIRST_VOTE: Vote = { promised: FIRST_BALLOT, accepted: null }
 const ROUND_TICKS_MAX = 10
 
 /** Takes every Paxos step now possible. Returns the member list once chosen, otherwise null. */
-export function advance(m: Majority, view: View): readonly Member[] | null {
+export function advance(m: PaxosState, view: PeerView): readonly Member[] | null {
   const before = m.vote
   const isComplete = view.members.every(({ uid }) => uid !== '')
   if (isComplete && m.vote.accepted === null && m.vote.promised.round === 0)
@@ -68,7 +68,7 @@ export function advance(m: Majority, view: View): readonly Member[] | null {
 }
 
 /** Phases 1b and 2b: promise a later ballot, and accept the list of a ballot that is not earlier. */
-function follow(m: Majority, { promised, accepted }: Vote): void {
+function follow(m: PaxosState, { promised, accepted }: Vote): void {
   if (compare(promised, m.vote.promised) > 0) m.vote = { ...m.vote, promised }
   if (accepted === null || accepted.ballot.round === 0) return
   if (compare(accepted.ballot, m.vote.promised) >= 0 && !hasAccepted(m.vote, accepted.ballot))
@@ -76,7 +76,7 @@ function follow(m: Majority, { promised, accepted }: Vote): void {
 }
 
 /** Paxos phase 1a. Members with lower names go first, so that proposers seldom compete. */
-function beginRound(m: Majority, view: View): void {
+function beginRound(m: PaxosState, view: PeerView): void {
   if (!isMajority(view.votes.size + 1, view)) return
   const { round } = m.vote.promised
   const before = [...view.votes.keys()].filter((id) => compareNodeIds(id, view.self.id) < 0)
@@ -86,7 +86,7 @@ function beginRound(m: Majority, view: View): void {
 }
 
 /** Phase 2a: proposes the list of the highest ballot accepted in a majority, or a new list. */
-function propose(m: Majority, view: View): void {
+function propose(m: PaxosState, view: PeerView): void {
   const ballot = m.vote.promised
   if (ballot.by !== view.self.uid || hasAccepted(m.vote, ballot)) return
   const promises = [m.vote, ...view.votes.values()].filter(
@@ -99,7 +99,7 @@ function propose(m: Majority, view: View): void {
   m.vote = { promised: ballot, accepted: { ballot, members: latest?.members ?? view.members } }
 }
 
-function chosen({ vote }: Majority, view: View): readonly Member[] | null {
+function chosen({ vote }: PaxosState, view: PeerView): readonly Member[] | null {
   const { accepted } = vote
   if (accepted === null || accepted.ballot.round === 0) return null
   const others = [...view.votes.values()].filter((one) => hasAccepted(one, accepted.ballot))
@@ -127,7 +127,7 @@ function hasAccepted({ accepted }: Vote, ballot: Ballot): boolean {
   return accepted !== null && compare(accepted.ballot, ballot) === 0
 }
 
-function isMajority(count: number, { members }: View): boolean {
+function isMajority(count: number, { members }: PeerView): boolean {
   return 2 * count > members.length
 }
 

@@ -6,9 +6,9 @@
  */
 import type { NodeId } from '../ids.js'
 import { isReachable } from './connectivity.js'
-import { ticksFor } from './requests/size.js'
+import { transferTicks } from './requests/size.js'
 import type { Slot } from './slot.js'
-import { others, primary, type State, unexecuted } from './state.js'
+import { others, primary, type State, unexecutedSlots } from './state.js'
 
 /** A source's timeout starts at 2 Status intervals, and doubles per failure up to this many. */
 const STATUS_INTERVALS_MAX = 8
@@ -60,7 +60,7 @@ function mayHold(s: State, id: NodeId, slot: Slot | undefined): boolean {
 }
 
 export function tickBatchSource(s: State): void {
-  const missing = unexecuted(s).find(lacksBatch)
+  const missing = unexecutedSlots(s).find(lacksBatch)
   const isBehind = missing !== undefined || others(s).some((id) => isAhead(s, id))
   if (!isBehind) {
     if (s.batchSource !== undefined) s.batchSource.stalledTicks = 0
@@ -88,7 +88,7 @@ export function tickBatchSource(s: State): void {
 export function creditBatchSource(s: State, slot: Slot, bytes: number): void {
   const source = s.batchSource
   if (source === undefined) return
-  source.stalledTicks = Math.max(0, source.stalledTicks - 1 - ticksFor(bytes))
+  source.stalledTicks = Math.max(0, source.stalledTicks - 1 - transferTicks(bytes))
   source.failures = 0
   // Stop fetching once this replica has caught up and receives the primary's proposals again.
   if (slot.proposed?.view === s.view && slot.index >= reportedIndex(s)) s.batchSource = undefined

@@ -17,7 +17,7 @@ import { type KeyChange, kindOf } from '../key-change.js'
 import { executeCommitted } from './execution.js'
 import type { Status } from './messages.js'
 import { epochOf, quorum, weakQuorum } from './quorum.js'
-import { agreeing } from './snapshot.js'
+import { matchingSnapshotVotes } from './snapshot.js'
 import { takeSnapshot } from './snapshot-schedule.js'
 import { others, type PbftOut, type State } from './state.js'
 import { broadcastStatus } from './status.js'
@@ -38,7 +38,7 @@ export function mayExecuteChange(s: State): boolean {
 }
 
 function isStateCertified(s: State): boolean {
-  return s.lastExecuted === 0 || agreeing(s, s.lastExecuted) !== null
+  return s.lastExecuted === 0 || matchingSnapshotVotes(s, s.lastExecuted) !== null
 }
 
 /**
@@ -74,7 +74,7 @@ function arrivedThrough(s: State, index: Index): NodeId[] {
 /**
  * True if this replica's Status reports that it has reached the membership change. If it executed
  * the change because of a certified snapshot, it cannot vouch that all replicas have arrived, and
- * sends that certificate instead (`helpToEnd`).
+ * sends that certificate instead (`sendEpochEndVotes`).
  */
 export function reportsArrival(s: State): boolean {
   const isDurable = s.barrier != null && s.barrier.batch <= s.persistedBatch

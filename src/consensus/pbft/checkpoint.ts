@@ -12,14 +12,14 @@ import type { Checkpoint, Digest } from './messages.js'
 import { advance, inWindow, prepare, proposeQueued } from './ordering.js'
 import { type Rules, stableProblem } from './proofs.js'
 import { quorum } from './quorum.js'
-import { forgetRest } from './slot.js'
-import type { Stable } from './state.js'
+import { trimStableSlot } from './slot.js'
+import type { StableState } from './state.js'
 import { others, type PbftOut, type State } from './state.js'
 import { countOnceDurable, digestOfBytes, signCheckpoint } from './statements.js'
 
 /** The checkpoint state of a replica. Only `stable` is on disk. */
 export interface CheckpointState {
-  stable: Stable
+  stable: StableState
   /** The received CHECKPOINT messages by index and sender. Only a sender's first is kept. */
   readonly checkpoints: Map<Index, Map<NodeId, Checkpoint>>
   /** Digest of this replica's state at each checkpoint. */
@@ -37,7 +37,7 @@ export function newCheckpointState(): CheckpointState {
   }
 }
 
-export function rulesOf(s: State): Rules {
+export function certificateRules(s: State): Rules {
   const { replicas, epoch, options } = s
   const formerReplicas = () => replicasIn(s, epoch - 1)
   const { windowIndices } = options
@@ -45,9 +45,9 @@ export function rulesOf(s: State): Rules {
 }
 
 /** Returns the replicas and epoch that must sign the commits of this index. */
-export function rulesAt(s: State, index: Index): Rules {
+export function certificateRulesAt(s: State, index: Index): Rules {
   const epoch = epochAt(s, index)
-  return { ...rulesOf(s), epoch, replicas: replicasIn(s, epoch) }
+  return { ...certificateRules(s), epoch, replicas: replicasIn(s, epoch) }
 }
 
 /** Whether the replicas sign their state after this index. */
@@ -79,7 +79,7 @@ export function onCheckpointTaken(
   out.note({ rule: '4.3', event: 'checkpoint-taken', index: at.index })
   if (s.mute) out.note({ rule: 'PROTOCOL 5', event: 'vote-withheld', index: at.index })
   else sendCheckpoint(s, signCheckpoint(s, at.index, digest), out)
-  settle(s, at.index, out)
+  tryStabilize(s, at.index, out)
 }
 
 function sendCheckpoint(s: State, checkpoint: Checkpoint, out: PbftOut): void {
@@ -110,7 +110,7 @@ export function onCheckpoint(s: State, m: Checkpoint, out: PbftOut): void {
   if (m.index <= s.stable.index || !isCheckpoint(s, m.index))
     return out.note({ ...about, event: 'stale-message' })
   addCheckpoint(s, m)
-  settle(s, m.index, out)
+  tryStabilize(s, m.index, out)
 }
 
 /** Keeps the first checkpoint of each sender for an index, and a limited number of indices. */
@@ -153,7 +153,7 @@ export function onStableCheckpoint(
   checkpoints: readonly Checkpoint[],
   out: PbftOut,
 ): void {
-  const problem = stableProblem(checkpoints, rulesOf(s))
+  const problem = stableProblem(checkpoints, certificateRules(s))
   const index = checkpoints[0]?.index ?? 0
   if (problem !== null) return out.note({ rule: '4.3', event: 'malformed', detail: problem })
   if (index <= s.stable.index || !isNewestAhead(s, index)) return
@@ -162,7 +162,7 @@ export function onStableCheckpoint(
   const ofIndex = s.checkpoints.get(index) ?? new Map<NodeId, Checkpoint>()
   for (const one of checkpoints) ofIndex.set(one.sender, one)
   s.checkpoints.set(index, ofIndex)
-  settle(s, index, out)
+  tryStabilize(s, index, out)
 }
 
 /**
@@ -181,7 +181,7 @@ function isNewestAhead(s: State, index: Index): boolean {
 /**
  * Makes the checkpoint at `index` stable if Q agree, or finds that this replica's state differs.
  */
-export function settle(s: State, index: Index, out: PbftOut): void {
+export function tryStabilize(s: State, index: Index, out: PbftOut): void {
   const certificate = agreeing(s, index, quorum(s.replicas.length))
   if (certificate === null) return
   const own = s.ownDigests.get(index)
@@ -219,7 +219,7 @@ export function makeStable(s: State, checkpoints: readonly Checkpoint[], out: Pb
     return endEpoch(s, checkpoints, out)
   // Iterate over slots, not indices, since a replica that was away may lack millions.
   for (const [index, slot] of s.slots)
-    if (slot.executed && index > s.stable.index && index <= first.index) forgetRest(slot, s.id)
+    if (slot.executed && index > s.stable.index && index <= first.index) trimStableSlot(slot, s.id)
   s.stable = { index: first.index, digest: first.digest, checkpoints }
   out.persist({ type: 'Stable', checkpoints })
   out.note({ rule: '4.3', event: 'checkpoint-stable', index: first.index })
@@ -241,5 +241,5 @@ export function makeStable(s: State, checkpoints: readonly Checkpoint[], out: Pb
 export function countOwnCheckpoint(s: State, own: Checkpoint, out: PbftOut): void {
   if (own.index <= s.stable.index) return
   addCheckpoint(s, own)
-  settle(s, own.index, out)
+  tryStabilize(s, own.index, out)
 }

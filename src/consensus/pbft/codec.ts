@@ -9,9 +9,9 @@ import {
   BATCH_REQUESTS_MAX,
   decodeBatch,
   encodeBatch,
-  readOf,
   readRequests,
   readStatement,
+  readStatementOfType,
   SIGNERS_MAX,
   writeRequests,
   writeStatement,
@@ -123,7 +123,7 @@ function readMessage(r: Reader, tag: number): Message | null {
       return statement === null || statement.type === 'Proposed' ? null : statement
     }
     case TAGS.PrePrepare: {
-      const proposed = readOf(r, 'Proposed')
+      const proposed = readStatementOfType(r, 'Proposed')
       const batch = readOptionalBatch(r)
       if (proposed === null || batch === undefined) return null
       return { type: 'PrePrepare', proposed, batch }
@@ -156,17 +156,17 @@ function readMessage(r: Reader, tag: number): Message | null {
       return batch && { type: 'FetchedBatch', index, batch }
     }
     case TAGS.CommittedBatch: {
-      const commits = readList(r, (one) => readOf(one, 'Commit'), SIGNERS_MAX)
+      const commits = readList(r, (one) => readStatementOfType(one, 'Commit'), SIGNERS_MAX)
       const batch = readOptionalBatch(r)
       if (commits === null || batch === undefined) return null
       return { type: 'CommittedBatch', commits, batch }
     }
     case TAGS.StableCheckpoint: {
-      const checkpoints = readList(r, (one) => readOf(one, 'Checkpoint'), SIGNERS_MAX)
+      const checkpoints = readList(r, (one) => readStatementOfType(one, 'Checkpoint'), SIGNERS_MAX)
       return checkpoints && { type: 'StableCheckpoint', checkpoints }
     }
     case TAGS.SnapshotProof: {
-      const votes = readList(r, (one) => readOf(one, 'SnapshotVote'), SIGNERS_MAX)
+      const votes = readList(r, (one) => readStatementOfType(one, 'SnapshotVote'), SIGNERS_MAX)
       return votes && { type: 'SnapshotProof', votes }
     }
     case LAST_OF_EPOCH: {
@@ -202,7 +202,7 @@ export function writeEpochProof(w: Writer, { change, state, checkpoints }: Epoch
 export function readEpochProof(r: Reader): EpochProof | null {
   const change = decodeKeyChange(r.chunk())
   const state = readDigest(r)
-  const checkpoints = readList(r, (one) => readOf(one, 'Checkpoint'), SIGNERS_MAX)
+  const checkpoints = readList(r, (one) => readStatementOfType(one, 'Checkpoint'), SIGNERS_MAX)
   if (change === null || checkpoints === null) return null
   // Check that it survives re-encoding for the log: invalid UTF-8 could grow past an address's
   // limit.

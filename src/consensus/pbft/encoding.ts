@@ -9,10 +9,10 @@ import { Reader, Writer } from '../../base/varint.js'
 import type { Request } from '../contract.js'
 import {
   hasLongCommands,
-  keepEncoded,
-  readEnabling,
+  readEnablesMarker,
   readList,
-  writeEnabling,
+  shareEncodedCommands,
+  writeEnablesMarker,
   writeList,
   writeText,
 } from '../encoding.js'
@@ -75,7 +75,7 @@ export function encodeBatch(batch: Batch): Uint8Array {
   // Trim the buffer, which may have been sized for manifests that turned out to be duplicates.
   const bytes = copyBytes(w.finish())
   if (hasLongCommands(batch.requests, bytes.length))
-    keepEncoded(batch.requests, readRequests(new Reader(bytes, at), batch.requests.length))
+    shareEncodedCommands(batch.requests, readRequests(new Reader(bytes, at), batch.requests.length))
   ENCODED.set(batch, bytes)
   return bytes
 }
@@ -114,7 +114,7 @@ export function writeRequests(w: Writer, requests: readonly Request[]): void {
     w.byte((request.readOnly === true ? READ_ONLY : 0) | (isNew ? NEW_MANIFEST : 0))
     if (isNew) w.chunk(manifest)
   })
-  writeEnabling(w, requests)
+  writeEnablesMarker(w, requests)
 }
 
 /**
@@ -143,7 +143,7 @@ export function readRequests(r: Reader, max: number): Request[] | null {
     },
     max,
   )
-  return requests && readEnabling(r, requests)
+  return requests && readEnablesMarker(r, requests)
 }
 
 /** Returns the approximate size (`bytesOf`) of a valid encoded batch, without decoding it. */
@@ -261,7 +261,7 @@ function readBody(r: Reader, tag: number, { sender, epoch }: Head): Statement | 
     }
     case TAGS.ViewChange: {
       const [view, stable] = [r.varint(), r.varint()]
-      const checkpoints = readList(r, (one) => readOf(one, 'Checkpoint'), SIGNERS_MAX)
+      const checkpoints = readList(r, (one) => readStatementOfType(one, 'Checkpoint'), SIGNERS_MAX)
       const prepared = readList(r, readCertificate, INDICES_MAX)
       if (checkpoints === null || prepared === null) return null
       const of = { view, stable, checkpoints, prepared }
@@ -269,8 +269,8 @@ function readBody(r: Reader, tag: number, { sender, epoch }: Head): Statement | 
     }
     case TAGS.NewView: {
       const view = r.varint()
-      const viewChanges = readList(r, (one) => readOf(one, 'ViewChange'), SIGNERS_MAX)
-      const proposals = readList(r, (one) => readOf(one, 'Proposed'), INDICES_MAX)
+      const viewChanges = readList(r, (one) => readStatementOfType(one, 'ViewChange'), SIGNERS_MAX)
+      const proposals = readList(r, (one) => readStatementOfType(one, 'Proposed'), INDICES_MAX)
       if (viewChanges === null || proposals === null) return null
       const of = { view, viewChanges, proposals }
       return { type: 'NewView', ...of, sender, epoch, signature: readSignature(r) }
@@ -298,7 +298,10 @@ interface ByType {
 }
 
 /** Reads a statement of this type, or returns null. No type nests itself, which bounds depth. */
-export function readOf<T extends Statement['type']>(r: Reader, type: T): ByType[T] | null {
+export function readStatementOfType<T extends Statement['type']>(
+  r: Reader,
+  type: T,
+): ByType[T] | null {
   if (r.left > 0 && r.bytes[r.at] !== TAGS[type]) return null
   const statement = readStatement(r)
   return statement !== null && statement.type === type ? (statement as ByType[T]) : null
@@ -310,9 +313,9 @@ export function writeCertificate(w: Writer, certificate: PreparedCertificate): v
 }
 
 export function readCertificate(r: Reader): PreparedCertificate | null {
-  const proposed = readOf(r, 'Proposed')
+  const proposed = readStatementOfType(r, 'Proposed')
   if (proposed === null) return null
-  const prepares = readList(r, (one) => readOf(one, 'Prepare'), SIGNERS_MAX)
+  const prepares = readList(r, (one) => readStatementOfType(one, 'Prepare'), SIGNERS_MAX)
   return prepares === null ? null : { proposed, prepares }
 }
 

@@ -24,23 +24,23 @@ import type { Index, NodeId } from '../ids.js'
 import { FIRST_EPOCH } from '../ids.js'
 import {
   decodeKeyChange,
-  fits,
+  isChangeApplicable,
   type KeyChange,
   membersAfter,
   replicasBefore,
 } from '../key-change.js'
 import type { Barrier } from './change-barrier.js'
-import { rulesOf } from './checkpoint.js'
+import { certificateRules } from './checkpoint.js'
 import { lastStateBytes } from './encoding.js'
 import { executeCommitted } from './execution.js'
 import type { Checkpoint, Digest, EpochEnd, EpochProof, SnapshotVote } from './messages.js'
-import { lead } from './new-view.js'
+import { becomePrimary } from './new-view.js'
 import { type Rules, stableProblem } from './proofs.js'
 import { epochOf, firstView, weakQuorum } from './quorum.js'
 import { forwardToPrimary } from './requests/forwarding.js'
 import { restartTimers } from './requests/timers.js'
-import { enterView, forgetRest } from './slot.js'
-import { agreeing, voteForSnapshot } from './snapshot.js'
+import { enterView, trimStableSlot } from './slot.js'
+import { matchingSnapshotVotes, voteForSnapshot } from './snapshot.js'
 import { takeSnapshot } from './snapshot-schedule.js'
 import {
   configurationOf,
@@ -59,7 +59,7 @@ import { startViewChange } from './view-change.js'
 const EPOCHS_MAX = 256
 
 /** An epoch that is over, but whose last checkpoint is not certified yet. */
-export interface Ending {
+export interface EndingEpoch {
   /** The last index of the epoch. */
   readonly index: Index
   readonly change: KeyChange
@@ -80,7 +80,7 @@ export interface EpochState {
   /** For each epoch after the first, the proof that it began. */
   epochs: readonly EpochProof[]
   /** Not null if `lastExecuted` is the last index of its epoch, until the next one begins. */
-  ending: Ending | null
+  ending: EndingEpoch | null
   /** Ticks since the last attempt to snapshot before a membership change. Null if none waits. */
   changeWaitsElapsed: number | null
   /** The membership change before which this replica has stopped in this epoch, if any. */
@@ -113,17 +113,17 @@ export function changeIn(s: State, requests: readonly Request[]): KeyChange | nu
   for (const { enables, command } of requests) {
     const change = enables === true ? decodeKeyChange(command) : null
     if (change === null || change.epoch !== s.epoch + 1 || change.epoch > EPOCHS_MAX) continue
-    if (fits(change, s.replicas)) return change
+    if (isChangeApplicable(change, s.replicas)) return change
   }
   return null
 }
 
 /** Marks the epoch as ending if the index just executed contains a valid change. */
-export function noteEnding(s: State, requests: readonly Request[]): void {
+export function detectEpochEnd(s: State, requests: readonly Request[]): void {
   const change = changeIn(s, requests)
   if (change === null) return
   const index = s.lastExecuted
-  s.ending = { index, change, votes: agreeing(s, index - 1), state: null, elapsed: 0 }
+  s.ending = { index, change, votes: matchingSnapshotVotes(s, index - 1), state: null, elapsed: 0 }
 }
 
 /**
@@ -132,7 +132,12 @@ export function noteEnding(s: State, requests: readonly Request[]): void {
  * 2. n4 fails before its vote has reached n2, which keeps waiting for a second vote.
  * 3. The epoch cannot end without the checkpoint of n2.
  */
-export function helpToEnd({ ending }: State, to: NodeId, executed: Index, out: PbftOut): void {
+export function sendEpochEndVotes(
+  { ending }: State,
+  to: NodeId,
+  executed: Index,
+  out: PbftOut,
+): void {
   if (ending?.votes != null && executed === ending.index - 1)
     out.send(to, { type: 'SnapshotProof', votes: ending.votes })
 }
@@ -199,7 +204,7 @@ function lastDigest(s: State, end: EpochEnd): Digest {
 export function epochProblem(s: State, proof: EpochProof, rules: Rules): string | null {
   const { change, checkpoints } = proof
   if (change.epoch !== s.epoch + 1) return 'of another epoch'
-  if (!fits(change, s.replicas)) return 'a change of other replicas'
+  if (!isChangeApplicable(change, s.replicas)) return 'a change of other replicas'
   const problem = stableProblem(checkpoints, rules)
   if (problem !== null) return problem
   const [last] = checkpoints
@@ -216,13 +221,13 @@ export function endEpoch(s: State, checkpoints: readonly Checkpoint[], out: Pbft
 
 /** Handles the proof of the next epoch, from a replica that is in it already. */
 export function onEpochEnd(s: State, proof: EpochProof, out: PbftOut): void {
-  const problem = epochProblem(s, proof, rulesOf(s))
+  const problem = epochProblem(s, proof, certificateRules(s))
   if (problem === null) return begin(s, proof, out)
   out.note({ rule: 'PROTOCOL 13', event: 'malformed', detail: problem })
 }
 
 /** Sends the next epoch's proof to a replica whose view shows that it is in an earlier epoch. */
-export function helpIntoEpoch(s: State, to: NodeId, view: number, out: PbftOut): void {
+export function sendEpochProof(s: State, to: NodeId, view: number, out: PbftOut): void {
   const proof = s.epochs[epochOf(view)]
   if (proof === undefined) return
   const { checkpoints, ...end } = proof
@@ -242,7 +247,7 @@ function begin(s: State, proof: EpochProof, out: PbftOut): void {
   if (s.lastExecuted === s.stable.index) takeSnapshot(s, out)
   // Skip a primary that was just added or got a new key: it must first start and fetch the state.
   if (primary(s) === proof.change.replica) startViewChange(s, s.view + 1, out)
-  else if (isPrimary(s)) lead(s, null, out)
+  else if (isPrimary(s)) becomePrimary(s, null, out)
   else forwardToPrimary(s, out)
   executeCommitted(s, out)
 }
@@ -271,7 +276,7 @@ export function enterEpoch(s: State, proof: EpochProof): void {
     if (at > index || slot.committed === null) s.slots.delete(at)
     else {
       enterView(slot)
-      forgetRest(slot, '')
+      trimStableSlot(slot, '')
       slot.preparedIn = null
       slot.committedIn = null
     }

@@ -20,7 +20,7 @@ import {
   withoutSnapshots,
 } from './records.js'
 import { recoverState, resume } from './recovery.js'
-import { isPrimary, type State, unexecuted } from './state.js'
+import { isPrimary, type State, unexecutedSlots } from './state.js'
 import { stepState } from './step.js'
 
 export type { Message } from './messages.js'
@@ -133,7 +133,7 @@ function statusOf(s: State): CoreStatus {
  */
 function lastIndexIn(s: State): number {
   let last = s.lastExecuted
-  for (const { index, proposed, committed } of unexecuted(s))
+  for (const { index, proposed, committed } of unexecutedSlots(s))
     if (proposed !== null || committed !== null) last = Math.max(last, index)
   return last
 }

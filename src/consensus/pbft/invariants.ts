@@ -4,7 +4,7 @@
  */
 
 import type { Index } from '../ids.js'
-import { rulesAt, rulesOf } from './checkpoint.js'
+import { certificateRules, certificateRulesAt } from './checkpoint.js'
 import { preparedProblem, stableProblem } from './proofs.js'
 import { firstView, quorum } from './quorum.js'
 import type { Slot } from './slot.js'
@@ -13,7 +13,7 @@ import type { State } from './state.js'
 /** Certificates that have already been checked. They are immutable. */
 export type Proven = WeakSet<object>
 
-export interface CheckedBefore {
+export interface CheckCache {
   readonly proven: Proven
   /** Executed slots up to this index were already checked, and are skipped. */
   readonly above: Index
@@ -22,14 +22,14 @@ export interface CheckedBefore {
 /** Returns the first violated invariant in words, or null. */
 export function checkState(
   s: State,
-  { proven, above }: CheckedBefore = { proven: new WeakSet(), above: 0 },
+  { proven, above }: CheckCache = { proven: new WeakSet(), above: 0 },
 ): string | null {
   if (s.active && s.view > firstView(s.epoch) && s.newView?.view !== s.view)
     return 'a view without its NEW-VIEW'
   if (s.persistedBatch > s.batch) return 'a batch is on disk before it was emitted'
   const { index: stable, checkpoints } = s.stable
   if (stable > 0 && !proven.has(checkpoints)) {
-    if (stableProblem(checkpoints, rulesOf(s)) !== null) return 'h without a proof'
+    if (stableProblem(checkpoints, certificateRules(s)) !== null) return 'h without a proof'
     proven.add(checkpoints)
   }
   if (s.primary !== null && !s.active) return 'a primary of no view'
@@ -50,12 +50,12 @@ function slotProblem(s: State, index: Index, slot: Slot, proven: Proven): string
   if (slot.executed && index > s.lastExecuted) return `${index} was executed out of order`
   if (slot.proposed !== null && slot.proposed.view > s.view) return `${index} is of a view to come`
   if (slot.prepared !== null && !proven.has(slot.prepared)) {
-    if (preparedProblem(slot.prepared, rulesOf(s)) !== null)
+    if (preparedProblem(slot.prepared, certificateRules(s)) !== null)
       return `${index} is prepared without a proof`
     proven.add(slot.prepared)
   }
   if (slot.committed !== null && !proven.has(slot.committed)) {
-    if (slot.committed.length < quorum(rulesAt(s, index).replicas.length))
+    if (slot.committed.length < quorum(certificateRulesAt(s, index).replicas.length))
       return `${index} is committed without Q`
     proven.add(slot.committed)
   }

@@ -50,7 +50,7 @@ export function tickLostPrimary(
 }
 
 /** Withdraws this replica's report of a lost primary when any message from the primary arrives. */
-export function withdrawIfHeard(s: State, from: NodeId, out: PbftOut): void {
+export function withdrawLostPrimaryReport(s: State, from: NodeId, out: PbftOut): void {
   if (s.lostPrimary?.views.get(s.id) !== s.view || from !== primary(s)) return
   s.lostPrimary.views.delete(s.id)
   // Forward all requests again: they may have been lost, and timers resend only the oldest.

@@ -11,7 +11,7 @@
  * any Q that reply (docs/internals/decisions/0025-reads-without-ordering.md).
  */
 import type { ReadFence } from '../contract.js'
-import { isReplica, lowWatermark, type State, unexecuted } from './state.js'
+import { isReplica, lowWatermark, type State, unexecutedSlots } from './state.js'
 
 /** Returns the index that a new read must wait for, or null if this replica must not reply. */
 export function readFence(s: State): ReadFence | null {
@@ -22,7 +22,7 @@ export function readFence(s: State): ReadFence | null {
   // Wait at least for the low watermark: certificates below it or of earlier epochs are dropped.
   let index = Math.max(s.lastExecuted, lowWatermark(s))
   // Wait for committed slots too: one may end the epoch, with a checkpoint signed before a restart.
-  for (const slot of unexecuted(s))
+  for (const slot of unexecutedSlots(s))
     if (slot.prepared !== null || slot.committed !== null) index = Math.max(index, slot.index)
   return { epoch: s.epoch, index }
 }

@@ -19,7 +19,12 @@ import type { Index } from '../ids.js'
 import type { KeyChange } from '../key-change.js'
 import { readEpochProof, readOptionalBatch, writeEpochProof, writeOptionalBatch } from './codec.js'
 import { readDigest, writeDigest } from './digests.js'
-import { readCertificate, readOf, writeCertificate, writeStatement } from './encoding.js'
+import {
+  readCertificate,
+  readStatementOfType,
+  writeCertificate,
+  writeStatement,
+} from './encoding.js'
 import type {
   Batch,
   Checkpoint,
@@ -272,7 +277,7 @@ function readRecord(r: Reader): WalRecord | null {
     case TAGS.Bootstrap:
       return { type: 'Bootstrap', members: readMembers(r) }
     case TAGS.Accepted: {
-      const proposed = readOf(r, 'Proposed')
+      const proposed = readStatementOfType(r, 'Proposed')
       const batch = readOptionalBatch(r, LIST_MAX)
       return proposed === null || batch === undefined ? null : { type: 'Accepted', proposed, batch }
     }
@@ -286,21 +291,21 @@ function readRecord(r: Reader): WalRecord | null {
       return certificate && { type: 'Prepared', certificate }
     }
     case TAGS.Committed: {
-      const commits = readList(r, (one) => readOf(one, 'Commit'))
+      const commits = readList(r, (one) => readStatementOfType(one, 'Commit'))
       return commits && { type: 'Committed', commits }
     }
     case TAGS.ViewChangeSaid: {
-      const viewChange = readOf(r, 'ViewChange')
+      const viewChange = readStatementOfType(r, 'ViewChange')
       return viewChange && { type: 'ViewChangeSaid', viewChange }
     }
     case TAGS.ViewLeft:
       return { type: 'ViewLeft', view: r.varint() }
     case TAGS.NewViewAccepted: {
-      const newView = readOf(r, 'NewView')
+      const newView = readStatementOfType(r, 'NewView')
       return newView && { type: 'NewViewAccepted', newView }
     }
     case TAGS.Stable: {
-      const checkpoints = readList(r, (one) => readOf(one, 'Checkpoint'))
+      const checkpoints = readList(r, (one) => readStatementOfType(one, 'Checkpoint'))
       return checkpoints && { type: 'Stable', checkpoints }
     }
     case TAGS.SnapshotTaken:
@@ -326,10 +331,10 @@ function readState(r: Reader): StateRecord | null {
   const view = r.varint()
   const active = r.byte() === 1
   const mute = r.byte() === 1
-  const checkpoints = readList(r, (one) => readOf(one, 'Checkpoint'))
+  const checkpoints = readList(r, (one) => readStatementOfType(one, 'Checkpoint'))
   if (checkpoints === null) return null
-  const newView = r.byte() === 1 ? readOf(r, 'NewView') : null
-  const viewChange = r.byte() === 1 ? readOf(r, 'ViewChange') : null
+  const newView = r.byte() === 1 ? readStatementOfType(r, 'NewView') : null
+  const viewChange = r.byte() === 1 ? readStatementOfType(r, 'ViewChange') : null
   const snapshot = r.byte() === 1 ? readSnapshotMeta(r) : null
   const history = readDigest(r)
   const members = readMembers(r)

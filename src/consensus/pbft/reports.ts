@@ -8,7 +8,7 @@
  *
  * So the estimate is also at least the (Q-1)th lowest index reported.
  */
-import type { Reported } from '../contract.js'
+import type { PeerStatusSummary } from '../contract.js'
 import type { Index, NodeId } from '../ids.js'
 import type { Status } from './messages.js'
 import { quorum, weakQuorum } from './quorum.js'
@@ -19,7 +19,7 @@ export interface Reports {
   /** Each replica's last reported index, and the report's serial number (0 if it cannot vote). */
   readonly of: Map<NodeId, { readonly executed: Index; readonly number: number }>
   count: number
-  summary: Reported | null
+  summary: PeerStatusSummary | null
 }
 
 export function recordReport(s: State, from: NodeId, m: Status): void {

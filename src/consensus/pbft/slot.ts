@@ -145,7 +145,7 @@ export function markExecuted(slot: Slot): void {
  * replica's own votes. Otherwise a faulty primary could fill the memory with other batches for a
  * whole window in each of its views.
  */
-export function forgetRest(slot: Slot, own: NodeId): void {
+export function trimStableSlot(slot: Slot, own: NodeId): void {
   slot.prepared = null
   for (const votes of [slot.prepares, slot.commits])
     for (const sender of votes.keys()) if (sender !== own) votes.delete(sender)

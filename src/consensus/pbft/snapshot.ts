@@ -10,7 +10,7 @@ import { NO_HISTORY } from './digests.js'
 import { executeCommitted } from './execution.js'
 import type { Digest, SnapshotVote } from './messages.js'
 import { areDistinctReplicas, weakQuorum } from './quorum.js'
-import { ticksFor } from './requests/size.js'
+import { transferTicks } from './requests/size.js'
 import { takeSnapshot } from './snapshot-schedule.js'
 import { isReplica, others, type PbftOut, type State } from './state.js'
 import { countOnceDurable, signSnapshotVote } from './statements.js'
@@ -176,7 +176,7 @@ function removeVote(s: State, index: Index, sender: NodeId): void {
  * replica can cause at most one snapshot per maximum view-change timeout, and only while nothing is
  * executed.
  */
-export function tickUnserved(s: State, out: PbftOut): void {
+export function tickStuckPeers(s: State, out: PbftOut): void {
   if (s.askedInVainElapsed === null) return
   let isOverdue = false
   for (const peer of s.servedFrom.values())
@@ -197,7 +197,7 @@ export function tickUnserved(s: State, out: PbftOut): void {
 function stuckTicksMax(s: State, executed: Index): number {
   const offered = s.snapshotProof?.[0]
   const bytes = offered !== undefined && offered.index > executed ? offered.bytes : 0
-  return s.options.viewChangeTicksMax + ticksFor(bytes)
+  return s.options.viewChangeTicksMax + transferTicks(bytes)
 }
 
 /** Keeps f+1 votes for this replica's own snapshot, which peers need in order to accept it. */
@@ -207,12 +207,12 @@ function certifyOwnSnapshot(s: State): void {
   for (const index of s.snapshotVotes.keys())
     if (index < snapshot.index) s.snapshotVotes.delete(index)
   if (s.snapshotProof !== null) return
-  const proof = agreeing(s, snapshot.index)
+  const proof = matchingSnapshotVotes(s, snapshot.index)
   if (proof?.[0]?.digest === snapshot.digest) s.snapshotProof = proof
 }
 
 /** Returns f+1 matching snapshot votes for an index, or null. */
-export function agreeing(s: State, index: Index): readonly SnapshotVote[] | null {
+export function matchingSnapshotVotes(s: State, index: Index): readonly SnapshotVote[] | null {
   return agreeingAmong(s, s.snapshotVotes.get(index)?.values() ?? [])
 }
 

@@ -6,7 +6,7 @@
 import type { SnapshotMeta } from '../contract.js'
 import type { Index, NodeId } from '../ids.js'
 import type { BatchSource } from './batch-source.js'
-import { settle, takeRestoredCheckpoint } from './checkpoint.js'
+import { takeRestoredCheckpoint, tryStabilize } from './checkpoint.js'
 import { heldIndicesMax, keptIndicesMax, release } from './compaction.js'
 import { executeCommitted } from './execution.js'
 import type { SnapshotVote } from './messages.js'
@@ -14,9 +14,9 @@ import type { Reports } from './reports.js'
 import { clearWaiting } from './requests/quota.js'
 import type { ResendBudget } from './resend-budget.js'
 import { markExecuted } from './slot.js'
-import { agreeing, onSnapshotVotes, voteForSnapshot } from './snapshot.js'
-import type { Lagging } from './state.js'
-import { type Fetching, others, type PbftOut, type State } from './state.js'
+import { matchingSnapshotVotes, onSnapshotVotes, voteForSnapshot } from './snapshot.js'
+import type { LaggingPeer } from './state.js'
+import { others, type PbftOut, type SnapshotFetch, type State } from './state.js'
 import { mayServe, sendStatus } from './status.js'
 
 /**
@@ -36,7 +36,7 @@ export interface CatchUpState {
   restoredThrough: Index
   /** True if it has installed a peer's snapshot since startup, so peers may hold logs for it. */
   hasFetchedState?: true | undefined
-  fetching: Fetching | null
+  fetching: SnapshotFetch | null
   /** How many times each replica has failed as a snapshot source since it last succeeded. */
   readonly sourceFailures: Map<NodeId, number>
   /** Ticks behind a certified snapshot, since this replica last decided whether to fetch it. */
@@ -55,7 +55,7 @@ export interface CatchUpState {
   /** Ticks without progress since a peer repeated a request that could not be served, or null. */
   askedInVainElapsed: number | null
   /** The peers whose last Status showed that they are behind this replica. */
-  readonly servedFrom: Map<NodeId, Lagging>
+  readonly servedFrom: Map<NodeId, LaggingPeer>
   /** Batches sent to each replica in this tick. */
   readonly served: Map<NodeId, number>
   /** Bytes sent to each replica in this tick. */
@@ -84,7 +84,7 @@ export function newCatchUpState(): CatchUpState {
 }
 
 /** Fetches a certified snapshot that is ahead, unless batches close the gap at a useful rate. */
-export function tickBehind(s: State, out: PbftOut): void {
+export function tickStateTransfer(s: State, out: PbftOut): void {
   if (s.fetching?.from === null && !isAhead(s, indexOf(s.fetching.proof))) s.fetching = null
   const newest = newestAhead(s)
   if (newest === null) {
@@ -140,7 +140,7 @@ function newestAhead(s: State): readonly SnapshotVote[] | null {
   let best: readonly SnapshotVote[] | null = null
   for (const index of s.snapshotVotes.keys()) {
     if (!isAhead(s, index) || index <= indexOf(best)) continue
-    best = agreeing(s, index) ?? best
+    best = matchingSnapshotVotes(s, index) ?? best
   }
   return best
 }
@@ -149,7 +149,7 @@ function newestAhead(s: State): readonly SnapshotVote[] | null {
  * Returns the sources not yet tried, best first: by their number of failures, whether they signed
  * the snapshot, and their order after this replica.
  */
-function untried(s: State, { proof, failed }: Fetching): NodeId[] {
+function untried(s: State, { proof, failed }: SnapshotFetch): NodeId[] {
   const signers = new Set(proof.map((vote) => vote.sender))
   const own = s.replicas.indexOf(s.id)
   const behindUs = [...s.replicas.slice(own + 1), ...s.replicas.slice(0, own)]
@@ -158,7 +158,7 @@ function untried(s: State, { proof, failed }: Fetching): NodeId[] {
   return behindUs.filter((id) => !failed.includes(id)).sort((a, b) => rank(a) - rank(b))
 }
 
-function fetch(s: State, fetching: Fetching, out: PbftOut): void {
+function fetch(s: State, fetching: SnapshotFetch, out: PbftOut): void {
   const [vote] = fetching.proof
   const [from] = untried(s, fetching)
   if (vote === undefined || from === undefined) return
@@ -228,7 +228,7 @@ export function onSnapshotReceived(
   takeRestoredCheckpoint(s, out)
   out.note({ rule: '5.3', event: 'state-fetched', index: snapshot.index })
   voteForSnapshot(s, out)
-  for (const index of [...s.checkpoints.keys()].sort((a, b) => a - b)) settle(s, index, out)
+  for (const index of [...s.checkpoints.keys()].sort((a, b) => a - b)) tryStabilize(s, index, out)
   release(s, out)
   executeCommitted(s, out)
   // Send a Status, so that the peers respond with the batches after the snapshot.

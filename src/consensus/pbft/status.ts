@@ -8,9 +8,9 @@
 import { FIRST_EPOCH, type Index, type NodeId } from '../ids.js'
 import { tickBatchSource, wantsBatchesFrom } from './batch-source.js'
 import { reportsArrival } from './change-barrier.js'
-import { rulesAt } from './checkpoint.js'
+import { certificateRulesAt } from './checkpoint.js'
 import { holdLogFor } from './compaction.js'
-import { helpIntoEpoch, helpToEnd } from './epochs.js'
+import { sendEpochEndVotes, sendEpochProof } from './epochs.js'
 import { executeCommitted, fetchBatch } from './execution.js'
 import {
   type Commit,
@@ -28,10 +28,17 @@ import { bytesOf, isCheapToCopy } from './requests/size.js'
 import { chargeResend, mayResend, tickResendBudgets } from './resend-budget.js'
 import { addBatch, batchAt, committedBatch, committedBytes } from './slot.js'
 import { repeatVote } from './snapshot.js'
-import { highWatermark, isPrimary, others, type PbftOut, type State, unexecuted } from './state.js'
+import {
+  highWatermark,
+  isPrimary,
+  others,
+  type PbftOut,
+  type State,
+  unexecutedSlots,
+} from './state.js'
 import { digestOf } from './statements.js'
 import { isUnfit } from './tenure.js'
-import { holdsLate } from './time.js'
+import { holdsLateProposal } from './time.js'
 
 /** Each peer may get at least this many responses to its Status messages per tick. */
 const ANSWERS_MIN = 4
@@ -45,7 +52,7 @@ export function tickStatus(s: State, out: PbftOut): void {
   s.servedBytes.clear()
   tickResendBudgets(s)
   tickBatchSource(s)
-  for (const slot of unexecuted(s)) {
+  for (const slot of unexecutedSlots(s)) {
     if (slot.fetchElapsed === null) continue
     slot.fetchElapsed++
     fetchBatch(s, slot, out)
@@ -54,7 +61,7 @@ export function tickStatus(s: State, out: PbftOut): void {
 }
 
 /** The tick of a node that is not a replica in its epoch. Peers reply with an epoch proof. */
-export function tickStatusAlone(s: State, out: PbftOut): void {
+export function tickStatusAsNonMember(s: State, out: PbftOut): void {
   s.served.clear()
   if (++s.statusElapsed >= s.options.statusTicks) broadcastStatus(s, out)
 }
@@ -66,7 +73,7 @@ export function tickStatusAlone(s: State, out: PbftOut): void {
 export function onStatusAcrossEpochs(s: State, from: NodeId, m: Status, out: PbftOut): void {
   if (!mayServe(s, from, s.options.catchUpBatchesMax)) return
   if (epochOf(m.view) > s.epoch) sendStatus(s, from, out)
-  else helpIntoEpoch(s, from, m.view, out)
+  else sendEpochProof(s, from, m.view, out)
 }
 
 export function broadcastStatus(s: State, out: PbftOut): void {
@@ -78,7 +85,7 @@ export function broadcastStatus(s: State, out: PbftOut): void {
 export function sendStatus(s: State, id: NodeId, out: PbftOut): void {
   const { view, active, lastExecuted: executed } = s
   const stable = s.stable.index
-  const isOver = s.tenure.isOver || holdsLate(s)
+  const isOver = s.tenure.isOver || holdsLateProposal(s)
   s.statusExecuted = executed
   s.statusBytes = 0
   const m: Status = {
@@ -131,7 +138,7 @@ function repeatProofs(s: State, from: NodeId, m: Status, out: PbftOut): void {
   chargeResend(s, from, 0)
   helpIntoView(s, from, m, out)
   repeatVote(s, from, out)
-  helpToEnd(s, from, m.executed, out)
+  sendEpochEndVotes(s, from, m.executed, out)
   if (m.stable < s.stable.index && s.stable.checkpoints.length > 0)
     out.send(from, { type: 'StableCheckpoint', checkpoints: s.stable.checkpoints })
   for (const ofIndex of s.checkpoints.values()) {
@@ -145,7 +152,7 @@ function repeatProofs(s: State, from: NodeId, m: Status, out: PbftOut): void {
  * resends this replica's VIEW-CHANGE.
  */
 function helpIntoView(s: State, from: NodeId, m: Status, out: PbftOut): void {
-  if (epochOf(m.view) < s.epoch) return helpIntoEpoch(s, from, m.view, out)
+  if (epochOf(m.view) < s.epoch) return sendEpochProof(s, from, m.view, out)
   if (m.view > s.view || (m.view === s.view && m.active)) return
   const proof = s.active ? s.newView : s.viewChange
   if (proof === null || (!s.active && proof.view !== s.view)) return
@@ -260,7 +267,7 @@ function resendVote(s: State, to: NodeId, vote: Prepare | Commit, out: PbftOut):
 export function onCommittedBatch(s: State, from: NodeId, m: CommittedBatch, out: PbftOut): void {
   const [first] = m.commits
   const index = first?.index ?? 0
-  const problem = commitsProblem(m.commits, rulesAt(s, index))
+  const problem = commitsProblem(m.commits, certificateRulesAt(s, index))
   if (first === undefined || problem !== null || digestOf(s, m.batch) !== first.digest)
     return out.note({ rule: '4.2', event: 'malformed', index, detail: problem ?? 'another batch' })
   // Commits may be far ahead of this replica's stable checkpoint. Ignore those that it cannot

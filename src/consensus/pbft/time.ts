@@ -12,9 +12,9 @@ import { LATE_MS_MAX } from '../time-bounds.js'
 import { isReachable } from './connectivity.js'
 import type { Batch, Proposed } from './messages.js'
 import { faultsMax, quorum, weakQuorum } from './quorum.js'
-import { bytesOf, ticksFor } from './requests/size.js'
+import { bytesOf, transferTicks } from './requests/size.js'
 import { batchAt, preparesFor, type Slot } from './slot.js'
-import { others, type State, unexecuted } from './state.js'
+import { others, type State, unexecutedSlots } from './state.js'
 
 /** Timestamps do not compensate for a link delay below this, which backups easily tolerate. */
 const DELAY_MS_MIN = 500
@@ -60,10 +60,10 @@ export function tickClock(s: State, wallMs: number): void {
  * Returns the timestamp for a new batch. It is ahead of the clock by at most half of the batch's
  * timeout, so that the view survives if the links have become fast meanwhile.
  */
-export function timeFor(s: State, requests: readonly Request[]): number {
+export function batchTimestamp(s: State, requests: readonly Request[]): number {
   const { delayMs = 0 } = s
   if (delayMs === 0) return Math.max(s.now, s.agreedTime)
-  const timeoutMs = msOf(s, s.requestTicks + ticksFor(bytesOf({ time: 0, requests })))
+  const timeoutMs = msOf(s, s.requestTicks + transferTicks(bytesOf({ time: 0, requests })))
   return Math.max(s.now + Math.floor(Math.min(delayMs, timeoutMs / 2)), s.agreedTime)
 }
 
@@ -111,7 +111,7 @@ export function isLate(s: State, proposed: Proposed, batch: Batch): boolean {
 }
 
 /** Whether this backup holds a proposal with an expired timestamp, and so votes to end the view. */
-export function holdsLate(s: State): boolean {
+export function holdsLateProposal(s: State): boolean {
   return s.parked.some(
     ({ proposed, batch }) =>
       batch !== null && proposed.index > s.lastExecuted && isLate(s, proposed, batch),
@@ -119,12 +119,12 @@ export function holdsLate(s: State): boolean {
 }
 
 /** True if a proposal of this primary arrived late at too many backups to ever be prepared. */
-export function hasProposedInVain(s: State): boolean {
+export function hasUnpreparableProposal(s: State): boolean {
   const { isOverFor } = s.tenure
   if (s.primary === null || isOverFor.size + 1 < quorum(s.replicas.length)) return false
   const undecided = others(s).filter((id) => isReachable(s, id) && !isOverFor.has(id))
   if (undecided.length >= faultsMax(s.replicas.length)) return false
-  return unexecuted(s).some((slot) => {
+  return unexecutedSlots(s).some((slot) => {
     const { proposed } = slot
     const batch = batchAt(slot, proposed?.digest)
     return batch != null && proposed !== null && isNew(s, slot) && isLate(s, proposed, batch)

@@ -5,13 +5,13 @@ import { Reader, type Writer } from '../../base/varint.js'
 import type { Request } from '../contract.js'
 import {
   hasLongCommands,
-  keepEncoded,
   LIST_MAX,
   readConfiguration,
-  readEnabling,
+  readEnablesMarker,
   readText,
+  shareEncodedCommands,
   writeConfiguration,
-  writeEnabling,
+  writeEnablesMarker,
   writeTexts,
 } from '../encoding.js'
 import { isClusterCommand } from '../request-validation.js'
@@ -68,7 +68,7 @@ export function requestCount(entry: LogEntry): number {
 }
 
 /** Whether indices and terms ascend as in a log. Gaps are allowed. */
-export function ascend(ids: readonly EntryId[]): boolean {
+export function areAscending(ids: readonly EntryId[]): boolean {
   return ids.every((id, i) => {
     const before = ids[i - 1]
     return id.index > (before?.index ?? 0) && id.term >= (before?.term ?? 0)
@@ -94,7 +94,7 @@ export function readEntryIds(r: Reader): EntryId[] | null {
   if (count > LIST_MAX) return null
   const ids: EntryId[] = []
   for (let i = 0; i < count && r.ok; i++) ids.push(readEntryId(r))
-  return r.ok && ascend(ids) ? ids : null
+  return r.ok && areAscending(ids) ? ids : null
 }
 
 export function readReadId(r: Reader): { incarnation: number; number: number } {
@@ -134,7 +134,7 @@ export function encodeEntry(entry: LogEntry): Uint8Array {
   const bytes = w.finish()
   const mayBeTwice = isPackable(entry) && bytes.length <= TWICE_BYTES_MAX
   if (!mayBeTwice && hasLongCommands(entry.requests, bytes.length))
-    keepEncoded(entry.requests, readRequests(new Reader(bytes, at)))
+    shareEncodedCommands(entry.requests, readRequests(new Reader(bytes, at)))
   ENCODED.set(entry, bytes)
   return bytes
 }
@@ -158,7 +158,7 @@ export function writeRequests(w: Writer, requests: readonly Request[]): void {
     w.chunk(request.command)
   }
   if (requests.some(({ user }) => user !== undefined)) writeSenders(w, requests)
-  writeEnabling(w, requests)
+  writeEnablesMarker(w, requests)
 }
 
 export function readRequests(r: Reader): Request[] | null {
@@ -170,7 +170,7 @@ export function readRequests(r: Reader): Request[] | null {
     requests.push({ session, seq, ackedThrough, command: r.chunk() })
   }
   const isSent = r.left > 0 && r.bytes[r.at] === SENDERS
-  const marked = readEnabling(r, isSent ? readSenders(r, requests) : requests)
+  const marked = readEnablesMarker(r, isSent ? readSenders(r, requests) : requests)
   return marked?.some(isOfLaterRelease) === true ? null : marked
 }
 

@@ -16,7 +16,7 @@ import {
 } from '../encoding.js'
 import type { NodeId } from '../ids.js'
 import {
-  ascend,
+  areAscending,
   encodeEntry,
   readEntries,
   readEntryId,
@@ -182,7 +182,7 @@ function readMessage(r: Reader, tag: number, term: number): Message | null {
       const incarnation = r.varint()
       const entries = readEntries(r)
       const absent = readEntryIds(r)
-      if (entries === null || absent === null || !ascend(entries)) return null
+      if (entries === null || absent === null || !areAscending(entries)) return null
       const snapshotAbsent = r.byte() === 1
       return { type: 'FetchEntriesReply', term, incarnation, entries, absent, snapshotAbsent }
     }
@@ -261,7 +261,7 @@ function readRecord(r: Reader): WalRecord | null {
       return { type: 'Bootstrap', members: readMembers(r) }
     case RECORD_TAGS.Filled: {
       const entries = readEntries(r)
-      return entries !== null && ascend(entries) ? { type: 'Filled', entries } : null
+      return entries !== null && areAscending(entries) ? { type: 'Filled', entries } : null
     }
     case RECORD_TAGS.Lost: {
       const shape = decodeShape(r.chunk())

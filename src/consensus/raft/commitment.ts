@@ -4,7 +4,7 @@ import type { Index } from '../ids.js'
 import { committedIndex } from '../quorum.js'
 import { sendCommitNotices } from './leader-replication.js'
 import * as Log from './log.js'
-import { weightOf } from './log-space.js'
+import { snapshotWeightOf } from './log-space.js'
 import { startRound } from './reads.js'
 import { maybeTakeSnapshot } from './snapshot.js'
 import { configurationOf, type RaftOut, type State } from './state.js'
@@ -64,7 +64,7 @@ export function applyCommitted(s: State, out: RaftOut): void {
     out.apply(entries)
     s.lastApplied = through
     for (const entry of entries) {
-      s.appliedBytesSinceSnapshot += weightOf(s, entry)
+      s.appliedBytesSinceSnapshot += snapshotWeightOf(s, entry)
       Log.pack(s.log, entry)
       if (s.role.type === 'leader' && entry.term === s.term) {
         s.role.uncommitted.requests -= entry.requests.length

@@ -19,11 +19,11 @@ const HELD_SHARES = 4
  * The log is kept for a lagging peer only if its lag shrinks within this many election timeouts.
  * The peer may be silent for part of that time, while it restores a snapshot or restarts.
  */
-export const GAIN_TIMEOUTS = 30
+export const CATCH_UP_TIMEOUTS = 30
 const NOTHING = Number.POSITIVE_INFINITY
 
 /** True if a snapshot at this index allows deleting the corrupted part of the log on disk. */
-export function coversDamage(s: State, index: Index): boolean {
+export function coversCorruption(s: State, index: Index): boolean {
   return s.damagedThrough > 0 && Log.isWhole(s.log) && index >= s.damagedThrough
 }
 
@@ -32,7 +32,7 @@ export function compactLog(s: State, out: RaftOut): void {
   const { keepBytes } = s.options
   const keepEntries = needsSpace(s) ? 0 : s.options.keepEntries
   const snapshotIndex = Log.snapshotIndex(s.log)
-  if (coversDamage(s, snapshotIndex)) {
+  if (coversCorruption(s, snapshotIndex)) {
     // Keep no entries for slow followers this time, as those entries include the corrupted part.
     compactThrough(s, snapshotIndex, [], out)
     s.damagedThrough = 0
@@ -101,7 +101,7 @@ function isExpected(p: Progress): boolean {
 }
 
 /** Tracks which peers lag, and whether they are catching up. Called every election timeout. */
-export function measureGains(s: State, leader: Leader): void {
+export function trackCatchUp(s: State, leader: Leader): void {
   for (const p of leader.progress.values()) {
     const { catchUp, state } = p
     const isLevel = state === 'replicate' && p.matchIndex >= leader.checkedIndex
@@ -110,7 +110,7 @@ export function measureGains(s: State, leader: Leader): void {
     if (isLevel || !isExpected(p)) p.catchUp = undefined
     // Restart the lag measurement during a snapshot transfer. The host aborts a stalled transfer.
     else if (catchUp === undefined || (state === 'snapshot' && p.recentActive)) p.catchUp = next
-    else if (++catchUp.timeouts < GAIN_TIMEOUTS) catchUp.lag = Math.max(catchUp.lag, lag)
+    else if (++catchUp.timeouts < CATCH_UP_TIMEOUTS) catchUp.lag = Math.max(catchUp.lag, lag)
     else p.catchUp = isActive(p) ? { ...next, isGaining: lag < catchUp.lag } : undefined
   }
 }

@@ -7,7 +7,7 @@ import { addedAt, compareNodeIds, type NodeId } from '../ids.js'
 import { isVoter, replicaIds, type VoteResult, voteResult } from '../quorum.js'
 import { advanceCommit } from './commitment.js'
 import { endFailover, isFailingOver, onPreVoteAnswered } from './failover.js'
-import { appendOwn, broadcastAppend } from './leader-replication.js'
+import { appendAsLeader, broadcastAppend } from './leader-replication.js'
 import { isUpToDate, isWhole, lastEntry, lastIndex } from './log.js'
 import type { PreVote, PreVoteReply, RequestVote, RequestVoteReply } from './messages.js'
 import { newProgress } from './progress.js'
@@ -20,7 +20,7 @@ import {
   type RaftOut,
   type State,
 } from './state.js'
-import { continuedTime, hearTime, NO_TICK } from './time.js'
+import { NO_TICK, newLeaderTime, recordAgreedTime } from './time.js'
 
 /** Returns the other voters in a fixed order. */
 export function otherVoters(s: State): NodeId[] {
@@ -67,7 +67,7 @@ export function becomeFollower(s: State, term: number, leader: NodeId | null, ou
  * the configuration.
  */
 export function mayCampaign(s: State): boolean {
-  return isVoterStill(s) && isWhole(s.log) && !diskHangs(s)
+  return mayStillBeVoter(s) && isWhole(s.log) && !diskHangs(s)
 }
 
 /**
@@ -78,7 +78,7 @@ export function mayCampaign(s: State): boolean {
  * 3. B needs the vote of A, and A's log is longer. Only A can be elected, with the vote of B. Such
  *    a node does not count its own vote.
  */
-export function isVoterStill(s: State): boolean {
+export function mayStillBeVoter(s: State): boolean {
   const committed = s.configurations.findLastIndex(({ index }) => index <= s.commitIndex)
   return s.configurations.some(
     ({ configuration }, i) => i >= committed && isVoter(configuration, s.id),
@@ -142,8 +142,8 @@ export function becomeLeader(s: State, out: RaftOut): void {
   assert(s.role.type === 'candidate', 'only a candidate is elected')
   endFailover(s, out)
   const next = lastIndex(s.log) + 1
-  const base = continuedTime(s)
-  hearTime(s, { term: s.term, time: base })
+  const base = newLeaderTime(s)
+  recordAgreedTime(s, { term: s.term, time: base })
   s.role = {
     type: 'leader',
     progress: new Map(),
@@ -166,7 +166,7 @@ export function becomeLeader(s: State, out: RaftOut): void {
   s.electionElapsed = 0
   s.electionWait = s.options.electionTicks
   out.note({ rule: '§5.2', event: 'became-leader', term: s.term, index: next })
-  appendOwn(s, [], out)
+  appendAsLeader(s, [], out)
   broadcastAppend(s, out)
   advanceCommit(s, out)
 }

@@ -10,8 +10,8 @@ import { compareNodeIds, type NodeId } from '../ids.js'
 import {
   becomeFollower,
   becomePreCandidate,
-  isVoterStill,
   mayCampaign,
+  mayStillBeVoter,
   otherVoters,
 } from './election.js'
 import { isUpToDate, lastEntry } from './log.js'
@@ -50,7 +50,7 @@ export function tickFailover(
 }
 
 function onDisconnected(s: State, peers: readonly NodeId[], out: RaftOut): void {
-  if (s.role.type !== 'follower' || !isVoterStill(s)) return
+  if (s.role.type !== 'follower' || !mayStillBeVoter(s)) return
   const { leader } = s.role
   if (leader === null || !peers.includes(leader)) return
   // Ignore a repeated disconnect, or a proxy that keeps resetting connections deposes every leader.
@@ -66,14 +66,14 @@ function onDisconnected(s: State, peers: readonly NodeId[], out: RaftOut): void 
 
 /** Returns the `electionElapsed` at which this node starts a pre-vote if it hears no leader. */
 export function standsAt(s: State): number {
-  const leader = s.role.type === 'follower' && isVoterStill(s) ? s.role.leader : null
+  const leader = s.role.type === 'follower' && mayStillBeVoter(s) ? s.role.leader : null
   if (leader === null) return s.electionTimeout
   const turn = s.options.electionTicks + TURN_TICKS * votersBefore(s, leader).length
   return s.electionElapsed < turn ? turn : s.electionTimeout
 }
 
 function onSilence(s: State): void {
-  if (s.role.type !== 'follower' || !isVoterStill(s) || isFailingOver(s)) return
+  if (s.role.type !== 'follower' || !mayStillBeVoter(s) || isFailingOver(s)) return
   const { leader } = s.role
   if (leader === null) return
   const turnAt = TURN_TICKS * votersBefore(s, leader).length

@@ -10,14 +10,14 @@ import { configurationsAppended, configurationsTruncated } from './membership.js
 import type { AppendEntries, EntryId, Message } from './messages.js'
 import { fillHoles, noteIfHealed } from './repair.js'
 import type { RaftOut, State } from './state.js'
-import { hearTime } from './time.js'
+import { recordAgreedTime } from './time.js'
 
 /**
  * Handles AppendEntries (§5.3). `step` has compared the terms and recorded `from` as the leader.
  */
 export function onAppendEntries(s: State, from: NodeId, m: AppendEntries, out: RaftOut): void {
   assert(m.term === s.term && s.role.type === 'follower')
-  hearTime(s, { term: m.term, time: m.agreedTime })
+  recordAgreedTime(s, { term: m.term, time: m.agreedTime })
   s.leaderCommit = m.leaderCommit
   const conflict = contradictsCommitted(s, m.prev)
     ? m.prev

@@ -4,7 +4,7 @@
  */
 
 import type { Index, NodeId } from '../ids.js'
-import { isVoterStill, leaderIsAlive } from './election.js'
+import { leaderIsAlive, mayStillBeVoter } from './election.js'
 import {
   baseOf,
   firstMissing,
@@ -17,7 +17,7 @@ import {
 } from './log.js'
 import { CATCH_UP_SCALE } from './progress.js'
 import type { State } from './state.js'
-import { continuedTime, timeOfLog } from './time.js'
+import { newLeaderTime, timeOfLog } from './time.js'
 
 /** Returns the first violated invariant in words, or null. */
 export function checkState(s: State): string | null {
@@ -131,7 +131,7 @@ export function remember(s: State): Before {
     lastIndex: lastIndex(s.log),
     agreedTime: s.agreedTime,
     agreedTerm: s.agreedTerm,
-    continuedTime: continuedTime(s),
+    continuedTime: newLeaderTime(s),
     hearsLeader: leaderIsAlive(s),
   }
 }
@@ -149,7 +149,7 @@ export function checkTransition(before: Before, s: State): string | null {
   const stillLeads = before.leading && s.role.type === 'leader' && s.term === before.term
   if (stillLeads && lastIndex(s.log) < before.lastIndex) return 'a leader truncated its own log'
   const elected = s.role.type === 'leader' && !stillLeads
-  if (elected && !isVoterStill(s)) return 'a node that is no voter was elected'
+  if (elected && !mayStillBeVoter(s)) return 'a node that is no voter was elected'
   if (elected && s.agreedTime !== before.continuedTime) return 'agreed time leaps with a new leader'
   return null
 }

@@ -14,7 +14,7 @@ import * as Progress from './progress.js'
 import { confirmReads } from './reads.js'
 import { sendSnapshot } from './snapshot.js'
 import type { Leader, RaftOut, State } from './state.js'
-import { hearTime, leaderTime } from './time.js'
+import { leaderTime, recordAgreedTime } from './time.js'
 import { maybeSendTimeoutNow } from './transfer.js'
 
 /** Encoded length of a request without its command: three varints and a length. */
@@ -26,7 +26,7 @@ export function requestBytes(request: Request): number {
 }
 
 /** Appends one entry of the current term (§5.3). The caller sends it to the peers. */
-export function appendOwn(
+export function appendAsLeader(
   s: State,
   requests: readonly Request[],
   out: RaftOut,
@@ -34,7 +34,7 @@ export function appendOwn(
 ): LogEntry {
   assert(s.role.type === 'leader', 'only a leader numbers entries')
   const time = leaderTime(s, s.role)
-  hearTime(s, { term: s.term, time })
+  recordAgreedTime(s, { term: s.term, time })
   let sizeBytes = ENTRY_OVERHEAD_BYTES
   for (const request of requests) sizeBytes += requestBytes(request)
   const entry: LogEntry = {
@@ -72,7 +72,7 @@ export function sendAppend(s: State, to: NodeId, out: RaftOut): void {
   }
   const window = {
     messages: s.options.inflightMessagesMax,
-    bytes: Progress.scaleOf(p) * s.options.inflightBytesMax,
+    bytes: Progress.windowScaleOf(p) * s.options.inflightBytesMax,
   }
   while (p.nextIndex <= Log.lastIndex(s.log)) {
     if (!Progress.windowOpen(p, window)) {
@@ -83,7 +83,7 @@ export function sendAppend(s: State, to: NodeId, out: RaftOut): void {
     const entries = nextEntries(s, p)
     const bytes = entries.reduce((sum, entry) => sum + entry.sizeBytes, 0)
     sendEntries(s, to, p, entries, out)
-    Progress.sent(p, present(entries.at(-1)).index, bytes)
+    Progress.recordSent(p, present(entries.at(-1)).index, bytes)
   }
 }
 
@@ -128,8 +128,8 @@ function needsSnapshot(s: State, p: Progress.Progress): boolean {
 }
 
 function nextEntries(s: State, p: Progress.Progress): LogEntry[] {
-  const appendBytesMax = Progress.scaleOf(p) * s.options.appendBytesMax
-  const appendEntriesMax = Progress.scaleOf(p) * s.options.appendEntriesMax
+  const appendBytesMax = Progress.windowScaleOf(p) * s.options.appendBytesMax
+  const appendEntriesMax = Progress.windowScaleOf(p) * s.options.appendEntriesMax
   const entries: LogEntry[] = []
   let bytes = 0
   for (let index = p.nextIndex; index <= Log.lastIndex(s.log); index++) {
@@ -242,7 +242,7 @@ function onAccepted(
     if (p.state === 'probe') Progress.becomeProbe(p, Log.lastIndex(s.log) + 1)
     return
   }
-  const isNew = Progress.acknowledged(p, matchIndex)
+  const isNew = Progress.recordAcknowledged(p, matchIndex)
   // An acceptance below the probed index is stale. If it opened the window, reordered replies would
   // cause the same entries to be sent over and over.
   if (p.state === 'probe' && matchIndex >= p.nextIndex - 1) {

@@ -24,7 +24,7 @@ export const RESERVE = { own: 0.5, forwarded: 0.25 } as const
  * Returns how much an applied entry counts towards the next snapshot: its memory or, with
  * incremental snapshots (`checkpoints`), its replay cost at startup if that is higher.
  */
-export function weightOf({ options, features }: State, entry: LogEntry): number {
+export function snapshotWeightOf({ options, features }: State, entry: LogEntry): number {
   const { snapshotBytes, checkpoints } = options
   const memory = Log.memoryOf(entry)
   if (checkpoints === undefined || !features.has('checkpoints')) return memory
@@ -43,7 +43,7 @@ export function isLogFull(s: State): boolean {
  * remaining space may be used at once, and the rest as the writing proceeds. Many writes thus slow
  * down a little, but none waits for the whole snapshot.
  */
-export function isSpaceUsed(s: State, leader: Leader): boolean {
+export function isLogAllowanceUsed(s: State, leader: Leader): boolean {
   if (s.takingSnapshot === null) return false
   if (s.disk?.lacksSnapshot === true) return false
   const { appliedBytesSinceSnapshot, takingSnapshotBytes, takingSnapshot, log } = s

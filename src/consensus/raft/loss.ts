@@ -17,7 +17,7 @@ import { NO_CONFIGURATION } from './state.js'
  * placeholders (holes). By Log Matching (§5.3), one common entry proves that all earlier entries
  * are equal, including those that the metadata does not list.
  */
-export function reconcile(log: Log.Log, written: Shape): void {
+export function reconcileWithShape(log: Log.Log, written: Shape): void {
   const shape = fromSnapshotOn(log, written)
   const configuration = knownBelow(log, shape)
   const agreed = agreement(log, shape)

@@ -8,24 +8,24 @@ import type { Configuration } from '../contract.js'
 import { addedId, type Index, type NodeId } from '../ids.js'
 import {
   type AnyChange,
-  afterJoint,
   type ChangeRefusal,
   changed,
   type EndedChange,
+  leaveJoint,
   needsAutoJoin,
   withDetails,
 } from '../member-change.js'
 import { isVoter, replicaIds, voteResult } from '../quorum.js'
 import { predecessorsOf } from '../wanted-members.js'
 import { becomeFollower } from './election.js'
-import { appendOwn, broadcastAppend, sendHeartbeat } from './leader-replication.js'
+import { appendAsLeader, broadcastAppend, sendHeartbeat } from './leader-replication.js'
 import * as Log from './log.js'
 import { isActive, newProgress } from './progress.js'
 import {
-  CONFIGURATION_BYTES_BEFORE,
   CONFIGURATION_BYTES_MAX,
   configurationBytes,
-  reachableBytes,
+  LEGACY_CONFIGURATION_BYTES_MAX,
+  worstCaseConfigurationBytes,
 } from './shape.js'
 import { configurationOf, type Leader, leaderOf, type RaftOut, type State } from './state.js'
 import { leaderTime } from './time.js'
@@ -93,9 +93,9 @@ function beginChange(
   if (typeof next === 'string') return next
   // Reserve space for later steps, so that a member can always join, be promoted or be removed.
   const removes = change.type === 'Remove' || change.type === 'Dismiss'
-  const bytes = removes ? configurationBytes(next) : reachableBytes(next)
+  const bytes = removes ? configurationBytes(next) : worstCaseConfigurationBytes(next)
   if (bytes > CONFIGURATION_BYTES_MAX) return 'too-long'
-  if (bytes > CONFIGURATION_BYTES_BEFORE && !s.features.has('longMemberLists'))
+  if (bytes > LEGACY_CONFIGURATION_BYTES_MAX && !s.features.has('longMemberLists'))
     return 'longMemberLists'
   if (change.type === 'Promote' && !hasCaughtUp(s, leader, change.id)) return 'behind'
   if (!canCommit(s, leader, next)) return 'no-quorum'
@@ -146,7 +146,7 @@ function appendConfiguration(
   configuration: Configuration,
   out: RaftOut,
 ): void {
-  const { index } = appendOwn(s, [], out, configuration)
+  const { index } = appendAsLeader(s, [], out, configuration)
   for (const peer of replicaIds(configuration))
     if (peer !== s.id && !leader.progress.has(peer)) leader.progress.set(peer, newProgress(index))
   out.note({ rule: RULE, event: 'configuration-appended', index, detail: votersIn(configuration) })
@@ -164,7 +164,7 @@ export function tickMembers(s: State, leader: Leader, out: RaftOut): void {
   if (!mayAppendConfiguration(s, leader)) return
   const configuration = configurationOf(s)
   if (configuration.votersOutgoing.length > 0)
-    return appendConfiguration(s, leader, afterJoint(configuration), out)
+    return appendConfiguration(s, leader, leaveJoint(configuration), out)
   if (leader.change !== null) {
     const { number, id } = leader.change
     leader.change = null

@@ -99,7 +99,7 @@ export function becomeSnapshot(p: Progress, index: Index): void {
 }
 
 /** Returns the factor for the limits of entries and bytes that are sent to this peer. */
-export function scaleOf(p: Progress): number {
+export function windowScaleOf(p: Progress): number {
   return p.catchUp === undefined || p.state !== 'replicate' ? 1 : CATCH_UP_SCALE
 }
 
@@ -108,7 +108,7 @@ export function windowOpen(p: Progress, max: { messages: number; bytes: number }
 }
 
 /** Records a sent message with entries up to `lastIndex`. */
-export function sent(p: Progress, lastIndex: Index, bytes: number): void {
+export function recordSent(p: Progress, lastIndex: Index, bytes: number): void {
   assert(p.state === 'replicate' && lastIndex >= p.nextIndex)
   p.nextIndex = lastIndex + 1
   p.inflight.push({ lastIndex, bytes })
@@ -119,7 +119,7 @@ export function sent(p: Progress, lastIndex: Index, bytes: number): void {
  * Records that the peer has everything up to `index` on disk. Returns false if that was known, as
  * replies come late, twice and reordered.
  */
-export function acknowledged(p: Progress, index: Index): boolean {
+export function recordAcknowledged(p: Progress, index: Index): boolean {
   let freed = 0
   for (const message of p.inflight) {
     if (message.lastIndex > index) break

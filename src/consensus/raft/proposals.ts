@@ -3,9 +3,9 @@
 import type { Request } from '../contract.js'
 import type { NodeId } from '../ids.js'
 import { FORWARD_BYTES_MAX } from '../request-size.js'
-import { appendOwn, broadcastAppend, requestBytes } from './leader-replication.js'
+import { appendAsLeader, broadcastAppend, requestBytes } from './leader-replication.js'
 import * as Log from './log.js'
-import { isLogFull, isSpaceUsed, logRefusal, RESERVE } from './log-space.js'
+import { isLogAllowanceUsed, isLogFull, logRefusal, RESERVE } from './log-space.js'
 import type { Forward } from './messages.js'
 import { type Leader, leaderOf, type RaftOut, type State } from './state.js'
 import { leaderTime } from './time.js'
@@ -59,7 +59,7 @@ export function onForward(s: State, from: NodeId, m: Forward, out: RaftOut): voi
  * seconds' allowance, and their next requests would time out.
  */
 function closeIfUsed(s: State, leader: Leader): void {
-  leader.isLogFull = isSpaceUsed(s, leader)
+  leader.isLogFull = isLogAllowanceUsed(s, leader)
 }
 
 function proposeFor(
@@ -106,7 +106,7 @@ function delay(
  * own, so that neither side's clients take all the space.
  */
 export function tickDelayed(s: State, leader: Leader, out: RaftOut): void {
-  leader.isLogFull = isSpaceUsed(s, leader)
+  leader.isLogFull = isLogAllowanceUsed(s, leader)
   if (leader.delayed.size === 0) return
   if (!isLogFull(s) && leader.transfer === null) {
     const delayed = [...leader.delayed.values()]
@@ -150,7 +150,7 @@ function propose(
   const room = full === null ? s.options.uncommittedRequestsMax - leader.uncommitted.requests : 0
   const refused = requests.slice(room)
   if (room === 0) return { refused, reason }
-  for (const batch of inBatches(s, requests.slice(0, room))) appendOwn(s, batch, out)
+  for (const batch of inBatches(s, requests.slice(0, room))) appendAsLeader(s, batch, out)
   broadcastAppend(s, out)
   return { refused, reason }
 }
@@ -196,7 +196,7 @@ export function proposeTimedBatch(s: State, leader: Leader, out: RaftOut): void 
   if (leader.transfer !== null) return
   const time = leaderTime(s, leader)
   if (time < s.nextDeadline || time - leader.timedBatch.time < s.options.timedBatchMsMin) return
-  const entry = appendOwn(s, [], out)
+  const entry = appendAsLeader(s, [], out)
   leader.timedBatch = { index: entry.index, time }
   out.note({ rule: 'PROTOCOL 3', event: 'timed-batch', index: entry.index })
   broadcastAppend(s, out)

@@ -9,7 +9,7 @@ import { NO_FEATURES } from '../features.js'
 import { compareNodeIds, type Index, type NodeId } from '../ids.js'
 import { voteResult } from '../quorum.js'
 import * as Log from './log.js'
-import { foldFilled, loseSnapshot, reconcile } from './loss.js'
+import { foldFilled, loseSnapshot, reconcileWithShape } from './loss.js'
 import { configurationsIn } from './membership.js'
 import type { EntryId, LogEntry } from './messages.js'
 import type { Options } from './options.js'
@@ -256,7 +256,7 @@ function fold(records: readonly WalRecord[]): Folded {
         break
       case 'Lost':
         setHardState(folded, record.shape)
-        reconcile(folded.log, record.shape)
+        reconcileWithShape(folded.log, record.shape)
         folded.lostTerm = record.shape.term
         break
       case 'SnapshotLost':

@@ -27,7 +27,7 @@ export interface Repair {
 }
 
 /** A snapshot that is being sent to a peer. It is resent only on failure, or after `ticks`. */
-export interface SnapshotOut {
+export interface OutgoingSnapshot {
   readonly index: Index
   ticks: number
 }

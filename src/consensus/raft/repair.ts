@@ -16,7 +16,7 @@ import * as Progress from './progress.js'
 import type { Repair } from './repair-state.js'
 import { takeSnapshot } from './snapshot.js'
 import { configurationOf, type RaftOut, type State } from './state.js'
-import { hearTime } from './time.js'
+import { recordAgreedTime } from './time.js'
 
 /** Election timeouts without a leader after which entries that no peer has are reported as lost. */
 const HOPELESS_TIMEOUTS = 10
@@ -37,7 +37,7 @@ export function fillHoles(s: State, entries: readonly LogEntry[], out: RaftOut):
   if (first === undefined) return 0
   const batch = out.persist({ type: 'Filled', entries: found })
   Log.fill(s.log, found, batch)
-  for (const entry of found) hearTime(s, entry)
+  for (const entry of found) recordAgreedTime(s, entry)
   if (found.some((entry) => entry.configuration !== null))
     s.configurations = configurationsIn(s.log)
   const detail = counted(found.length)

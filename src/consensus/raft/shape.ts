@@ -80,7 +80,7 @@ export const CONFIGURATION_BYTES_MAX = 30_000
  * Maximum size of a configuration until `longMemberLists` is enabled. A release without that
  * feature stops at log metadata of more than 2,048 bytes.
  */
-export const CONFIGURATION_BYTES_BEFORE = 1_300
+export const LEGACY_CONFIGURATION_BYTES_MAX = 1_300
 
 /** Caches encoded configurations, because every WAL batch repeats the current configuration. */
 const ENCODED = new WeakMap<Configuration, Uint8Array>()
@@ -146,7 +146,7 @@ export function configurationBytes(configuration: Configuration): number {
  * Returns the size that a configuration may reach while its members join and are promoted or
  * removed. In a joint configuration each of them can be both an old and a new voter.
  */
-export function reachableBytes(configuration: Configuration): number {
+export function worstCaseConfigurationBytes(configuration: Configuration): number {
   const ids = configuration.members.map(({ id }) => id)
   const lists = { voters: ids, votersOutgoing: ids, learners: [], learnersNext: [] }
   return configurationBytes({

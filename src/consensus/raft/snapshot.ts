@@ -6,14 +6,14 @@ import { assert, present } from '../../base/assert.js'
 import type { SnapshotMeta } from '../contract.js'
 import { addedAt, type NodeId } from '../ids.js'
 import { advanceDurable, applyCommitted } from './commitment.js'
-import { compactLog, coversDamage, dropKeptEntries } from './compaction.js'
+import { compactLog, coversCorruption, dropKeptEntries } from './compaction.js'
 import { becomeFollower } from './election.js'
 import * as Log from './log.js'
 import { configurationAt, configurationsIn } from './membership.js'
 import * as Progress from './progress.js'
 import { noteIfHealed } from './repair.js'
 import { NO_CONFIGURATION, type RaftOut, type State } from './state.js'
-import { hearTime, leaderTime } from './time.js'
+import { leaderTime, recordAgreedTime } from './time.js'
 
 /** Takes a snapshot when enough was applied since the last one. Only one is written at a time. */
 export function maybeTakeSnapshot(s: State, out: RaftOut): void {
@@ -22,7 +22,7 @@ export function maybeTakeSnapshot(s: State, out: RaftOut): void {
   const due =
     entries >= s.options.snapshotEntries ||
     (entries > 0 && s.appliedBytesSinceSnapshot >= s.options.snapshotBytes) ||
-    (entries > 0 && coversDamage(s, s.lastApplied)) ||
+    (entries > 0 && coversCorruption(s, s.lastApplied)) ||
     (entries > 0 && isCheckpointOld(s)) ||
     isWanted(s) ||
     s.snapshotUnreadable
@@ -226,7 +226,7 @@ function restoreTo(s: State, snapshot: SnapshotMeta, out: RaftOut): void {
   s.commitIndex = snapshot.index
   s.lastApplied = snapshot.index
   s.durableIndex = snapshot.index
-  hearTime(s, snapshot)
+  recordAgreedTime(s, snapshot)
   s.appliedBytesSinceSnapshot = 0
   s.takingSnapshotBytes = 0
   s.snapshotUnreadable = false

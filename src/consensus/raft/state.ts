@@ -12,7 +12,7 @@ import type { RaftNote } from './notes.js'
 import type { Options } from './options.js'
 import type { Progress } from './progress.js'
 import type { WalRecord } from './records.js'
-import type { Repair, SnapshotOut } from './repair-state.js'
+import type { OutgoingSnapshot, Repair } from './repair-state.js'
 
 export interface Follower {
   readonly type: 'follower'
@@ -53,7 +53,7 @@ export interface PendingRead {
   readonly from: NodeId | null
 }
 
-export interface Delayed {
+export interface DelayedRequest {
   readonly from: NodeId
   readonly request: Request
   /** Ticks since the request was received. */
@@ -75,7 +75,7 @@ export interface Leader {
   /** Whether requests have to wait for a snapshot. Decided at each tick. */
   isLogFull: boolean
   /** Forwarded requests that wait for log space, by session and seq, in order of arrival. */
-  readonly delayed: Map<string, Delayed>
+  readonly delayed: Map<string, DelayedRequest>
   /**
    * Followers that forwarded requests and need the commit index at once, each with the last log
    * index after its requests. (The name is part of the simulator's public types.)
@@ -186,7 +186,7 @@ export interface State {
   /** The snapshot that is being written. */
   takingSnapshot: SnapshotMeta | null
   /**
-   * Bytes applied since the last complete snapshot (see `weightOf`), and how many of them the
+   * Bytes applied since the last complete snapshot (`snapshotWeightOf`), and how many of them the
    * snapshot in progress covers.
    */
   appliedBytesSinceSnapshot: number
@@ -209,7 +209,7 @@ export interface State {
    */
   damagedThrough: Index
   /** Snapshots sent to peers with damaged logs. */
-  snapshotsOut: Map<NodeId, SnapshotOut>
+  snapshotsOut: Map<NodeId, OutgoingSnapshot>
 }
 
 export type RaftOut = Out<Message, WalRecord, RaftNote>

@@ -6,7 +6,7 @@ import { NO_FEATURES } from '../features.js'
 import type { NodeId } from '../ids.js'
 import { voteResult } from '../quorum.js'
 import { advanceCommit, advanceDurable } from './commitment.js'
-import { measureGains, tickHeldLog } from './compaction.js'
+import { tickHeldLog, trackCatchUp } from './compaction.js'
 import * as Election from './election.js'
 import { awaitsTurn, endFailover, tickFailover } from './failover.js'
 import { onAppendEntries } from './follower-append.js'
@@ -28,7 +28,7 @@ import {
 } from './state.js'
 import { NO_TICK } from './time.js'
 import * as Transfer from './transfer.js'
-import { onArriving, reportSlowSync } from './transit.js'
+import { onMessageInTransit, reportSlowSync } from './transit.js'
 
 /** Messages that belong to a term. */
 type TermMessage = Exclude<Message, FetchEntries | FetchEntriesReply>
@@ -166,7 +166,8 @@ function onTick(s: State, input: Tick, out: RaftOut): void {
   Snapshot.tickSnapshot(s, out)
   tickHeldLog(s, input.holding, out)
   Repair.tickRepair(s, input.isReceivingSnapshot === true, out)
-  if (input.arriving !== undefined) for (const one of input.arriving) onArriving(s, one, out)
+  if (input.arriving !== undefined)
+    for (const one of input.arriving) onMessageInTransit(s, one, out)
   s.electionElapsed++
   if (tickFailover(s, input.disconnected, out)) return
   if (s.role.type === 'leader') return tickLeader(s, s.role, out)
@@ -180,7 +181,7 @@ function tickLeader(s: State, leader: Leader, out: RaftOut): void {
   if (leader.time.at === NO_TICK) leader.time = { base: leader.time.base, at: s.now }
   if (s.electionElapsed >= s.options.electionTicks) {
     s.electionElapsed = 0
-    measureGains(s, leader)
+    trackCatchUp(s, leader)
     if (!quorumActive(s, leader)) {
       // Step down: without a majority, another node may lead already, and clients should not wait
       // here (thesis §6.2).

@@ -18,7 +18,7 @@ export function timeOfLog(s: State): number {
 }
 
 /** Records an agreed time from a message or an entry of the given term. */
-export function hearTime(s: State, { term, time }: { term: number; time: number }): void {
+export function recordAgreedTime(s: State, { term, time }: { term: number; time: number }): void {
   if (term > s.agreedTerm) {
     s.agreedTerm = term
     s.agreedTime = time
@@ -26,7 +26,7 @@ export function hearTime(s: State, { term, time }: { term: number; time: number 
 }
 
 /** Returns the agreed time from which a new leader continues. */
-export function continuedTime(s: State): number {
+export function newLeaderTime(s: State): number {
   assert(lastEntry(s.log).term <= s.agreedTerm, 'an entry is of a later term than its leader')
   return Math.max(timeOfLog(s), s.agreedTime)
 }

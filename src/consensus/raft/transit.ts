@@ -13,7 +13,7 @@ import type { Message } from './messages.js'
 import { diskHangs, type RaftOut, type State } from './state.js'
 
 /** Handles a partly received AppendEntries or Forward. This acknowledges no entry or read. */
-export function onArriving(s: State, { from, term }: Arriving, out: RaftOut): void {
+export function onMessageInTransit(s: State, { from, term }: Arriving, out: RaftOut): void {
   if (term !== s.term) return
   if (s.role.type === 'leader') {
     const p = s.role.progress.get(from)

@@ -103,7 +103,7 @@ export function runAuth(store: Store, auth: AuthRequest, context: AuthContext): 
 }
 
 /** Executes one command of a change that a quorum has signed. Returns why it failed, or null. */
-export function changeAsQuorum(users: AuthStore, auth: AuthRequest): KvError | null {
+export function applyQuorumAuthChange(users: AuthStore, auth: AuthRequest): KvError | null {
   return isForKeys(auth) ? change(users, auth, ROOT, BUILT_IN_ROLES) : AUTH_ERRORS.keysOnly
 }
 

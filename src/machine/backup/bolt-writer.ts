@@ -18,7 +18,7 @@ import {
 } from './bolt-format.js'
 
 /** The entries of one bucket. `items` must return the same entries each time. */
-export interface Content<T> {
+export interface BucketContent<T> {
   readonly name: string
   /** Length of the longest key. */
   readonly keyBytesMax: number
@@ -31,7 +31,7 @@ export interface Content<T> {
 }
 
 /** Maximum size of one chunk of the output stream. */
-export const BLOB_BYTES: number = 32 * 1_024
+export const OUTPUT_CHUNK_BYTES: number = 32 * 1_024
 /** The number of items that one step of `measure` handles. */
 const MEASURED_AT_ONCE = 1_024
 const META_PAGES = 2
@@ -92,8 +92,8 @@ interface Child {
  * Lays out a bucket as a B+ tree. Each leaf gets as many items as fit, and an item that is longer
  * than a page gets its own leaf.
  */
-export class BucketOf<T> implements Bucket {
-  readonly #content: Content<T>
+export class BucketWriter<T> implements Bucket {
+  readonly #content: BucketContent<T>
   /** Number of items in each leaf. */
   readonly #leaves: number[] = []
   /** The page count of each level above the leaves. Empty if there is only one leaf. */
@@ -101,7 +101,7 @@ export class BucketOf<T> implements Bucket {
   pages = 0
   top = 0
 
-  constructor(content: Content<T>) {
+  constructor(content: BucketContent<T>) {
     this.#content = content
   }
 
@@ -208,7 +208,7 @@ class Blob {
   #used = 0
 
   constructor(pages = 1) {
-    this.#bytes = new Uint8Array(Math.max(BLOB_BYTES, pages * PAGE_BYTES))
+    this.#bytes = new Uint8Array(Math.max(OUTPUT_CHUNK_BYTES, pages * PAGE_BYTES))
   }
 
   has(pages: number): boolean {
@@ -222,8 +222,8 @@ class Blob {
   }
 
   *pieces(): Generator<Uint8Array, undefined> {
-    for (let at = 0; at < this.#used; at += BLOB_BYTES)
-      yield this.#bytes.subarray(at, Math.min(at + BLOB_BYTES, this.#used))
+    for (let at = 0; at < this.#used; at += OUTPUT_CHUNK_BYTES)
+      yield this.#bytes.subarray(at, Math.min(at + OUTPUT_CHUNK_BYTES, this.#used))
   }
 }
 

@@ -28,14 +28,14 @@ export const META_KEYS = {
 } as const
 
 /** Quorate's own bucket, which etcd ignores. */
-export const OWN_BUCKET = 'quorate'
+export const QUORATE_BUCKET = 'quorate'
 export const CLUSTER_ID = 'clusterId'
 
 /** Length of an encoded revision: 8 bytes of main revision, `_`, 8 bytes of sub-revision. */
 export const REVISION_BYTES = 17
 const SEPARATOR = 0x5f
 /** The tombstone marker `t`, which etcd appends to the revision of a deletion. */
-export const DELETED = 0x74
+export const TOMBSTONE_MARK = 0x74
 
 export interface Revision {
   readonly main: number

@@ -23,7 +23,7 @@ import type { Store } from '../kv/store.js'
 import { checkCommand } from '../kv/validate.js'
 import { BackupError, type BoltReader } from './bolt-reader.js'
 import { BUCKETS, META_KEYS, readNumber } from './etcd-file.js'
-import { verdictOf } from './etcd-rules.js'
+import { outcomeInEtcd } from './etcd-rules.js'
 import { type EtcdEntry, type EtcdLog, type Fields, fieldsOf } from './etcd-wal.js'
 
 const HEADER = 100
@@ -83,7 +83,7 @@ export class UnknownOutcome extends BackupError {
   }
 }
 
-export interface Replay {
+export interface ReplayInput {
   /** The db file from which the store, including its users, was read. */
   readonly file: Pick<BoltReader, 'entries'>
   /** `log.earlier` must include the entries for which `concernsAlarms` is true. */
@@ -103,7 +103,7 @@ function alarmChangeOf({ request }: EtcdEntry): AlarmRequest | null {
 }
 
 /** Replays the log, then clears and returns the active alarms. Throws BackupError. */
-export function replay(store: Store, { file, log, hash }: Replay): readonly Alarm[] {
+export function replay(store: Store, { file, log, hash }: ReplayInput): readonly Alarm[] {
   // Replay older alarm entries too, because etcd 3.4's file can be ahead of its consistent index:
   // 1. A key is deleted during an alarm. The file gets the index of that entry.
   // 2. A put is rejected, and the alarm is cleared. Neither moves the index.
@@ -142,7 +142,7 @@ function changeAlarms(store: Store, request: AlarmRequest, obeyed: Alarms): void
   if (!was) obeyed.add(request)
 }
 
-interface Execution extends Pick<Replay, 'hash'> {
+interface Execution extends Pick<ReplayInput, 'hash'> {
   readonly index: number
   readonly caller: Caller | null
   readonly obeyed: Alarms
@@ -150,7 +150,7 @@ interface Execution extends Pick<Replay, 'hash'> {
 
 function execute(store: Store, logged: Command, execution: Execution): void {
   const { index, caller, hash } = execution
-  const verdict = verdictOf(store, logged, execution)
+  const verdict = outcomeInEtcd(store, logged, execution)
   if (verdict === 'rejected') return
   const command = withHash(logged, hash)
   const invalid = checkCommand(command)
@@ -188,7 +188,7 @@ function callerOf(header: Fields | null): Caller | null {
 }
 
 /** Replaces a logged password by its hash. Since 3.5, etcd logs the hash itself, in base64. */
-function withHash(command: Command, hash: Replay['hash']): Command {
+function withHash(command: Command, hash: ReplayInput['hash']): Command {
   if (command.type !== 'Auth') return command
   const hashed = <T extends { password: string; hashedPassword: string }>(request: T): T => ({
     ...request,

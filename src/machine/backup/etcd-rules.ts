@@ -14,7 +14,7 @@ import type { Command } from '../kv/commands.js'
 import type { Store } from '../kv/store.js'
 
 /** `doubt` says why some members or versions of etcd execute the request and others do not. */
-export type Verdict = 'executed' | 'rejected' | { readonly doubt: string }
+export type EtcdOutcome = 'executed' | 'rejected' | { readonly doubt: string }
 
 interface Circumstances {
   /** The user in the request's header. */
@@ -23,11 +23,11 @@ interface Circumstances {
   readonly obeyed: Alarms
 }
 
-export function verdictOf(
+export function outcomeInEtcd(
   store: Store,
   command: Command,
   { caller, obeyed }: Circumstances,
-): Verdict {
+): EtcdOutcome {
   const shallow: Command =
     command.type === 'Txn' ? { ...command, request: shallowTxn(command.request) } : command
   if (obeyed.refusal(shallow) !== null) return 'rejected'

@@ -4,25 +4,25 @@ import { varintLength, writeVarint } from '../../base/varint.js'
 import type { FrozenLease, FrozenStore } from '../kv/frozen.js'
 import { kvSize, writeKv } from '../kv/replies.js'
 import type { Version } from '../kv/version.js'
-import { type Bucket, BucketOf, writeBolt } from './bolt-writer.js'
+import { type Bucket, BucketWriter, writeBolt } from './bolt-writer.js'
 import {
   BUCKETS,
   CLUSTER_ID,
-  DELETED,
   LEASE_KEY_BYTES,
   leaseKey,
   leaseValue,
   META_KEYS,
   numberBytes,
-  OWN_BUCKET,
+  QUORATE_BUCKET,
   REVISION_BYTES,
   revisionBytes,
+  TOMBSTONE_MARK,
   writeRevision,
 } from './etcd-file.js'
 import { AUTH_KEYS, nameKey, roleValue, userValue } from './etcd-users.js'
 
 /** The cluster that a backup comes from, and the log position of its state. */
-export interface Origin {
+export interface BackupOrigin {
   /** The cluster's id. A cluster that is restored from the file gets a different one. */
   readonly clusterId: string
   readonly appliedIndex: number
@@ -42,7 +42,7 @@ const STORAGE_VERSION = '3.6.0'
  */
 export function* exportStore(
   store: ExportedStore,
-  origin: Origin,
+  origin: BackupOrigin,
 ): Generator<Uint8Array | number | null, undefined> {
   while (store.gather()) yield null
   const { enabled, revision, users, roles } = store.users
@@ -67,13 +67,13 @@ export function* exportStore(
     entries(BUCKETS.members, []),
     entries(BUCKETS.membersRemoved, []),
     entries(BUCKETS.meta, metaOf(store.compactRevision, origin)),
-    entries(OWN_BUCKET, [[CLUSTER_ID, latin1Encode(origin.clusterId)]]),
+    entries(QUORATE_BUCKET, [[CLUSTER_ID, latin1Encode(origin.clusterId)]]),
   ])
 }
 
 type Entry = readonly [key: string, value: Uint8Array]
 
-function metaOf(compactRevision: number, { appliedIndex, term }: Origin): Entry[] {
+function metaOf(compactRevision: number, { appliedIndex, term }: BackupOrigin): Entry[] {
   const confState = { voters: [1], auto_leave: false }
   const compacted = revisionBytes({ main: Math.max(0, compactRevision), sub: 0 })
   const all: Entry[] = [
@@ -89,7 +89,7 @@ function metaOf(compactRevision: number, { appliedIndex, term }: Origin): Entry[
 
 /** Builds a small bucket from entries that are sorted by key. */
 function entries(name: string, all: readonly Entry[]): Bucket {
-  return new BucketOf<Entry>({
+  return new BucketWriter<Entry>({
     name,
     keyBytesMax: all.reduce((most, [key]) => Math.max(most, key.length), 0),
     items: () => all[Symbol.iterator](),
@@ -101,7 +101,7 @@ function entries(name: string, all: readonly Entry[]): Bucket {
 }
 
 function keys(store: ExportedStore): Bucket {
-  return new BucketOf<Version>({
+  return new BucketWriter<Version>({
     name: BUCKETS.key,
     keyBytesMax: REVISION_BYTES + 1,
     items: () => store.versions(),
@@ -112,7 +112,7 @@ function keys(store: ExportedStore): Bucket {
     },
     writeKey: ({ mod, sub, deleted }, out, at) => {
       writeRevision(out, at, { main: mod, sub })
-      if (deleted) out[at + REVISION_BYTES] = DELETED
+      if (deleted) out[at + REVISION_BYTES] = TOMBSTONE_MARK
     },
     writeValue: (version, out, at) => {
       if (!version.deleted) {
@@ -127,7 +127,7 @@ function keys(store: ExportedStore): Bucket {
 }
 
 function leases(store: ExportedStore): Bucket {
-  return new BucketOf<FrozenLease>({
+  return new BucketWriter<FrozenLease>({
     name: BUCKETS.lease,
     keyBytesMax: LEASE_KEY_BYTES,
     items: () => store.leases(),

@@ -7,7 +7,7 @@ import { latin1Decode } from '../../base/latin1.js'
 import { finish } from '../../base/steps.js'
 import { KeyValue } from '../../gen/etcd/api/mvccpb/kv.js'
 import { AT_REST, LEASE_TTL_S_MAX, LEASE_TTL_S_MIN, type LeaseRecord } from '../kv/leases.js'
-import { Filling } from '../kv/restore.js'
+import { StoreLoader } from '../kv/restore.js'
 import { Store } from '../kv/store.js'
 import { GONE, versionOf } from '../kv/version.js'
 import { SnapshotError } from '../state-machine.js'
@@ -15,14 +15,14 @@ import { BackupError, type BoltReader } from './bolt-reader.js'
 import {
   BUCKETS,
   CLUSTER_ID,
-  DELETED,
   leaseKey,
   META_KEYS,
-  OWN_BUCKET,
+  QUORATE_BUCKET,
   REVISION_BYTES,
   type Revision,
   readLease,
   readRevision,
+  TOMBSTONE_MARK,
 } from './etcd-file.js'
 import { readUsers } from './etcd-users.js'
 import { requireEtcd } from './summary.js'
@@ -79,7 +79,7 @@ export function hasUsers(file: BoltReader): boolean {
 
 /** Returns the id of the Quorate cluster that wrote the file, or null if etcd wrote it. */
 export function originOf(file: BoltReader): string | null {
-  for (const { key, value } of file.entries(OWN_BUCKET))
+  for (const { key, value } of file.entries(QUORATE_BUCKET))
     if (latin1Decode(key) === CLUSTER_ID) return latin1Decode(value)
   return null
 }
@@ -117,7 +117,7 @@ function survey({ leases, compactRevision }: Store, file: BoltReader): Survey {
 }
 
 function fill(store: Store, file: BoltReader, { bases, orphans }: Survey): void {
-  const filling = new Filling(store)
+  const filling = new StoreLoader(store)
   store.revision = Math.max(1, store.compactRevision)
   for (const { at, deleted, key, kv } of changesOf(file)) {
     store.revision = Math.max(store.revision, at.main)
@@ -143,7 +143,7 @@ function* changesOf(file: BoltReader): Generator<Change> {
   for (const { key: revision, value } of file.entries(BUCKETS.key)) {
     const at = readRevision(revision)
     if (at === null) throw new BackupError('it has a malformed revision')
-    const deleted = revision[REVISION_BYTES] === DELETED
+    const deleted = revision[REVISION_BYTES] === TOMBSTONE_MARK
     const kv = decoded(value, at)
     yield { at, deleted, key: latin1Decode(kv.key), kv }
   }

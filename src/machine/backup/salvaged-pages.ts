@@ -6,14 +6,14 @@
 import { concat } from '../../base/bytes.js'
 import { latin1Decode } from '../../base/latin1.js'
 import type { Reader } from '../../base/varint.js'
-import { firstPartOf } from '../kv/change-log.js'
+import { readChangeHeader } from '../kv/change-log.js'
 import { ABOVE_ALL_KEYS, type Interval, union } from '../kv/intervals.js'
 import { entryOf } from '../kv/key-index.js'
 import { type Generation, GONE, type Position, type Version, versionOf } from '../kv/version.js'
 import { isIntact, readPage } from '../pages/checkpoint.js'
-import type { KeptFile, StoredPages } from '../pages/files.js'
+import type { StoredPages, TrackedPageFile } from '../pages/files.js'
 import { PageLocations } from '../pages/locations.js'
-import { loosePage, type Page } from '../pages/page.js'
+import { newDetachedPage, type Page } from '../pages/page.js'
 
 export type PageSource = Pick<StoredPages, 'files' | 'readNow'>
 
@@ -24,7 +24,7 @@ export class SalvagedPages {
   /** Key ranges in which keys or newer versions may be lost. Set once `versions` has finished. */
   unknown: Interval[] = []
   readonly #source: PageSource
-  readonly #files: readonly KeptFile[]
+  readonly #files: readonly TrackedPageFile[]
   readonly #locations = new PageLocations()
   readonly #keysRoot: number
   readonly #versionCount: number
@@ -98,7 +98,7 @@ export class SalvagedPages {
   *#changes(leaves: readonly number[]): Generator<{ found: Found; value: Uint8Array | null }> {
     for (const { at, parts } of this.#parts(leaves)) {
       const bytes = concat(parts)
-      const { keyAt, keyBytes, length, create, version, lease } = firstPartOf(
+      const { keyAt, keyBytes, length, create, version, lease } = readChangeHeader(
         bytes,
         0,
         bytes.length,
@@ -145,7 +145,7 @@ export class SalvagedPages {
     if (location?.file.file == null) return null
     const bytes = this.#source.readNow(location.file.file, location.at, location.bytes)
     if (bytes === null || !isIntact(location, bytes)) return null
-    const page = loosePage(bytes.length)
+    const page = newDetachedPage(bytes.length)
     readPage(page, bytes)
     return page
   }

@@ -1,6 +1,6 @@
 /** Atomically executes the commands of an administrative change that a quorum has signed. */
 import type { UnsignedAdminChange } from '../../consensus/admin-change.js'
-import { changeAsQuorum } from '../auth/auth-commands.js'
+import { applyQuorumAuthChange } from '../auth/auth-commands.js'
 import { AuthStore } from '../auth/auth-store.js'
 import { isDisarmAll } from './alarm-commands.js'
 import { decodeCommand } from './commands.js'
@@ -27,7 +27,7 @@ export function runAdminCommands(
       enabled = request.type === 'Enable'
       continue
     }
-    const error = checkCommand(command) ?? changeAsQuorum(draft, request)
+    const error = checkCommand(command) ?? applyQuorumAuthChange(draft, request)
     if (error !== null) return `command ${at + 1}: ${error.message}`
   }
   auth.restore({ ...draft.records(), enabled })

@@ -27,11 +27,11 @@ const KV_BYTES_MAX = COMMAND_BYTES_MAX + AROUND_BYTES
 
 const NO_BOUND = Number.POSITIVE_INFINITY
 
-export type Step =
+export type TxnStep =
   | { readonly type: 'Range'; readonly request: RangeRequest }
   | { readonly type: 'Put'; readonly request: PutRequest }
   | { readonly type: 'DeleteRange'; readonly request: DeleteRangeRequest }
-  | { readonly type: 'Txn'; readonly steps: readonly Step[] }
+  | { readonly type: 'Txn'; readonly steps: readonly TxnStep[] }
 
 /**
  * Returns whether the response at `revision` is within the size limit. All nodes agree, although
@@ -40,7 +40,7 @@ export type Step =
  */
 export function* answerFits(
   store: Store,
-  steps: readonly Step[],
+  steps: readonly TxnStep[],
   revision = store.revision,
 ): Steps<boolean> {
   const totals: TxnTotals = { steps: 0, reads: [], putBytes: 0 }
@@ -59,7 +59,7 @@ interface TxnTotals {
   putBytes: number
 }
 
-function look(steps: readonly Step[], totals: TxnTotals): void {
+function look(steps: readonly TxnStep[], totals: TxnTotals): void {
   for (const step of steps) {
     totals.steps++
     if (step.type === 'Txn') look(step.steps, totals)
@@ -80,7 +80,7 @@ function kvsMax({ countOnly, limit, rangeEnd }: RangeRequest): number {
 
 function* spend(
   store: Store,
-  steps: readonly Step[],
+  steps: readonly TxnStep[],
   budget: { left: number; readonly putBytes: number; readonly revision: number },
 ): Steps<boolean> {
   for (const step of steps) {
@@ -96,7 +96,7 @@ function* spend(
 
 function* foundBytes(
   store: Store,
-  step: Exclude<Step, { type: 'Txn' }>,
+  step: Exclude<TxnStep, { type: 'Txn' }>,
   revision: number,
 ): Steps<number> {
   if (step.type === 'Range') return (yield* readRange(store, step.request, revision, 0)).size

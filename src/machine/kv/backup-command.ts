@@ -13,7 +13,7 @@ import type { Store } from './store.js'
 
 export const BACKUP_ID_BYTES = 16
 
-export interface BackupOrder {
+export interface BackupRequest {
   /** Chosen at random by the client, so that signatures for an earlier backup cannot be reused. */
   readonly id: Uint8Array
   readonly index: number
@@ -29,7 +29,7 @@ export function runBackup(
   { auth }: Store,
   { caller, command }: Call,
   { index, principal, features }: ApplyContext,
-  ordered: ((order: BackupOrder) => void) | null,
+  ordered: ((order: BackupRequest) => void) | null,
 ): Uint8Array {
   // Return the same error as a 0.5.0 replica: sessions store results, so replicas must agree.
   if (principal === undefined || features?.has('confirmedBackups') !== true)

@@ -8,16 +8,16 @@ import { assert } from '../../base/assert.js'
 import type { Span } from '../../base/bytes.js'
 import { latin1Decode } from '../../base/latin1.js'
 import { Reader, varintLength, writeVarint } from '../../base/varint.js'
-import { CELL_HEAD_BYTES, copy, Probe, SLOT_BYTES } from '../pages/page.js'
+import { CELL_HEAD_BYTES, copy, SearchProbe, SLOT_BYTES } from '../pages/page.js'
 import { Cursor, type Tree } from '../pages/tree.js'
 import type { Generation, Position } from './version.js'
 
-/** A version's first part starts with its `Sums`, then create, version, lengths and lease. */
+/** A version's first part starts with `HashSums`, then create, version, lengths and lease. */
 const SUMS_BYTES = 12
 const PARTS_MAX = 0xffff
 
 /** Prefix sums of hashes over all changes so far, so that hashing a state visits no versions. */
-export interface Sums {
+export interface HashSums {
   /** The first 32-bit half of the version hash, summed over all earlier versions. */
   readonly addedA: number
   /** Both hash halves, summed over the versions that a compaction after this change frees. */
@@ -33,7 +33,7 @@ export interface Change extends Position, Generation {
 
 export class ChangeLog {
   readonly tree: Tree
-  readonly #probe = new Probe()
+  readonly #probe = new SearchProbe()
   readonly #cursor: Cursor
   readonly #partBytes: number
   /** The cursor of the running `visit`, which lets `copyValue` skip the tree search. */
@@ -54,7 +54,7 @@ export class ChangeLog {
     return this.#seek(at, 0).isAt(this.#probe)
   }
 
-  add(change: Omit<Change, 'key'>, key: Span, value: Span, sums: Sums): void {
+  add(change: Omit<Change, 'key'>, key: Span, value: Span, sums: HashSums): void {
     const { create, version, length } = change
     const keyBytes = key.to - key.from
     const lease = change.lease === '0' ? '' : change.lease
@@ -130,13 +130,13 @@ export class ChangeLog {
   }
 
   /** Returns the hash sums stored with the first change at or after `revision`, or null. */
-  sumsFrom(revision: number): Sums | null {
+  sumsFrom(revision: number): HashSums | null {
     const cursor = this.#seek({ mod: revision, sub: 0 }, 0)
     return cursor.here() ? sumsAt(cursor) : null
   }
 
   /** Returns the hash sums stored with the last change in this revision range, or null. */
-  lastSums(from: number, through: number): Sums | null {
+  lastSums(from: number, through: number): HashSums | null {
     const cursor = this.#seek({ mod: through + 1, sub: 0 }, 0)
     if (!cursor.previous() || cursor.leaf.modOf(cursor.slot) < from) return null
     const last = { mod: cursor.leaf.modOf(cursor.slot), sub: cursor.leaf.subOf(cursor.slot) }
@@ -180,7 +180,7 @@ export class ChangeLog {
     const { bytes } = leaf
     const mod = leaf.modOf(slot)
     const sub = leaf.subOf(slot)
-    const first = firstPartOf(bytes, leaf.valueAt(slot), leaf.endOf(slot))
+    const first = readChangeHeader(bytes, leaf.valueAt(slot), leaf.endOf(slot))
     const { create, version, keyBytes, length, lease, keyAt } = first
     if (keyBytes <= this.#partBytes) {
       const key = latin1Decode(bytes, keyAt, keyAt + keyBytes)
@@ -197,7 +197,7 @@ export class ChangeLog {
 }
 
 /** Decodes the metadata that precedes the key in the first cell of a change. */
-export function firstPartOf(
+export function readChangeHeader(
   bytes: Uint8Array,
   from: number,
   to: number,
@@ -223,7 +223,7 @@ function plain({ bytes, from, to }: Span): Span {
   return { bytes: new Uint8Array(bytes.buffer, bytes.byteOffset, to), from, to }
 }
 
-function sumsAt({ leaf, slot }: Cursor): Sums {
+function sumsAt({ leaf, slot }: Cursor): HashSums {
   const at = leaf.valueAt(slot)
   const { view } = leaf
   return {

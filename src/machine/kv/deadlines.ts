@@ -4,7 +4,7 @@
  */
 import { assert } from '../../base/assert.js'
 
-export interface Expiring {
+export interface ExpiringItem {
   readonly number: bigint
   /** The expiry in the log's agreed time (ms). */
   deadline: number
@@ -12,7 +12,7 @@ export interface Expiring {
   place: number
 }
 
-export class Deadlines<T extends Expiring> {
+export class DeadlineHeap<T extends ExpiringItem> {
   readonly #heap: T[] = []
 
   /** The item that expires first. */
@@ -77,6 +77,6 @@ export class Deadlines<T extends Expiring> {
   }
 }
 
-function isBefore(a: Expiring, b: Expiring): boolean {
+function isBefore(a: ExpiringItem, b: ExpiringItem): boolean {
   return a.deadline < b.deadline || (a.deadline === b.deadline && a.number < b.number)
 }

@@ -6,7 +6,7 @@
 
 import type { AuthState } from '../auth/records.js'
 import type { LeaseRecord } from './leases.js'
-import { merged } from './sorting.js'
+import { mergeSorted } from './sorting.js'
 import type { Store } from './store.js'
 import type { Position, Version } from './version.js'
 
@@ -75,7 +75,7 @@ export class FrozenStore {
 
   /** Yields the leases in id order. */
   leases(): Generator<FrozenLease> {
-    return merged(this.#leases, byId)
+    return mergeSorted(this.#leases, byId)
   }
 
   close(): void {

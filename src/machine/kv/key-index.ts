@@ -5,7 +5,7 @@
 import type { Span } from '../../base/bytes.js'
 import { latin1Decode } from '../../base/latin1.js'
 import { Reader, varintLength, writeVarint } from '../../base/varint.js'
-import { type Page, Probe } from '../pages/page.js'
+import { type Page, SearchProbe } from '../pages/page.js'
 import { Cursor, type Tree } from '../pages/tree.js'
 import type { Bounds, Generation, Position } from './version.js'
 
@@ -31,7 +31,7 @@ export interface Entry extends Position, Generation {
 
 export class KeyIndex {
   readonly tree: Tree
-  readonly #probe = new Probe()
+  readonly #probe = new SearchProbe()
   readonly #cursor: Cursor
   /** The id of the leaf that the cursor was on at the last `pack` call. */
   #packedAt = -1

@@ -25,7 +25,7 @@ import type {
 import { runAdminCommands } from './admin-commands.js'
 import { isAlarmQuery } from './alarm-commands.js'
 import { ALARMS_MAX, type Alarm, VOTED_ALARM } from './alarms.js'
-import { type BackupOrder, isBackupCommand, runBackup } from './backup-command.js'
+import { type BackupRequest, isBackupCommand, runBackup } from './backup-command.js'
 import { readableChanges } from './changes.js'
 import { CheckedCommands } from './checked-commands.js'
 import { COMMAND_BYTES_MAX, type Command, CommandTag, decodeCommand } from './commands.js'
@@ -105,7 +105,7 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
   #listener: StoreListener | null = null
   #follower: StoreFollower | null = null
   #tokens: TokenListener | null = null
-  #backups: ((order: BackupOrder) => void) | null = null
+  #backups: ((order: BackupRequest) => void) | null = null
   #changedUser: string | null = null
   /** Agreed time of the last entry (ms). */
   #time = 0
@@ -242,7 +242,7 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
   }
 
   /** Sets the only listener for applied backup commands. The listener may `freeze` the store. */
-  listenBackups(listener: (order: BackupOrder) => void): void {
+  listenBackups(listener: (order: BackupRequest) => void): void {
     this.#backups = listener
   }
 

@@ -16,8 +16,8 @@ import type { ApplyContext } from '../state-machine.js'
 import { KV_ERRORS, type KvError } from './errors.js'
 import { compareLeases, leaseLength, writeLease } from './lease-id.js'
 import { AT_REST, LEASE_TTL_S_MAX, LEASE_TTL_S_MIN, type Lease } from './leases.js'
-import { ANSWER_BYTES_MAX, encodeError, encodeMessage, withList } from './replies.js'
-import { Foremost } from './sorting.js'
+import { ANSWER_BYTES_MAX, appendRepeatedField, encodeError, encodeMessage } from './replies.js'
+import { TopK } from './sorting.js'
 import type { Store } from './store.js'
 
 /** Tags of the lists in the responses, and of the id in a list of leases. */
@@ -111,7 +111,7 @@ export function* timeToLive(
     grantedTTL: known ? lease.ttl : 0,
     keys: [],
   })
-  return yield* withList(head, KEYS_TAG, keys, {
+  return yield* appendRepeatedField(head, KEYS_TAG, keys, {
     sizeOf: (key) => key.length,
     write: (out, at, key) => {
       for (let i = 0; i < key.length; i++) out[at + i] = key.charCodeAt(i)
@@ -123,14 +123,14 @@ export function* listLeases(store: Store): Steps<Uint8Array> {
   const head = encodeMessage(LeaseLeasesResponse, { header: headerOf(store), leases: [] })
   // Copy the leases, because they may be renewed between the steps of a query.
   const leases = Array.from(store.leases.all(), ({ id, deadline }) => ({ id, deadline }))
-  const sorting = new Foremost<Pick<Lease, 'id' | 'deadline'>>(
+  const sorting = new TopK<Pick<Lease, 'id' | 'deadline'>>(
     (a, b) => a.deadline - b.deadline || compareLeases(a.id, b.id),
   )
   for (const [i, lease] of leases.entries()) {
     sorting.add(lease)
     if (i % store.limits.stepKeys === store.limits.stepKeys - 1) yield
   }
-  return yield* withList(head, LEASES_TAG, yield* sorting.sorted(), {
+  return yield* appendRepeatedField(head, LEASES_TAG, yield* sorting.sorted(), {
     sizeOf: ({ id }) => 1 + leaseLength(id),
     write: (out, at, { id }) => {
       out[at] = ID_TAG

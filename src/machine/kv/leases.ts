@@ -8,7 +8,7 @@
  */
 import { assert } from '../../base/assert.js'
 import { Hasher } from '../hash.js'
-import { Deadlines, type Expiring } from './deadlines.js'
+import { DeadlineHeap, type ExpiringItem } from './deadlines.js'
 import type { Versions } from './version.js'
 
 /** Limits of the TTL (s). A shorter one is raised to the minimum; a longer one is rejected. */
@@ -42,7 +42,7 @@ export interface Lease {
 /** The stored fields of a lease. */
 export type LeaseRecord = Omit<Lease, 'keys'>
 
-class LeaseEntry implements Lease, Expiring {
+class LeaseEntry implements Lease, ExpiringItem {
   readonly id: string
   readonly number: bigint
   readonly ttl: number
@@ -93,7 +93,7 @@ export class Leases {
   /** Called when a lease is added, and with null when it is removed. */
   onChange: ((id: string, ttl: number | null) => void) | null = null
   readonly #byId = new Map<string, LeaseEntry>()
-  readonly #deadlines = new Deadlines<LeaseEntry>()
+  readonly #deadlines = new DeadlineHeap<LeaseEntry>()
   readonly #hasher = new Hasher()
   #sumA = 0
   #sumB = 0

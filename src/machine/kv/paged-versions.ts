@@ -8,7 +8,7 @@ import { latin1Decode } from '../../base/latin1.js'
 import type { Reader, Writer } from '../../base/varint.js'
 import { Hasher } from '../hash.js'
 import type { StoredPages } from '../pages/files.js'
-import { Probe } from '../pages/page.js'
+import { SearchProbe } from '../pages/page.js'
 import { Pages } from '../pages/pages.js'
 import { Cursor, newTree, type Tree } from '../pages/tree.js'
 import { type Change, ChangeLog } from './change-log.js'
@@ -63,7 +63,7 @@ export class PagedVersions implements Versions {
   readonly #changes: ChangeLog
   /** The index by lease, with one cell `LEASE:KEY` for each attached key. */
   readonly #leases: Tree
-  readonly #probe = new Probe()
+  readonly #probe = new SearchProbe()
   readonly #hasher = new Hasher()
   /** A slab for copies of small values, since a separate buffer takes three times as long. */
   #slab = EMPTY

@@ -8,7 +8,7 @@ import { Reader } from '../../base/varint.js'
 import { Hasher } from '../hash.js'
 import { COMMAND_BYTES_MAX, CommandTag } from './commands.js'
 import { PutFields } from './put-fields.js'
-import { encodeReply, sized } from './replies.js'
+import { encodeReply, withEncodedSize } from './replies.js'
 import type { Store } from './store.js'
 import { STEP_OPERATIONS } from './txn.js'
 import { TXN_OPS_MAX } from './validate.js'
@@ -53,7 +53,7 @@ export function* runPlainPuts(store: Store, puts: readonly PlainPut[]): Steps<Ui
     store.put(key, value, '0')
   }
   const revision = store.visibleRevision
-  const reply = sized({ type: 'Put', revision, prev: null })
+  const reply = withEncodedSize({ type: 'Put', revision, prev: null })
   const responses = puts.map(() => reply)
-  return yield* encodeReply(sized({ type: 'Txn', revision, succeeded: true, responses }))
+  return yield* encodeReply(withEncodedSize({ type: 'Txn', revision, succeeded: true, responses }))
 }

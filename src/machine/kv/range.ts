@@ -4,8 +4,15 @@ import { latin1Decode } from '../../base/latin1.js'
 import type { Steps } from '../../base/steps.js'
 import type { RangeRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { KV_ERRORS, type KvError } from './errors.js'
-import { ANSWER_BYTES_MAX, KvList, kvSize, type Reply, sized, writeRangeKvs } from './replies.js'
-import { Foremost, type Order } from './sorting.js'
+import {
+  ANSWER_BYTES_MAX,
+  KvList,
+  kvSize,
+  type Reply,
+  withEncodedSize,
+  writeRangeKvs,
+} from './replies.js'
+import { type Order, TopK } from './sorting.js'
 import type { KeyRange, Store } from './store.js'
 import type { Version } from './version.js'
 import { countAt, walk } from './walk.js'
@@ -60,7 +67,10 @@ export function* readRange(
   }
   const kvs = list.items
   const rest = measured.count > 0 ? restWriter(store, request, revision, measured) : undefined
-  return sized({ type: 'Range', revision: visible, kvs, rest, keysOnly, more, count }, list.bytes)
+  return withEncodedSize(
+    { type: 'Range', revision: visible, kvs, rest, keysOnly, more, count },
+    list.bytes,
+  )
 }
 
 /** Returns a function that encodes the keys that `readRange` only measured into the response. */
@@ -104,7 +114,7 @@ function* readKvs(
   const most = request.limit > 0 ? request.limit + 1 : Number.POSITIVE_INFINITY
   // As in etcd, with a sort target but no order and no filter, the limit applies before sorting.
   const fetchMax = !filtered && request.sortOrder === SORT_NONE ? most : Number.POSITIVE_INFINITY
-  const foremost = new Foremost(order, most)
+  const foremost = new TopK(order, most)
   let fetched = 0
   let bytes = 0
   yield* walk(store, range, revision, (version) => {

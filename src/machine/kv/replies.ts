@@ -64,7 +64,7 @@ type Unsized<T> = T extends { size: number } ? Omit<T, 'size'> : never
  * Adds the encoded length to a reply. Frequent replies avoid object spread, which takes a
  * microsecond. `kvsBytes`: the encoded size of the keys and values, if already known.
  */
-export function sized(reply: Unsized<Reply>, kvsBytes?: number): Reply {
+export function withEncodedSize(reply: Unsized<Reply>, kvsBytes?: number): Reply {
   const header = reply.revision === null ? 2 : headerSize(reply.revision)
   switch (reply.type) {
     case 'Range': {
@@ -130,7 +130,7 @@ export function encodeMessage<T>(
 }
 
 /** Adds a repeated field, which must be the last one, to an encoded result. */
-export function* withList<T>(
+export function* appendRepeatedField<T>(
   result: Uint8Array,
   tag: number,
   items: readonly T[],

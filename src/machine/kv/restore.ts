@@ -25,7 +25,7 @@ export function* restoreStore(
   stored: StoredPages | null,
   isPartial = false,
 ): Steps<void> {
-  const filling = new Filling(store)
+  const filling = new StoreLoader(store)
   let paged: PagedVersions | null = null
   const users = new AuthReader()
   /** The index in CHUNK_ORDER of the last chunk read. */
@@ -140,7 +140,7 @@ function readAlarm(reader: Reader, store: Store): void {
 }
 
 /** Loads the versions of a snapshot or backup into an empty store whose compact revision is set. */
-export class Filling {
+export class StoreLoader {
   bases = 0
   events = 0
   readonly #store: Store

@@ -13,7 +13,13 @@ import type { Counts } from './counts.js'
 import { KV_ERRORS, type KvError } from './errors.js'
 import { grantLease, keepAlive, listLeases, revokeLease, timeToLive } from './lease-commands.js'
 import { checkReadRevision, readRange } from './range.js'
-import { ANSWER_BYTES_MAX, encodeError, encodeReply, type Reply, sized } from './replies.js'
+import {
+  ANSWER_BYTES_MAX,
+  encodeError,
+  encodeReply,
+  type Reply,
+  withEncodedSize,
+} from './replies.js'
 import type { Store } from './store.js'
 import { runTxn } from './txn.js'
 import { checkPutState, runDeleteRange, runPut } from './writes.js'
@@ -122,7 +128,7 @@ function* runOnKeys(store: Store, command: KeyCommand, run: RunContext): Steps<R
       run.compacting(revision)
       store.compact(revision)
       run.compacted()
-      return sized({ type: 'Compact', revision: store.revision })
+      return withEncodedSize({ type: 'Compact', revision: store.revision })
     }
     case 'Refused':
       return command.error

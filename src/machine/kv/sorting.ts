@@ -11,7 +11,7 @@ const RUN_ITEMS = 1_024
  * A stable top-k sort: returns the first `max` items of an order. Items that cannot be among them
  * are not kept.
  */
-export class Foremost<T> {
+export class TopK<T> {
   readonly #order: Order<T>
   readonly #max: number
   readonly #runs: T[][] = []
@@ -37,7 +37,7 @@ export class Foremost<T> {
     if (this.#runs.length === 1) return only
     yield
     const found: T[] = []
-    for (const item of merged(this.#runs, this.#order)) {
+    for (const item of mergeSorted(this.#runs, this.#order)) {
       found.push(item)
       if (found.length >= this.#max) break
       if (found.length % RUN_ITEMS === 0) yield
@@ -72,7 +72,7 @@ interface SortedRun<T> {
  * Yields the items of several sorted, non-empty runs in order, with a heap of their next items.
  * Equal ones come in the order of the runs.
  */
-export function* merged<T>(runs: readonly (readonly T[])[], order: Order<T>): Generator<T> {
+export function* mergeSorted<T>(runs: readonly (readonly T[])[], order: Order<T>): Generator<T> {
   const before = (a: SortedRun<T>, b: SortedRun<T>): number =>
     order(a.next, b.next) || a.number - b.number
   const heap = runs.map(

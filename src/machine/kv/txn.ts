@@ -18,7 +18,7 @@ import { answerFits } from './answer-size.js'
 import { KV_ERRORS, type KvError } from './errors.js'
 import { compareLeases } from './lease-id.js'
 import { keyRange, readRange } from './range.js'
-import { type Reply, sized } from './replies.js'
+import { type Reply, withEncodedSize } from './replies.js'
 import type { Store } from './store.js'
 import type { Version } from './version.js'
 import { hasNewer, walk } from './walk.js'
@@ -62,7 +62,12 @@ export function* runTxn(
     readAt === null ? Number.POSITIVE_INFINITY : store.limits.collectedBytesMax / plan.steps.length
   const responses = yield* run(store, plan, readAt, { operations: 0, collectedBytesMax })
   const { succeeded } = plan
-  return sized({ type: 'Txn', revision: readAt ?? store.visibleRevision, succeeded, responses })
+  return withEncodedSize({
+    type: 'Txn',
+    revision: readAt ?? store.visibleRevision,
+    succeeded,
+    responses,
+  })
 }
 
 /** Whether the transaction only reads. As in etcd, it is false if there is a nested Txn. */
@@ -180,7 +185,7 @@ function* runStep(
       return yield* runDeleteRange(store, step.request)
     case 'Txn': {
       const responses = yield* run(store, step, readAt, done)
-      return sized({ type: 'Txn', revision: null, succeeded: step.succeeded, responses })
+      return withEncodedSize({ type: 'Txn', revision: null, succeeded: step.succeeded, responses })
     }
   }
 }

@@ -25,7 +25,7 @@ export const TXN_OPS_MAX = 128
  * Maximum number of ranges in a whole transaction, nested ones and comparisons included. etcd only
  * limits each list.
  */
-export const TXN_WALKS_MAX = 128
+export const TXN_RANGES_MAX = 128
 /** Maximum number of leases that one command renews. */
 export const KEEP_ALIVES_MAX = 4_096
 
@@ -47,7 +47,7 @@ export function checkCommand(command: Command): KvError | null {
     case 'Txn':
       return (
         checkTxn(command.request, TXN_OPS_MAX) ??
-        (walksOf(command.request) > TXN_WALKS_MAX ? KV_ERRORS.tooManyOps : null) ??
+        (walksOf(command.request) > TXN_RANGES_MAX ? KV_ERRORS.tooManyOps : null) ??
         checkBranches(command.request)
       )
     case 'LeaseGrant':

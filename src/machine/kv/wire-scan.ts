@@ -19,11 +19,11 @@ const TXN_LIST_MAX = 1_024
  */
 export const TXN_PARTS_MAX = 200_000
 
-export type Shape = 'flat' | 'txn' | 'op'
+export type MessageKind = 'flat' | 'txn' | 'op'
 
 export type ScanResult = 'ok' | 'malformed' | 'too-many'
 
-export function scanMessage(bytes: Uint8Array, from: number, shape: Shape): ScanResult {
+export function scanMessage(bytes: Uint8Array, from: number, shape: MessageKind): ScanResult {
   const work = [{ from, to: bytes.length, shape, depth: 1 }]
   let parts = 0
   /** The length of each list of the current transaction, by field number. */
@@ -91,7 +91,7 @@ function skipVarint(reader: Reader): boolean {
   return false
 }
 
-function innerShape(shape: Shape, field: number): Shape {
+function innerShape(shape: MessageKind, field: number): MessageKind {
   if (shape === 'txn') return field === 2 || field === 3 ? 'op' : 'flat'
   if (shape === 'op') return field === 4 ? 'txn' : 'flat'
   return 'flat'

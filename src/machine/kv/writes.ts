@@ -5,7 +5,7 @@ import type { Steps } from '../../base/steps.js'
 import type { DeleteRangeRequest, PutRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { KV_ERRORS, type KvError } from './errors.js'
 import { keyRange } from './range.js'
-import { KvList, PREVS_TAG, type Reply, sized } from './replies.js'
+import { KvList, PREVS_TAG, type Reply, withEncodedSize } from './replies.js'
 import type { Store } from './store.js'
 import type { Version } from './version.js'
 import { walk } from './walk.js'
@@ -37,7 +37,7 @@ export function runPut(store: Store, request: PutRequest): Reply {
   const lease = request.ignoreLease ? (before?.lease ?? '0') : request.lease
   store.put(spanOf(request.key), spanOf(value), lease)
   const prev = request.prevKv ? before : null
-  return sized({ type: 'Put', revision: store.visibleRevision, prev })
+  return withEncodedSize({ type: 'Put', revision: store.visibleRevision, prev })
 }
 
 export function* runDeleteRange(store: Store, request: DeleteRangeRequest): Steps<Reply> {
@@ -58,5 +58,5 @@ export function* runDeleteRange(store: Store, request: DeleteRangeRequest): Step
     yield
   }
   const revision = store.visibleRevision
-  return sized({ type: 'DeleteRange', revision, deleted, prevs: list.items }, list.bytes)
+  return withEncodedSize({ type: 'DeleteRange', revision, deleted, prevs: list.items }, list.bytes)
 }

@@ -5,11 +5,11 @@
 import { assert, present } from '../../base/assert.js'
 import { crc32c } from '../../base/crc32c.js'
 import { Writer } from '../../base/varint.js'
-import type { KeptFile, PageFile, PageWrite } from './files.js'
+import type { PageFile, PageWrite, TrackedPageFile } from './files.js'
 import { HEAD_BYTES, type PageLocation, type PageLocations } from './locations.js'
 import { copy, copyRowOf, type Page, rowOf, SLOT_BYTES } from './page.js'
 import type { PageLimits, Pages } from './pages.js'
-import { Rows } from './rows.js'
+import { NumberTable } from './rows.js'
 import type { Slabs } from './slabs.js'
 
 /** The fields of a page table row: file number plus 1, offset, length and checksum. */
@@ -21,8 +21,8 @@ interface Setup {
   /** The number of page ids, and the number of checkpoints including this one. */
   readonly pages: number
   readonly checkpoints: number
-  readonly kept: readonly KeptFile[]
-  readonly newFile: KeptFile
+  readonly kept: readonly TrackedPageFile[]
+  readonly newFile: TrackedPageFile
 }
 
 export class Checkpoint implements PageWrite {
@@ -32,7 +32,7 @@ export class Checkpoint implements PageWrite {
   readonly #limits: PageLimits
   readonly #setup: Setup
   readonly #pages: number
-  readonly #table = new Rows(FIELDS)
+  readonly #table = new NumberTable(FIELDS)
   /** The next page id to write. All lower ids are already in the page table. */
   #next = 0
   #bytes = 0

@@ -57,7 +57,7 @@ export function unlessUnreadable(task: () => void): () => void {
 }
 
 /** A page file, with the bookkeeping that decides whether to keep it. */
-export interface KeptFile {
+export interface TrackedPageFile {
   /** A positive id that is unique among the store's files since startup. */
   readonly serial: number
   /** Null while the file is being written, and permanently if that failed. */
@@ -88,8 +88,8 @@ interface Choice {
  * Returns the files that a checkpoint keeps, oldest first. The pages of the others are rewritten.
  * So there are few files, they are mostly live, and every file is eventually rewritten.
  */
-export function filesToKeep(files: readonly KeptFile[], choice: Choice): KeptFile[] {
-  const bytesOf = ({ file }: KeptFile): number => file?.bytes ?? 0
+export function filesToKeep(files: readonly TrackedPageFile[], choice: Choice): TrackedPageFile[] {
+  const bytesOf = ({ file }: TrackedPageFile): number => file?.bytes ?? 0
   const kept = new Set(files.filter(({ file, liveBytes }) => file !== null && liveBytes > 0))
   const [oldest] = kept
   if (oldest !== undefined && oldest.liveBytes <= choice.renewedBytes) kept.delete(oldest)
@@ -97,7 +97,7 @@ export function filesToKeep(files: readonly KeptFile[], choice: Choice): KeptFil
   const live = [...kept].reduce((sum, one) => sum + one.liveBytes, written)
   let dead = [...kept].reduce((sum, one) => sum + bytesOf(one) - one.liveBytes, 0)
   const deadShareMax = choice.isDefragmenting === true ? DEFRAGMENTED_SHARE_MAX : DEAD_SHARE_MAX
-  const liveShare = (one: KeptFile): number => one.liveBytes / bytesOf(one)
+  const liveShare = (one: TrackedPageFile): number => one.liveBytes / bytesOf(one)
   for (const one of [...kept].sort((a, b) => liveShare(a) - liveShare(b))) {
     if (dead <= deadShareMax * live) break
     kept.delete(one)

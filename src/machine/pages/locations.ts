@@ -2,15 +2,15 @@
 import { present } from '../../base/assert.js'
 import type { Reader } from '../../base/varint.js'
 import { demand } from '../state-machine.js'
-import type { KeptFile } from './files.js'
-import { Rows } from './rows.js'
+import type { TrackedPageFile } from './files.js'
+import { NumberTable } from './rows.js'
 
 /** The header of a page on disk: its level and cell count. The slots and cells follow. */
 export const HEAD_BYTES = 5
 
 export interface PageLocation {
   readonly id: number
-  readonly file: KeptFile
+  readonly file: TrackedPageFile
   readonly at: number
   readonly bytes: number
   readonly checksum: number
@@ -25,9 +25,9 @@ const NEXT = 4
 const FIELDS = 5
 
 export class PageLocations {
-  readonly #rows = new Rows(FIELDS)
+  readonly #rows = new NumberTable(FIELDS)
   /** The files that have pages, by their serial numbers. */
-  readonly #files = new Map<number, KeptFile>()
+  readonly #files = new Map<number, TrackedPageFile>()
   /** For each restored file, by file number, the ids of its first and last page. */
   readonly #ends = new Map<number, { readonly first: number; last: number }>()
 
@@ -60,7 +60,7 @@ export class PageLocations {
   }
 
   /** Reads a row of a checkpoint's table. Returns false for an unused id. Throws SnapshotError. */
-  read(reader: Reader, id: number, files: readonly KeptFile[]): boolean {
+  read(reader: Reader, id: number, files: readonly TrackedPageFile[]): boolean {
     const number = reader.varint() - 1
     if (number < 0) return false
     const [file, at, bytes] = [files[number], reader.varint(), reader.varint()]

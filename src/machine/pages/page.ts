@@ -21,7 +21,7 @@ export const CHILD_BYTES = 8
 const PROBE_BYTES = 256
 
 /** A search key, encoded like the beginning of a cell. */
-export class Probe {
+export class SearchProbe {
   bytes: Uint8Array = new Uint8Array(PROBE_BYTES)
   view: DataView = new DataView(this.bytes.buffer)
 
@@ -92,7 +92,7 @@ export function slabIn(part: Int32Array, row: number): number {
 }
 
 /** Returns an empty page that is in no tree and no slab. */
-export function loosePage(size: number): Page {
+export function newDetachedPage(size: number): Page {
   const page = new Page(0, new Int32Array(ROW_FIELDS))
   page.place(memoryOf(size), 0, size)
   return page
@@ -250,21 +250,21 @@ export class Page {
     return this.valueAt(slot) + this.view.getUint16(this.cellAt(slot) + VALUE_LENGTH)
   }
 
-  hasKey(slot: number, probe: Probe): boolean {
+  hasKey(slot: number, probe: SearchProbe): boolean {
     const at = this.cellAt(slot)
     const length = this.view.getInt32(at)
     return length === probe.view.getInt32(0) && sharedBytes(this.view, at, probe.view, 0) === length
   }
 
   /** Returns a negative number if the cell is before the probe, and 0 if it is the same. */
-  compare(slot: number, probe: Probe): number {
+  compare(slot: number, probe: SearchProbe): number {
     const at = this.cellAt(slot)
     const shared = sharedBytes(this.view, at, probe.view, 0)
     return order(this.view, at, probe.view, shared)
   }
 
   /** Returns the first slot at or after the probe, or in an inner page the child to descend to. */
-  search(probe: Probe): number {
+  search(probe: SearchProbe): number {
     const inner = this.level > 0 ? 1 : 0
     let low = inner
     let high = this.count

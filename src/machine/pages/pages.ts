@@ -6,9 +6,15 @@ import { assert, present } from '../../base/assert.js'
 import type { Steps } from '../../base/steps.js'
 import type { Reader } from '../../base/varint.js'
 import { Checkpoint, isIntact, readPage } from './checkpoint.js'
-import { filesToKeep, type KeptFile, PageError, type PageFile, type StoredPages } from './files.js'
+import {
+  filesToKeep,
+  PageError,
+  type PageFile,
+  type StoredPages,
+  type TrackedPageFile,
+} from './files.js'
 import { HEAD_BYTES, type PageLocation, PageLocations } from './locations.js'
-import { loosePage, type Page, rowOf } from './page.js'
+import { newDetachedPage, type Page, rowOf } from './page.js'
 import { Slabs } from './slabs.js'
 
 export interface PageLimits {
@@ -37,11 +43,11 @@ export class Pages {
   #ids = 0
   readonly #freeIds: number[] = []
   /** The page files in use, oldest first. */
-  #files: KeptFile[]
+  #files: TrackedPageFile[]
   readonly #stored: StoredPages | null
   /** Set after a page could not be read, which may have left a tree half changed. */
   #isBroken = false
-  #copy = loosePage(0)
+  #copy = newDetachedPage(0)
   #checkpoints = 0
   #checkpoint: Checkpoint | null = null
   #changedBytes = 0
@@ -118,7 +124,7 @@ export class Pages {
 
   /** Returns a scratch copy outside any tree, which is valid until the next call. */
   copyOf(page: Page): Page {
-    if (this.#copy.size < page.size) this.#copy = loosePage(page.size)
+    if (this.#copy.size < page.size) this.#copy = newDetachedPage(page.size)
     this.#copy.fill(page.level, page.slots, page.cells)
     return this.#copy
   }
@@ -231,6 +237,6 @@ export class Pages {
   }
 }
 
-function keptFile(serial: number, file: PageFile | null, number: number): KeptFile {
+function keptFile(serial: number, file: PageFile | null, number: number): TrackedPageFile {
   return { serial, file, liveBytes: 0, number }
 }

@@ -3,7 +3,7 @@
 const PART_BITS = 10
 const PART_ROWS = 1 << PART_BITS
 
-export class Rows {
+export class NumberTable {
   readonly #fields: number
   readonly #parts: (Float64Array | null)[] = []
 

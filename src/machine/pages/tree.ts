@@ -10,14 +10,14 @@
  */
 import { assert, present } from '../../base/assert.js'
 import type { Span } from '../../base/bytes.js'
-import { CHILD_BYTES, loosePage, type Page, Probe, SLOT_BYTES } from './page.js'
+import { CHILD_BYTES, newDetachedPage, type Page, SearchProbe, SLOT_BYTES } from './page.js'
 import type { Pages } from './pages.js'
 
 /** Sibling pages are merged if together they fill at most this fraction of a page. */
 const JOINED_SHARE_MAX = 0.9
 
 /** The leaf of a cursor that has not been used. */
-const NOWHERE = loosePage(0)
+const NOWHERE = newDetachedPage(0)
 
 export interface Tree {
   readonly pages: Pages
@@ -52,7 +52,7 @@ export class Cursor {
   }
 
   /** Moves to the probe's cell, or to where it would be inserted. */
-  seek(probe: Probe): this {
+  seek(probe: SearchProbe): this {
     let page = this.#root()
     while (page.level > 0) page = this.#descend(page, page.search(probe))
     this.leaf = page
@@ -61,7 +61,7 @@ export class Cursor {
   }
 
   /** Like `seek`, but faster if the probe sorts last. Only for the tree's sole writer. */
-  seekFromEnd(probe: Probe): this {
+  seekFromEnd(probe: SearchProbe): this {
     const { leaf } = this.#atEndAfter === this.#tree.pages.shrinks ? this : this.seekEnd()
     this.slot = leaf.count
     return this.slot > 0 && leaf.compare(this.slot - 1, probe) < 0 ? this : this.seek(probe)
@@ -124,7 +124,7 @@ export class Cursor {
   }
 
   /** True if the cursor is at the probe's cell. Call it right after `seek`. */
-  isAt(probe: Probe): boolean {
+  isAt(probe: SearchProbe): boolean {
     return this.slot < this.leaf.count && this.leaf.compare(this.slot, probe) === 0
   }
 
@@ -146,7 +146,7 @@ export class Cursor {
    * Inserts a cell of weight 0 at the position that `seek` found, and stays on it. Returns the
    * offset of its value in the leaf.
    */
-  insert(probe: Probe, valueBytes: number): number {
+  insert(probe: SearchProbe, valueBytes: number): number {
     const { pages } = this.#tree
     const head = { bytes: probe.bytes, from: 0, to: probe.length }
     const bytes = SLOT_BYTES + head.to + valueBytes
@@ -278,7 +278,7 @@ export class Cursor {
     const page = this.#pageAt(depth)
     if (depth === 0) {
       const root = pages.add(page.level + 1)
-      const lowest = new Probe()
+      const lowest = new SearchProbe()
       this.#link(root, 0, { bytes: lowest.bytes, from: 0, to: lowest.length }, page)
       tree.root = root.id
       return

@@ -15,7 +15,7 @@ import { Batch } from './batch.js'
 import { CatchUpQueue } from './catch-up-queue.js'
 import { type BatchLimits, batchSince, type WatchSource } from './events.js'
 import { LargeRevisions } from './large-revision.js'
-import { isOfKind, type Watcher, type WatchRange, type WatchSink, wants } from './watcher.js'
+import { passesFilters, type Watcher, type WatchRange, type WatchSink, wants } from './watcher.js'
 import { WatcherIndex } from './watcher-index.js'
 
 export interface WatchLimits extends BatchLimits {
@@ -398,5 +398,5 @@ function ownOf(watcher: Watcher, events: readonly Version[]): readonly Version[]
   const first = events[0]
   if (first === undefined || (first.mod >= watcher.next && !watcher.noPut && !watcher.noDelete))
     return events
-  return events.filter((version) => isOfKind(watcher, version))
+  return events.filter((version) => passesFilters(watcher, version))
 }

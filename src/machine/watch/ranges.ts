@@ -55,11 +55,16 @@ export function withoutRange<T extends Ranged>(
 }
 
 /** Whether any range contains the key. */
-export function holds(tree: RangeTree<Ranged>, key: string): boolean {
+export function anyRangeContains(tree: RangeTree<Ranged>, key: string): boolean {
   if (tree === null || (tree.furthest !== null && key >= tree.furthest)) return false
   const { key: begin, end } = tree.item.range
-  if (key < begin) return holds(tree.left, key)
-  return end === null || key < end || holds(tree.left, key) || holds(tree.right, key)
+  if (key < begin) return anyRangeContains(tree.left, key)
+  return (
+    end === null ||
+    key < end ||
+    anyRangeContains(tree.left, key) ||
+    anyRangeContains(tree.right, key)
+  )
 }
 
 /**

@@ -1,7 +1,14 @@
 /** Finds the watchers that a change concerns, by the key or the range that they watch. */
 import type { Version } from '../kv/version.js'
 import type { Batch } from './batch.js'
-import { findRange, holding, holds, type RangeTree, withoutRange, withRange } from './ranges.js'
+import {
+  anyRangeContains,
+  findRange,
+  holding,
+  type RangeTree,
+  withoutRange,
+  withRange,
+} from './ranges.js'
 import type { Watcher, WatchRange } from './watcher.js'
 
 /** All watchers of the same key or range. */
@@ -13,7 +20,7 @@ interface Group {
 }
 
 /** Events of a batch, and the watchers that receive them. */
-export interface Match {
+export interface WatcherMatch {
   readonly watchers: Iterable<Watcher>
   readonly events: readonly Version[]
 }
@@ -44,7 +51,7 @@ export class WatcherIndex {
 
   /** Whether a watched key or range covers this key. */
   covers(key: string): boolean {
-    return this.#keys.has(key) || holds(this.#ranges, key)
+    return this.#keys.has(key) || anyRangeContains(this.#ranges, key)
   }
 
   /** All watchers, including those added during the iteration. */
@@ -77,7 +84,7 @@ export class WatcherIndex {
    * meanwhile, and watchers added meanwhile may appear too. Yields null after a lookup without a
    * match, so that the caller can check its time budget.
    */
-  *matches(batch: Batch): Generator<Match | null, void> {
+  *matches(batch: Batch): Generator<WatcherMatch | null, void> {
     const ranges = this.#ranges
     for (const [key, events] of batch.byKey) {
       const group = this.#keys.get(key)

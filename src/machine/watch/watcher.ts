@@ -44,10 +44,10 @@ export function isInRange({ key, end }: WatchRange, candidate: string): boolean 
 }
 
 export function wants(watcher: Watcher, version: Version): boolean {
-  return isOfKind(watcher, version) && isInRange(watcher.range, version.key)
+  return passesFilters(watcher, version) && isInRange(watcher.range, version.key)
 }
 
 /** Whether the watcher wants this kind of change of its keys. */
-export function isOfKind(watcher: Watcher, version: Version): boolean {
+export function passesFilters(watcher: Watcher, version: Version): boolean {
   return version.mod >= watcher.next && !(version.deleted ? watcher.noDelete : watcher.noPut)
 }

@@ -4,9 +4,9 @@
  */
 import type { RandomState } from '../../base/random.js'
 import {
-  type Fate,
+  type DeliveryDecision,
+  decideDelivery,
   type FaultPlan,
-  fateOf,
   isBlocked,
   type LinkClock,
   NO_FAULTS,
@@ -46,8 +46,8 @@ export class LinkFaults {
   }
 
   /** Decides whether one message is dropped, delayed or duplicated. Each call draws anew. */
-  fate(to: NodeId, link: LinkClock, nowMs: number): Fate {
-    return fateOf(this.#plan, to, link, nowMs, this.#random)
+  fate(to: NodeId, link: LinkClock, nowMs: number): DeliveryDecision {
+    return decideDelivery(this.#plan, to, link, nowMs, this.#random)
   }
 
   /** Blocks exactly these peers, for `ttlMs` or, if 0, until the next call. */

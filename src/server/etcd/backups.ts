@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto'
 import { setImmediate as nextLoop } from 'node:timers/promises'
 import type { SnapshotResponse } from '../../gen/etcd/api/etcdserverpb/rpc.js'
-import { exportStore, type Origin } from '../../machine/backup/export.js'
+import { type BackupOrigin, exportStore } from '../../machine/backup/export.js'
 import type { FrozenStore } from '../../machine/kv/frozen.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import type { ServerStream } from '../../rpc/types.js'
@@ -16,7 +16,7 @@ import { ETCD_VERSION } from './version.js'
 export type BackupSteps = Generator<Uint8Array | number | null, undefined>
 
 /** Exports the store as an etcd database file, frozen at the first `next`. */
-export function* storeBackup(kv: { freeze(): FrozenStore }, origin: Origin): BackupSteps {
+export function* storeBackup(kv: { freeze(): FrozenStore }, origin: BackupOrigin): BackupSteps {
   const store = kv.freeze()
   try {
     return yield* exportStore(store, origin)

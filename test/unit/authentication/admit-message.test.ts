@@ -6,7 +6,7 @@ import { describe, expect, it } from 'vitest'
 import { utf8Decode, utf8Encode } from '../../../src/base/utf8.js'
 import { admitMessage } from '../../../src/consensus/authentication/admit-message.js'
 import { Evidence } from '../../../src/consensus/authentication/evidence.js'
-import { FORGED_OF_FORWARD_MAX, Keyring } from '../../../src/consensus/authentication/keyring.js'
+import { FORGED_PER_FORWARD_MAX, Keyring } from '../../../src/consensus/authentication/keyring.js'
 import { signRequests } from '../../../src/consensus/authentication/sealed.js'
 import type { Suite } from '../../../src/consensus/authentication/suite.js'
 import type { Request } from '../../../src/consensus/contract.js'
@@ -317,7 +317,7 @@ describe('a Forward', () => {
     })
     expect(n3.read({ type: 'Forward', requests: [...bad, good[2]!] })).toEqual({
       read: null,
-      signatures: FORGED_OF_FORWARD_MAX,
+      signatures: FORGED_PER_FORWARD_MAX,
     })
     // Another replica may know a client that this one does not know, so the request is dropped without a
     // consequence for its sender.

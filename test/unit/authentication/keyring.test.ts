@@ -7,16 +7,16 @@ import {
   VERIFIED_MAX,
 } from '../../../src/consensus/authentication/keyring.js'
 import {
-  type Answered,
   type Replies,
+  type RequestResult,
   requestDigest,
-  signListen,
   signReplies,
   signRequests,
+  signSubscription,
 } from '../../../src/consensus/authentication/sealed.js'
 import {
   readSeal,
-  SEALED_MAX,
+  SEAL_LEAVES_MAX,
   seal,
   signedBySeal,
 } from '../../../src/consensus/authentication/seals.js'
@@ -220,7 +220,7 @@ describe('requests of clients', () => {
 
 describe('replies and subscriptions to them', () => {
   const asked = requestDigest(REALM, request(1))
-  const answered: Answered = { session: 4, seq: 1, request: asked, answer: Uint8Array.of(1) }
+  const answered: RequestResult = { session: 4, seq: 1, request: asked, answer: Uint8Array.of(1) }
   const replies: Replies = { replica: 'n1', view: 3, answers: [answered, { ...answered, seq: 2 }] }
 
   it('a reply is valid for one replica, one view and its requests only', () => {
@@ -247,10 +247,10 @@ describe('replies and subscriptions to them', () => {
 
   it('a subscription is valid only for the owner of the key, at the named replica', () => {
     const keys = keyring()
-    const auth = signListen(voice(CLIENT), 'n1')
+    const auth = signSubscription(voice(CLIENT), 'n1')
     expect(keys.verifyListen('n1', auth)).toEqual(CLIENT.publicKey)
     expect(keys.verifyListen('n2', auth)).toBeNull()
-    expect(keys.verifyListen('n1', signListen(voice(signerOf(7)), 'n1'))).toBeNull()
+    expect(keys.verifyListen('n1', signSubscription(voice(signerOf(7)), 'n1'))).toBeNull()
     expect(principalOf(auth)).toEqual(CLIENT.publicKey)
   })
 })
@@ -299,7 +299,7 @@ describe('signatures of several requests', () => {
   })
 
   it('cover exactly the stated number of requests', () => {
-    const leaves = Array.from({ length: SEALED_MAX }, (_, i) => leaf(i))
+    const leaves = Array.from({ length: SEAL_LEAVES_MAX }, (_, i) => leaf(i))
     const seals = seal(fakeSuite.digest, CLIENT.sign, leaves)
     const root = signed(leaves[0]!, seals[0]!, fakeSuite.digest)
     expect(signed(leaves.at(-1)!, seals.at(-1)!, fakeSuite.digest)).toEqual(root)

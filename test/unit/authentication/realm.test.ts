@@ -5,11 +5,11 @@ import { Keyring } from '../../../src/consensus/authentication/keyring.js'
 import { macKey } from '../../../src/consensus/authentication/macs.js'
 import type { Realm } from '../../../src/consensus/authentication/realm.js'
 import {
-  signListen,
+  signAsDelegate,
   signReplies,
   signRequests,
+  signSubscription,
   signWarrant,
-  signWarranted,
 } from '../../../src/consensus/authentication/sealed.js'
 import { named, REALM, signerOf } from '../../support/keys.js'
 
@@ -40,7 +40,7 @@ const KINDS: readonly [string, (here: Realm, there: Realm) => boolean][] = [
       const warrant = signWarrant({ ...here, signer: CLIENT }, 4, PROGRAM.publicKey)
       // The request itself is signed for the right cluster: only the warrant is not.
       const asked = { voice: { ...there, signer: CLIENT }, request: REQUEST, warrant }
-      const [signed] = signWarranted({ ...there, signer: PROGRAM }, [asked])
+      const [signed] = signAsDelegate({ ...there, signer: PROGRAM }, [asked])
       return keyring(there).verifyRequest(signed!)
     },
   ],
@@ -54,7 +54,7 @@ const KINDS: readonly [string, (here: Realm, there: Realm) => boolean][] = [
   [
     'a wish to hear replies',
     (here, there) => {
-      const auth = signListen({ ...here, signer: CLIENT }, 'n1')
+      const auth = signSubscription({ ...here, signer: CLIENT }, 'n1')
       return keyring(there).verifyListen('n1', auth) !== null
     },
   ],

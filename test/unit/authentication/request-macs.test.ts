@@ -5,20 +5,20 @@ import { makeAuth, proofOf } from '../../../src/consensus/auth.js'
 import { Keyring } from '../../../src/consensus/authentication/keyring.js'
 import { MAC_BYTES } from '../../../src/consensus/authentication/macs.js'
 import {
-  BARE_SIGNATURES,
-  COUNTED_MAX,
+  COUNTED_CLIENTS_MAX,
   KEYS_MAX,
-  MACED_MAX,
-  OwnMacs,
+  MAC_REQUESTS_MAX,
   RequestMacs,
+  RequestMacVerifier,
+  SIGNATURES_BEFORE_MACS,
 } from '../../../src/consensus/authentication/request-macs.js'
 import {
-  areMaced,
   macReplies,
   type Replies,
   requestDigest,
   signRequests,
   type Voice,
+  verifyRepliesMac,
 } from '../../../src/consensus/authentication/sealed.js'
 import type { Signer, Suite } from '../../../src/consensus/authentication/suite.js'
 import type { Request } from '../../../src/consensus/contract.js'
@@ -71,10 +71,10 @@ const request = (seq: number): Request => ({
 const VOICE = voice()
 const signed = (seq: number, by = VOICE): Request => signRequests(by, [request(seq)])[0]!
 
-const KNOWN = Array.from({ length: BARE_SIGNATURES }, (_, i) => signed(1_000 + i))
+const KNOWN = Array.from({ length: SIGNATURES_BEFORE_MACS }, (_, i) => signed(1_000 + i))
 /** The counters of a keyring after those signatures, plus these. */
 const beyondKnown = (verifications: number, macs: number) => ({
-  verifications: BARE_SIGNATURES + verifications,
+  verifications: SIGNATURES_BEFORE_MACS + verifications,
   remembered: 0,
   macs,
 })
@@ -224,7 +224,7 @@ describe('a request with MACs', () => {
   })
 
   it('has none if a signature covers many requests, and none at first', () => {
-    const many = Array.from({ length: MACED_MAX + 1 }, (_, i) => request(i + 1))
+    const many = Array.from({ length: MAC_REQUESTS_MAX + 1 }, (_, i) => request(i + 1))
     const few = many.slice(1)
     const macsOf = (by: Voice, requests: readonly Request[]) =>
       signRequests(by, requests).map((one) => one.auth!.length > WITHOUT_MACS)
@@ -251,7 +251,7 @@ describe('a key', () => {
 
   it('26: gets a shared secret after many verified signatures, which are verified until then', () => {
     const { keys, agreed } = started()
-    for (let seq = 1; seq <= BARE_SIGNATURES; seq++) {
+    for (let seq = 1; seq <= SIGNATURES_BEFORE_MACS; seq++) {
       expect(keys.admit(proposing([badlySigned(signed(seq))]))).toBeNull()
       expect(agreed()).toBe(0)
       expect(keys.admit(proposing([signed(seq)]))).not.toBeNull()
@@ -266,15 +266,15 @@ describe('a key', () => {
 
   it('26: gets no shared secret for signatures that need no verification', () => {
     const { keys, agreed } = started()
-    const many = Array.from({ length: MACED_MAX }, (_, i) => request(i + 1))
+    const many = Array.from({ length: MAC_REQUESTS_MAX }, (_, i) => request(i + 1))
     const under = signRequests(VOICE, many)
     for (let i = 0; i < 3; i++) expect(keys.admit(proposing(under))).not.toBeNull()
-    for (let i = 0; i < 2 * BARE_SIGNATURES; i++) {
+    for (let i = 0; i < 2 * SIGNATURES_BEFORE_MACS; i++) {
       expect(keys.admit(proposing([signed(100)]))).not.toBeNull()
       expect(keys.verifyRequest(badlySigned(signed(200 + i)))).toBe(false)
     }
     // Two signatures are missing.
-    for (let seq = 300; seq < 300 + BARE_SIGNATURES - 2; seq++)
+    for (let seq = 300; seq < 300 + SIGNATURES_BEFORE_MACS - 2; seq++)
       expect(keys.admit(proposing([signed(seq)]))).not.toBeNull()
     expect(agreed()).toBe(0)
     expect(keys.admit(proposing([signed(400)]))).not.toBeNull()
@@ -283,7 +283,7 @@ describe('a key', () => {
 
   it('has a shared secret before its client uses it, however many requests it signs together', () => {
     const { keys, agreed } = started()
-    const by = voice(CLUSTER, CLIENT, BARE_SIGNATURES)
+    const by = voice(CLUSTER, CLIENT, SIGNATURES_BEFORE_MACS)
     let seq = 0
     const ask = (requests: number): number => {
       const before = keys.counters.macs
@@ -291,7 +291,7 @@ describe('a key', () => {
       expect(keys.admit(proposing(signRequests(by, together)))).not.toBeNull()
       return keys.counters.macs - before
     }
-    for (let i = 0; i < BARE_SIGNATURES; i++) expect(ask([1, 8, 100][i % 3]!)).toBe(0)
+    for (let i = 0; i < SIGNATURES_BEFORE_MACS; i++) expect(ask([1, 8, 100][i % 3]!)).toBe(0)
     expect(agreed()).toBe(0)
     expect([ask(1), ask(8), ask(100), ask(2)]).toEqual([1, 8, 0, 2])
     expect(agreed()).toBe(1)
@@ -311,16 +311,16 @@ describe('a reply with a MAC', () => {
   it('26: is valid for the named replica, for the client that sent the request, and for its content', () => {
     const mac = macReplies(VOICE, keyOf(2), replies)
     expect(mac).toHaveLength(MAC_BYTES)
-    expect(areMaced(VOICE, replies, mac)).toBe(true)
+    expect(verifyRepliesMac(VOICE, replies, mac)).toBe(true)
     for (const replica of ['n1', 'n3', 'n4', 'n5'])
-      expect(areMaced(VOICE, { ...replies, replica }, mac)).toBe(false)
+      expect(verifyRepliesMac(VOICE, { ...replies, replica }, mac)).toBe(false)
     // A reply in the name of another replica.
-    expect(areMaced(VOICE, replies, macReplies(VOICE, keyOf(3), replies))).toBe(false)
-    expect(areMaced(VOICE, { ...replies, view: 4 }, mac)).toBe(false)
-    expect(areMaced(VOICE, { ...replies, answers: [] }, mac)).toBe(false)
-    expect(areMaced(voice(CLUSTER, signerOf(10)), replies, mac)).toBe(false)
-    expect(areMaced(voice('c2'), replies, mac)).toBe(false)
-    expect(areMaced(VOICE, replies, mac.subarray(1))).toBe(false)
+    expect(verifyRepliesMac(VOICE, replies, macReplies(VOICE, keyOf(3), replies))).toBe(false)
+    expect(verifyRepliesMac(VOICE, { ...replies, view: 4 }, mac)).toBe(false)
+    expect(verifyRepliesMac(VOICE, { ...replies, answers: [] }, mac)).toBe(false)
+    expect(verifyRepliesMac(voice(CLUSTER, signerOf(10)), replies, mac)).toBe(false)
+    expect(verifyRepliesMac(voice('c2'), replies, mac)).toBe(false)
+    expect(verifyRepliesMac(VOICE, replies, mac.subarray(1))).toBe(false)
   })
 
   it('is not sent to a client without a shared secret, so it costs no computation', () => {
@@ -330,7 +330,7 @@ describe('a reply with a MAC', () => {
       return CLIENT.agree(key)
     }
     const beginner = voice(CLUSTER, { ...CLIENT, agree })
-    expect(areMaced(beginner, replies, macReplies(VOICE, keyOf(2), replies))).toBe(false)
+    expect(verifyRepliesMac(beginner, replies, macReplies(VOICE, keyOf(2), replies))).toBe(false)
     expect(agreed).toBe(0)
   })
 
@@ -357,7 +357,7 @@ describe('the shared secrets that a replica stores', () => {
       if (key === honest.publicKey) agreed++
       return FAKES[1]!.agree(key)
     }
-    const own = new OwnMacs('n2', { ...ofCluster, signer: { ...FAKES[1]!, agree } })
+    const own = new RequestMacVerifier('n2', { ...ofCluster, signer: { ...FAKES[1]!, agree } })
     /** Verifies signatures of a client; returns whether a request with MACs is then accepted by its MAC. */
     const come = (client: Uint8Array, signatures: number): boolean => {
       for (let i = 0; i < signatures; i++) own.verified(client)
@@ -376,9 +376,9 @@ describe('the shared secrets that a replica stores', () => {
 
   it('26: are not replaced by those of ever new keys', { tags: 'slow' }, () => {
     const { come, flood, agreed } = started()
-    expect(come(honest.publicKey, BARE_SIGNATURES)).toBe(true)
-    flood(2 * COUNTED_MAX, 1)
-    flood(2 * COUNTED_MAX, BARE_SIGNATURES - 1)
+    expect(come(honest.publicKey, SIGNATURES_BEFORE_MACS)).toBe(true)
+    flood(2 * COUNTED_CLIENTS_MAX, 1)
+    flood(2 * COUNTED_CLIENTS_MAX, SIGNATURES_BEFORE_MACS - 1)
     expect(come(honest.publicKey, 0)).toBe(true)
     expect(agreed()).toBe(1)
   })
@@ -387,9 +387,9 @@ describe('the shared secrets that a replica stores', () => {
     tags: 'slow',
   }, () => {
     const { come, flood, agreed } = started()
-    expect(come(honest.publicKey, BARE_SIGNATURES)).toBe(true)
+    expect(come(honest.publicKey, SIGNATURES_BEFORE_MACS)).toBe(true)
     for (let i = 0; i < 8; i++) {
-      flood(KEYS_MAX / 2, BARE_SIGNATURES)
+      flood(KEYS_MAX / 2, SIGNATURES_BEFORE_MACS)
       expect(come(honest.publicKey, 0)).toBe(true)
     }
     expect(agreed()).toBe(1)
@@ -397,10 +397,10 @@ describe('the shared secrets that a replica stores', () => {
 
   it('26: can be computed again after the same number of verified signatures as for others', () => {
     const { come, flood, agreed } = started()
-    expect(come(honest.publicKey, BARE_SIGNATURES)).toBe(true)
-    flood(KEYS_MAX, BARE_SIGNATURES)
+    expect(come(honest.publicKey, SIGNATURES_BEFORE_MACS)).toBe(true)
+    flood(KEYS_MAX, SIGNATURES_BEFORE_MACS)
     expect(come(honest.publicKey, 0)).toBe(false)
-    expect(come(honest.publicKey, BARE_SIGNATURES - 1)).toBe(false)
+    expect(come(honest.publicKey, SIGNATURES_BEFORE_MACS - 1)).toBe(false)
     expect(come(honest.publicKey, 1)).toBe(true)
     expect(agreed()).toBe(2)
   })
@@ -409,15 +409,15 @@ describe('the shared secrets that a replica stores', () => {
     tags: 'slow',
   }, () => {
     const { come, flood } = started()
-    for (let i = 1; i < BARE_SIGNATURES; i++) {
+    for (let i = 1; i < SIGNATURES_BEFORE_MACS; i++) {
       expect(come(honest.publicKey, 1)).toBe(false)
-      flood(COUNTED_MAX / 2, 1)
+      flood(COUNTED_CLIENTS_MAX / 2, 1)
     }
     expect(come(honest.publicKey, 1)).toBe(true)
     const other = started()
-    for (let i = 0; i <= BARE_SIGNATURES; i++) {
+    for (let i = 0; i <= SIGNATURES_BEFORE_MACS; i++) {
       expect(other.come(honest.publicKey, 1)).toBe(false)
-      other.flood(COUNTED_MAX, 1)
+      other.flood(COUNTED_CLIENTS_MAX, 1)
     }
   })
 })

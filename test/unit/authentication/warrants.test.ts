@@ -4,16 +4,19 @@ import { concat } from '../../../src/base/bytes.js'
 import { nextInt, seededRandom } from '../../../src/base/random.js'
 import { makeAuth, proofOf } from '../../../src/consensus/auth.js'
 import { Keyring, type KeyringOptions } from '../../../src/consensus/authentication/keyring.js'
-import { BARE_SIGNATURES, RequestMacs } from '../../../src/consensus/authentication/request-macs.js'
 import {
+  RequestMacs,
+  SIGNATURES_BEFORE_MACS,
+} from '../../../src/consensus/authentication/request-macs.js'
+import {
+  type DelegatedRequest,
   requestDigest,
+  signAsDelegate,
   signRequests,
   signWarrant,
-  signWarranted,
-  type Warranted,
 } from '../../../src/consensus/authentication/sealed.js'
 import type { Signer } from '../../../src/consensus/authentication/suite.js'
-import { type Warrant, warrantedProof } from '../../../src/consensus/authentication/warrants.js'
+import { encodeWarrantProof, type Warrant } from '../../../src/consensus/authentication/warrants.js'
 import type { Request } from '../../../src/consensus/contract.js'
 import { batchDigest, signedBytes } from '../../../src/consensus/pbft/encoding.js'
 import type { Message } from '../../../src/consensus/pbft/messages.js'
@@ -48,16 +51,16 @@ function warrantBy(
 }
 
 /** A client's request with its warrant for that session. */
-function asks(signer: Signer, seq: number, extra: Partial<Request> = {}): Warranted {
+function asks(signer: Signer, seq: number, extra: Partial<Request> = {}): DelegatedRequest {
   const command = Uint8Array.of(seq)
   const request = { session: SESSION, seq, ackedThrough: 0, command, ...extra }
   const warrant = warrantBy(signer, { session: request.session })
   return { voice: voice(signer), request, warrant }
 }
 
-const sealAll = (asked: readonly Warranted[], by = PROGRAM): Request[] =>
-  signWarranted({ suite: nodeSuite, signer: by }, asked)
-const sealOne = (asked: Warranted, by = PROGRAM): Request => sealAll([asked], by)[0]!
+const sealAll = (asked: readonly DelegatedRequest[], by = PROGRAM): Request[] =>
+  signAsDelegate({ suite: nodeSuite, signer: by }, asked)
+const sealOne = (asked: DelegatedRequest, by = PROGRAM): Request => sealAll([asked], by)[0]!
 
 const ASKED = asks(CLIENT, 1)
 const GOOD = sealOne(ASKED)
@@ -181,7 +184,7 @@ describe('a warrant', () => {
   it('cannot permit further warrants', () => {
     const byProgram = warrantBy(PROGRAM, { delegate: STRANGER.publicKey })
     const byStranger = sealOne(ASKED, STRANGER)
-    const proofs = [ASKED.warrant, byProgram].map((warrant) => warrantedProof(warrant, 0))
+    const proofs = [ASKED.warrant, byProgram].map((warrant) => encodeWarrantProof(warrant, 0))
     const chain = concat([proofs[0]!.subarray(0, -1), proofs[1]!])
     for (const proof of [chain, ...proofs]) {
       const auth = makeAuth(CLIENT.publicKey, proof)
@@ -265,7 +268,10 @@ describe('the proof of a request under a warrant', () => {
     const own = { name: 'n2', signer: N2 }
     const keys = keyring({ own })
     const macs = new RequestMacs({ ...voice(CLIENT), replicas: REPLICAS }, 0)
-    const known = Array.from({ length: BARE_SIGNATURES }, (_, i) => asks(CLIENT, i + 1).request)
+    const known = Array.from(
+      { length: SIGNATURES_BEFORE_MACS },
+      (_, i) => asks(CLIENT, i + 1).request,
+    )
     for (const one of known)
       expect(keys.verifyRequest(signRequests(voice(CLIENT), [one])[0]!)).toBe(true)
     const mac = macs.of(requestDigest(REALM, GOOD))

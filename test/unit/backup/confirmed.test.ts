@@ -6,7 +6,7 @@ import { toHex } from '../../../src/base/bytes.js'
 import { CONFIRM_BACKUP } from '../../../src/client/methods.js'
 import { ConfirmedBackup } from '../../../src/client/pbft/confirmed-backup.js'
 import { replyKeyring } from '../../../src/client/pbft/connect-cluster.js'
-import { claimBytes } from '../../../src/consensus/authentication/backup-statements.js'
+import { downloadRequestBytes } from '../../../src/consensus/authentication/backup-statements.js'
 import { featuresUpTo, READABLE } from '../../../src/consensus/features.js'
 import { nodeSuite } from '../../../src/crypto/node.js'
 import type {
@@ -245,7 +245,7 @@ describe('a replica', () => {
   /** Resolves with OK once it has confirmed, and leaves the call open. */
   function claim({ serve }: { serve: Serve }, by = 'root', id = idOf(1)): Promise<unknown> {
     const stream = call(serve)
-    const signature = keyOf(by).sign(claimBytes({ clusterId, replica: 'n2', id }))
+    const signature = keyOf(by).sign(downloadRequestBytes({ clusterId, replica: 'n2', id }))
     stream.write({ step: { $case: 'claim', value: { id, signature } } })
     const answered = new Promise((resolve) => {
       stream.onMessage(({ step }) => step?.$case === 'confirmation' && resolve(Code.OK))

@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest'
 import { KeyValue } from '../../../src/gen/etcd/api/mvccpb/kv.js'
 import { readMeta, writeMeta } from '../../../src/machine/backup/bolt-format.js'
-import { BucketOf, writeBolt } from '../../../src/machine/backup/bolt-writer.js'
+import { BucketWriter, writeBolt } from '../../../src/machine/backup/bolt-writer.js'
 import { revisionBytes } from '../../../src/machine/backup/etcd-file.js'
 import { importStore } from '../../../src/machine/backup/import.js'
 import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
@@ -12,7 +12,7 @@ import { backupOf, machineOf, readerOf } from './helpers.js'
 type Entry = readonly [key: Uint8Array, value: Uint8Array]
 
 function bucket(name: string, entries: readonly Entry[]) {
-  return new BucketOf<Entry>({
+  return new BucketWriter<Entry>({
     name,
     keyBytesMax: 64,
     items: () => entries[Symbol.iterator](),

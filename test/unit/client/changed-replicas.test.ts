@@ -7,7 +7,7 @@ import { settingsOf } from '../../../src/client/options.js'
 import { connectCluster } from '../../../src/client/pbft/connect-cluster.js'
 import { SignedReplyBatch } from '../../../src/client/pbft/signed-reply-batch.js'
 import { Keyring } from '../../../src/consensus/authentication/keyring.js'
-import { BARE_SIGNATURES } from '../../../src/consensus/authentication/request-macs.js'
+import { SIGNATURES_BEFORE_MACS } from '../../../src/consensus/authentication/request-macs.js'
 import {
   macReplies,
   requestDigest,
@@ -58,7 +58,8 @@ async function connected() {
     },
     /** Sends requests until both share a secret. The result says which replies the client accepts. */
     talkTo({ name, signer, keyring: theirs }: ReturnType<typeof replica>) {
-      for (let i = 0; i < BARE_SIGNATURES; i++) expect(theirs.verifyRequest(request())).toBe(true)
+      for (let i = 0; i < SIGNATURES_BEFORE_MACS; i++)
+        expect(theirs.verifyRequest(request())).toBe(true)
       const last = request()
       const secret = theirs.replyKey(last.auth!, requestDigest(voice, last))
       const replies = { replica: name, view: 0, answers: [] }

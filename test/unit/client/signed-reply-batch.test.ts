@@ -4,9 +4,9 @@ import { SignedReplyBatch } from '../../../src/client/pbft/signed-reply-batch.js
 import { Keyring } from '../../../src/consensus/authentication/keyring.js'
 import { MAC_BYTES } from '../../../src/consensus/authentication/macs.js'
 import {
-  BARE_SIGNATURES,
-  OwnMacs,
   RequestMacs,
+  RequestMacVerifier,
+  SIGNATURES_BEFORE_MACS,
 } from '../../../src/consensus/authentication/request-macs.js'
 import { macReplies, type Voice } from '../../../src/consensus/authentication/sealed.js'
 import { nodeSuite } from '../../../src/crypto/node.js'
@@ -42,14 +42,14 @@ function client(n: number): Voice {
 
 /** The secret that n1 shares with a client after it has verified enough of its signatures. */
 function keyWith({ signer: { publicKey }, macs }: Voice): Uint8Array {
-  const own = new OwnMacs('n1', {
+  const own = new RequestMacVerifier('n1', {
     suite: nodeSuite,
     signer: signerOf(1),
     clusterId: CLUSTER,
     epoch: 0,
     replicas,
   })
-  for (let i = 0; i < BARE_SIGNATURES; i++) own.verified(publicKey)
+  for (let i = 0; i < SIGNATURES_BEFORE_MACS; i++) own.verified(publicKey)
   return own.keyOf(publicKey, REQUEST, macs!.of(REQUEST))!
 }
 

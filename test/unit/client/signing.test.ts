@@ -13,7 +13,7 @@ import { MAC_BYTES } from '../../../src/consensus/authentication/macs.js'
 import { signatureIn } from '../../../src/consensus/authentication/manifest.js'
 import { RequestMacs } from '../../../src/consensus/authentication/request-macs.js'
 import { signRequests, type Voice } from '../../../src/consensus/authentication/sealed.js'
-import { readWarranted } from '../../../src/consensus/authentication/warrants.js'
+import { readWarrantProof } from '../../../src/consensus/authentication/warrants.js'
 import type { Request } from '../../../src/consensus/contract.js'
 import { nodeSuite } from '../../../src/crypto/node.js'
 import { FakePbft } from './fake-pbft.js'
@@ -21,7 +21,7 @@ import { FakePbft } from './fake-pbft.js'
 const signerOf = (n: number) => nodeSuite.signer(new Uint8Array(32).fill(n))
 const REPLICAS = [1, 2, 3, 4].map((n) => ({ name: `n${n}`, publicKey: signerOf(n).publicKey }))
 
-const isWarranted = ({ auth }: Request): boolean => readWarranted(proofOf(auth!)) !== null
+const isWarranted = ({ auth }: Request): boolean => readWarrantProof(proofOf(auth!)) !== null
 const hasMacs = ({ auth }: Request): boolean =>
   proofOf(auth!).length === 1 + REPLICAS.length * MAC_BYTES
 const signatureOf = ({ manifest }: Request): string =>

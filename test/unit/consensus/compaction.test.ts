@@ -1,7 +1,7 @@
 /** A leader n1, a follower n2 that has every entry at once, and a peer n3 that is behind. */
 import { describe, expect, it } from 'vitest'
 import type { Holding, Input } from '../../../src/consensus/contract.js'
-import { GAIN_TIMEOUTS } from '../../../src/consensus/raft/compaction.js'
+import { CATCH_UP_TIMEOUTS } from '../../../src/consensus/raft/compaction.js'
 import { type Message, raft } from '../../../src/consensus/raft/index.js'
 import { TEST_OPTIONS } from '../../support/raft-cluster.js'
 
@@ -71,16 +71,16 @@ describe('a leader whose clients write (§7)', () => {
     tags: 'slow',
   }, () => {
     const c = cluster()
-    c.run(3 * GAIN_TIMEOUTS * T, 2)
+    c.run(3 * CATCH_UP_TIMEOUTS * T, 2)
     c.deliver()
     expect(c.isHeld()).toBe(true)
-    c.run(4 * GAIN_TIMEOUTS * T, 2)
+    c.run(4 * CATCH_UP_TIMEOUTS * T, 2)
     expect([c.snapshots.length, c.lag() <= 1, c.isHeld()]).toEqual([1, true, false])
   })
 
   it.each([
-    [GAIN_TIMEOUTS - 2, true],
-    [GAIN_TIMEOUTS + 2, false],
+    [CATCH_UP_TIMEOUTS - 2, true],
+    [CATCH_UP_TIMEOUTS + 2, false],
   ])('after a snapshot and %i timeouts of silence, holds entries: %s', (timeouts, isHeld) => {
     const c = cluster()
     c.run(10 * T, 2)
@@ -102,7 +102,7 @@ describe('a leader whose clients write (§7)', () => {
     c.run(10 * T, 2)
     c.deliver()
     expect(c.notes).not.toContain('snapshot-repeated')
-    c.run((GAIN_TIMEOUTS + 2) * T, 0.5)
+    c.run((CATCH_UP_TIMEOUTS + 2) * T, 0.5)
     expect(c.snapshots).toHaveLength(2)
     expect(c.notes).toContain('snapshot-repeated')
   })

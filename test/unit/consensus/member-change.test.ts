@@ -4,11 +4,11 @@ import type { Configuration } from '../../../src/consensus/contract.js'
 import { readConfiguration, writeConfiguration } from '../../../src/consensus/encoding.js'
 import { addedAt, addedId, isNodeId } from '../../../src/consensus/ids.js'
 import {
-  afterJoint,
   awaitsVote,
   changed,
   hasRemoved,
   JOIN_TOKEN_MS,
+  leaveJoint,
   type MemberChange,
   withDetails,
 } from '../../../src/consensus/member-change.js'
@@ -31,7 +31,7 @@ function resultOf(...changes: readonly MemberChange[]): Configuration | string {
   for (const change of changes) {
     const next = changed(configuration, change, NEW)
     if (typeof next === 'string') return next
-    configuration = next.votersOutgoing.length > 0 ? afterJoint(next) : next
+    configuration = next.votersOutgoing.length > 0 ? leaveJoint(next) : next
   }
   return configuration
 }
@@ -74,7 +74,7 @@ describe('a configuration', () => {
       votersOutgoing: ['n1', 'n2', 'n3'],
       learners: [],
     })
-    const end = afterJoint(joint as Configuration)
+    const end = leaveJoint(joint as Configuration)
     expect(end.members.map(({ id }) => id)).toEqual(['9@2', 'n1', 'n3'])
     expect(end.members[0]?.details).toMatchObject({ promotes: false, replaces: null })
   })
@@ -129,7 +129,7 @@ it('a new member awaits its vote until the configuration after the joint one is 
   const before = withDetails(INITIAL, URLS)
   const learning = step(before, { ...adding, promotes: true })
   const joint = step(learning, { type: 'Promote', id: '9@2' })
-  const voting = afterJoint(joint)
+  const voting = leaveJoint(joint)
   expect([before, learning, joint].map((one) => awaits(one, 12))).toEqual([true, true, true])
   expect([awaits(voting, 11), awaits(voting, 12)]).toEqual([true, false])
   expect(awaits(step(voting, { type: 'Remove', id: 'n1' }), 11)).toBe(false)

@@ -23,16 +23,16 @@ describe('progress of a peer', () => {
   it('a sent message raises nextIndex and fills the window', () => {
     const p = replicating(4)
     expect(p.nextIndex).toBe(5)
-    Progress.sent(p, 6, 40)
+    Progress.recordSent(p, 6, 40)
     expect(p).toMatchObject({ nextIndex: 7, inflightBytes: 40 })
     expect(Progress.windowOpen(p, MAX)).toBe(true)
-    Progress.sent(p, 7, 60)
+    Progress.recordSent(p, 7, 60)
     expect(Progress.windowOpen(p, MAX)).toBe(false)
   })
 
   it('the window also limits the number of messages', () => {
     const p = replicating()
-    for (const index of [1, 2, 3]) Progress.sent(p, index, 1)
+    for (const index of [1, 2, 3]) Progress.recordSent(p, index, 1)
     expect(Progress.windowOpen(p, MAX)).toBe(false)
   })
 
@@ -44,30 +44,30 @@ describe('progress of a peer', () => {
   ] as const)
     it(`an acknowledgement of ${acknowledged} leaves ${left} in flight`, () => {
       const p = replicating()
-      for (const index of [2, 4, 6]) Progress.sent(p, index, 10)
-      expect(Progress.acknowledged(p, acknowledged)).toBe(true)
+      for (const index of [2, 4, 6]) Progress.recordSent(p, index, 10)
+      expect(Progress.recordAcknowledged(p, acknowledged)).toBe(true)
       expect([p.inflight.length, p.inflightBytes]).toEqual([left, bytes])
       expect(p.matchIndex).toBe(acknowledged)
     })
 
   it('the match only grows, and an old acknowledgement is ignored', () => {
     const p = replicating()
-    Progress.sent(p, 6, 10)
-    expect(Progress.acknowledged(p, 4)).toBe(true)
-    expect(Progress.acknowledged(p, 3)).toBe(false)
-    expect(Progress.acknowledged(p, 4)).toBe(false)
+    Progress.recordSent(p, 6, 10)
+    expect(Progress.recordAcknowledged(p, 4)).toBe(true)
+    expect(Progress.recordAcknowledged(p, 3)).toBe(false)
+    expect(Progress.recordAcknowledged(p, 4)).toBe(false)
     expect(p).toMatchObject({ matchIndex: 4, nextIndex: 7 })
   })
 
   it('an acknowledgement beyond what was sent raises nextIndex', () => {
     const p = replicating()
-    Progress.acknowledged(p, 9)
+    Progress.recordAcknowledged(p, 9)
     expect(p.nextIndex).toBe(10)
   })
 
   it('a probe empties the window, and never goes below the match', () => {
     const p = replicating(4)
-    Progress.sent(p, 9, 10)
+    Progress.recordSent(p, 9, 10)
     Progress.becomeProbe(p, 2)
     expect(p).toMatchObject({ state: 'probe', nextIndex: 5, inflight: [], inflightBytes: 0 })
   })

@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest'
 import { seededRandom } from '../../../src/base/random.js'
 import {
+  decideDelivery,
   EVERY_PEER,
   type FaultPlan,
-  fateOf,
   isBlocked,
   NO_FAULTS,
   problemOf,
@@ -34,7 +34,7 @@ function arrivals(
   const link = { lastDueMs: 0 }
   const out: { sent: number; at: number }[] = []
   for (let sent = 0; sent < count; sent++) {
-    const fate = fateOf(p, to, link, sent, random)
+    const fate = decideDelivery(p, to, link, sent, random)
     if (fate.type === 'drop') continue
     for (const delay of fate.delaysMs) {
       expect(delay).toBeGreaterThanOrEqual(0)
@@ -86,9 +86,15 @@ describe('fateOf', () => {
   test('does not reorder delayed messages when the plan is replaced', () => {
     const random = seededRandom(1)
     const link = { lastDueMs: 0 }
-    fateOf(plan({ delayMinMs: 50, delayMaxMs: 50 }), 'n2', link, 0, random)
-    expect(fateOf(NO_FAULTS, 'n2', link, 10, random)).toEqual({ type: 'deliver', delaysMs: [40] })
-    expect(fateOf(NO_FAULTS, 'n2', link, 50, random)).toEqual({ type: 'deliver', delaysMs: [0] })
+    decideDelivery(plan({ delayMinMs: 50, delayMaxMs: 50 }), 'n2', link, 0, random)
+    expect(decideDelivery(NO_FAULTS, 'n2', link, 10, random)).toEqual({
+      type: 'deliver',
+      delaysMs: [40],
+    })
+    expect(decideDelivery(NO_FAULTS, 'n2', link, 50, random)).toEqual({
+      type: 'deliver',
+      delaysMs: [0],
+    })
   })
 
   test('applies the rule for all peers to those that no other rule names', () => {
@@ -100,7 +106,7 @@ describe('fateOf', () => {
         { ...SANE, nodeId: 'n2' },
       ],
     }
-    const fate = (to: string) => fateOf(p, to, { lastDueMs: 0 }, 0, random).type
+    const fate = (to: string) => decideDelivery(p, to, { lastDueMs: 0 }, 0, random).type
     expect(['n1', 'n2', 'n3'].map(fate)).toEqual(['drop', 'deliver', 'drop'])
   })
 

@@ -17,7 +17,7 @@ import {
   encodePutReply,
   encodeReply,
   type Reply,
-  sized,
+  withEncodedSize,
 } from '../../../src/machine/kv/replies.js'
 import { GONE, type Version, versionOf } from '../../../src/machine/kv/version.js'
 import { b, t } from './helpers.js'
@@ -65,7 +65,9 @@ describe('replies are encoded like the generated code', () => {
         natural,
         (list, keysOnly, more, count) => {
           const kvs = list.filter(live)
-          const ours = encoded(sized({ type: 'Range', revision: 5, kvs, keysOnly, more, count }))
+          const ours = encoded(
+            withEncodedSize({ type: 'Range', revision: 5, kvs, keysOnly, more, count }),
+          )
           const full = kvs.map(kvOf).map((kv) => (keysOnly ? { ...kv, value: b('') } : kv))
           const theirs = { header: header(5), kvs: full, more, count }
           expect(message(ours)).toEqual(RangeResponse.encode(theirs).finish())
@@ -80,7 +82,7 @@ describe('replies are encoded like the generated code', () => {
         const prev = version !== null && live(version) ? version : null
         const theirs = { header: header(revision), prevKv: prev === null ? undefined : kvOf(prev) }
         const wanted = PutResponse.encode(theirs).finish()
-        expect(message(encoded(sized({ type: 'Put', revision, prev })))).toEqual(wanted)
+        expect(message(encoded(withEncodedSize({ type: 'Put', revision, prev })))).toEqual(wanted)
         if (prev === null) expect(message(encodePutReply(revision))).toEqual(wanted)
       }),
     )
@@ -90,7 +92,9 @@ describe('replies are encoded like the generated code', () => {
     fc.assert(
       fc.property(fc.array(versions), natural, (list, deleted) => {
         const prevs = list.filter(live)
-        const ours = encoded(sized({ type: 'DeleteRange', revision: 300, deleted, prevs }))
+        const ours = encoded(
+          withEncodedSize({ type: 'DeleteRange', revision: 300, deleted, prevs }),
+        )
         const theirs = { header: header(300), deleted, prevKvs: prevs.map(kvOf) }
         expect(message(ours)).toEqual(DeleteRangeResponse.encode(theirs).finish())
       }),
@@ -100,7 +104,7 @@ describe('replies are encoded like the generated code', () => {
   test('for Txn, also nested', () => {
     fc.assert(
       fc.property(versions.filter(live), natural, fc.boolean(), (kv, count, succeeded) => {
-        const range = sized({
+        const range = withEncodedSize({
           type: 'Range',
           revision: 9,
           kvs: [kv],
@@ -108,11 +112,21 @@ describe('replies are encoded like the generated code', () => {
           more: true,
           count,
         })
-        const put = sized({ type: 'Put', revision: 9, prev: kv })
-        const gone = sized({ type: 'DeleteRange', revision: 9, deleted: 0, prevs: [] })
-        const inner = sized({ type: 'Txn', revision: null, succeeded, responses: [put, gone] })
-        const empty = sized({ type: 'Txn', revision: null, succeeded: false, responses: [] })
-        const ours = sized({
+        const put = withEncodedSize({ type: 'Put', revision: 9, prev: kv })
+        const gone = withEncodedSize({ type: 'DeleteRange', revision: 9, deleted: 0, prevs: [] })
+        const inner = withEncodedSize({
+          type: 'Txn',
+          revision: null,
+          succeeded,
+          responses: [put, gone],
+        })
+        const empty = withEncodedSize({
+          type: 'Txn',
+          revision: null,
+          succeeded: false,
+          responses: [],
+        })
+        const ours = withEncodedSize({
           type: 'Txn',
           revision: 9,
           succeeded,

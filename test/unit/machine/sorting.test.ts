@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { finish } from '../../../src/base/steps.js'
-import { Foremost } from '../../../src/machine/kv/sorting.js'
+import { TopK } from '../../../src/machine/kv/sorting.js'
 
 test('the first of many items are those of a stable sort', () => {
   const items = fc.array(fc.nat(50), { maxLength: 100 })
@@ -12,7 +12,7 @@ test('the first of many items are those of a stable sort', () => {
         rank: (some[place % some.length] ?? 0) * ((place % 3) + 1),
         place,
       }))
-      const foremost = new Foremost<(typeof all)[number]>((a, b) => a.rank - b.rank, max)
+      const foremost = new TopK<(typeof all)[number]>((a, b) => a.rank - b.rank, max)
       for (const item of all) foremost.add(item)
       expect(finish(foremost.sorted())).toEqual(
         all.toSorted((a, b) => a.rank - b.rank).slice(0, max),

@@ -9,7 +9,7 @@ import { READABLE } from '../../../src/consensus/features.js'
 import { raisesAbove } from '../../../src/consensus/machine-version.js'
 import { decodeVote, type Subject, signVote } from '../../../src/consensus/maintenance-vote.js'
 import type { State } from '../../../src/consensus/pbft/state.js'
-import { countNew, newTenure } from '../../../src/consensus/pbft/tenure.js'
+import { countNewRequests, newTenure } from '../../../src/consensus/pbft/tenure.js'
 import { nodeSuite } from '../../../src/crypto/node.js'
 import { AlarmRequest } from '../../../src/gen/etcd/api/etcdserverpb/rpc.js'
 import { ownSnapshot } from '../../../src/machine/backup/machine-snapshot.js'
@@ -204,7 +204,7 @@ describe('a replica', () => {
 
   it("does not count votes as a primary's work", () => {
     const state = { lastSeqs: new Map(), tenure: newTenure(), options: { sessionsMax: 9 } }
-    countNew(state as State, [vote])
+    countNewRequests(state as State, [vote])
     expect(state.tenure.requests).toBe(0)
   })
 

@@ -2,17 +2,17 @@
 import { describe, expect, it } from 'vitest'
 import { Keyring } from '../../../src/consensus/authentication/keyring.js'
 import {
-  BARE_SIGNATURES,
-  MACED_MAX,
+  MAC_REQUESTS_MAX,
   RequestMacs,
+  SIGNATURES_BEFORE_MACS,
 } from '../../../src/consensus/authentication/request-macs.js'
 import {
-  areMaced,
   readDigest,
   requestDigest,
-  signListen,
   signRequests,
+  signSubscription,
   type Voice,
+  verifyRepliesMac,
 } from '../../../src/consensus/authentication/sealed.js'
 import type { Request } from '../../../src/consensus/contract.js'
 import { nodeSuite } from '../../../src/crypto/node.js'
@@ -71,7 +71,7 @@ const asked = (client: number, ...seqs: number[]): Request[] =>
 /** A client with MACs. This replica has verified enough of its signatures to accept them. */
 function known({ keyring }: World, n: number): Voice {
   const voice = { ...voiceOf(n), macs: new RequestMacs({ ...voiceOf(n), replicas }, 0) }
-  for (let seq = 0; seq < BARE_SIGNATURES; seq++)
+  for (let seq = 0; seq < SIGNATURES_BEFORE_MACS; seq++)
     expect(askedBy(voice, n, seq).every((one) => keyring.verifyRequest(one))).toBe(true)
   return voice
 }
@@ -88,8 +88,8 @@ describe('signed replies', () => {
   it('send a listener one batch for a turn, for all of its keys', () => {
     const w = new World()
     const [a, b] = [ear(), ear()]
-    for (const client of [20, 21]) w.replies.listen(signListen(voiceOf(client), 'n1'), a.hear)
-    w.replies.listen(signListen(voiceOf(21), 'n1'), b.hear)
+    for (const client of [20, 21]) w.replies.listen(signSubscription(voiceOf(client), 'n1'), a.hear)
+    w.replies.listen(signSubscription(voiceOf(21), 'n1'), b.hear)
     w.apply(asked(20, 1, 2))
     w.apply(asked(21, 1))
     w.apply(asked(22, 1))
@@ -107,10 +107,10 @@ describe('signed replies', () => {
 
   it('use MACs for small batches to clients that have shared a key, and signatures otherwise', () => {
     const w = new World()
-    const clients = Array.from({ length: MACED_MAX + 1 }, (_, i) => known(w, 20 + i))
+    const clients = Array.from({ length: MAC_REQUESTS_MAX + 1 }, (_, i) => known(w, 20 + i))
     const ears = clients.map((client) => {
       const { hear, words } = ear()
-      w.replies.listen(signListen(client, 'n1'), hear)
+      w.replies.listen(signSubscription(client, 'n1'), hear)
       return words
     })
     let seq = 0
@@ -122,23 +122,23 @@ describe('signed replies', () => {
       return ears.slice(0, count).map((words, i) => {
         const { voucher, answers } = words.pop()!
         expect(answers).toHaveLength(each)
-        const isMac = areMaced(clients[i]!, { ...voucher, answers }, voucher.seal)
+        const isMac = verifyRepliesMac(clients[i]!, { ...voucher, answers }, voucher.seal)
         expect(w.keyring.verifyReplies({ ...voucher, answers }, voucher.seal)).toBe(!isMac)
         return isMac
       })
     }
     expect(areMacs(1, 1)).toEqual([true])
-    expect(areMacs(1, MACED_MAX)).toEqual([true])
-    expect(areMacs(MACED_MAX, 1)).not.toContain(false)
-    expect(areMacs(1, MACED_MAX + 1)).toEqual([false])
-    expect(areMacs(MACED_MAX + 1, 1)).not.toContain(false)
+    expect(areMacs(1, MAC_REQUESTS_MAX)).toEqual([true])
+    expect(areMacs(MAC_REQUESTS_MAX, 1)).not.toContain(false)
+    expect(areMacs(1, MAC_REQUESTS_MAX + 1)).toEqual([false])
+    expect(areMacs(MAC_REQUESTS_MAX + 1, 1)).not.toContain(false)
   })
 
   it('use a signature for several clients on one stream', () => {
     const w = new World()
     const { hear, words } = ear()
     const clients = [known(w, 20), known(w, 21)]
-    for (const client of clients) w.replies.listen(signListen(client, 'n1'), hear)
+    for (const client of clients) w.replies.listen(signSubscription(client, 'n1'), hear)
     for (const client of clients) w.apply(askedBy(client, 1, 1))
     w.flush()
     expect(words).toHaveLength(1)
@@ -150,7 +150,7 @@ describe('signed replies', () => {
   it('are limited by the size of a message', () => {
     const w = new World()
     const { hear, words } = ear()
-    w.replies.listen(signListen(voiceOf(20), 'n1'), hear)
+    w.replies.listen(signSubscription(voiceOf(20), 'n1'), hear)
     const large = new Uint8Array(100 * 1024)
     w.apply(asked(20, 1, 2, 3, 4, 5), [large, large, large, new Uint8Array(1024 * 1024), large])
     w.flush()
@@ -165,7 +165,7 @@ describe('signed replies', () => {
       hear: hears ? ({ answers }: Vouched) => happened.push(`${name} ${answers.length}`) : null,
       answered: () => happened.push(`${name} answered`),
     })
-    w.replies.listen(signListen(voiceOf(20), 'n1'), () => happened.push('listener'))
+    w.replies.listen(signSubscription(voiceOf(20), 'n1'), () => happened.push('listener'))
     const expected = w.replies.expect(first, waiting('a', false))
     w.replies.expect(first, waiting('b', true))
     w.replies.expect(second, waiting('c', true))
@@ -180,7 +180,7 @@ describe('signed replies', () => {
   it('release callers even if a Byzantine replica sends nothing', () => {
     const w = new World({ lie: () => null })
     const { hear, words } = ear()
-    w.replies.listen(signListen(voiceOf(20), 'n1'), hear)
+    w.replies.listen(signSubscription(voiceOf(20), 'n1'), hear)
     const [request] = asked(20, 1)
     let over = 0
     w.replies.expect(request!, { hear: null, answered: () => over++ })
@@ -192,7 +192,7 @@ describe('signed replies', () => {
   it('drop listeners that unsubscribe', () => {
     const w = new World()
     const { hear, words } = ear()
-    const proof = signListen(voiceOf(20), 'n1')
+    const proof = signSubscription(voiceOf(20), 'n1')
     const listen = () => w.replies.listen(proof, hear) as Listening
     const [before, after] = [listen(), listen()]
     before.end()

@@ -1,7 +1,7 @@
 /** Faulty replicas that send conflicting or invalid proposals and votes. */
 import type { Batch, Digest, Message } from '../../pbft/messages.js'
 import { batchAt } from '../../pbft/slot.js'
-import { type Behaviour, type FaultyReplica, instead } from './faulty-replica.js'
+import { type Behaviour, type FaultyReplica, replaceMessage } from './faulty-replica.js'
 
 /**
  * An equivocating primary: it proposes two batches for one index, each to half of the backups, and
@@ -10,7 +10,9 @@ import { type Behaviour, type FaultyReplica, instead } from './faulty-replica.js
  */
 export const equivocate = (): Behaviour => ({
   send: (flight, replica) =>
-    replica.isOther(flight.to) ? instead(flight, otherStory(flight.message, replica)) : [flight],
+    replica.isOther(flight.to)
+      ? replaceMessage(flight, otherStory(flight.message, replica))
+      : [flight],
 })
 
 function otherStory(m: Message, replica: FaultyReplica): Message {
@@ -54,14 +56,14 @@ export const wrongDigest = (): Behaviour => ({
         const half = m.proposed.index % 2 === 0
         // Send half of the replicas a different batch under the correct digest, which all vote for.
         if (m.batch !== null && replica.isOther(to))
-          return instead(flight, { ...m, batch: { ...m.batch, time: m.batch.time + 1 } })
+          return replaceMessage(flight, { ...m, batch: { ...m.batch, time: m.batch.time + 1 } })
         return half
           ? [flight]
-          : instead(flight, { ...m, proposed: replica.signed({ ...m.proposed, digest }) })
+          : replaceMessage(flight, { ...m, proposed: replica.signed({ ...m.proposed, digest }) })
       }
       case 'Prepare':
       case 'Commit':
-        return instead(flight, replica.signed({ ...m, digest }))
+        return replaceMessage(flight, replica.signed({ ...m, digest }))
       default:
         return [flight]
     }
@@ -73,7 +75,7 @@ export const wrongDigest = (): Behaviour => ({
  * but cannot prove them to another replica. A batch whose quorum includes such a COMMIT can be
  * executed, but its certificate does not convince a lagging replica.
  */
-export const hollowCommits = (): Behaviour => ({
+export const badlySignedCommits = (): Behaviour => ({
   send: (flight, replica) => {
     const { to, message } = flight
     if (message.type !== 'Commit' || message.sender !== replica.id) return [flight]

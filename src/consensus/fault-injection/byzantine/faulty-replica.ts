@@ -13,7 +13,7 @@ import type { Batch, Digest, Statement } from '../../pbft/messages.js'
 import type { Crypto } from '../../pbft/options.js'
 import type { State } from '../../pbft/state.js'
 
-export interface Flight {
+export interface OutgoingMessage {
   readonly to: NodeId
   readonly message: Message
 }
@@ -22,9 +22,9 @@ export interface Flight {
  * The result of intercepting an input. `first` is true if the correct core also receives it. `said`
  * has the messages that a second core with the same key sends in response.
  */
-export interface Heard {
+export interface InterceptResult {
   readonly first: boolean
-  readonly said: readonly Flight[]
+  readonly said: readonly OutgoingMessage[]
 }
 
 /** One kind of Byzantine behaviour. Where a hook is absent, the replica behaves correctly. */
@@ -32,13 +32,13 @@ export interface Behaviour {
   /** Returns the wall clock time (ms) to give to the correct core instead of the real one. */
   clock?(now: number): number
   /** Intercepts an input before the correct core receives it. */
-  hear?(input: Input<Message>, replica: FaultyReplica): Heard
+  hear?(input: Input<Message>, replica: FaultyReplica): InterceptResult
   /** Returns the messages to send instead. Returning `[flight]` is the correct behaviour. */
-  send?(flight: Flight, replica: FaultyReplica): readonly Flight[]
+  send?(flight: OutgoingMessage, replica: FaultyReplica): readonly OutgoingMessage[]
   /** Returns additional messages in each tick. */
-  tick?(replica: FaultyReplica): readonly Flight[]
+  tick?(replica: FaultyReplica): readonly OutgoingMessage[]
   /** True if a message counts as a fault, not just as preparation for one. Default: true. */
-  isLie?(flight: Flight, replica: FaultyReplica): boolean
+  isLie?(flight: OutgoingMessage, replica: FaultyReplica): boolean
   /** Returns the log records that the replica still has at startup. */
   records?(records: readonly WalRecord[]): readonly WalRecord[]
   /** Returns the reply to send to a client instead of this one, or null to send none. */
@@ -125,7 +125,7 @@ export class FaultyReplica {
     return this.signed(unsigned as unknown as S)
   }
 
-  toVictims(message: Message): Flight[] {
+  toVictims(message: Message): OutgoingMessage[] {
     return this.victims.map((to) => ({ to, message }))
   }
 }
@@ -148,7 +148,7 @@ export function lying(
   }: { behaviour: Behaviour; replica: FaultyReplica; acted: () => void },
 ): Core<Message, WalRecord> {
   type Step = Effect<Message, WalRecord>
-  const isLie = (one: Flight) => behaviour.isLie?.(one, replica) ?? true
+  const isLie = (one: OutgoingMessage) => behaviour.isLie?.(one, replica) ?? true
   const told = (effect: Step & { type: 'Send' }): readonly Step[] => {
     const truth = { to: effect.to, message: effect.message }
     if (behaviour.send === undefined || !replica.isVictim(effect.to)) return [effect]
@@ -157,7 +157,7 @@ export function lying(
     if (flights.length === 0 || flights.some((one) => one !== truth && isLie(one))) acted()
     return flights.map(({ to, message }) => ({ type: 'Send', to, message, gate: effect.gate }))
   }
-  const added = (flights: readonly Flight[]): readonly Step[] => {
+  const added = (flights: readonly OutgoingMessage[]): readonly Step[] => {
     if (flights.some(isLie)) acted()
     return flights.map(({ to, message }) => ({ type: 'Send', to, message, gate: 'durable' }))
   }
@@ -185,6 +185,9 @@ export function lying(
 }
 
 /** Returns a delivery of `message` to the same receiver. */
-export function instead(flight: Flight, message: Message): readonly Flight[] {
+export function replaceMessage(
+  flight: OutgoingMessage,
+  message: Message,
+): readonly OutgoingMessage[] {
   return message === flight.message ? [flight] : [{ to: flight.to, message }]
 }

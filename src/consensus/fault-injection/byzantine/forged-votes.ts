@@ -5,7 +5,7 @@
  */
 import type { Checkpoint, Commit, ViewChange } from '../../pbft/messages.js'
 import { quorum } from '../../pbft/quorum.js'
-import type { Behaviour, FaultyReplica, Flight } from './faulty-replica.js'
+import type { Behaviour, FaultyReplica, OutgoingMessage } from './faulty-replica.js'
 
 const EVERY_TICKS = 15
 
@@ -27,7 +27,7 @@ export const forgedVotes = (): Behaviour => ({
 })
 
 /** Forges a commit certificate for the next index, in which all votes are this replica's own. */
-function neverCommitted(replica: FaultyReplica): Flight[] {
+function neverCommitted(replica: FaultyReplica): OutgoingMessage[] {
   const { view, lastExecuted, agreedTime, replicas } = replica.state
   const batch = { time: agreedTime + 1, requests: [] }
   const digest = replica.digestOf(batch)
@@ -42,14 +42,14 @@ function neverCommitted(replica: FaultyReplica): Flight[] {
 }
 
 /** Sends valid votes with another batch. */
-function notThisBatch(replica: FaultyReplica): Flight[] {
+function notThisBatch(replica: FaultyReplica): OutgoingMessage[] {
   const { lastExecuted, slots, agreedTime } = replica.state
   const commits = slots.get(lastExecuted)?.committed ?? []
   const batch = { time: agreedTime + 1, requests: [] }
   return replica.toVictims({ type: 'CommittedBatch', commits, batch })
 }
 
-function neverStable(replica: FaultyReplica): Flight[] {
+function neverStable(replica: FaultyReplica): OutgoingMessage[] {
   const { stable, options, replicas } = replica.state
   const index = stable.index + 2 * options.checkpointInterval
   const own = replica.says<Checkpoint>({

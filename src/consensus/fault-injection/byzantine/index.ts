@@ -1,6 +1,6 @@
 /** All kinds of Byzantine behaviour, by name. */
 import { amnesia } from './amnesia.js'
-import { equivocate, hollowCommits, wrongDigest } from './false-votes.js'
+import { badlySignedCommits, equivocate, wrongDigest } from './false-votes.js'
 import type { Behaviour } from './faulty-replica.js'
 import { forgedVotes } from './forged-votes.js'
 import { lyingNewView, lyingViewChange } from './lying-views.js'
@@ -22,7 +22,7 @@ export const BEHAVIOURS = {
   equivocate,
   'wrong-digest': wrongDigest,
   'forged-votes': forgedVotes,
-  'hollow-commits': hollowCommits,
+  'hollow-commits': badlySignedCommits,
   'lying-view-change': lyingViewChange,
   'lying-new-view': lyingNewView,
   replay,

@@ -2,13 +2,13 @@
 import { nextInt, type RandomState } from '../../../base/random.js'
 
 /** Corrupts a snapshot part. Returns null to send no response. */
-export type PartLie = (
+export type PartCorruption = (
   part: Uint8Array | null,
   random: RandomState,
 ) => { readonly part: Uint8Array | null } | null
 
 /** Corrupts each response in a randomly chosen way. */
-export const lieAboutParts: PartLie = (part, random) => {
+export const lieAboutParts: PartCorruption = (part, random) => {
   const at = nextInt(random, 0, Math.max(0, (part?.length ?? 0) - 1))
   switch (nextInt(random, 0, 5)) {
     case 0:

@@ -1,7 +1,12 @@
 /** Faulty replicas that send false messages during a view change. */
 import type { NewView, Proposed, ViewChange } from '../../pbft/messages.js'
 import { consequenceOf } from '../../pbft/new-view.js'
-import { type Behaviour, type FaultyReplica, type Flight, instead } from './faulty-replica.js'
+import {
+  type Behaviour,
+  type FaultyReplica,
+  type OutgoingMessage,
+  replaceMessage,
+} from './faulty-replica.js'
 
 /**
  * Sends VIEW-CHANGE messages that omit its prepared batches, or claim a stable checkpoint that it
@@ -10,9 +15,9 @@ import { type Behaviour, type FaultyReplica, type Flight, instead } from './faul
 export const lyingViewChange = (): Behaviour => ({
   send: (flight, replica) => {
     const { message: m } = flight
-    if (m.type === 'Status') return instead(flight, { ...m, hasLostPrimary: true })
+    if (m.type === 'Status') return replaceMessage(flight, { ...m, hasLostPrimary: true })
     if (m.type !== 'ViewChange' || m.sender !== replica.id) return [flight]
-    return instead(flight, replica.signed({ ...m, ...lie(m, replica) }))
+    return replaceMessage(flight, replica.signed({ ...m, ...lie(m, replica) }))
   },
   isLie: ({ message }) => message.type === 'ViewChange',
 })
@@ -40,7 +45,7 @@ export function lyingNewView(): Behaviour {
       if (m.type !== 'NewView' || m.sender !== replica.id) return [flight]
       // Choose the variant by view, so that every receiver gets the same one.
       lies = Math.max(lies, m.view)
-      return instead(flight, lieOf(m, replica, lies))
+      return replaceMessage(flight, lieOf(m, replica, lies))
     },
     // Keep requesting a view in which this replica is primary, until the others join.
     tick: (replica) => hurried(replica),
@@ -101,7 +106,7 @@ function ofLowestView(m: NewView, replica: FaultyReplica): Proposed[] {
 const HURRY_TICKS = 60
 
 /** Requests the next view in which this replica is primary. Others join only if f more ask. */
-function hurried(replica: FaultyReplica): Flight[] {
+function hurried(replica: FaultyReplica): OutgoingMessage[] {
   const { view, replicas, stable, viewChange } = replica.state
   if (replica.ticks % HURRY_TICKS !== 0) return []
   const ours = replicas.indexOf(replica.id)

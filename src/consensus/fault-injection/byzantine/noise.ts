@@ -1,14 +1,14 @@
 /** Faulty replicas that send validly signed but useless messages. */
 
 import type { Checkpoint, Commit, Prepare, SnapshotVote } from '../../pbft/messages.js'
-import { type Behaviour, type Flight, instead } from './faulty-replica.js'
+import { type Behaviour, type OutgoingMessage, replaceMessage } from './faulty-replica.js'
 
 const KEPT_MAX = 64
 const AT_ONCE = 3
 
 /** Replays messages of earlier views, and sends messages of an epoch that never existed. */
 export function replay(): Behaviour {
-  let said: Flight[] = []
+  let said: OutgoingMessage[] = []
   let next = 0
   return {
     send: (flight, replica) => {
@@ -33,21 +33,27 @@ const FAR_VIEW = 10_000
 
 /** Votes for indices, and requests views, that are far in the future. */
 export const farFuture = (): Behaviour => ({
-  send: (flight, replica): readonly Flight[] => {
+  send: (flight, replica): readonly OutgoingMessage[] => {
     const { message: m } = flight
     switch (m.type) {
       case 'Prepare':
       case 'Commit':
-        return [flight, ...instead(flight, replica.signed({ ...m, index: m.index + FAR_INDEX }))]
+        return [
+          flight,
+          ...replaceMessage(flight, replica.signed({ ...m, index: m.index + FAR_INDEX })),
+        ]
       case 'Checkpoint': {
         // Use a valid checkpoint index, so that only its distance is wrong.
         const { checkpointInterval } = replica.state.options
         const index = m.index + FAR_INDEX * checkpointInterval
-        return [flight, ...instead(flight, replica.signed({ ...m, index }))]
+        return [flight, ...replaceMessage(flight, replica.signed({ ...m, index }))]
       }
       case 'ViewChange':
         if (m.sender !== replica.id) return [flight]
-        return [flight, ...instead(flight, replica.signed({ ...m, view: m.view + FAR_VIEW }))]
+        return [
+          flight,
+          ...replaceMessage(flight, replica.signed({ ...m, view: m.view + FAR_VIEW })),
+        ]
       default:
         return [flight]
     }
@@ -83,7 +89,7 @@ export const garbageCheckpoints = (): Behaviour => ({
   send: (flight, replica) => {
     const { message: m, to } = flight
     if (m.type !== 'Checkpoint' && m.type !== 'SnapshotVote') return [flight]
-    return instead(flight, replica.signed({ ...m, digest: replica.garbage(to) }))
+    return replaceMessage(flight, replica.signed({ ...m, digest: replica.garbage(to) }))
   },
   // Also vote for future indices. One vote must neither stabilize a checkpoint nor start a fetch.
   tick: (replica) => {

@@ -4,7 +4,7 @@
  * same changes to messages in flight (sim/twins/mutation.ts).
  */
 import type { Message, Proposed, SlotId, Statement } from '../../pbft/messages.js'
-import { type Behaviour, instead } from './faulty-replica.js'
+import { type Behaviour, replaceMessage } from './faulty-replica.js'
 
 const KINDS = ['PrePrepare', 'Prepare', 'Commit', 'ViewChange'] as const
 const CHANGES = ['view+1', 'view-1', 'index+1', 'index-1', 'older'] as const
@@ -61,7 +61,10 @@ export function offByOne(): Behaviour {
       const changes = SMALL_CHANGES.filter(({ kind }) => kind === m.type)
       const change = changes[Math.floor(replica.ticks / TICKS_OF_EACH) % changes.length]
       if (change === undefined) return [flight]
-      return instead(flight, changed(m, change, { before, sign: (one) => replica.signed(one) }))
+      return replaceMessage(
+        flight,
+        changed(m, change, { before, sign: (one) => replica.signed(one) }),
+      )
     },
   }
 }

@@ -10,7 +10,12 @@ import { clonePlain } from '../../../base/plain.js'
 import type { Input } from '../../contract.js'
 import type { NodeId } from '../../ids.js'
 import { type Message, Pbft, type State } from '../../pbft/index.js'
-import type { Behaviour, FaultyReplica, Flight, Heard } from './faulty-replica.js'
+import type {
+  Behaviour,
+  FaultyReplica,
+  InterceptResult,
+  OutgoingMessage,
+} from './faulty-replica.js'
 
 const ROUNDS = 4
 /** The length of a round, equal to the request timeout and the view change timeout. */
@@ -36,7 +41,7 @@ export function twins(): Behaviour {
   }
 
   return {
-    hear(input: Input<Message>, replica: FaultyReplica): Heard {
+    hear(input: Input<Message>, replica: FaultyReplica): InterceptResult {
       if (input.type === 'Tick') tick(replica)
       if (second === null) return { first: true, said: [] }
       const ofSecond = input.type === 'Receive' && isSecondsPeer(input.from, replica)
@@ -68,7 +73,7 @@ class Second {
   #awaited: number[] = []
   /** Set once this twin has failed an assertion, which two nodes with one key may cause. */
   #dead = false
-  #said: Flight[] = []
+  #said: OutgoingMessage[] = []
 
   constructor(first: State) {
     const state = clonePlain(first, new Set([first.options]))
@@ -82,13 +87,13 @@ class Second {
   }
 
   /** Handles an input, and returns the messages that this twin sends. */
-  step(input: Input<Message>): Flight[] {
+  step(input: Input<Message>): OutgoingMessage[] {
     if (!this.#dead) this.#run(input)
     return this.#said.splice(0)
   }
 
   /** Gives this twin a checkpoint digest of the first twin's state machine. */
-  learn(index: number, digest: string): Flight[] {
+  learn(index: number, digest: string): OutgoingMessage[] {
     this.#digests.set(index, digest)
     for (const old of this.#digests.keys())
       if (this.#digests.size > DIGESTS_MAX) this.#digests.delete(old)

@@ -1,5 +1,5 @@
 /** Replicas that hold back what they should send. */
-import { type Behaviour, type Flight, instead } from './faulty-replica.js'
+import { type Behaviour, type OutgoingMessage, replaceMessage } from './faulty-replica.js'
 
 /** Receives everything and sends nothing. */
 export const silent = (): Behaviour => ({ send: () => [], answer: () => null })
@@ -17,7 +17,7 @@ const SHARE = 0.6
  * never replaced (Aardvark, Clement et al. 2009 §4).
  */
 export function slow(): Behaviour {
-  let held: { readonly due: number; readonly flight: Flight }[] = []
+  let held: { readonly due: number; readonly flight: OutgoingMessage }[] = []
   return {
     send: (flight, replica) => {
       const { type } = flight.message
@@ -44,6 +44,6 @@ export const starve = (): Behaviour => ({
     if (requests.length === m.batch.requests.length) return [flight]
     const batch = { ...m.batch, requests }
     const proposed = replica.signed({ ...m.proposed, digest: replica.digestOf(batch) })
-    return instead(flight, { ...m, batch, proposed })
+    return replaceMessage(flight, { ...m, batch, proposed })
   },
 })

@@ -44,7 +44,7 @@ export function newLockstep(): Lockstep {
   }
 }
 
-export function isAwaiting({ awaited, clients }: Lockstep): boolean {
+export function isAwaitingClients({ awaited, clients }: Lockstep): boolean {
   return awaited.size > SHARE * clients
 }
 
@@ -67,15 +67,15 @@ export function awaitClients(s: State, { lockstep }: Primary, requests: readonly
 
 /** Called when a request enters the primary's queue, whose client is then no longer awaited. */
 export function onQueued({ lockstep }: Primary, request: Request): void {
-  if (!isAwaiting(lockstep)) return
+  if (!isAwaitingClients(lockstep)) return
   lockstep.awaited.delete(clientOf(request) ?? '')
-  if (!isAwaiting(lockstep)) lockstep.skippedNext >>= 1
+  if (!isAwaitingClients(lockstep)) lockstep.skippedNext >>= 1
 }
 
 /** Returns true if the primary's wait for the last batch's clients has just timed out. */
 export function tickLockstep(s: State): boolean {
   const p = s.primary
-  if (p === null || !isAwaiting(p.lockstep) || s.lastExecuted < p.lastProposed) return false
+  if (p === null || !isAwaitingClients(p.lockstep) || s.lastExecuted < p.lastProposed) return false
   const { lockstep } = p
   const { awaited, awaitedBefore, clients } = lockstep
   lockstep.awaitedBefore = awaited.size

@@ -5,7 +5,7 @@
 import { sizeOf } from '../../request-size.js'
 import { faultsMax } from '../quorum.js'
 import { batchAt } from '../slot.js'
-import { type State, unexecuted, type Waiting } from '../state.js'
+import { type State, unexecutedSlots, type Waiting } from '../state.js'
 import { flowRequestsMin, unanswered } from './quota.js'
 import { isLarge } from './size.js'
 
@@ -68,7 +68,7 @@ export function stalledTicks(s: State): (waitedTicks: number, transitTimeouts?: 
   if (s.primaryElapsed >= s.requestTicks) return (ticks) => ticks
   const hasLarge =
     unanswered(s).some(({ request }) => isLarge(request, s.options)) ||
-    unexecuted(s).some((slot) =>
+    unexecutedSlots(s).some((slot) =>
       batchAt(slot, slot.proposed?.digest)?.requests.some((one) => isLarge(one, s.options)),
     )
   return (ticks, transitTimeouts = 1) =>
