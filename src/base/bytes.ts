@@ -1,4 +1,4 @@
-/** Functions for Uint8Array in the pure folders, where Buffer does not exist. */
+/** Functions for Uint8Array, for the platform-independent code that cannot use Buffer. */
 
 export const EMPTY: Uint8Array = new Uint8Array(0)
 

@@ -1,7 +1,7 @@
 /**
- * Makes the build fail if a pure folder can use a clock, timer, process or Node global. A single
- * transitive type import would make them available, and the expected errors in these lines would
- * disappear.
+ * Makes the build fail if the deterministic ("pure") folders can use a clock, timer or Node global.
+ * A single transitive type import would make those available, and the expected errors in these
+ * lines would disappear.
  */
 
 // @ts-expect-error timers do not exist in pure folders

@@ -80,7 +80,7 @@ function ofBytes(before: number, bytes: Uint8Array, from: number, to: number): n
   return crc
 }
 
-/** Four words at a time. */
+/** Continues the CRC over 32-bit words, four at a time. */
 function ofWords(before: number, words: Int32Array): number {
   let crc = before
   for (let i = 0; i < words.length; i += 4) {

@@ -66,7 +66,10 @@ export function isQuorateError(error: unknown): error is QuorateError {
   return 'kind' in error && 'mayHaveEffect' in error && typeof error.mayHaveEffect === 'boolean'
 }
 
-/** Tags a built-in error, such as a TypeError, with a kind while keeping its class. */
+/**
+ * Tags a built-in error, such as a TypeError, with a kind. The error keeps its class, which
+ * applications may test for. Use it only if the failed call has had no effect.
+ */
 export function withKind<E extends Error>(kind: ErrorKind, error: E): E & QuorateError {
   return Object.assign(error, { kind, mayHaveEffect: false })
 }

@@ -1,7 +1,7 @@
 /**
  * A capacity shared by several senders, limited in items and in bytes. Once it is half full, a
- * sender that holds 1/16 of it is rejected. One flooding sender therefore leaves room for the
- * others, and so do five faulty replicas out of sixteen.
+ * sender that holds 1/16 of it is rejected. A flooding sender therefore cannot lock out the others,
+ * and neither can five faulty replicas out of sixteen.
  */
 const SHARES = 16
 

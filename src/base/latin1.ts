@@ -7,7 +7,7 @@ const make = String.fromCharCode
 
 /** Length of a digest and of a key. */
 const DIGEST_BYTES = 32
-/** From this length on, use one `apply` call. It takes twice as long, but creates no rope. */
+/** From this length on, decode with one `apply` call: twice as slow, but yields a flat string. */
 const WHOLE_MIN = 32
 /** Maximum number of arguments in one call. */
 const SLICE = 4096
@@ -30,7 +30,7 @@ export function latin1Decode(bytes: Uint8Array, from = 0, to = bytes.length): st
     at += 8
   }
   if (at === to) return out
-  // Too short for V8 to keep as a rope.
+  // The rest can be appended byte by byte: V8 flattens such short concatenations at once.
   let rest = ''
   for (; at < to; at++) rest += make(bytes[at] as number)
   return out + rest
@@ -42,7 +42,7 @@ export function latin1Encode(text: string): Uint8Array {
   return out
 }
 
-/** A separate function, as a node creates about six of these for each command. */
+/** Decodes a 32-byte digest. It is unrolled because a node decodes about six per command. */
 function digestText(b: Uint8Array, i: number): string {
   return make(
     b[i] as number,

@@ -10,7 +10,7 @@ export interface Log {
 
 export const SILENT: Log = { info() {}, warn() {}, error() {} }
 
-/** A registered symbol, because an application may load two copies of the package. */
+/** The key of a state machine's logger. Registered, as the package may be loaded twice. */
 export const MACHINE_LOG: unique symbol = Symbol.for('quorate.machine.log')
 
 /** A state machine that logs the errors it catches. `createNode` sets the property to its own log. */

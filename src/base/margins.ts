@@ -1,17 +1,17 @@
 /**
- * Avoids copying a large value in each layer: command, entry, message and frame. Its buffer has
- * free margins, where each layer writes its few bytes. Only the first caller to enclose a value
- * gets the margins, so visible bytes never change.
+ * Avoids copying a large value in each layer: command, entry, message and frame. The value's buffer
+ * has free space (margins) at both ends, where each layer writes its header and trailer. Only the
+ * first caller that wraps a value may use the margins, so visible bytes never change.
  */
 import { assert } from './assert.js'
 import { EMPTY } from './bytes.js'
 import { Writer } from './varint.js'
 
 const MARGIN_BYTES = 256
-/** Shorter values are copied. */
+/** Values below this size are copied instead of being wrapped in place. */
 export const ENCLOSED_BYTES_MIN: number = 64 * 1024
 
-/** Views whose buffers are otherwise unused. */
+/** The views whose buffer still has unused space before and after them. */
 const WITH_MARGINS = new WeakSet<Uint8Array>()
 
 /** Whether `inner` is large and the bytes around it are few. */
@@ -27,8 +27,8 @@ export function withMargins(length: number): Uint8Array {
 }
 
 /**
- * Replaces the first `count` bytes in place, so only their sole owner may pass more than 0. Returns null,
- * and changes nothing, if the margin is taken or too small.
+ * Replaces the first `count` bytes with `head`, in place. Only the sole owner of `bytes` may pass a
+ * `count` above 0. Returns null, and changes nothing, if there is not enough free space in front.
  */
 export function replaceHead(bytes: Uint8Array, count: number, head: Uint8Array): Uint8Array | null {
   const from = bytes.byteOffset + count - head.length
@@ -57,7 +57,7 @@ export function writerAround(capacity: number, inner: Uint8Array = EMPTY): Write
   return isWorthEnclosing(inner, capacity) ? new EnclosingWriter(inner) : new Writer(capacity)
 }
 
-/** Its `length` does not count the inner part. */
+/** A writer that wraps `inner` without copying it. Its `length` does not count `inner`. */
 class EnclosingWriter extends Writer {
   readonly #inner: Uint8Array
   #innerAt = -1

@@ -6,7 +6,7 @@
 
 /** One in this many entries is evicted when the limit is exceeded. */
 const SHARE = 8
-/** Below this limit only one entry is dropped, as there are few gaps. */
+/** A map with a lower limit than this evicts one entry at a time, as its scan is cheap. */
 const LARGE = 1_024
 
 /** Keeps at most `max` entries. Drops the oldest, or the oldest eighth of a large map. */

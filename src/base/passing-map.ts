@@ -14,7 +14,7 @@ const KEPT_BUCKETS_MAX = 256
 
 interface Item<V> {
   readonly key: number
-  /** Undefined once it is deleted. */
+  /** Undefined once the entry is deleted. */
   value: V | undefined
   sameBucket: Item<V> | null
   older: Item<V> | null

@@ -19,7 +19,7 @@ class TextBytes extends Uint8Array {
 
 /** Returns a function that copies bytes for an application. `base` is the host's Buffer. */
 export function programBytesOf(base: { readonly prototype: object } = TextBytes): CopyBytes {
-  // Buffer cannot be extended, as its constructor returns another object.
+  // Extend Uint8Array and swap the prototype, because Buffer cannot be subclassed.
   class ProgramBytes extends Uint8Array {
     override subarray(start = 0, end = this.length): ProgramBytes {
       const from = offsetIn(this.length, start)

@@ -1,2 +1,2 @@
-/** A larger response needs a reservation before it is built (docs/internals/overload.md). */
+/** A larger response must reserve memory before it is built (docs/internals/overload.md). */
 export const SMALL_RESPONSE_BYTES_MAX: number = 64 * 1024

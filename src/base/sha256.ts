@@ -1,7 +1,4 @@
-/**
- * SHA-256 (FIPS 180-4) for the pure folders. Servers inject a native implementation where it
- * matters.
- */
+/** SHA-256 (FIPS 180-4) in plain JavaScript. Servers use a native one where speed matters. */
 
 /** Computes a hash in steps. */
 export interface Hasher {

@@ -2,7 +2,7 @@
 
 const WARNINGS_MAX = 100
 
-/** `shown`: the call's name in a warning, if several calls share their options. */
+/** Warns about a call's unknown options. `shown` overrides the call's name in the warning. */
 export type OptionCheck<Call> = (call: Call, options: unknown, shown?: string) => void
 
 /** Returns a check that warns once per unknown option. `all` has each call's valid options. */

@@ -1,4 +1,4 @@
-/** UTF-8 for the pure folders, as TextEncoder is not part of the language. */
+/** UTF-8 for platform-independent code, as TextEncoder is not part of the language. */
 
 export function utf8Encode(text: string): Uint8Array {
   const out = new Uint8Array(text.length * 3)

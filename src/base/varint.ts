@@ -70,7 +70,7 @@ export class Reader {
     return this.bytes[this.at++] ?? 0
   }
 
-  /** Returns a view. */
+  /** Returns a view of the next `length` bytes, without copying them. */
   take(length: number): Uint8Array {
     if (!this.ok || length > this.left) {
       this.fail()
@@ -105,7 +105,7 @@ export class Reader {
   }
 }
 
-/** Small writers share slabs, since allocating a buffer costs more than most of them write. */
+/** Small writers share buffers of this size, since allocating costs more than a small write. */
 const SLAB_BYTES = 8_192
 const SLAB_SHARE_MAX = 1_024
 const slab = { bytes: new Uint8Array(0), used: 0 }

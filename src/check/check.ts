@@ -1,6 +1,6 @@
 /**
- * Checks whether a history is linearizable. Each partition is checked on its own, the easy ones
- * first, within a limited number of steps.
+ * Checks whether a history is linearizable. Each independent part, such as one key, is checked on
+ * its own. The easy parts go first, and the number of search steps is limited.
  */
 import { present } from '../base/assert.js'
 import { type Counterexample, explain, explainPlain } from './counterexample.js'
@@ -33,7 +33,7 @@ export interface CheckResult {
   readonly partitions: number
   /** The steps that the search has taken, which `stepsMax` limits. */
   readonly steps: number
-  /** Names of the partitions without a verdict. */
+  /** The names of the independent parts of the history, such as keys, that have no verdict. */
   readonly undecided: readonly string[]
   /** With a `violation`: a few operations that show it. Otherwise null. */
   readonly counterexample: Counterexample | null
@@ -41,8 +41,8 @@ export interface CheckResult {
 
 const STEPS_MAX = 50_000_000
 /**
- * Steps for each partition in the first two rounds. Each further pair of rounds allows six times as
- * many.
+ * The search steps that each independent part of the history gets in the first two rounds. Each
+ * further pair of rounds allows six times as many.
  */
 const FIRST_ROUND_STEPS = 20_000
 
@@ -109,7 +109,7 @@ function isPaired(
   return first === undefined || 'outcome' in first
 }
 
-/** Divides the operations into partitions, the smallest first. */
+/** Splits the operations into independent parts, such as one per key, with the smallest first. */
 function partition(operations: readonly Operation[], model: Model): Map<string, Operation[]> {
   const parts = new Map<string, Operation[]>()
   for (const operation of operations) {

@@ -7,28 +7,25 @@ import { encodeValue, isList, type Value } from './value.js'
 
 /** A small part of a history that is not linearizable, and why. */
 export interface Counterexample {
-  /** The name of the partition, such as the key, that contains the violation. */
+  /** The name of the independent part of the history, such as a key, that has the violation. */
   readonly partition: string
   /** Operations that no order explains. Each one was tested for whether it can be omitted. */
   readonly operations: readonly Operation[]
   /** Ids of the longest linearization that was found, in its order. */
   readonly longest: readonly number[]
-  /**
-   * The state after that linearization, or null if these operations are not sufficient to determine
-   * it.
-   */
+  /** The state after the longest linearization, or null if these operations do not determine it. */
   readonly state: string | null
-  /** The operations that could follow according to their times, and why each is impossible. */
+  /** The operations that could follow the longest linearization in time, and why each cannot. */
   readonly next: readonly { readonly id: number; readonly why: string }[]
   /** For each value that these operations saw, the last operation that requested to write it. */
   readonly sources: readonly { readonly value: Value; readonly operation: Operation }[]
   /** Set for a dependency cycle: each operation precedes the next, and the last the first. */
   readonly cycle?: readonly Precedence[]
-  /** The name of such a cycle in the literature. */
+  /** The name of the dependency cycle in the literature, such as `G1c`. */
   readonly anomaly?: string
-  /** False if the reduction ended early because of its limits. */
+  /** False if minimizing the counterexample ended early because it reached a limit. */
   readonly minimal: boolean
-  /** All operations of the partition, to show the surroundings in a picture. */
+  /** All operations of the same part of the history (such as one key), as context for a diagram. */
   readonly surroundings: readonly Operation[]
 }
 
@@ -147,8 +144,7 @@ function withoutTheRest(
     }
     if (size === 1 || shouldStop()) break
   }
-  // Of the operations with an unknown outcome, the model keeps only those that the others could
-  // need.
+  // Let the model drop the operations with an unknown outcome that no other operation needs.
   const byId = new Map(first.map((operation) => [operation.id, operation]))
   return model.arrange(kept).operations.map((operation) => byId.get(operation.id) ?? operation)
 }
@@ -168,7 +164,7 @@ function howFar(
   const left = [...space.operations.keys()].filter((op) => !placed.has(op))
   const deadline = Math.min(...left.map((op) => present(space.operations[op]).completedAt))
   const next = left
-    // Operations with an unknown outcome do not have to follow.
+    // Skip operations with an unknown outcome, which need not be linearized at all.
     .filter((op) => {
       const { invokedAt, outcome } = present(space.operations[op])
       return invokedAt <= deadline && outcome !== 'info'

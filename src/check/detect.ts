@@ -51,7 +51,7 @@ export function detectAnyModel(events: readonly HistoryEvent[]): AnyModelName | 
 const QUEUE_WORDS = new Set(['enqueue', 'dequeue', 'drain'])
 const SET_WORDS = new Set(['add', 'read'])
 
-/** A counter has the same operations, but its reads return numbers. */
+/** Whether the event fits a set. A counter also has `add` and `read`, but reads return numbers. */
 function showsSet({ f, type, value = null }: HistoryEvent): boolean {
   return f !== 'read' || type !== 'ok' || value === null || isList(value)
 }

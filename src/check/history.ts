@@ -28,7 +28,7 @@ export interface HistoryEvent {
   readonly key?: Value
   /** The argument in an invocation, and the result in a completion. */
   readonly value?: Value
-  /** In any unit, because it is only displayed. The order of the events is what counts. */
+  /** The event's time, in any unit. It is only displayed: the checker uses the events' order. */
   readonly time?: number
   /** Why the operation failed or its outcome is unknown. */
   readonly error?: Value

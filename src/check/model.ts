@@ -1,6 +1,7 @@
 /**
  * The interface between the models and the search. A model defines how a correct system responds.
- * For each partition it creates a search space, in which states and operations are small integers.
+ * For each independent part of a history it creates a search space, in which states and operations
+ * are small integers.
  */
 import type { Operation } from './history.js'
 
@@ -34,8 +35,8 @@ export interface Model {
   /** The name by which results refer to the model. */
   readonly name: string
   /**
-   * Returns the name of the operation's partition. Operations of different partitions do not affect
-   * each other.
+   * Returns the name of the independent part of the history, such as a key, that the operation
+   * belongs to. Operations of different parts do not affect each other.
    */
   partitionOf(operation: Operation): string
   /** Returns an obvious contradiction that needs no search, or null if it finds none. */
@@ -48,7 +49,7 @@ export interface Model {
 }
 
 /**
- * The operations and states of a partition. Invariants:
+ * The search space for one independent part of a history: its operations and states. Invariants:
  *
  * 1. An operation is optional exactly if its outcome is `info`. Failed operations that reveal
  *    nothing are omitted.
@@ -62,23 +63,22 @@ export interface Space {
   readonly operations: readonly Operation[]
   /** The state before any operation. The model represents each state as a number. */
   readonly initial: number
-  /** Operations of the same class differ only in their times. */
+  /** Returns the operation's class. Operations of one class differ only in their times. */
   classOf(op: number): number
   /**
-   * Whether the operation never changes the state. Such an operation can be placed as soon as it is
-   * possible.
+   * Whether the operation never changes the state, so that the search can linearize it as soon as
+   * it is possible.
    */
   observes(op: number): boolean
   /** Returns the state after the operation, or IMPOSSIBLE. */
   step(state: number, op: number): number
-  /** Called for each operation that the search places. */
+  /** Called when the search appends the operation to its linearization. */
   take(op: number): void
-  /** Called for each operation that the search takes back. */
+  /** Called when the search backtracks, and removes the operation from its linearization. */
   giveBack(op: number): void
   /**
-   * Whether the search can give up this branch after `op` led from one state to another: a
-   * remaining operation has become impossible, or `op` was useless. True must be certain; false is
-   * always allowed.
+   * Whether the search can prune this branch after `op` led from one state to another: a remaining
+   * operation has become impossible, or `op` was useless. Return true only if that is certain.
    */
   hopeless(from: number, to: number, op: number): boolean
   /** Returns an operation that is impossible from the start, or null if none was found. */
@@ -90,18 +90,18 @@ export interface Space {
   alike(state: number): number
   /** Returns the state that a completed operation requires, or null if it has no such need. */
   needOf(op: number): number | null
-  /** True if no remaining operation can observe this state or its extensions. It is tried last. */
+  /** True if no remaining operation can observe this state or an extension. It is tried last. */
   isLost(state: number): boolean
-  /** Whether the state is the needed one, or can grow into it. */
+  /** Whether `state` equals the required state `need`, or appends can turn it into that state. */
   serves(state: number, need: number): boolean
   /**
-   * Returns operations that can be placed immediately in this order without missing a solution, or
-   * []. `pending` are the operations that can follow; those invoked after `deadline` cannot.
+   * Returns operations that can be linearized immediately in this order without missing a solution,
+   * or []. `pending` are the operations that can come next; those invoked after `deadline` cannot.
    */
   forced(state: number, pending: readonly number[], deadline: number): readonly number[]
   /**
-   * Returns operations that can be placed right before `op` without missing a solution, because
-   * `op` hides their effect.
+   * Returns operations that can be linearized right before `op` without missing a solution, because
+   * `op` overwrites their effect.
    */
   hiddenBy(op: number, pending: readonly number[]): readonly number[]
   /** Returns a human-readable description of the state. */

@@ -1,7 +1,4 @@
-/**
- * Draws a timeline of operations as inline SVG. Rows are processes, columns are the events among
- * them.
- */
+/** Draws a timeline of operations as inline SVG, with a row per process and a column per event. */
 import type { Operation } from './history.js'
 import { escapeHtml } from './html.js'
 import { wordsOf } from './report.js'
@@ -9,7 +6,7 @@ import { wordsOf } from './report.js'
 export interface Marks {
   /** Operation ids in the order of the longest linearization. */
   readonly order: readonly number[]
-  /** Operations that cannot follow, by id, with the reason. */
+  /** The operations that cannot follow the longest linearization, by id, with the reason. */
   readonly wrong: ReadonlyMap<number, string>
   /** Ids of operations that are drawn pale and without text. */
   readonly dim: ReadonlySet<number>

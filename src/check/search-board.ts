@@ -1,6 +1,6 @@
 /**
- * The state of a search: which operations are placed, which can follow, and in what order to try
- * them.
+ * The state of the search for a linearization: which operations are linearized so far, which can
+ * come next, and in what order to try them.
  */
 import { present } from '../base/assert.js'
 import { IMPOSSIBLE, type Space } from './model.js'
@@ -15,7 +15,8 @@ interface Choice {
 }
 
 /**
- * Sorts by what is due first: an operation that needs the resulting state, or the choice itself.
+ * Orders candidate operations by deadline: their own completion, or that of an operation that needs
+ * the resulting state.
  */
 function byUrgency(a: Choice, b: Choice): number {
   if (a.lost !== b.lost) return a.lost ? 1 : -1
@@ -33,18 +34,16 @@ function byUrgencyLatest(a: Choice, b: Choice): number {
   return byUrgency(a, b)
 }
 
-/** The placed and the remaining operations. */
+/** A partial linearization, and the operations that remain to be added to it. */
 export class Board {
   readonly order: number[] = []
-  /** The number of required operations that are not placed yet. `done` counts the placed ones. */
+  /** The number of operations with a known outcome that are not linearized yet. */
   remaining: number
   done = 0
-  /** A bit for each optional operation that is placed. */
+  /** A bit set of the linearized operations whose outcome is unknown ("optional" operations). */
   readonly used: Int32Array
   readonly optional: readonly number[]
-  /**
-   * Required operations that can follow, in the order of their invocations. Updated by `settle`.
-   */
+  /** The operations with a known outcome that can come next, by invocation. Updated by `settle`. */
   pending: readonly number[] = []
   readonly #space: Space
   readonly #placed: Uint8Array
@@ -52,20 +51,20 @@ export class Board {
   readonly #invokedAt: Float64Array
   readonly #completedAt: Float64Array
   /**
-   * A linked list of the required operations that are not placed, in the order of their
-   * invocations. It starts and ends at `#head`.
+   * A linked list of the operations with a known outcome that are not linearized yet, in the order
+   * of their invocations. It starts and ends at `#head`.
    */
   readonly #next: Int32Array
   readonly #prev: Int32Array
   readonly #head: number
-  /** Required operations in the order of their completions. All before `#first` are placed. */
+  /** The operations with a known outcome, by completion. All before `#first` are linearized. */
   readonly #byCompletion: readonly number[]
   readonly #rank: Int32Array
   #first = 0
   readonly #optionalRank: Int32Array
-  /** Optional operations that have a completion, in its order. */
+  /** The operations with an unknown outcome but a completion time, sorted by that time. */
   readonly #bounded: readonly number[]
-  /** For each position in the order, the latest invocation up to there. */
+  /** For each position in the linearization, the latest invocation time up to there. */
   readonly #calls: number[] = []
 
   constructor(space: Space) {
@@ -138,10 +137,7 @@ export class Board {
     }
   }
 
-  /**
-   * Places all operations that can be placed without missing a solution, and returns the resulting
-   * state.
-   */
+  /** Linearizes all operations that need no backtracking, and returns the resulting state. */
   settle(from: number): number {
     let state = from
     for (;;) {
@@ -167,7 +163,7 @@ export class Board {
     }
   }
 
-  /** Places the operations whose effect `op` hides. */
+  /** Linearizes the pending operations whose effect `op` is about to overwrite. */
   hideBefore(op: number): void {
     for (const other of this.#space.hiddenBy(op, this.#findPending()))
       if (this.#mayGoAhead(other)) this.take(other)
@@ -186,8 +182,8 @@ export class Board {
   }
 
   /**
-   * Returns what can follow as pairs of an operation and the resulting state, the most urgent
-   * first.
+   * Returns the operations that can come next, each followed by the resulting state. The one with
+   * the earliest deadline is first.
    */
   choices(state: number, latestFirst: boolean): number[] {
     const space = this.#space
@@ -197,7 +193,8 @@ export class Board {
     const urgency = new Map<number, number>()
     for (const op of this.pending) {
       const end = this.#end(op)
-      // An operation that would make an earlier optional one impossible cannot represent its class.
+      // Of interchangeable operations, try only one. An operation that would rule out an earlier
+      // one of unknown outcome is not interchangeable with the others.
       const name = this.#mayGoAhead(op) ? classOf(op) : space.operations.length + op
       const other = firstOfClass.get(name)
       if (other === undefined || end < this.#end(other)) firstOfClass.set(name, op)
@@ -208,8 +205,8 @@ export class Board {
     for (const op of this.optional) {
       if (this.#call(op) > deadline) break
       if (this.#placed[op] === 1 || this.#end(op) < this.#latest()) continue
-      // An optional operation with a completion cannot represent those that can happen at any time,
-      // so it has its own class.
+      // An operation of unknown outcome with a completion time is not interchangeable with those
+      // that can happen at any time, so it gets a separate class.
       const name = this.#end(op) === Number.POSITIVE_INFINITY ? classOf(op) : -1 - classOf(op)
       const other = firstOfClass.get(name)
       if (other === undefined || (name < 0 && this.#end(op) < this.#end(other)))
@@ -239,7 +236,8 @@ export class Board {
   }
 
   /**
-   * Returns the earliest completion of the remaining operations. Those invoked later have to wait.
+   * Returns the earliest completion of the remaining operations. No operation that was invoked
+   * later can come next.
    */
   #deadline(): number {
     let first = this.#first
@@ -250,10 +248,7 @@ export class Board {
     return op === undefined ? Number.POSITIVE_INFINITY : this.#end(op)
   }
 
-  /**
-   * Whether `op` can be placed early. That is not the case if an optional operation could then no
-   * longer happen before it.
-   */
+  /** Whether `op` can come next without ruling out an earlier operation of unknown outcome. */
   #mayGoAhead(op: number): boolean {
     if (this.#bounded.length === 0) return true
     const latest = this.#latest()
@@ -273,7 +268,7 @@ export class Board {
     return true
   }
 
-  /** Returns the latest invocation of the placed operations. */
+  /** Returns the latest invocation time of the linearized operations. */
   #latest(): number {
     return this.#calls[this.#calls.length - 1] ?? Number.NEGATIVE_INFINITY
   }

@@ -8,12 +8,12 @@
  *   does not affect the others.
  * - Of interchangeable operations, the one that completes first is placed first; in any solution
  *   they could be swapped.
- * - A configuration consists of the remaining operations and the state. If two are equal except for
+ * - A search state consists of the remaining operations and the model's state. If two differ only in
  *   the operations of unknown outcome that they have used, the one that has used fewer allows
  *   everything that the other does, because these operations never have to be placed. (They have no
  *   completion, except for those that a counterexample has made optional: these took effect in
  *   their time or never.)
- * - The model determines which configurations cannot lead to a solution and which operations can be
+ * - The model determines which search states cannot lead to a solution and which operations can be
  *   placed immediately.
  */
 import { present } from '../base/assert.js'
@@ -38,7 +38,7 @@ export interface SearchLimits {
 export interface SearchResult {
   readonly verdict: 'ok' | 'violation' | 'unknown'
   readonly steps: number
-  /** The operations in a valid order: all of them, or the most that were ever placed. */
+  /** The linearization: all operations, or the longest valid sequence that was found. */
   readonly order: readonly number[]
 }
 
@@ -46,7 +46,7 @@ export interface SearchResult {
 const STOP_EVERY_STEPS = 512
 
 interface Frame {
-  /** Length of the order before this frame placed anything. */
+  /** The length of the linearization before this search frame added to it. */
   readonly mark: number
   readonly state: number
   /** Pairs of an operation and the resulting state. */
@@ -106,10 +106,10 @@ export function search(space: Space, limits: SearchLimits): SearchResult {
   }
 }
 
-/** Maximum number of sets of used optional operations per configuration. The oldest is removed. */
+/** How many sets of linearized unknown-outcome operations are remembered per search state. */
 const SETS_MAX = 64
 
-/** The visited configurations. Visiting one again cannot lead to a solution. */
+/** The visited search states. Visiting one again cannot lead to a solution. */
 class Memo {
   readonly #board: Board
   readonly #space: Space
@@ -120,9 +120,7 @@ class Memo {
     this.#space = space
   }
 
-  /**
-   * Whether the configuration is new: none that was visited allows at least as much. Remembers it.
-   */
+  /** Records a search state. Returns false if a visited state permits all its continuations. */
   isNew(state: number): boolean {
     const key = this.#keyOf(state)
     const sets = this.#met.get(key)
@@ -138,8 +136,8 @@ class Memo {
   }
 
   /**
-   * Returns a key for the state and the placed operations. The pending operations are sufficient
-   * for that: all others before the deadline are placed.
+   * Returns a key for the model's state and the set of linearized operations. The operations that
+   * can come next identify that set, because all others that were invoked earlier are linearized.
    */
   #keyOf(state: number): string {
     const alike = this.#space.alike(state)

@@ -31,8 +31,8 @@ interface OfWatch {
 /** One line of a watch history: a start, a response, a progress notification, or a write. */
 export type WatchLine =
   /**
-   * `revision`: the first requested revision, or null for changes from now on. `end`: null for a
-   * single key, empty for all keys from `key` on.
+   * The start of a watch. `revision`: the first requested revision, or null for changes from now
+   * on. `end`: null for a single key, empty for all keys from `key` on.
    */
   | (OfWatch & {
       readonly type: 'start'

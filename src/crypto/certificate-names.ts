@@ -11,7 +11,7 @@ export interface Holder {
   readonly role: Role
   /** The cluster's token. */
   readonly cluster: string
-  /** Empty for the cluster's authority. */
+  /** The member's or client's name. Empty for the cluster's certificate authority. */
   readonly name: string
 }
 
@@ -30,7 +30,7 @@ export type Claim =
   /** It names no holder, because another tool created it. */
   | 'none'
 
-/** `subjectAltName`: the names in the certificate, as Node formats them. */
+/** Checks whether a certificate belongs to `holder`. `subjectAltName` is in Node's format. */
 export function claimOf(subjectAltName: string | undefined, holder: Holder): Claim {
   const uris = holdersIn(subjectAltName)
   if (uris.length === 0) return 'none'

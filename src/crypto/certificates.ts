@@ -16,12 +16,12 @@ import * as x509 from '@peculiar/x509'
 import { type Holder, uriOf } from './certificate-names.js'
 
 const DAY_MS = 24 * 60 * 60 * 1_000
-/** The clocks of other machines may be behind. */
+/** Certificates are valid from this long before their creation, as other clocks may be behind. */
 const BACKDATED_MS = 60 * 60 * 1_000
 const AUTHORITY_DAYS = 3_650
 const DAYS = 365
 
-/** Every TLS library supports this curve. */
+/** Every TLS library supports the P-256 curve. */
 const CURVE = 'P-256'
 const KEY = { name: 'ECDSA', namedCurve: CURVE }
 const SIGNING = { name: 'ECDSA', hash: 'SHA-256' }
@@ -53,8 +53,7 @@ export function generateTlsKey(): string {
 
 export async function makeAuthority(cluster: string): Promise<Authority> {
   const key = generateTlsKey()
-  // A system may trust several authorities of this kind. The name of the cluster distinguishes
-  // them.
+  // Put the cluster's name in the subject, because a system may trust several Quorate CAs.
   const subject = [{ O: ['Quorate'] }, { CN: [`${cluster.slice(0, 48)} authority`] }]
   const names = namesExtension([], uriOf({ role: 'authority', cluster, name: '' }))
   return { key, certificate: await selfSigned(subject, key, [names]) }
@@ -171,7 +170,7 @@ interface Unsigned {
   readonly extensions: readonly x509.Extension[]
 }
 
-/** The certificate expires no later than that of its authority. */
+/** Signs a certificate. It expires no later than the authority's own certificate. */
 async function sign(authority: Authority, unsigned: Unsigned): Promise<string> {
   const { subject, publicKey, days = DAYS, extensions } = unsigned
   const issuer = parse(authority.certificate)

@@ -19,11 +19,14 @@ import { checkPublicKey } from './strict.js'
 import { readTextFile } from './text-file.js'
 
 const CLUSTER_FILE_VERSION = 1
-/** Releases up to 0.6.0 reject this version. Otherwise they would ignore `authEnabled`. */
+/**
+ * The version of a file with `authEnabled`, which has no root user. Releases up to 0.6.0 reject
+ * this version, as they would otherwise ignore that field.
+ */
 const VERSION_WITHOUT_ROOT = 2
 /**
- * Maximum number of replicas, with f = 33. Each index costs n² messages, and the window shrinks
- * with n² (checkpointIntervalOf). With more replicas it would be a few indices.
+ * The maximum number of replicas (f = 33). Each sequence number costs n² messages, so the window of
+ * sequence numbers shrinks with n² (`checkpointIntervalOf`). More replicas would leave only a few.
  */
 export const NODES_MAX = 100
 const LOOPBACK = '127.0.0.1'

@@ -42,12 +42,12 @@ export const openSsl: Ed25519 = {
   },
 }
 
-/** Null if it is not installed or not available for this system. */
+/** The libsodium implementation. Null if it is not installed, or not available for this system. */
 export const libsodium: Ed25519 | null = bySodium(load())
 
 export const fastest: Ed25519 = libsodium ?? openSsl
 
-/** Reused off-heap buffers. V8 would move each short array off its heap, which is slower. */
+/** Reused buffers outside V8's heap. Passing a short on-heap array to native code is slower. */
 const SIGNATURE = new Uint8Array(SIGNATURE_BYTES)
 const SHORT = new Uint8Array(64)
 
@@ -78,7 +78,7 @@ function bySodium(sodium: Sodium | null): Ed25519 | null {
   }
 }
 
-/** An optional dependency: npm omits it on request, or if there is no build for the system. */
+/** Loads libsodium, or returns null. It is optional, and some systems have no build of it. */
 function load(): Sodium | null {
   try {
     return requireInstalled('sodium-native') as Sodium

@@ -1,7 +1,7 @@
 /**
  * The join token that `quorate member add` prints for the new node. It has a random secret that
- * only the cluster can check, and the hash of the authority of the members' certificates. The new
- * node sends the secret only to members with such a certificate.
+ * only the cluster can check, and the hash of the cluster's CA certificate. The new node sends the
+ * secret only to members whose certificate that CA has signed.
  */
 import { randomBytes } from 'node:crypto'
 

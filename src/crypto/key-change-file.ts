@@ -1,7 +1,7 @@
 /**
  * A PBFT cluster's key changes as JSON. A pending change has its own file while it collects
- * signatures, and applied changes are in the cluster file. Each has the signatures of Q replicas of
- * the previous epoch, so a client that trusts an older cluster file can verify a newer one.
+ * signatures, and applied changes are in the cluster file. Each is signed by a quorum of the
+ * previous epoch's replicas, so a client that trusts an older cluster file can verify a newer one.
  */
 
 import { z } from 'zod'
@@ -106,7 +106,7 @@ export function signedBy(pending: Pending, name: string, signer: Signer): Pendin
   return withSignature(pending, name, signer.sign(keyChangeBytes(clusterId, change)))
 }
 
-/** Replaces an earlier signature of the same replica. */
+/** Adds a replica's signature to a pending change, replacing any earlier one by that replica. */
 export function withSignature<P extends { readonly change: Pick<KeyChange, 'signatures'> }>(
   pending: P,
   name: string,
@@ -119,8 +119,8 @@ export function withSignature<P extends { readonly change: Pick<KeyChange, 'sign
 }
 
 /**
- * Drops invalid signatures, or a faulty party could block the change by adding one. If fewer than Q
- * would remain, it keeps them all, so that the rejection names the invalid one.
+ * Drops invalid signatures, or a faulty party could block the change by adding one. If less than a
+ * quorum would remain, it keeps them all, so that the rejection names the invalid one.
  */
 export function dropInvalidSignatures<C extends KeyChange | AdminChange>(
   change: C,
@@ -148,8 +148,8 @@ export interface KnownKeys {
 }
 
 /**
- * Returns why `next` is not validly signed, or null. Throws KeyFileError if an earlier change is
- * not, or if the replicas' keys do not match the result of those changes.
+ * Returns why the key change `next` is not validly signed, or null. Throws KeyFileError if an
+ * earlier change is not validly signed, or if the replicas' keys do not match the earlier changes.
  */
 export function problemOf(known: KnownKeys, next: KeyChange): string | null {
   const keys = keysOf(known)
@@ -179,7 +179,7 @@ export function successionProblem(trusted: KnownKeys, newer: KnownKeys): string 
   return stranger === undefined ? null : `nobody has signed for the key of ${stranger}`
 }
 
-/** Throws KeyFileError if a change is not signed by Q replicas of the epoch before it. */
+/** Returns the replicas' keys. Throws KeyFileError unless a quorum has signed each key change. */
 export function keysOf({ clusterId, replicas, changes = [] }: KnownKeys): ReplicaKeys {
   const keys = new ReplicaKeys({ suite: nodeSuite, clusterId, epoch: 0 })
   for (const { name, publicKey } of replicas) keys.add(name, nodeSuite.verifier(publicKey))

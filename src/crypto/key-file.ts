@@ -19,7 +19,7 @@ export function generateKey(): NewKey {
   return { pem, publicKey: signerOf(privateKey).publicKey }
 }
 
-/** Throws KeyFileError. */
+/** Reads a private key, and returns a signer for it. Throws KeyFileError. */
 export function readKeyFile(path: string): Signer {
   return signerOf(parse(path, textOf(readPrivateFile(path, 'make one with: quorate keygen'))))
 }

@@ -21,7 +21,7 @@ import { digest, mac } from './hashing.js'
 import { montgomeryOf, montgomerySecretOf } from './montgomery.js'
 import { checkPublicKey, isStrictSignature } from './strict.js'
 
-/** `ed25519`: the implementation of signatures. */
+/** Returns the server's crypto suite, with the given implementation of Ed25519 signatures. */
 export function suiteBy(ed25519: Ed25519): Suite {
   return {
     digest,

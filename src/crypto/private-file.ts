@@ -18,7 +18,10 @@ export class KeyFileError extends Error implements QuorateError {
   readonly mayHaveEffect: boolean = false
 }
 
-/** Exempts a development key on a mount that ignores modes. For a symlink, its target counts. */
+/**
+ * True if the key is marked as for development, and its file system ignores permissions. For a
+ * symlink, the file system of the target counts.
+ */
 function isExempt(path: string): boolean {
   return existsSync(path + MARKER_SUFFIX) && ignoresModes(dirname(realpathSync(path)))
 }
@@ -57,9 +60,9 @@ export function readPrivateFile(path: string, hint: string): Buffer {
 
 /**
  * Whether other users can read the file. `user` is undefined on Windows, which uses ACLs and
- * reports one mode for all files. Group access is allowed for another owner's file, which needs it,
- * and for root's 0440, because Kubernetes mounts secrets that way even if the container runs as
- * root.
+ * reports one mode for all files. Group access is allowed if another user owns the file, since we
+ * then read it through the group. It is also allowed for root's mode 0440, because Kubernetes
+ * mounts secrets that way even if the container runs as root.
  */
 export function isOpenToOthers(
   { mode, uid }: { readonly mode: number; readonly uid: number },

@@ -20,14 +20,15 @@ const SMALL_ORDER: readonly Uint8Array[] = [
 ].map((hex) => fromHex(hex) ?? new Uint8Array(0))
 
 /**
- * Throws KeyError. A key with a component of small order is accepted. Only its owner can have
- * created it, and all verifiers agree on its signatures. Excluding it would cost ten verifications
- * per key, and untrusted peers supply keys.
+ * Throws KeyError if the public key is invalid or has small order. A key that merely has a
+ * small-order component is accepted: only its owner can have created it, and all verifiers agree on
+ * its signatures. Excluding it would cost ten verifications per key, and untrusted peers supply
+ * keys.
  */
 export function checkPublicKey(publicKey: Uint8Array): void {
   if (publicKey.length !== PUBLIC_KEY_BYTES)
     throw new KeyError(`a public key has ${PUBLIC_KEY_BYTES} bytes, this one ${publicKey.length}`)
-  // Compared by encoding, as multiplying a point costs as much as decoding it.
+  // Compare encodings, because testing the order arithmetically costs as much as decoding the key.
   if (SMALL_ORDER.some((one) => equalBytes(one, publicKey)))
     throw new KeyError('the public key is of small order: anybody can sign under it')
   if (!isPoint(publicKey))
@@ -35,9 +36,9 @@ export function checkPublicKey(publicKey: Uint8Array): void {
 }
 
 /**
- * The part of the verification without arithmetic on the curve. Both implementations then compare
- * the encoded R with S·B - k·A. A signature with another encoding of R, or with S at or above the
- * order, is invalid.
+ * The checks of a signature that need no curve arithmetic. Each Ed25519 implementation then
+ * compares the encoded R with S·B - k·A, which rejects a non-canonical R, and rejects an S at or
+ * above the group order.
  */
 export function isStrictSignature(signature: Uint8Array): boolean {
   if (signature.length !== SIGNATURE_BYTES) return false

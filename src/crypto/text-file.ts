@@ -41,7 +41,7 @@ export function textOf(bytes: Uint8Array): string {
   }
 }
 
-/** Throws the error of the file system. */
+/** Reads and decodes a text file. Throws the file system's error if it cannot be read. */
 export function readTextFile(path: string): string {
   return textOf(readFileSync(path))
 }
@@ -58,7 +58,7 @@ export function pemOrDer(bytes: Buffer): Buffer {
  */
 export function encodingWarning(path: string, bytes: Buffer): string | null {
   const text = textOf(bytes).trim()
-  // Random bytes may happen to be valid UTF-16.
+  // Do not warn about a binary secret: random bytes may happen to be valid UTF-16.
   if (text === bytes.toString().trim() || !/[ -~]{4}/.test(text)) return null
   return `${path} is saved as UTF-16 or compressed, so it is a different secret from the same text in UTF-8: give all members the same file, or convert it on all of them while they are stopped`
 }

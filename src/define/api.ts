@@ -112,7 +112,7 @@ type ParametersOf<F> =
   RunOf<F> extends (state: never, ...args: infer Args) => unknown ? Args : never
 /** What a command or query returns. */
 type ResultOf<F> = RunOf<F> extends (...args: never) => infer Result ? Mutable<Result> : never
-/** The input and output types of the schema, if there is one. */
+/** The input and output types of a function's `args` schema, if it has one. */
 type TypesOf<F> = F extends {
   readonly args: { readonly '~standard': { readonly types?: infer T } }
 }
@@ -134,7 +134,7 @@ type Matching<All> = {
 
 /** The argument of `defineMachine`. All functions must be synchronous and deterministic. */
 export interface MachineDefinition<Values, Commands, Queries> {
-  /** Up to 64 letters, digits and characters of `_@./-`. Directories and peers reject another name. */
+  /** Up to 64 letters, digits and `_@./-`. Data directories and peers reject a different name. */
   readonly name: string
   /** Increase it when you add a command, or change what one does or returns. Default 1. */
   readonly version?: number

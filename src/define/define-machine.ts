@@ -69,7 +69,10 @@ export function defineMachine(given: object): object {
   }
 }
 
-/** The schema also runs in the caller, because a recorded result must not contain a library's text. */
+/**
+ * Validates and encodes a call. The caller runs the schema to get its error message, which the
+ * replicated result omits because it could differ between library versions.
+ */
 function checkedCall({ commands, queries }: Definition, name: string, args: unknown[]): Uint8Array {
   try {
     const bytes = encodeCall({ name, args })
@@ -82,7 +85,7 @@ function checkedCall({ commands, queries }: Definition, name: string, args: unkn
   }
 }
 
-/** A bug in a function fails the simulation. */
+/** Decodes a result for the simulator. Throws if the function has a bug, to fail the simulation. */
 function outputOf(name: string, result: Uint8Array): unknown {
   try {
     return asJson(decodeResult(name, result))
@@ -114,7 +117,7 @@ function validated(given: object): Definition {
 
 function functionsOf(given: unknown, section: 'commands' | 'queries', version: number): Functions {
   const known = section === 'commands' ? ['run', 'args', 'since'] : ['run', 'args']
-  // `await` would call a function named `then` of the client.
+  // Forbid the name `then`, because `await` would treat such a client as a promise.
   const all = entriesOf(given, section, 'then').map(([name, one]) => {
     const path = `${section}.${name}`
     const options = typeof one === 'object' && one !== null ? one : { run: one }

@@ -8,7 +8,10 @@ export const FORMAT = 1
 export const NAME: RegExp = /^[A-Za-z_$][\w$]{0,63}$/
 /** Larger calls are not parsed. */
 const CALL_BYTES_MAX = 1536 * 1024
-/** Each date repeats the keys above it, so a small value could have gigabytes of paths. */
+/**
+ * Limits the stored paths to a value's Dates. Each path repeats the keys of its parents, so a small
+ * value could have gigabytes of paths.
+ */
 const DATE_PATHS_LENGTH_MAX = 1024 * 1024
 /** Spreading a much longer array could overflow the stack, on some members only. */
 const ARGUMENTS_MAX = 256
@@ -69,12 +72,12 @@ function decodeArgument(text: string): unknown {
   if (text === '') return undefined
   const value = decodeValue(text)
   const canonical = encodeValue(value, 'an argument')
-  // A date in any other form than `toJSON` writes could depend on the member's time zone.
+  // Reject a date that is not in `toJSON`'s form: it could depend on the member's time zone.
   if (text.includes('\t') && canonical !== text) throw new TypeError('a malformed date')
   return value
 }
 
-/** `text`: an encoded value. */
+/** Encodes a call's result. `text` is the already encoded value or error. */
 export function encodeResult(status: 'ok' | MachineError['reason'], text?: string): Uint8Array {
   return Buffer.from(text === undefined ? status : `${status} ${text}`)
 }

@@ -21,7 +21,7 @@ export class MachineError extends Error implements QuorateError {
   /** The `code` of the error that the function threw, if it was a string. */
   readonly code: string | undefined
 
-  /** Creates one, for instance for a fake in a test. */
+  /** Creates an error, for example for a test fake. */
   constructor(reason: MachineError['reason'], message: string, code?: string) {
     super(message)
     this.kind = reason === 'invalid' ? 'Invalid' : 'Refused'
@@ -30,7 +30,7 @@ export class MachineError extends Error implements QuorateError {
   }
 }
 
-/** A value is not JSON, or is too large. A result records only `field`, so the message may change. */
+/** A value is not JSON, or is too large. Only `field` is replicated, so the message may change. */
 export class ValueError extends TypeError {
   readonly field: string
 

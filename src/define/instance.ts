@@ -14,7 +14,7 @@ import { Maps } from './maps.js'
 const ENGINE_ERROR =
   /^(Aggregate|Eval|Range|Reference|Suppressed|Syntax|Type|URI|Compile|Link|Runtime)Error$/
 const MESSAGE_LENGTH_MAX = 1024
-/** A caller can trigger a bug with every call. Further errors are not logged. */
+/** Limits how many exceptions are logged, because a caller can trigger a bug with every call. */
 const LOGGED_PER_SECOND_MAX = 10
 
 export type Functions = ReadonlyMap<string, CommandDefinition<object>>
@@ -52,7 +52,7 @@ export function createInstance(
     if (call === null) return encodeResult('invalid')
     const { name } = call
     const called = functions.get(name)
-    // Older code lacks the command, and must record the same bytes.
+    // A command of a version that is not active yet is unknown, as on members with older code.
     if (called === undefined || (called.since ?? 0) > (context.version ?? 0))
       return encodeResult('unknown')
     const args = called.args === undefined ? call.args : outputOf(call.args, called.args)
@@ -114,7 +114,7 @@ const hexOf = (key: Uint8Array | undefined): string | undefined => key && toHex(
 
 function synchronous(result: unknown): unknown {
   if (!types.isPromise(result)) return result
-  // An unhandled rejection would stop the process.
+  // Swallow the promise's rejection, which would otherwise stop the process.
   result.catch(() => {})
   throw new TypeError('it returned a promise, but must be synchronous')
 }

@@ -12,13 +12,13 @@ const BTree = sortedBtree.default
 type Tree = InstanceType<typeof BTree<string, string>>
 
 const HEADER = `state maps ${FORMAT}`
-/** A chunk ends once it has this many UTF-16 code units. */
+/** A snapshot chunk ends once it has this many UTF-16 code units. */
 const CHUNK_LENGTH = 64 * 1024
 const KEY_LENGTH_MAX = 1024
 
 export class Maps {
   readonly #hasher = new Hasher()
-  /** Includes restored maps that this code does not declare. */
+  /** The maps by name, including maps from a snapshot that this version does not declare. */
   #trees = new Map<string, Tree>()
   /** The sum of the hashes of all entries, in two 32-bit lanes. */
   #sumA = 0
@@ -27,8 +27,9 @@ export class Maps {
   #originals: Map<string, Tree> | null = null
 
   /**
-   * Lets `work` write to the maps, and undoes its writes if it throws. An undo log would not be
-   * enough: an endless recursion overflows the stack within a write, at another point on each member.
+   * Lets `work` write to the maps, and restores the original trees if it throws. An undo log would
+   * not be enough: an endless recursion can overflow the stack in the middle of a write, at a
+   * different point on each member.
    */
   transact<T>(work: () => T): T {
     const originals = new Map<string, Tree>()
@@ -76,7 +77,7 @@ export class Maps {
       values: (range) => select(tree(), range).map(([, text]) => frozenValue(text)),
       entries: (range) => select(tree(), range).map(([key, text]) => [key, frozenValue(text)]),
       *[Symbol.iterator]() {
-        // The loop's body may change the map.
+        // Iterate over a clone, because the caller's loop may change the map.
         for (const [key, text] of tree().clone().entries()) yield [key, frozenValue(text)]
       },
     }
@@ -167,7 +168,7 @@ function select(tree: Tree, range: KeyRange = {}): [string, string][] {
   return selected
 }
 
-/** A change to the copy would be lost, so freezing turns that mistake into an error. */
+/** Decodes and freezes a value, so that modifying it throws instead of being silently lost. */
 const frozenValue = (text: string): unknown => freeze(decodeValue(text))
 
 function freeze(value: unknown): unknown {

@@ -37,7 +37,7 @@ const ONCE_MS = 24 * 3_600_000
 const CRON_ATTEMPTS = 3
 const WARNINGS_MAX = 1_000
 const GRACE_MS = 5_000
-/** The run whose function is executing in this async context. It detects nested calls. */
+/** The transaction whose function runs in this async context. Used to reject nested calls. */
 const CALLING = new AsyncLocalStorage<Run>()
 /** The job handler that is executing in this async context. */
 const HANDLING = new AsyncLocalStorage<{ isRunning: boolean }>()
@@ -154,7 +154,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     options: RewriteOptions<api.KeyOf<L[N]>, Old> = {},
   ): Promise<RewriteReport<api.KeyOf<L[N]>>> {
     if (isNested()) await refuseNested('rewrite')
-    // Start the trial first, so that even a dry run with an invalid argument adds no index.
+    // Suspend the creation of indexes first, so that even an invalid dry run creates none.
     this.keeper.beginTrial()
     const { schema } = this.#table(table)
     checkRewrite(table, options)
@@ -243,7 +243,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     this.#checkOptions('crons', options)
     const list = (transaction: Transaction) => listCrons(transaction, this.now())
     if (this.#unstoredCrons === 0) return this.engine.read(list, options)
-    // Use a write, to queue behind the writes that store cron jobs. It never has an effect.
+    // List through a write, which waits behind the pending writes of cron jobs. It changes nothing.
     return this.engine.write(list, options).catch((error) => {
       if (!hasKind(error, 'Indeterminate')) throw error
       options?.signal?.throwIfAborted()
@@ -338,7 +338,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
 
   async #warnOfOutdated(index: Definition): Promise<void> {
     const { schema } = this.#table(index.table)
-    // Ignore errors, because the keeper already reports problems with the store.
+    // Ignore errors, because index maintenance already reports problems with the store.
     const isFound = schema && (await hasOutdated(this.engine, index, schema).catch(() => false))
     if (isFound && !this.#rewritten.has(index.table)) this.#warn(outdatedWarning(index))
   }
@@ -353,7 +353,10 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     this.#warned.add(text)
   }
 
-  /** `close` may be used as an event listener, and then receives a signal name or an event. */
+  /**
+   * Returns the grace period for `close`. If `close` is used as an event listener, `options` is a
+   * signal name or an event, which must not cause a warning.
+   */
   #graceMsOf(options: api.CloseOptions | undefined): number {
     if (options?.constructor?.name === 'Object') this.#checkOptions('close', options)
     const graceMs = options?.graceMs ?? GRACE_MS
@@ -371,7 +374,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
 
   #once<R>(id: string, ttlMs: number, change: Change<R>): Change<R> {
     return async (transaction) => {
-      // An empty idempotency header would make all requests duplicates of the first.
+      // Reject an empty idempotency key, which would make all such requests duplicates.
       if (id === '') throw new TablesError('Invalid', '`once` must not be empty')
       requirePositive('onceTtlMs', ttlMs)
       const results = rowsOf(this.#scopeOf(transaction), ONCE)
@@ -384,7 +387,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
   }
 }
 
-/** Lets a job's writes use a full store's reserve. Otherwise its queue could never drain. */
+/** Lets a job's writes use a full store's reserved space, or its queue could never drain. */
 function ofJob<R>(change: Change<R>): Change<R> {
   return (transaction) => {
     transaction.run.freesSpace = true
@@ -394,7 +397,10 @@ function ofJob<R>(change: Change<R>): Change<R> {
 
 const isNested = (): boolean => CALLING.getStore()?.isFunctionRunning === true
 
-/** A nested call would commit even if the outer one failed, and again in each of its reruns. */
+/**
+ * Rejects a call made inside another transaction's function. It would commit even if the outer
+ * transaction failed, and again on each retry of that transaction.
+ */
 async function refuseNested(call: string): Promise<never> {
   const message = `\`${call}\` was called inside another transaction; use that transaction's tables instead: ${TRANSACTION_RULE}`
   throw new TablesError('Invalid', message)

@@ -28,7 +28,7 @@ export function table<Row, K extends Key = string, Input = Row>(
 ): TableOf<Row, K, Input>
 export function table(schema?: Schema<unknown>, options?: unknown): TableOf<unknown, Key, unknown> {
   if (typeof options !== 'object' || options === null) return { kind: 'table', schema }
-  // Otherwise a misspelt option would silently omit a unique index.
+  // Reject unknown options: a misspelt `indexes` would silently omit a unique index.
   if (Object.keys(options).some((name) => name !== 'indexes'))
     throw new TablesError('Invalid', 'the only option of a table is `indexes`')
   return { kind: 'table', schema, ...options }
@@ -76,8 +76,7 @@ export function txOf<L extends Layout>(layout: L, scope: Scope): Tx<L> {
   const tx = new Proxy<Record<string, unknown>>(
     { ...layout },
     {
-      // Create each accessor on first use, so that a call's cost is independent of the layout's
-      // size.
+      // Create each table's API on first use, so that a large layout does not slow down calls.
       get(made, name: string) {
         const declared = Object.hasOwn(layout, name) ? layout[name] : undefined
         if (declared !== undefined && made[name] === declared)

@@ -23,13 +23,13 @@ const HABITS = [
   [/^~[/\\]/, 'is expanded only by a shell: join the path with os.homedir()'],
 ] as const
 
-/** The timeout for the node's metrics. Together with the store's 5 s, it fits into one scrape. */
+/** The timeout for the node's metrics. With the tables' own 5 s, it fits into one 10 s scrape. */
 const NODE_METRICS_MS_MAX = 2_000
 
 /** The options of `createNode` without `machine`, because tables need the key-value store. */
 export type DirectoryOptions = Omit<NodeOptions, 'machine'> | Omit<SoleNodeOptions, 'machine'>
 
-/** Tables that own their connection, and possibly the node. `close` also closes these. */
+/** Tables that own their connection, and possibly the node. `close` also closes those two. */
 export interface OpenedTables<L> extends api.Tables<L> {
   /**
    * Opens the tables now instead of on first use. A cluster member should call this at startup,
@@ -170,12 +170,12 @@ const REPLACEABLE = Symbol.for('quorate.tables.replaceable')
 class OpenedDatabase<L extends api.Layout> extends Database<L> implements OpenedTables<L> {
   readonly #opener: Opener
   readonly #confirmsArchive: boolean
-  /** The result of the first `close` with `archived`. */
+  /** The result of the first `close({ archived: true })`: why archiving failed, or null. */
   #whyUnarchived: Promise<string | null> | undefined
   /** Identifies the data: it is equal for all instances with the same location and prefix. */
   readonly #name: string
   readonly #onError: (error: Error) => void
-  /** The entries that this instance has added to `replaceable`. */
+  /** The cleanup functions that this instance has registered for the next hot reload. */
   readonly #entries = new Map<string, () => void>()
 
   constructor(location: StoreLocation, where: string, layout: L, options: api.TablesOptions) {
@@ -189,7 +189,7 @@ class OpenedDatabase<L extends api.Layout> extends Database<L> implements Opened
     this.#name = JSON.stringify([where, options?.prefix ?? '/tables/'])
     let isFirstUse = true
     opener.onUse = () => {
-      // Otherwise each hot reload would leave a connection behind.
+      // Suspend the previous instance's connection, or each hot reload would leave one behind.
       if (isFirstUse)
         this.#replace('connection', () => {
           this.keeper.isReplaced = true

@@ -52,7 +52,7 @@ class TestDatabase<L extends Layout> extends Database<L> {
     this.#clock = clock
   }
 
-  /** Advances from timer to timer, since a job may add another that is due before the end. */
+  /** Advances from one due job or expiry to the next, since a job may add another that is due. */
   async advance(ms: number): Promise<void> {
     if (!Number.isFinite(ms) || ms < 0)
       throw new TablesError('Invalid', `the time cannot advance by ${ms} ms`)

@@ -23,7 +23,7 @@ const SECTOR_BYTES = 512
 export interface Cut {
   readonly file: string
   readonly offset: number
-  /** The number of bytes to be zeroed. */
+  /** The length of the torn tail, which recovery overwrites with zeros. */
   readonly bytes: number
   readonly reason: string
 }
@@ -36,7 +36,7 @@ export interface UnreadableRegion {
   /** The part of the segment that may contain records. */
   readonly bytes: Uint8Array
   readonly offset: number
-  /** The header at `offset`, if it is intact and only the payload is not. */
+  /** The record header at `offset`, if it is intact and only the payload is corrupt. */
   readonly found: RecordHeader | null
   /** The number of the batch that was expected. */
   readonly batch: number
@@ -105,10 +105,11 @@ export function* intactAfter(region: UnreadableRegion): Generator<RecordAfter> {
 }
 
 /**
- * True if the region has a zero at the end of a sector or at its own end. That data may never have
- * reached the disk: the sector was not written, or was written between the halves of a short write.
- * If a record has a zero there by chance, corruption is detected only when a later record proves
- * that it was durable. A leading zero also counts, because `cutTail` zeroes the first bytes first.
+ * True if the range has a zero byte at the end of a sector or at its own end. That data may never
+ * have reached the disk: the sector was not written, or was written between the halves of a short
+ * write. If a record has a zero there by chance, corruption is detected only when a later record
+ * proves that it was durable. A leading zero also counts, because recovery begins to erase a torn
+ * write by zeroing its first bytes (`cutTail`).
  */
 function hasHole(bytes: Uint8Array, from: number, to: number): boolean {
   if (bytes[from] === 0) return true

@@ -11,7 +11,7 @@ export interface FileError {
   readonly message: string
 }
 
-/** The limit on unsynced bytes in other files, since the log's syncs would wait behind theirs. */
+/** The most unsynced bytes that a background write may leave, since they would delay log syncs. */
 export const UNSYNCED_BYTES_MAX: number = 2 * 1024 * 1024
 
 export type Done<T> = (error: FileError | null, value: T | null) => void

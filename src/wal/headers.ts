@@ -32,7 +32,7 @@ export interface SegmentWithHeader {
 }
 
 export interface HeaderOptions {
-  /** Null accepts any log. */
+  /** The expected owner of the log. Null accepts any log. */
   readonly identity: Identity | null
   /** The current length of new segments; null if unknown. */
   readonly segmentBytes?: number | null
@@ -60,8 +60,8 @@ function head(
 ): SegmentWithHeader {
   const { length } = file.bytes
   if (header === null) {
-    // Its original length is unknown. It may have been truncated if no other segment has this
-    // length.
+    // The header is corrupt, so the file's original length is unknown. Suspect truncation if no
+    // other segment has this length.
     const isUntrusted = length < SEGMENT_HEADER_BYTES || !lengths.has(length)
     return { file, header, capacity: length, error: damagedHeader(file), isUntrusted }
   }

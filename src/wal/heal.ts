@@ -1,7 +1,7 @@
 /**
  * Decides which records of a corrupt log can be trusted. A disk that lost a write shows the earlier
- * content: an intact but stale record. The log is split into runs of consecutive records, separated
- * by breaks (survey.ts). The rules are (docs/internals/wal-format.md):
+ * content: an intact but stale record. survey.ts splits the log into runs of consecutive records,
+ * separated by breaks. The rules are (docs/internals/wal-format.md):
  * 1. If a run's last record is not the predecessor of the next record (a clash), neither that run
  *    nor any run since the previous break is trusted.
  * 2. A run after a break is trusted if one of its records states that the run's start was already
@@ -9,7 +9,7 @@
  *    if its checksum chain continues from the corrupt record.
  * 3. A segment without breaks is unchanged if its successor has its hash.
  *
- * Everything else is lost. The next trusted shape (the log's metadata) identifies the lost entries.
+ * Everything else is lost. The next trusted metadata record ("shape") identifies the lost entries.
  */
 
 import { chainSum } from './record.js'
@@ -19,7 +19,7 @@ import type { Break, Part, RecordRun, RecoveredRecord, Survey } from './survey.j
 /** A placeholder for a corrupt part of the log. */
 export interface Lost {
   readonly kind: 'lost'
-  /** The first intact shape after the corrupt part. It describes the log at that point. */
+  /** The first intact metadata record after the corrupt part. It describes the log there. */
   readonly shape: Uint8Array
 }
 
@@ -29,8 +29,8 @@ export interface DamagedStretch {
   /** The error to report if the log cannot be repaired. */
   readonly error: WalError
   /**
-   * `lost`: a later shape identifies the missing entries. `harmless`: no record is missing.
-   * `hopeless`: the missing content is unknown, and the log is rejected.
+   * `lost`: a later metadata record identifies the missing entries. `harmless`: no record is
+   * missing. `hopeless`: the missing content is unknown, and the log is rejected.
    */
   readonly outcome: 'lost' | 'harmless' | 'hopeless'
 }
@@ -46,7 +46,7 @@ export interface Healed {
   readonly damage: Damage | null
   /** `damage.error` if the log cannot be repaired. */
   readonly refusal: WalError | null
-  /** Each loss has its first and last segment, as positions in the file list, and highest index. */
+  /** The lost parts: each one's first and last segment (by position), and its highest log index. */
   readonly losses: readonly Loss[]
 }
 
@@ -56,7 +56,7 @@ export interface Loss {
   readonly highestIndex: number
 }
 
-/** Runs without a break in between, and the breaks before and after them. */
+/** A maximal sequence of consecutive records, with the gaps or mismatches before and after it. */
 interface Group {
   readonly runs: RecordRun[]
   readonly before: Break | null
@@ -103,7 +103,7 @@ function stretchOf(error: WalError, outcome: DamagedStretch['outcome']): Damaged
   return { file, offset, error, outcome }
 }
 
-/** A run that is not trusted has a break on at least one side. */
+/** Returns the first gap or checksum mismatch in the log from position `from` on, or null. */
 function breakAfter(parts: readonly Part[], from: number): Break | null {
   for (const part of parts.slice(from)) if (part.type !== 'run') return part
   return null
@@ -120,7 +120,7 @@ function shapeAfter(
   return null
 }
 
-/** True if the record has a shape, as a mark may. An empty shape only replaces a torn one. */
+/** True if the record holds the log's metadata. An empty one only stands in for a torn record. */
 export function isShape(record: RecoveredRecord): boolean {
   return (record.kind === 'shape' || record.kind === 'mark') && record.payload.length > 0
 }
@@ -164,7 +164,7 @@ function trustedRuns(survey: Survey, groups: readonly Group[]): Set<RecordRun> {
   return trusted
 }
 
-/** Batch numbers only grow. A run in which they repeat or decrease is stale. */
+/** Whether the batch numbers continue after `lastBatch`. If not, the records are stale. */
 function hasNewerBatch(run: RecordRun, lastBatch: number): boolean {
   const first = run.records[0]?.record
   if (first === undefined) return false

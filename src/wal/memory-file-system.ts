@@ -53,7 +53,7 @@ export class MemoryFileSystem implements FileSystem {
   /** Directories whose parents are not synced yet. */
   readonly #newDirectories = new Set<string>()
   readonly #directories = new Set<string>()
-  /** Handles from before the last crash have no effect. */
+  /** Incremented by each crash, so that file handles from before the crash have no effect. */
   #life = 0
 
   constructor(options: MemoryFileSystemOptions) {
@@ -280,7 +280,7 @@ export class MemoryFileSystem implements FileSystem {
         return null
       },
       datasync: (done) => {
-        // Covers the writes before the sync was requested.
+        // The sync covers only the writes that were made before it was requested.
         const covered = node.unsynced.length
         const failed: Done<void> = (error, value) => {
           if (error !== null && this.#options.failedSyncLoses === true) forget(node, covered)

@@ -104,7 +104,7 @@ function sectorBySector(
   random: RandomState,
 ): Uint8Array {
   let content: Uint8Array = before.slice()
-  /** For each sector, how many of the first writes have reached it. */
+  /** By sector: how many of the unsynced writes, counted from the first, reached the disk. */
   const seen = new Map<number, number>()
   for (const [i, write] of writes.entries()) {
     let from = 0

@@ -31,7 +31,7 @@ import { WrittenSegment } from './written-segment.js'
 
 export interface Opened {
   readonly wal: Wal
-  /** In order, including the State record of each segment. Marks and shapes are left out. */
+  /** The State and batch records, in order, with a Lost record in place of each corrupt part. */
   readonly records: readonly (RecoveredRecord | Lost)[]
   readonly cut: Cut | null
   /**
@@ -47,7 +47,7 @@ export function openWal(fs: FileSystem, dir: string, options: WalOptions, done: 
   const failed = (error: FileError): void => done(ioError(error), null)
   fs.mkdir(dir, (unmade) => {
     if (unmade !== null) return failed(unmade)
-    // Otherwise a power loss could remove the directory with everything that was synced in it.
+    // Sync the parent, or a power loss could remove the new directory with all of its files.
     fs.syncDirectory(parentOf(dir), (unnamed) => {
       if (unnamed !== null) return failed(unnamed)
       readSegments(fs, dir, (unread, files) => {
@@ -137,7 +137,7 @@ function beginLog(fs: FileSystem, dir: string, options: WalOptions, done: OpenDo
 interface OpenedLog {
   readonly files: readonly SegmentFile[]
   readonly recovered: Recovered
-  /** Has hashed the used part of the last segment. */
+  /** The running hash of the used part of the last segment. */
   readonly hasher: Hasher
   readonly written: readonly WrittenSegment[]
 }
@@ -239,7 +239,7 @@ function cutTail(file: File, cut: Cut | null, done: Done<void>): void {
     if (unwritten !== null) return done(unwritten, null)
     file.datasync((unsynced) => {
       if (unsynced !== null) return done(unsynced, null)
-      // All of the tail, as new records will be written over it.
+      // Zero the whole rest of the torn tail, because new records will be written over it.
       writeAll(file, offset + first, new Uint8Array(bytes - first), (unzeroed) => {
         if (unzeroed !== null) done(unzeroed, null)
         else file.datasync(done)
@@ -249,8 +249,8 @@ function cutTail(file: File, cut: Cut | null, done: Done<void>): void {
 }
 
 /**
- * Rewrites the end of the log, from the last batch that a record proves to be durable and including
- * marks, and then syncs it. A sync alone is not enough:
+ * Rewrites and syncs all records after the last batch that a later record proves to be durable.
+ * A sync alone is not enough:
  * 1. A sync fails. The kernel nevertheless marks the pages as clean.
  * 2. The process exits and restarts.
  * 3. It reads the pages from the cache. Its sync succeeds without writing anything, and it
@@ -276,8 +276,8 @@ function writeAgain(
 }
 
 /**
- * Returns an empty shape record and its checksum chain if the last batch has no shape, and
- * otherwise no bytes. This prevents:
+ * If the last batch lacks its metadata record ("shape"), returns an empty shape record and its
+ * `chainSum`. Otherwise returns no bytes. The empty shape prevents this sequence:
  * 1. A batch is complete. Its shape is torn and removed.
  * 2. The next batch is torn as well, but its shape is not.
  * 3. That shape states that the first batch is on disk.

@@ -1,7 +1,7 @@
 /**
  * Manages the page files of checkpoints (docs/internals/wal-format.md). They share the format and
  * the directory of snapshots. A checkpoint is a snapshot whose content begins with a list of the
- * page files that it needs. A page file is deleted when no snapshot lists it and nothing holds it.
+ * page files that it needs. A page file is deleted when no snapshot lists it and it is not in use.
  */
 import { EMPTY, toHex } from '../base/bytes.js'
 import { Reader, Writer } from '../base/varint.js'
@@ -18,7 +18,7 @@ const DIGEST_BYTES = 32
 export const SET_ASIDE = ['damaged', 'unreadable'] as const
 export type SetAside = (typeof SET_ASIDE)[number]
 
-/** The same index may be written by several members, or again, so the name has the digest too. */
+/** The name includes the digest, because different page files can have the same log index. */
 export function pageFileName({ index, digest }: SnapshotFile): string {
   return `pages-${index.toString(16).padStart(14, '0')}-${digest.slice(0, 16)}.pages`
 }
@@ -61,9 +61,9 @@ export function readPageList(reader: SnapshotReader, done: Done<SnapshotFile[]>)
 export class PageFiles {
   readonly #fs: FileSystem
   readonly #dir: string
-  /** Each hold lists the indices of files that are being written, sent or received. */
+  /** The log indices of the page files in use, one list per write or transfer in progress. */
   readonly #holds = new Set<readonly number[]>()
-  /** For each sweep, the indices that were held at any time since it began. */
+  /** For each cleanup in progress, the indices of the page files used since it began. */
   readonly #sweeps = new Set<Set<number>>()
   #unlinks = 0
   #afterUnlinks: (() => void)[] = []
@@ -106,8 +106,8 @@ export class PageFiles {
   }
 
   /**
-   * Checks that the files are there. With `isThorough` it also verifies all of their content, and
-   * calls `advanced` for each piece.
+   * Checks that the page files exist. With `isThorough` it also verifies all of their content, and
+   * calls `advanced` for each chunk.
    */
   check(
     files: readonly SnapshotFile[],
@@ -162,13 +162,13 @@ export class PageFiles {
     else this.#afterUnlinks.push(task)
   }
 
-  /** Deletes the files that nobody needs. */
+  /** Deletes the page files that no snapshot lists and that are not in use. */
   sweep(done: Done<void>): void {
     const spared = new Set([...this.#holds].flat())
     this.#sweeps.add(spared)
     const end = (error: FileError | null): void => {
       this.#sweeps.delete(spared)
-      // A corrupt snapshot's list is unknown, so keep all files until that snapshot is removed.
+      // A corrupt snapshot's page list is unknown, so keep all page files until it is removed.
       done(error?.code === SNAPSHOT_CORRUPT ? null : error, null)
     }
     this.#fs.list(this.#dir, (unlisted, names) => {

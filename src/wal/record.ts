@@ -11,7 +11,7 @@ export const RECORD_HEADER_BYTES = 48
 /** The size of the trailer, which is never zero and thus shows that a record's end was written. */
 export const TRAILER_BYTES = 8
 export const RECORD_BYTES_MAX = 64 * 1024 * 1024
-/** Maximum length of a shape. Every segment reserves space for one at its end. */
+/** The maximum length of the log's metadata record. Each segment reserves space for one. */
 export const SHAPE_BYTES_MAX: number = 32 * 1024
 /** Every record begins at a multiple of this many bytes. */
 export const RECORD_ALIGN = 8
@@ -23,9 +23,11 @@ const TRAILER_MAGIC = 0x444e_4552 // "REND"
 const FLAG_ALL_BEFORE_DURABLE = 1
 
 /**
- * `state` begins a segment. `batch` holds a batch, and the `shape` after it holds the log's
- * metadata. `mark` states that everything before it is durable, and repeats the last shape. `seal`
- * ends a segment once its successor exists, so that the loss of the successor can be detected.
+ * The kinds of log records:
+ * - `state` begins a segment, and `batch` holds a batch.
+ * - `shape` follows each batch, and holds the log's metadata.
+ * - `mark` states that everything before it is durable, and repeats the last shape.
+ * - `seal` ends a segment once the next exists, so that the loss of the next can be detected.
  */
 export type RecordKind = 'state' | 'batch' | 'mark' | 'seal' | 'shape'
 const KINDS: readonly RecordKind[] = ['state', 'batch', 'mark', 'seal', 'shape']
@@ -39,7 +41,7 @@ export interface RecordHeader {
   readonly allBeforeDurable: boolean
   /** For a batch, its highest log index or 0. For other kinds, the highest index so far. */
   readonly lastIndex: number
-  /** Checksum chain of the record before, so that a missing record is noticed. */
+  /** The `chainSum` of the previous record, so that a missing record is noticed. */
   readonly previousSum: number
   readonly payloadSum: number
   /** Checksum of this header. */
@@ -47,7 +49,7 @@ export interface RecordHeader {
 }
 
 export interface RecordPosition {
-  /** `saltOf` the log's identity. */
+  /** The checksum salt, which is derived from the log's identity (`saltOf`). */
   readonly salt: number
   readonly segment: number
   readonly offset: number
@@ -58,7 +60,7 @@ export function recordBytes(payloadLength: number): number {
   return Math.ceil(length / RECORD_ALIGN) * RECORD_ALIGN + TRAILER_BYTES
 }
 
-/** Length of a seal. */
+/** The length of a record without a payload, such as the one that seals a segment. */
 export const EMPTY_RECORD_BYTES: number = RECORD_HEADER_BYTES + TRAILER_BYTES
 
 /** Returns the `previousSum` that the next record must have. */
@@ -76,7 +78,7 @@ export interface NewRecord {
   readonly payload: Uint8Array
 }
 
-/** Writes a record into `out`, which must have space at `at`. Returns its checksum chain. */
+/** Writes a record into `out`, which must have space at `at`. Returns its `chainSum`. */
 export function writeRecord(
   out: Uint8Array,
   at: number,

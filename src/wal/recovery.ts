@@ -1,6 +1,6 @@
 /**
- * Recovers a log's records in order. Each corrupt part becomes a Lost record if a later shape
- * identifies its entries. Otherwise recovery throws WalError; it never guesses.
+ * Recovers a log's records in order. Each corrupt part becomes a Lost record if a later metadata
+ * record ("shape") identifies its entries. Otherwise recovery throws WalError; it never guesses.
  */
 import { EMPTY } from '../base/bytes.js'
 import type { Hasher } from '../base/sha256.js'
@@ -20,9 +20,9 @@ export interface RecoveredSegment {
   readonly name: string
   readonly number: number
   readonly capacity: number
-  /** Length of the used part. A seal may follow it. */
+  /** The length of the segment's used part, without the seal record that may follow it. */
   readonly end: number
-  /** Highest log index of its entries, lost ones included, or 0. */
+  /** The highest log index in the segment, including lost entries, or 0. */
   readonly lastIndex: number
   /** Whether it begins with an intact State record. */
   readonly hasState: boolean
@@ -30,21 +30,21 @@ export interface RecoveredSegment {
 
 export interface Recovered {
   readonly segments: readonly RecoveredSegment[]
-  /** All records except seals. */
+  /** All records, except the seal records that end segments. */
   readonly items: readonly (RecoveredRecord | Lost)[]
   readonly cut: Cut | null
   readonly damage: Damage | null
   readonly lastBatch: number
   readonly highestIndex: number
   readonly lastKind: RecordKind | null
-  /** Checksum chain of the last record, or 0. */
+  /** The checksum that links the last record to the next one (`chainSum`), or 0. */
   readonly chain: number
-  /** The shape after the last batch, or empty if that record was torn. */
+  /** The log's metadata as recorded after the last batch, or empty if that record was torn. */
   readonly shape: Uint8Array
 }
 
 export interface RecoverOptions {
-  /** Null accepts any log. */
+  /** The expected owner of the log. Null accepts any log. */
   readonly identity: Identity | null
   readonly newHasher: () => Hasher
   /** Length of new segments. */
@@ -81,7 +81,7 @@ export function recovered(surveyed: Survey, healed: Healed): Recovered {
   const segments = surveyed.segments.map((segment, i) => {
     const { name, number, capacity, end } = segment
     let lastIndex = lastIndices.get(name) ?? 0
-    // Lost entries must not be treated as if they had never existed.
+    // Count lost entries too, so that they are not treated as if they had never existed.
     for (const { from, to, highestIndex } of losses)
       if (from <= i && i <= to) lastIndex = Math.max(lastIndex, highestIndex)
     return { name, number, capacity, end, lastIndex, hasState: stated.has(name) }
@@ -94,7 +94,7 @@ export function recovered(surveyed: Survey, healed: Healed): Recovered {
     if (item.kind === 'lost') continue
     lastKind = item.kind
     highestIndex = Math.max(highestIndex, item.lastIndex)
-    // A segment's State record has the number of the batch after it, which may be torn.
+    // Skip a State record: it has the number of the following batch, which may be torn.
     if (item.kind !== 'state') lastBatch = item.batch
     if (isShape(item)) shape = item.payload
     else if (item.kind === 'batch') shape = EMPTY

@@ -22,7 +22,7 @@ export interface Refusal {
 /** The advice for an operator who has no backup. */
 export const GO_ON_WITHOUT = 'or continue without this node (docs/recovery.md, "A lost disk")'
 
-/** Describes a log that lacks an entry that the commit mark says it had. */
+/** The message for a log that lacks an entry that this node had recorded as committed. */
 export function endLostBefore(index: number): string {
   return `the log has lost its end: entry ${index} was committed and on this disk`
 }

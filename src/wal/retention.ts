@@ -10,9 +10,9 @@ import { segmentName } from './segments.js'
 /** A segment that exists, or whose creation is queued. */
 export interface Segment {
   readonly number: number
-  /** Highest log index of its entries, lost ones included, or 0. */
+  /** The highest log index in the segment, including lost entries, or 0. */
   lastIndex: number
-  /** Whether it begins with a State record. One without must not become the oldest. */
+  /** Whether the segment begins with a State record (term, vote), as the oldest one must. */
   hasState: boolean
 }
 
@@ -20,7 +20,7 @@ export interface RetentionOptions {
   readonly fs: FileSystem
   readonly dir: string
   readonly onFailure: (error: FileError) => void
-  /** The deletion of the oldest segment has begun, or is on disk. */
+  /** Called when the deletion of the oldest segment begins, and again when it is durable. */
   readonly onRemoval: (stage: 'begun' | 'done') => void
 }
 
@@ -71,7 +71,7 @@ export class Retention {
     present(this.#segments.at(-1)).hasState = true
   }
 
-  /** The first batch of the newest segment replaces all earlier segments. */
+  /** Records that the first batch of the newest segment replaces all earlier segments. */
   replaces(): void {
     this.#replacing = this.newest
   }
@@ -86,7 +86,7 @@ export class Retention {
     // Without an intact State record, the segment lacks the vote from the earlier segments.
     if (!this.#segments.some(({ number, hasState }) => number === segment && hasState)) return
     this.#stateDurableIn = segment
-    // The replacing batch is written and synced together with the State record.
+    // The batch that replaces all earlier segments is now durable too, so they can be deleted.
     if (segment >= this.#replacing)
       for (const one of this.#segments) if (one.number < this.#replacing) one.lastIndex = 0
     this.#removeNext()
@@ -111,7 +111,7 @@ export class Retention {
   #removeNext(): void {
     const oldest = this.#segments[0]
     if (this.#removing || this.#stopped || oldest === undefined) return
-    // Find the next segment with a State record. Either all before it are deletable, or none.
+    // Find the next segment with a State record, and delete only if all segments before it can go.
     const next = this.#segments.findIndex(({ hasState }, i) => i > 0 && hasState)
     const last = this.#segments[next]
     if (last === undefined || last.number > this.#stateDurableIn) return

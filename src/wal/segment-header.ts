@@ -19,7 +19,7 @@ const TEXTS_AT = 64
 const TEXT_BYTES_MAX = 255
 const SUM_AT = SEGMENT_HEADER_BYTES - 4
 
-/** The owner of a log. Segments of any other are rejected. At most 441 bytes of UTF-8 in total. */
+/** The node that owns a log. Other nodes' segments are rejected. At most 441 bytes of UTF-8. */
 export interface Identity {
   readonly clusterId: string
   readonly nodeId: string
@@ -75,7 +75,10 @@ export type ReadSegmentHeader =
   | { readonly type: 'newer' | 'older'; readonly version: number }
   | { readonly type: 'bad' }
 
-/** Later formats keep the magic, version and checksum in place, so they do not look corrupt. */
+/**
+ * Parses a header. Later formats keep the magic, version and checksum at the same offsets, so that
+ * they are recognized as newer and not as corrupt.
+ */
 export function readSegmentHeader(segment: Uint8Array): ReadSegmentHeader {
   if (segment.length < SEGMENT_HEADER_BYTES) return { type: 'bad' }
   const view = new DataView(segment.buffer, segment.byteOffset)

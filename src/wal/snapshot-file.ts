@@ -40,7 +40,7 @@ export function pieceCount(bytes: number): number {
   return Math.ceil(bytes / PIECE_BYTES)
 }
 
-/** A piece's checksum includes its number, so that a misplaced piece is detected. */
+/** The checksum of a 64 KiB chunk. It includes the chunk's number, to detect misplacement. */
 export function pieceSum(bytes: Uint8Array, number: number): number {
   return crc32c(bytes, number)
 }
@@ -62,7 +62,7 @@ export class PieceSums {
     }
   }
 
-  /** Returns the table. Nothing can be added after it. */
+  /** Returns the table of all chunk checksums. No content can be added afterwards. */
   table(): Uint8Array {
     if (this.#filled > 0) this.#end()
     const table = new Uint8Array(this.#sums.length * 4)

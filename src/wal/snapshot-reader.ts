@@ -1,6 +1,6 @@
 /**
- * Reads an open snapshot file. Bytes are verified against the file's table before they are returned,
- * unless the caller has checksums of its own.
+ * Reads an open snapshot file. Bytes are verified against the file's checksum table before they are
+ * returned, unless the caller has checksums of its own.
  */
 import { EMPTY } from '../base/bytes.js'
 import type { Done, File, FileError, FileSystem } from './file-system.js'
@@ -23,7 +23,7 @@ export function corruptSnapshot(path: string, offset: number, problem: string): 
   return { code: SNAPSHOT_CORRUPT, operation: 'read', path, message }
 }
 
-/** A second EIO indicates a bad sector. Its data is lost, so treat it as corruption. */
+/** Converts the EIO of a retried read into corruption: the sector is bad, and its data is lost. */
 function asDamage(error: FileError, offset: number): FileError {
   if (error.code !== 'EIO') return error
   return corruptSnapshot(error.path, offset, 'the disk cannot read it (EIO)')
@@ -53,11 +53,11 @@ function retrying(file: File): Readable {
 }
 
 export class SnapshotReader {
-  /** From the file's header. */
+  /** The snapshot's index, digest and length, from the file's header. */
   readonly snapshot: SnapshotFile
   readonly #file: Readable
   readonly #sums: Uint32Array
-  /** Caches the last piece, for sequential reads. */
+  /** Caches the last chunk that was read, for sequential reads. */
   #piece: { readonly number: number; readonly bytes: Uint8Array } | null = null
   #reads = 0
   #closed: (() => void) | null = null
@@ -109,7 +109,7 @@ export class SnapshotReader {
     this.#readAt(offset, length, this.#counted(done))
   }
 
-  /** Verifies whole pieces with a single read. */
+  /** Verifies the checksums of a range of whole chunks, with a single read. */
   verify(offset: number, length: number, done: Done<void>, spare?: Uint8Array): void {
     const read: Done<Uint8Array> = (error, bytes) => {
       if (bytes === null) return done(error, null)

@@ -32,19 +32,19 @@ export type { SnapshotFile } from './snapshot-file.js'
 
 export interface SnapshotStoreOptions {
   readonly newHasher: () => Hasher
-  /** Runs a task between two pieces, so that writing a large snapshot does not block the node. */
+  /** Schedules the next chunk's write, so that writing a large snapshot does not block the node. */
   readonly soon: (task: () => void) => void
-  /** Asks whether a local snapshot may write this many more bytes, or the log needs the space. */
+  /** Asks whether a local snapshot may use this many more bytes of disk, or the log needs them. */
   readonly mayTake?: ((bytes: number, answer: (may: boolean) => void) => void) | undefined
-  /** Page files up to this total size are verified with their snapshot, larger ones on access. */
+  /** Page files are verified with their snapshot up to this total size, and otherwise on access. */
   readonly verifiedBytesMax?: number | undefined
 }
 
 const VERIFIED_BYTES_MAX = 32 * 1024 * 1024
 
 /**
- * A page file's digest covers only its checksum table. Pages are verified by checksums alone, and
- * hashing them with SHA-256 would double the cost of writing them.
+ * The kind of file. The digest of a page file covers only its checksum table, because hashing all
+ * pages with SHA-256 would double the cost of writing them.
  */
 type Kind = 'snapshot' | 'pages'
 
@@ -191,7 +191,7 @@ export class SnapshotStore {
     this.pages.check(files, bytes <= verifiedBytesMax, (error) => {
       const failed = files.find((file) => this.pages.pathOf(file) === error?.path)
       if (failed === undefined) return done(error, null)
-      // The file may have been quarantined during a transient disk failure, and be the only copy.
+      // Try the quarantined file: the failure may have been transient, and it may be the only copy.
       const aside = { ...failed, name: `${pageFileName(failed)}.unreadable` }
       new SnapshotVerifier(this.#fs, this.#dir).verify(aside, (unread) => {
         if (unread !== null) return done(error, null)
@@ -311,7 +311,7 @@ export class Receiving {
     if (!this.#writing) this.#remove()
   }
 
-  /** Must not run during a write, since the OS may reuse a closed file's descriptor. */
+  /** Closes and deletes the file. Never call it during a write: the OS reuses descriptors. */
   #remove(): void {
     this.#file.close(() => {})
     this.#target.fs.unlink(this.#target.path, () => {})
@@ -341,7 +341,7 @@ export class Receiving {
   }
 }
 
-/** No log record refers to the file yet, so this is a disk error, not a loss of data. */
+/** The error for a file that reads back wrongly. Nothing is lost, as nothing refers to it yet. */
 function unlikeWritten(path: string): FileError {
   const message = 'it does not read as written; check the disk'
   return { code: SNAPSHOT_CORRUPT, operation: 'write', path, message }

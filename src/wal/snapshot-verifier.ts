@@ -16,7 +16,7 @@ export function ownFileOf({ index, digest, bytes }: SnapshotFile): NamedFile {
   return { index, digest, bytes, name: snapshotName(index) }
 }
 
-/** Calls must not overlap. Corruption is reported as the error SNAPSHOT_CORRUPT. */
+/** Verifies snapshot files, one call at a time. Reports corruption as SNAPSHOT_CORRUPT. */
 export class SnapshotVerifier {
   readonly #fs: FileSystem
   readonly #dir: string

@@ -46,7 +46,7 @@ export interface ScannedRecord {
   readonly record: RecoveredRecord
 }
 
-/** Consecutive records of one segment without a break. */
+/** Consecutive intact records of one segment. */
 export interface RecordRun {
   readonly type: 'run'
   /** Position of the segment in the list of files. */
@@ -73,9 +73,9 @@ export interface SurveyedSegment {
   readonly name: string
   readonly number: number
   readonly capacity: number
-  /** Length of the used part. A seal may follow it. */
+  /** The length of the segment's used part, without the seal record that may follow it. */
   readonly end: number
-  /** True if the segment has no break and matches the hash in its successor's header. */
+  /** True if the segment has no missing or stale record, and matches its successor's hash. */
   readonly isSolid: boolean
 }
 
@@ -86,7 +86,7 @@ export interface Survey {
   readonly cut: Cut | null
   /** Corruption that loses no information. */
   readonly harmless: readonly WalError[]
-  /** Checksum chain of the last record; null if the last one is unknown. */
+  /** The checksum that links the last record to the next one (`chainSum`), or null if unknown. */
   readonly chain: number | null
 }
 
@@ -97,7 +97,7 @@ export interface SurveyOptions extends HeaderOptions {
 /** How much of a segment is verified in one step. */
 export const STEP_BYTES: number = 256 * 1024
 
-/** Throws WalError if this node cannot read the log. */
+/** Scans all segments for intact records. Throws WalError if this node cannot read the log. */
 export function* survey(files: readonly SegmentFile[], options: SurveyOptions): Steps<Survey> {
   const { headed, identity } = readHeaders(files, options)
   const surveyor = new Surveyor(identity === null ? 0 : saltOf(identity))
@@ -126,8 +126,8 @@ export function* survey(files: readonly SegmentFile[], options: SurveyOptions): 
 }
 
 /**
- * Detects changes that the records' checksums do not cover: in padding and trailers, or another
- * complete segment in this place.
+ * Checks a segment against the hash in the next segment's header. This detects what record
+ * checksums miss: changed padding or trailers, or a whole segment replaced by another.
  */
 function* hashMatches(
   one: SegmentWithHeader,
@@ -159,9 +159,9 @@ class Surveyor {
   readonly parts: Part[] = []
   readonly harmless: WalError[] = []
   cut: Cut | null = null
-  /** Checksum chain of the last record. `any` if the expected one is unknown. */
+  /** The `previousSum` that the next record must have, or `any` if that is unknown. */
   chain: number | 'any' = 'any'
-  /** Number of breaks within segments. */
+  /** The number of gaps and checksum mismatches that were found within segments. */
   breaks = 0
   readonly #salt: number
   #lastKind: RecordKind | null = null
@@ -176,7 +176,7 @@ class Surveyor {
     this.#gap(segment, corrupt(file.name, 8, `segment ${number} is missing`), null)
   }
 
-  /** Returns where the used part ends. */
+  /** Scans one segment, and returns the offset at which its used part ends. */
   *scan(
     segment: number,
     headed: SegmentWithHeader,
@@ -209,9 +209,10 @@ class Surveyor {
   }
 
   /**
-   * True if the segment comes from another history of this log. A disk error cannot produce an
-   * intact seal before the end that the next segment recorded, or a record after that end. A
-   * segment that merely ends early is an older copy, and is valid as far as it goes.
+   * True if the segment comes from another history of this log. `end` is the length that the next
+   * segment recorded for it. No disk error produces an intact seal record elsewhere than at `end`,
+   * or a record beyond `end`. A segment that merely ends early is an older copy, valid as far as it
+   * goes.
    */
   #endsElsewhere({ file, capacity }: SegmentWithHeader, end: number): boolean {
     const { name, number } = file
@@ -281,7 +282,7 @@ class Surveyor {
     readonly isBounded: boolean
   }): number | null {
     const { segment, file, bytes, offset, found, isTail, isBounded } = at
-    // A batch is followed by its shape in the same write.
+    // After a batch record, expect the same batch number: its metadata record follows directly.
     const batch = this.#lastKind === 'batch' ? this.#lastBatch : this.#lastBatch + 1
     const { name, number } = file
     const place = { name, number, salt: this.#salt, bytes, offset, found }
@@ -293,7 +294,7 @@ class Surveyor {
       if (this.#isDispensable(region)) return this.#skip(region, verdict.error)
       this.#gap(segment, verdict.error, found)
     } else {
-      // The expected end is unknown. The next segment's checksum chain shows whether this is it.
+      // Only zeros follow, so assume the segment ends here. The next segment's chain checks that.
       if (!isBounded && usedBytes(bytes) <= offset) return null
       const error = damaged(region, 'damaged')
       if (this.#isDispensable(region)) return this.#skip(region, error)
@@ -303,7 +304,7 @@ class Surveyor {
     return next?.at ?? null
   }
 
-  /** True if only a shape or mark between two intact records is corrupt, which loses no data. */
+  /** True if the corrupt record holds only metadata and lies between two intact records. */
   #isDispensable({ found, bytes, number, offset }: UnreadableRegion): boolean {
     if (found === null || (found.kind !== 'shape' && found.kind !== 'mark')) return false
     const at = offset + recordBytes(found.length)
@@ -334,7 +335,7 @@ class Surveyor {
     else this.parts.push({ type: 'run', segment, records: [{ header: one.found, record }] })
     this.chain = chainSum(one.found)
     this.#lastKind = kind
-    // A segment's State record has the number of the batch after it, which may be torn.
+    // Skip a State record: it has the number of the following batch, which may be torn.
     if (kind !== 'state') this.#lastBatch = Math.max(this.#lastBatch, batch)
     this.#lastIndex = Math.max(this.#lastIndex, lastIndex)
   }
@@ -347,7 +348,7 @@ class Surveyor {
 
   #break(type: Break['type'], segment: number, error: WalError, found: RecordHeader | null): void {
     const last = this.parts.at(-1)
-    // A gap between two segments says nothing about either.
+    // A checksum mismatch between two segments does not count against either of them.
     if (type === 'gap' || last?.segment === segment) this.breaks++
     this.parts.push({ type, segment, error, found })
   }

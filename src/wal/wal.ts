@@ -45,14 +45,14 @@ export interface BatchInfo {
   /** The highest log index in the batch, or 0. */
   readonly lastIndex: number
   /**
-   * The log's metadata after the step that produced the batch, used to recover from corruption. All
-   * batches of one step carry the last one's shape. Any extra entries that it lists were never
-   * acknowledged.
+   * The log's metadata (for Raft: term, vote, members and the entries' terms), which identifies
+   * lost entries after corruption. All batches of one step of the core carry the metadata as of the
+   * last batch. Any extra entries that it lists were never acknowledged.
    */
   readonly shape: Uint8Array
   /** Encodes the State record if the batch starts a new segment. Called synchronously or never. */
   readonly stateRecord: () => Uint8Array
-  /** The batch begins a segment, and all earlier ones are deleted once it is on disk. */
+  /** If true, the batch begins a segment. All earlier segments are deleted once it is on disk. */
   readonly replacesLog?: true | undefined
 }
 
@@ -67,7 +67,7 @@ export interface Tail {
   readonly opened: boolean
   /** The kind of the last record; null if there is none. */
   readonly lastKind: RecordKind | null
-  /** Has hashed the last segment up to `end`. */
+  /** The running hash of the last segment, up to `end`. */
   readonly hasher: Hasher
   readonly segments: readonly Segment[]
   readonly written: readonly WrittenSegment[]
@@ -76,7 +76,7 @@ export interface Tail {
   readonly lastBatch: number
   /** The highest index of all batches that the log ever had, as far as it is known. */
   readonly highestIndex: number
-  /** The shape after the last batch; empty if it is unknown. */
+  /** The log's metadata as recorded after the last batch, or empty if it is unknown. */
   readonly shape: Uint8Array
 }
 
@@ -86,9 +86,9 @@ interface Sync {
 }
 
 const CHUNK_BYTES = 8 * 1024
-/** A buffer above this size is not grown, since copying it during a slow sync would take long. */
+/** A write buffer above this size is not grown, because copying it would take too long. */
 const COPIED_BYTES_MAX = 256 * 1024
-/** Larger buffers are not reused. */
+/** Write buffers above this size are not reused. */
 const KEPT_BYTES_MAX = 2 * 1024 * 1024
 
 export class Wal {
@@ -105,14 +105,14 @@ export class Wal {
   #appendedBatch: number
   #lastKind: RecordKind | null
   #highestIndex: number
-  /** The shape for the next mark. */
+  /** The log's latest metadata, which the next `mark` record repeats. */
   #shape: Uint8Array
   #queue: Write[] = []
   /** Written buffers for reuse. One can be filled while another is being written. */
   readonly #kept: Uint8Array[] = []
 
   #durableBatch: number
-  /** The last batch of the current sync. It is durable before anything queued now is written. */
+  /** The last batch of the sync in flight. It is durable before any queued write starts. */
   #coveredBatch: number
   #syncs: Sync[] = []
   #busy = false
@@ -176,14 +176,14 @@ export class Wal {
     assert(shape.length <= SHAPE_BYTES_MAX, 'a shape is larger than the protocol promised')
     assert(shape.length > 0, 'an empty shape is read as one that was torn off')
     if (this.#failed || this.#closed) return
-    // The batch, its shape, a mark that may repeat the shape, and a seal.
+    // Reserve space for the batch, its metadata, a mark that repeats the metadata, and a seal.
     const shapeBytes = recordBytes(shape.length)
     const size = recordBytes(payload.length) + 2 * shapeBytes + EMPTY_RECORD_BYTES
     if (replacesLog || !this.#opened || !this.#fits(size)) {
       const state = stateRecord()
       assert(state.length <= RECORD_BYTES_MAX, 'a State record is larger than a record may be')
       const needed = recordBytes(state.length) + size
-      // PBFT's State record can fill a segment. Without space after it, each batch would begin the next.
+      // Leave room after PBFT's large State record, or each batch would start a new segment.
       const wanted = Math.max(needed, 2 * state.length)
       if (replacesLog || this.#opened || !this.#fits(needed)) this.#rotate(wanted)
       this.#put('state', batch, this.#highestIndex, state)
@@ -213,9 +213,9 @@ export class Wal {
   }
 
   /**
-   * Appends a mark, which states that everything before it is durable, so that later corruption
-   * cannot be mistaken for a torn write. Use it when idle and at shutdown. Calls back immediately
-   * if a write is in flight, or if the last record is already a mark.
+   * Appends a `mark` record, which states that everything before it is durable, so that later
+   * corruption cannot be mistaken for a torn write. Use it when idle and at shutdown. Calls back
+   * immediately if a write is in flight, or if the last record is already a mark.
    */
   mark(done: () => void = () => {}): void {
     const idle = !this.#busy && this.#queue.length === 0 && this.#syncs.length === 0
@@ -278,7 +278,7 @@ export class Wal {
     this.#lastKind = kind
   }
 
-  /** Returns the last piece of the queue, with space for `size` more bytes. */
+  /** Returns the write queue's last buffer, with space for `size` more bytes. */
   #chunk(size: number): Piece {
     const last = this.#queue.at(-1)
     const isFull = (one: Piece) =>
@@ -292,7 +292,7 @@ export class Wal {
       return last
     }
     let bytes = this.#kept.pop()
-    // Leave space for the shape that follows a batch.
+    // Leave extra space for the metadata record that follows a batch.
     if (bytes === undefined || bytes.length < size) bytes = new Uint8Array(size + CHUNK_BYTES)
     const chunk: Piece = { type: 'bytes', at: this.#at, bytes, length: 0 }
     this.#queue.push(chunk)
@@ -306,7 +306,7 @@ export class Wal {
     writeRecord(seal, 0, place, {
       kind: 'seal',
       batch: this.#appendedBatch,
-      // Written when everything before it is on disk.
+      // The seal record is written only once everything before it is on disk.
       durableBatch: this.#appendedBatch,
       allBeforeDurable: true,
       lastIndex: this.#highestIndex,
@@ -340,7 +340,7 @@ export class Wal {
     const last = written.at(-1)
     if (last?.type === 'bytes' && last.bytes.length <= KEPT_BYTES_MAX && this.#kept.length < 2)
       this.#kept.push(last.bytes)
-    // The first record written to a segment is its State record, in the same turn as the rotation.
+    // The current segment's State record is now durable, as it is written with the rotation.
     if (written.length > 0) this.#retention.stateDurable(this.#writer.number)
     for (const sync of syncs) sync.done(sync.batch)
     if (this.#onClosed !== null) this.#shut()

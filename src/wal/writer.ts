@@ -22,7 +22,7 @@ import {
 import { adoptSpare, createSpare, segmentName } from './segments.js'
 import { WrittenSegment } from './written-segment.js'
 
-/** The log fails if this many spare files in a row were deleted before they could be used. */
+/** The log fails if this many preallocated files in a row are deleted before their use. */
 const ADOPTIONS_MAX = 3
 
 export interface Piece {
@@ -39,7 +39,7 @@ export interface Rotation {
   readonly type: 'rotate'
   readonly number: number
   readonly capacity: number
-  /** Written at the old segment's end when the new one is on disk. */
+  /** The record that ends the old segment. It is written once the new segment is on disk. */
   readonly seal: Uint8Array
 }
 
@@ -58,7 +58,7 @@ export interface WriterTail {
   readonly file: File
   readonly number: number
   readonly end: number
-  /** Has hashed the segment up to `end`. */
+  /** The running hash of the segment, up to `end`. */
   readonly hasher: Hasher
   /** All segments, oldest first. */
   readonly written: readonly WrittenSegment[]
@@ -66,7 +66,7 @@ export interface WriterTail {
 
 export class SegmentWriter {
   readonly counters: { syncs: number; bytes: number } = { syncs: 0, bytes: 0 }
-  /** The segments on disk, oldest first. The owner removes those that it has deleted. */
+  /** The segments on disk, oldest first. `Wal` removes a deleted segment from this list. */
   readonly written: WrittenSegment[]
   readonly #options: WriterOptions
   #file: File
@@ -78,7 +78,7 @@ export class SegmentWriter {
   /** Whether the next file is being prepared. Only one at a time, as it has a fixed name. */
   #making = false
   #onMade: (() => void) | null = null
-  /** The number of pending file operations, not counting the preparation of the spare file. */
+  /** The number of pending file operations, not counting the preallocation of the next segment. */
   #pending = 0
   #onQuiet: (() => void) | null = null
   #stopped = false
@@ -166,7 +166,7 @@ export class SegmentWriter {
     )
   }
 
-  /** If the spare file was deleted, retries with a new one. It held no records yet. */
+  /** Turns the preallocated file into a segment. If it was deleted, retries with a new file. */
   #adopt(
     spare: File,
     header: SegmentHeader,
@@ -174,7 +174,7 @@ export class SegmentWriter {
     done: (file: File, written: Uint8Array) => void,
   ): void {
     const { fs, dir } = this.#options
-    // Kept until it is the newest segment, so that closing the log closes it as well.
+    // Keep the reference until the file is the newest segment, so that `close` also closes it.
     this.#spare = spare
     const again = (): void => {
       this.#spare = null
@@ -192,7 +192,10 @@ export class SegmentWriter {
     adoptSpare({ fs, dir, then }, spare, header, (written) => done(spare, written))
   }
 
-  /** Writes the seal, which makes a loss of the new segment detectable. The hash excludes it. */
+  /**
+   * Ends the old segment with a seal record, which makes a loss of the new segment detectable. The
+   * segment's hash excludes the seal.
+   */
   #seal(old: File, seal: Uint8Array, done: () => void): void {
     const synced = (): void =>
       this.#sync(old, () => {
@@ -262,8 +265,8 @@ export class SegmentWriter {
   }
 
   /**
-   * Never retries: after a failed sync the system may have dropped the data, and a second sync
-   * would succeed without it.
+   * Stops the writer after a disk error. It never retries: after a failed sync the OS may have
+   * dropped the data, and a second sync would succeed without it.
    */
   #fail(error: FileError): void {
     if (this.#stopped) return

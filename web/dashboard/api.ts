@@ -20,14 +20,14 @@ const UNAVAILABLE = 14
 /** DEADLINE_EXCEEDED and UNAVAILABLE: the write may have been executed. */
 const UNCERTAIN_CODES = [4, 14]
 
-/** Rejects with ApiError. */
+/** Logs in, and keeps the token for later requests. Rejects with ApiError. */
 export async function logIn(name: string, password: string): Promise<void> {
   token = null
   const answer = await post<{ token: string }>('v3/auth/authenticate', { name, password })
   token = answer.token
 }
 
-/** Rejects with ApiError. */
+/** Sends a request to the node, and returns its parsed response. Rejects with ApiError. */
 export async function post<Answer>(
   path: string,
   fields: Readonly<Record<string, unknown>> = {},

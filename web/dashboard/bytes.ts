@@ -63,7 +63,7 @@ export function hexDump(bytes: Uint8Array): string {
   return lines.join('\n')
 }
 
-/** Strings, empty objects and lists, punctuation, and space. */
+/** Matches the JSON tokens that matter for indenting: strings, `{}`, `[]`, punctuation, space. */
 const JSON_PARTS = /"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|\s+/g
 /** The maximum indentation. Without it, the output could grow quadratically. */
 const DEPTH_MAX = 32

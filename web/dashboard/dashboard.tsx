@@ -33,7 +33,7 @@ export function Dashboard() {
   const seen = useCluster()
   const { part, address } = useAddress()
   const place = seen.cluster?.place
-  // A custom state machine has no keys.
+  // Hide the key-value tabs if the cluster runs a custom state machine, which has no keys.
   const hasKeys = seen.cluster?.hasKeys !== false
   return (
     <main>

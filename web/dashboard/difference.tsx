@@ -2,7 +2,7 @@
 import { diffLines } from 'diff'
 import { hexDump, jsonOf, textOf, visible } from './bytes.js'
 
-/** Two values without much in common would take long to compare. */
+/** The diff gives up after this many edits, since very different values take long to compare. */
 const EDITS_MAX = 2_000
 /** The number of characters to compare. More would make the page slow. */
 const COMPARED_MAX = 100_000
@@ -69,12 +69,12 @@ function linesOf(old: Uint8Array, now: Uint8Array): readonly [string, string] {
     : [oldJson, nowJson]
 }
 
-/** A hex dump takes more than four characters per byte. */
+/** Dumps only the start of the value, because a hex dump takes over four characters per byte. */
 function dumpOf(bytes: Uint8Array): string {
   return hexDump(bytes.subarray(0, COMPARED_MAX / 4))
 }
 
-/** A key that did not exist has an empty value. */
+/** Indents JSON, or returns null for other text. An absent key's empty value stays empty. */
 function formatted(text: string): string | null {
   return text === '' ? '' : jsonOf(text)
 }

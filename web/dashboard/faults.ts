@@ -34,7 +34,7 @@ export async function setFault(status: NodeStatus, to: string, fault: Fault): Pr
   dispatchEvent(new Event(CHANGED))
 }
 
-/** Rejects with ApiError. */
+/** Clears all injected faults on all nodes. Rejects with ApiError. */
 export async function healAll(cluster: ClusterAnswer): Promise<void> {
   for (const { id, status } of faultyNodes(cluster)) {
     await post('partition', { node: id, peers: [] })

@@ -7,7 +7,7 @@ import { readKey, type Version } from './store.js'
 const READ_AT_ONCE = 5
 const NOTHING = new Uint8Array()
 
-/** The loaded versions stay in place when the key changes, so as not to disturb the reader. */
+/** Lists a key's versions. The list stays in place when the key changes, so that it can be read. */
 export function KeyHistory({ newest }: { newest: Version }) {
   const [loaded, setLoaded] = useState<readonly Version[]>([])
   const [end, setEnd] = useState('')
@@ -53,7 +53,7 @@ export function KeyHistory({ newest }: { newest: Version }) {
           return (
             <li key={modRevision}>
               <h3>Revision {modRevision}</h3>
-              {/* The last one has nothing to be compared with until its predecessor is read. */}
+              {/* The oldest loaded version has no diff until its predecessor is loaded. */}
               {(before !== undefined || end !== '') && (
                 <Difference before={before ?? NOTHING} after={value} />
               )}

@@ -7,7 +7,7 @@ import { fromBase64, nameOf, sizeOf } from './bytes.js'
 const PERMISSION_DENIED = 7
 
 interface TreeProps {
-  /** In base64, like all keys here. */
+  /** The prefix of the listed keys, in base64. */
   prefix: string
   /** Lists all keys under the prefix, instead of grouping them into folders. */
   isFlat?: boolean
@@ -85,7 +85,7 @@ export function KeyTree({ prefix, isFlat = false, changes, open, onOpen }: TreeP
   )
 }
 
-/** `of` is the prefix of the parent list. */
+/** One expandable folder of the key tree. `of` is the prefix of its parent. */
 function Folder({ of, ...tree }: TreeProps & { of: string }) {
   const [isOpen, setIsOpen] = useState(false)
   const name = nameOf(fromBase64(tree.prefix).subarray(of.length))
@@ -104,7 +104,7 @@ function Folder({ of, ...tree }: TreeProps & { of: string }) {
   )
 }
 
-/** One character for each byte. */
+/** Decodes base64 into a string with one character per byte. */
 function asText(base64: string): string {
   return atob(base64)
 }

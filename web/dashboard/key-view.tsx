@@ -29,7 +29,7 @@ export function KeyView(props: { name: string; changes: readonly Change[]; mayWr
   const load = useCallback(async () => {
     try {
       const found = await readKey(name)
-      // The version before the deletion may have been compacted.
+      // Read the version before the deletion, unless it has been compacted.
       const before =
         found === null && deletedAt !== null
           ? await readKey(name, deletedAt - 1).catch(() => null)
@@ -41,7 +41,7 @@ export function KeyView(props: { name: string; changes: readonly Change[]; mayWr
       setProblem(error instanceof Error ? error.message : String(error))
     }
   }, [name, deletedAt])
-  // On a phone the list of keys is above, and fills the screen.
+  // Scroll the key into view, because on a phone the list of keys above it fills the screen.
   useEffect(() => {
     const top = box.current?.getBoundingClientRect().top ?? 0
     if (top < 0 || top > innerHeight / 2) box.current?.scrollIntoView()

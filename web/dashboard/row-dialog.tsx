@@ -14,7 +14,7 @@ import { CHANGED } from './faults.js'
 import { line, lines, Problem } from './table-parts.js'
 
 const ISO = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/
-/** The maximum number of "is a Date" checkboxes. Further time fields keep their type. */
+/** The most time fields that get an "is a Date" checkbox. Further ones keep their stored type. */
 const DATE_BOXES_MAX = 12
 
 /** An existing row and the field to select, or a new row modelled on the current page. */
@@ -42,7 +42,7 @@ export function RowDialog(props: Props) {
         setProblem(error.message),
       )
   }, [prefix, table, opened.key])
-  // Closing it this way gives the focus back to the grid.
+  // Use the dialog's own `close`, which returns the focus to the grid.
   const close = () => dialog.current?.close()
   const isEdited = useRef(false)
   const mayClose = () => !isEdited.current || confirm('Close without saving?')
@@ -235,7 +235,10 @@ function Editor({ prefix, table, opened, row, onClose }: Props & { row: RowAnswe
   )
 }
 
-/** Applies the edited fields to the newest row. Returns null unless all three are objects. */
+/**
+ * Merges the user's edits into the newest version of the row. Returns null unless the newest, the
+ * original and the edited row are all objects.
+ */
 function onto(newest: RowAnswer, opened: RowAnswer, edited: RowAnswer): RowAnswer | null {
   const [now, old, mine] = [newest, opened, edited].map(({ text }) => fieldsOf(text))
   if (!now || !old || !mine) return null
@@ -261,7 +264,7 @@ function fieldsOf(text: string): ReadonlyMap<string, unknown> | null {
   }
 }
 
-/** Escaping is safe: in JSON, invisible characters occur only inside strings. */
+/** Formats a row. Escaping invisible characters is safe, as JSON has them only inside strings. */
 function shown({ text }: RowAnswer): string {
   return lines(jsonOf(text) ?? text)
 }

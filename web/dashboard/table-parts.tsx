@@ -2,7 +2,7 @@
 import type { Failure } from '../../src/replica/dashboard-tables.js'
 import { visible } from './bytes.js'
 
-/** No table can have this name. */
+/** Stands for the list of cron jobs in links. No table can have this name. */
 export const CRONS = '~crons'
 export const DEFAULT_PREFIX = '/tables/'
 

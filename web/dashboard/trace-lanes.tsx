@@ -14,10 +14,10 @@ const LEFT = 136
 const RIGHT = 56
 const TOP = 26
 const LANE = 88
-/** Labels alternate above and below a lane, so this is about half of the longest label. */
+/** The minimum distance between steps: about half a label, as labels alternate above and below. */
 const MARK_GAP = 40
 const MOMENT_GAP = 4
-/** The range of widths for a gap of about 2 ms. The largest that fits is used. */
+/** The range of widths for about 2 ms on the time axis. The largest width that fits is used. */
 const SCALE = { min: 3, max: 1_000 }
 const TICK_GAP = 84
 const NAME_CHARS_MAX = 11
@@ -163,7 +163,7 @@ function Arrow({
   fate,
 }: Record<'x' | 'y' | 'toX' | 'toY', number> & { fate: string }) {
   const hasArrived = fate === 'arrived'
-  // Draw it vertically, so that its end does not lie on another arrow of the same broadcast.
+  // Draw an undelivered message vertically, so that it does not end on another arrow.
   const endX = hasArrived ? toX : x
   const endY = toY - Math.sign(toY - y) * (hasArrived ? 1 : 14)
   const degrees = (Math.atan2(endY - y, endX - x) * 180) / Math.PI
@@ -183,8 +183,8 @@ function Arrow({
 }
 
 /**
- * Steps are microseconds or seconds apart, so a distance grows with the logarithm of its time. Their
- * order is kept, and the labels of a lane get the space that they need.
+ * Computes the x position of each step. Steps are microseconds or seconds apart, so distances grow
+ * with the logarithm of the time. The order is kept, and each lane's labels get enough space.
  */
 function layOut(steps: readonly Step[]) {
   const moments = steps

@@ -5,7 +5,7 @@ import { ApiError, post } from './api.js'
 import { CHANGED } from './faults.js'
 
 const EVERY_MS = 1_000
-/** Ten minutes. */
+/** The number of samples that the charts keep: ten minutes' worth. */
 const SAMPLES_MAX = 300
 /** etcd reports a missing token as INVALID_ARGUMENT, and an expired one as UNAUTHENTICATED. */
 const LOGIN_CODES = [3, 16]

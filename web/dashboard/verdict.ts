@@ -72,7 +72,10 @@ export function leaderOf(cluster: ClusterAnswer): { id: string; term: number } |
   return { id: newest.leader, term: newest.term }
 }
 
-/** Nodes diagnose themselves. This adds what the page sees sooner, or no single node can see. */
+/**
+ * Returns the cluster's health. It combines the problems that nodes report with those that the page
+ * sees sooner, or that no single node can see.
+ */
 export function judge(cluster: ClusterAnswer): Verdict {
   const reported = reportedIn(cluster)
   const isExplained = ({ name }: NodeReport) =>
@@ -122,7 +125,8 @@ export function judge(cluster: ClusterAnswer): Verdict {
       text: `${part}; an election is in progress.`,
       problems,
     }
-  // One node without a quorum is not an outage if the others have one. Nor is a faulty replica.
+  // Ignore a node's lack of a quorum, since the others have one. A faulty replica is no outage
+  // either.
   const worst = reported.find(({ kind }) => kind !== 'no-quorum' && kind !== 'faulty-replica')
   if (worst?.severity === 'critical') {
     const title = isProblemKind(worst.kind) ? PROBLEM_KINDS[worst.kind].title : 'Problem'

@@ -7,7 +7,7 @@ const INTERVAL_MS_MIN = 350
 
 export function useAddress(view: View | null, isPlaying: boolean): void {
   const writtenAtMs = useRef(-INTERVAL_MS_MIN)
-  // A playing run's URL omits its position. A lesson needs one, and keeps the last position.
+  // While playing, omit the position from the URL. A lesson's URL keeps its last position.
   const link = view && (isPlaying && view.lesson === null ? view.link : view.linkToMoment)
   const change = isPlaying && view !== null ? `${view.link} ${view.lesson?.part}` : link
   useEffect(() => {

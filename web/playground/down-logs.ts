@@ -1,4 +1,4 @@
-/** Remembers the logs of stopped nodes, because a scene has only those of running nodes. */
+/** Remembers the logs of stopped nodes, as the simulator reports only those of running nodes. */
 import type { Action } from '../../src/sim/play/actions.js'
 import { newPlayer, type Player } from '../../src/sim/play/player.js'
 import type { EntryScene, Scene } from '../../src/sim/play/scene.js'
@@ -12,7 +12,7 @@ export class DownLogs {
   #before: Scene | null = null
   #player: Player | null = null
 
-  /** Call it for each scene that is shown. */
+  /** Returns the last logs of the stopped nodes. Call it for every simulator state shown. */
   of(player: Player, scene: Scene): LogsById {
     const { story } = player
     const before = player === this.#player ? this.#before : null

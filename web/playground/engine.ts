@@ -1,10 +1,10 @@
-/** The page's handle on the simulation worker. The worker replies to each order with a view. */
+/** The page's handle on the simulation worker, which replies to each command with the new state. */
 import type { Order, Report, View } from './messages.js'
 import { crashWords } from './words.js'
 
 export class Engine {
   readonly #worker: Worker
-  /** The number of orders that have no reply yet. */
+  /** The number of commands that the worker has not replied to yet. */
   #waiting = 0
 
   constructor(

@@ -10,7 +10,7 @@ export function useReleasedFocus(): void {
       if (type === 'pointerdown')
         pointed = target.closest('button, [role=button], [type=checkbox], select, summary')
       else if (type === 'focusout' && target === pointed) pointed = null
-      // A menu would close if it lost the focus at the click.
+      // Blur a `select` only after its value changes, because blurring at the click would close it.
       else if (type === (pointed instanceof HTMLSelectElement ? 'change' : 'click')) pointed?.blur()
     }
     const types = ['pointerdown', 'focusout', 'click', 'change']

@@ -4,9 +4,9 @@ import { LinkError, type Story } from '../../src/sim/play/story.js'
 import type { Lesson, Part } from './lessons.js'
 import type { LessonView } from './messages.js'
 
-/** A part that takes more simulated time than this has diverged from its text. */
+/** A lesson step that takes more simulated time than this has diverged from its text. */
 const PART_MS_MAX = 5_000
-/** The search for a lesson's run throws after this many seeds. */
+/** The number of seeds to try in search of a simulation that matches a lesson's text. */
 const SEEDS_MAX = 200
 
 /**
@@ -46,8 +46,9 @@ export class LessonRun {
   }
 
   /**
-   * Returns a run in which the next part has begun. It replays the earlier parts, because the user
-   * may have moved in time or injected faults, which could make the next text false.
+   * Returns a simulation in which the lesson's next step has begun. It replays the earlier steps,
+   * because the user may have moved in time or injected faults, which could make the next text
+   * false.
    */
   next(): LessonRun {
     const part = this.#lesson.parts[this.#part]
@@ -82,10 +83,10 @@ export class LessonRun {
       this.#isOver = part.until(this.player.scene, this.player)
       return this.#isOver
     }
-    // Check now if the part just began or the user stepped: an idle cluster may have no more
-    // events.
+    // Test the end condition now if the lesson step just began or the user has moved in time. An
+    // idle cluster may have no further event that would trigger the test.
     if (this.player.scene.event !== this.#leftAtEvent && check()) return
-    // A part ends at a logged event, never at `ms`, or the frame rate would change the run.
+    // End a lesson step only at an event, not at `ms`, or the frame rate would change the outcome.
     this.player.advanceTo(ms, check)
     const { event, hasEnded } = this.player.scene
     this.#leftAtEvent = event

@@ -12,12 +12,12 @@ export interface Lesson {
 }
 
 export interface Part {
-  /** Describes this part. It stays visible during the pause, so it must not describe the next. */
+  /** Describes this step. It stays visible during the pause, so it must not anticipate the next. */
   readonly text: string
   act?(player: Player): void
   /** The condition that pauses playback. It is evaluated after each event. */
   until(scene: Scene, player: Player): boolean
-  /** Checks the text's other claims at that point. A seed that makes them false is not used. */
+  /** Checks the text's other claims when playback pauses. A seed that fails this is not used. */
   claim?(scene: Scene, player: Player): boolean
 }
 
@@ -49,7 +49,8 @@ export const LESSONS: readonly Lesson[] = [
       },
       {
         text: 'The leader is paused, as if its machine hung. Watch the arcs: nothing resets the timers. The first one expires, and its node starts a pre-vote.',
-        // A killed leader's connections close, and the others would not wait for their timers (PROTOCOL 14).
+        // Pause the leader instead of killing it: closed connections would start an election before
+        // any timer expires (PROTOCOL 14).
         act: (player) => player.act('pause', [leaderOf(player.scene)?.id ?? 'n1']),
         until: (_, player) => askersFor(player, 3).length > 0,
       },
@@ -180,7 +181,7 @@ export const LESSONS: readonly Lesson[] = [
       },
       {
         text: 'n1 copies "add 2" to n4. Now it is on three of five disks, and n1 knows it: n2 and n4 have acknowledged it. Yet n1 does not commit it (hollow), because it is from term 2. Entry 6 would commit it, but has not reached n4.',
-        // A leader streams to a follower from its first acknowledgement on.
+        // n1 starts to stream entries to n4 when it receives n4's first acknowledgement.
         until: (_, player) => did(player, 'n1', 'streams to n4 from 6'),
         claim: (scene, player) =>
           did(player, 'n1', 'streams to n2 from 7') &&

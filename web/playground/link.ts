@@ -8,13 +8,13 @@ interface Moment {
   readonly event: number
   /** The simulated time, which may be between two events. */
   readonly ms: number
-  /** Whether the user's actions after that event were applied. They are then the run's last. */
+  /** Whether the user's actions at this event were already applied. No later actions exist then. */
   readonly hasActed: boolean
 }
 
 /** A link to a later event is rejected, because replaying it would take hours. */
 const EVENTS_MAX = 10_000_000
-/** The clock is set at most this far after the moment's event (ms). Nodes tick much more often. */
+/** A link's time may be at most this far after its event. Nodes tick much more often. */
 const GAP_MS_MAX = 1_000
 
 export function momentOf(player: Player): Moment {
@@ -35,7 +35,7 @@ export function linkAt(link: string, moment: Moment, lesson: LessonView | null):
   return fields.join('&')
 }
 
-/** Throws LinkError. */
+/** Returns the position that a link specifies, or null if it has none. Throws LinkError. */
 export function momentIn(link: string): Moment | null {
   const fields = new URLSearchParams(link)
   if (!fields.has('at')) return null
@@ -52,7 +52,7 @@ export function lessonIn(link: string): LessonView | null {
 }
 
 export function playerAt(story: Story, { event, ms, hasActed }: Moment): Player {
-  // A player applies an action only with the following event, so apply the last ones explicitly.
+  // The player would apply an action only with the next event, so apply the last ones explicitly.
   const last = story.actions.filter((action) => hasActed && action.event === event)
   const player = newPlayer({
     ...story,

@@ -66,7 +66,7 @@ function App() {
   useEffect(() => {
     engine.current = new Engine(onReport, setCrash)
     const open = () => {
-      // Otherwise the previous run would write its address over the new one.
+      // Clear the view, or the previous simulation would overwrite the new URL with its own.
       setView(null)
       if (!location.hash.startsWith('#incident')) show(location.hash.slice(1) || FIRST)
     }

@@ -1,7 +1,7 @@
 /** Rewords the simulator's events for newcomers, and adds events that span several nodes. */
 import type { Happening } from '../../src/sim/play/scene.js'
 
-/** A leader streams to a follower from its first acknowledgement on. The acknowledgements are not listed. */
+/** Matches a leader's start of streaming, which shows that a follower has acknowledged. */
 const STREAMS = /^streams to (\S+) from (\d+) on$/
 const PREPARE = /^receives from (\w+): Prepare, view (\d+): index (\d+), digest (\w+)$/
 

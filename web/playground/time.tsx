@@ -53,7 +53,7 @@ export function useKeys(keys: { readonly [key: string]: () => void }): void {
   useReleasedFocus()
   useEffect(() => {
     const onKey = (event: KeyboardEvent) => {
-      // A button uses the space bar, but not the arrows.
+      // Leave keys to a focused control. Buttons use the space bar, but not the arrow keys.
       const controls = event.key === ' ' ? 'button, select, input, summary' : 'select, input'
       const isControl = event.target instanceof Element && event.target.closest(controls)
       const run = current.current[event.key]

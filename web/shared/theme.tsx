@@ -5,7 +5,7 @@ const SCHEMES = ['auto', 'light', 'dark'] as const
 type Scheme = (typeof SCHEMES)[number]
 const KEY = 'quorate.theme'
 
-/** Call it before the first render. */
+/** Applies the colour scheme to the page. Call it before the first render. */
 export function applyTheme(scheme = savedTheme()): void {
   document.documentElement.style.colorScheme = scheme === 'auto' ? 'light dark' : scheme
 }

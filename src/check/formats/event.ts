@@ -7,7 +7,7 @@ const KNOWN = new Set(['process', 'type', 'f', 'key', 'value', 'time', 'error', 
 
 export type Fields = { readonly [name: string]: Value }
 
-/** Returns null for a line about the nemesis, which no model covers. */
+/** Converts a record to an event. Returns null for an event of the nemesis (fault injector). */
 export function eventOf(fields: Fields, line: number, index: number): HistoryEvent | null {
   // A history without `process` fields belongs to a single client.
   const { process = 0 } = fields

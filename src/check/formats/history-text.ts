@@ -74,7 +74,7 @@ function checkTimes(events: readonly HistoryEvent[]): void {
   }
 }
 
-/** With independent keys, reads are invoked as `[key nil]`; otherwise without a value. */
+/** Detects Jepsen's `[key value]` pairs, with which reads are invoked as `[key nil]`. */
 function looksKeyed(events: readonly HistoryEvent[]): boolean {
   const reads = events.filter(({ type, f }) => type === 'invoke' && (f === 'read' || f === 'get'))
   return (

@@ -1,4 +1,4 @@
-/** Finds the records in a text, whatever is around and between them. */
+/** Extracts the JSON objects or EDN maps from a history's text, with their line numbers. */
 
 import { messageOf } from '../../base/error-code.js'
 import { HistoryError } from '../history.js'

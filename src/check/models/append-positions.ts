@@ -1,11 +1,11 @@
 /**
- * Determines from the reads at which position each append took effect. That is certain if a text
- * can be divided into the appended pieces in only one way and only one append produces the piece.
+ * Determines from the reads at which position each append took effect. A position is certain if the
+ * value read splits into appended strings in only one way, and only one append adds that string.
  */
 export interface Pieces {
-  /** The appends that produce each piece. */
+  /** For each appended string, the operations that append it. */
   readonly appends: ReadonlyMap<string, readonly number[]>
-  /** The texts that writes produce, without the opening character. */
+  /** The encoded values that writes produce, without their leading `"` or `[`. */
   readonly written: ReadonlySet<string>
 }
 
@@ -20,7 +20,10 @@ export interface AppendPositions {
   readonly displaced: { readonly op: number; readonly texts: readonly [string, string] } | null
 }
 
-/** `texts` have no opening character and none is a prefix of another. */
+/**
+ * Locates the appends in `texts`: the values read, without their leading `"` or `[`. None of them
+ * may be a prefix of another.
+ */
 export function findAppendPositions(texts: readonly string[], pieces: Pieces): AppendPositions {
   const positions = new Map<number, string>()
   const shownBy = new Map<number, string>()
@@ -50,7 +53,7 @@ export function findAppendPositions(texts: readonly string[], pieces: Pieces): A
 
 type Row = { readonly from: number; readonly to: number }[]
 
-/** Returns the only way to divide the text into pieces, or null if there is none. */
+/** Splits a value into the appended strings. Returns null if it cannot, and 'many' if ambiguous. */
 function onlyRow(
   text: string,
   { appends, written }: Pieces,

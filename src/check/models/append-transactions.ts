@@ -21,7 +21,7 @@ export interface ListAccess {
 
 const NAMES: ReadonlySet<unknown> = new Set(['append', 'r', 'read'])
 
-/** Whether all requests are such transactions, and one of them appends. */
+/** Whether all requests are transactions of list appends and reads, with at least one append. */
 export function hasOnlyAppends(events: readonly HistoryEvent[]): boolean {
   const requests = events.filter(({ type }) => type === 'invoke').map(({ value }) => partsOf(value))
   return requests.every((parts) => parts !== null) && requests.some((parts) => parts?.some(appends))

@@ -3,12 +3,12 @@ import type { Operation } from '../history.js'
 import type { Value } from '../value.js'
 
 export type Action =
-  /** Requires the value. */
+  /** A read, which requires the register to hold this value. */
   | { readonly type: 'read'; readonly value: Value }
-  /** Requires any other value: a comparison that failed. */
+  /** A failed comparison, which requires the register to hold any other value. */
   | { readonly type: 'differs'; readonly value: Value }
   | { readonly type: 'write'; readonly value: Value }
-  /** If it completed, it requires `expected`. With an unknown outcome, it may have done nothing. */
+  /** A compare-and-set, which requires `expected`. If its outcome is unknown, it may do nothing. */
   | { readonly type: 'swap'; readonly expected: Value; readonly value: Value }
   | { readonly type: 'append'; readonly value: Value }
   /** Reveals nothing and changes nothing. */

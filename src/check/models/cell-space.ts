@@ -1,4 +1,4 @@
-/** The operations and states of a single cell, for the search. */
+/** The search space of a single cell: one register, lock or key. */
 import type { Operation } from '../history.js'
 import { IMPOSSIBLE, type Space } from '../model.js'
 import { shorten, type Value } from '../value.js'
@@ -7,7 +7,7 @@ import type { CellOperation } from './cell-actions.js'
 import { type Growth, NIL_TEXT, pieceOf, type Texts, textOf, UNSEEN } from './cell-texts.js'
 import { type Coded, RemainingOperations } from './remaining-operations.js'
 
-/** After each step, the search checks that this many of the most urgent reads remain possible. */
+/** After each step, the search checks that this many of the earliest reads remain possible. */
 const READERS_ASKED_MAX = 8
 
 export class CellSpace implements Space {
@@ -84,7 +84,7 @@ export class CellSpace implements Space {
     if (this.#growth !== 'none')
       return remaining.anyNeeder((reader) => this.#misses(reader, to), READERS_ASKED_MAX)
     if (from !== to && remaining.isMissing(from)) return true
-    // An operation with an unknown outcome is optional, so place it only if it is useful.
+    // An operation with an unknown outcome is optional, so linearize it only if it is useful.
     return this.#at(op).optional && remaining.differs === 0 && remaining.isSpent(to)
   }
 
@@ -120,10 +120,11 @@ export class CellSpace implements Space {
   }
 
   /**
-   * A value that is no longer useful can be overwritten without a loss. So a write can be placed
-   * immediately, followed by all operations that could use its value, if these are reads that can
-   * also be placed now. This does not apply while a failed comparison remains, because the order of
-   * the other operations matters for it.
+   * Returns operations that can be linearized at once. If no remaining operation can use the
+   * current value, a write can overwrite it now, followed by all operations that could use the
+   * written value. These must all be reads that can also be linearized now. The rule does not apply
+   * while a failed comparison remains, because its result depends on the order of the other
+   * operations.
    */
   forced(state: number, pending: readonly number[], deadline: number): readonly number[] {
     const remaining = this.#remaining
@@ -140,7 +141,7 @@ export class CellSpace implements Space {
     return []
   }
 
-  /** Returns the changes that no operation sees; a write hides them. */
+  /** Returns the pending changes that no operation observes, if `op` is a write that hides them. */
   hiddenBy(op: number, pending: readonly number[]): readonly number[] {
     if (this.#growth === 'none' || this.#remaining.differs > 0 || this.#at(op).type !== 'write')
       return []
@@ -217,8 +218,8 @@ export class CellSpace implements Space {
   }
 
   /**
-   * Whether the value that was read is no longer possible: the current value cannot grow into it,
-   * and no change can produce one that does in time.
+   * Whether the value that `reader` saw has become impossible: appends cannot turn the current
+   * value into it, and no remaining write can provide a suitable start in time.
    */
   #misses(reader: number, state: number): boolean {
     const need = this.#at(reader).need

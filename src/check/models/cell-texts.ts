@@ -1,17 +1,16 @@
 /**
- * Represents the values of a cell as texts, and the texts as small integers. All values that no
- * response contains share the state UNSEEN, because they cannot be distinguished. For cells with
- * appends, a state is a prefix of the texts that were shown, stored as a range in their sorted list
- * and a length.
+ * Encodes the values of a register as strings, and the strings as small integers. All values that
+ * no response contains share the state UNSEEN, because they cannot be distinguished. With appends,
+ * a state is a prefix of observed values, stored as a range in their sorted list and a length.
  */
 import { encodeValue, isList, type Value } from '../value.js'
 
 export const UNSEEN = 0
 
-/** What the first append to a cell without a value creates. */
+/** The type of value that appends build, or `none` if the history has no appends. */
 export type Growth = 'none' | 'text' | 'list'
 
-/** No value. For cells with appends also the empty text or list. */
+/** Encodes an absent value. With appends, it also stands for the empty string or list. */
 export const NIL_TEXT = 'null'
 
 export function textOf(value: Value, growth: Growth): string {
@@ -29,10 +28,7 @@ export function pieceOf(value: Value, growth: Growth): string | null {
   return typeof value === 'string' ? value : null
 }
 
-/**
- * A state: the texts from index `low` up to but not including `high` share their first `length`
- * characters.
- */
+/** A state: the prefix of `length` characters that the observed values in [low, high) share. */
 interface Place {
   readonly low: number
   readonly high: number
@@ -42,7 +38,7 @@ interface Place {
 
 export class Texts {
   readonly #growth: Growth
-  /** Sorted. For cells with appends, without texts that are a prefix of another one. */
+  /** The observed values, sorted. With appends, it omits those that are a prefix of another. */
   readonly #shown: readonly string[]
   readonly #isShown: ReadonlySet<string>
   readonly #places: Place[] = [{ low: 0, high: 0, length: 0, text: '(a value that nobody reads)' }]
@@ -55,7 +51,7 @@ export class Texts {
     this.#shown = sorted.filter((text, i) => sorted[i + 1]?.startsWith(text) !== true)
   }
 
-  /** Returns UNSEEN for a text that is not shown and cannot grow into one that is. */
+  /** Returns a value's state id, or UNSEEN if no observed value equals it or starts with it. */
   idOf(text: string): number {
     if (this.#growth !== 'none' && text.startsWith(this.opening))
       return this.#grow({ low: 0, high: this.#shown.length, length: 0, text: null }, text)
@@ -97,12 +93,12 @@ export class Texts {
     return this.#at(id).length >= 0 && this.#at(id).text === null
   }
 
-  /** The character with which texts or lists of appends start. */
+  /** The first character of an encoded string or list. */
   get opening(): string {
     return this.#growth === 'list' ? '[' : '"'
   }
 
-  /** Whether a shown value starts with this piece. `ends` is the same for its end. */
+  /** Whether the state's value starts with this appended string. `ends` tests its end. */
   begins(id: number, piece: string): boolean {
     const { low, length } = this.#at(id)
     return length > piece.length && (this.#shown[low] as string).startsWith(piece, 1)
@@ -113,7 +109,7 @@ export class Texts {
     return length > piece.length && (this.#shown[low] as string).endsWith(piece, length)
   }
 
-  /** Whether a shown text contains this piece. */
+  /** Whether any observed value contains this appended string. */
   showsPiece(piece: string): boolean {
     return this.#shown.some((text) => text.includes(piece))
   }

@@ -28,7 +28,7 @@ export function contradictionInCell(all: readonly CellOperation[]): Contradictio
   return contradictionOfGrowth(all, growthOf(all))
 }
 
-/** Determines the type that appends build: a list if any value is a list or a non-string append. */
+/** Determines whether appends build a list (any list value or non-string append) or a string. */
 function growthOf(all: readonly CellOperation[]): Growth {
   const appended = all.filter(({ action }) => action.type === 'append')
   if (appended.length === 0) return 'none'
@@ -75,7 +75,7 @@ function relevant(all: readonly CellOperation[], growth: Growth) {
   return { kept: all.filter((one) => useful.has(one)), shown }
 }
 
-/** Omits optional operations whose value is certainly replaced before any operation can use it. */
+/** Omits writes of unknown outcome whose value is overwritten before any operation can use it. */
 function withoutTheGone(
   all: readonly CellOperation[],
   kept: ReadonlySet<CellOperation>,

@@ -1,4 +1,4 @@
-/** The models that consist of independent cells: registers, keys of a key-value store and locks. */
+/** The models that consist of independent values: registers, keys of a store, and locks. */
 import { HistoryError, type Operation } from '../history.js'
 import type { Contradiction, Model } from '../model.js'
 import { encodeValue, isList, showValue, type Value } from '../value.js'
@@ -111,7 +111,7 @@ function actionOf(operation: Operation, options: CellOptions): Action {
   }
 }
 
-/** Whether the failure only repeats the request instead of naming an error. */
+/** Whether a failed `cas` reports no error, so that its comparison must have failed. */
 function comparedOnly({ input, output, error }: Operation): boolean {
   return error === null && (output === null || encodeValue(output) === encodeValue(input))
 }
@@ -139,7 +139,7 @@ function contradictionOfOwners(operations: readonly Operation[]): Contradiction 
     .sort((a, b) => a.invokedAt - b.invokedAt)
   for (const [i, first] of acquires.entries()) {
     const own = releases.get(encodeValue(ownerOf(first))) ?? []
-    // The earliest time at which it can have been released.
+    // The earliest time at which the first owner can have released the lock.
     const freedAt = Math.min(
       ...own
         .filter((release) => release.completedAt >= first.invokedAt)

@@ -4,7 +4,7 @@ import { encodeValue } from '../value.js'
 import { stepModel } from './steps.js'
 
 /**
- * Creates a model that decides without a search, because `contradictionIn` finds something in each
+ * Creates a model that needs no search. `contradictionIn` must find a contradiction in every
  * history that is not linearizable.
  */
 export function decidedModel(

@@ -9,7 +9,10 @@ export interface Message {
   taken: Operation | null
 }
 
-/** Each `unknown` operation may have dequeued one message, or all of them if it is a `drain`. */
+/**
+ * Finds an operation that saw an empty queue although a message was in it. Each operation in
+ * `unknown` may have dequeued one message, or all of them if it is a `drain`.
+ */
 export function contradictionOfEmptiness(
   operations: readonly Operation[],
   messages: readonly Message[],
@@ -35,7 +38,7 @@ export function contradictionOfEmptiness(
   }
   for (const { f, invokedAt } of unknown)
     change(left, place(invokedAt), f === 'drain' ? -messages.length : -1)
-  /** For each time, how many intervals before it allow an empty queue. */
+  /** Prefix sums: for each time, in how many earlier intervals the queue can have been empty. */
   const possible = new Int32Array(times.length + 1)
   let [nowThere, nowLeft] = [0, 0]
   for (const at of times.keys()) {
@@ -56,14 +59,14 @@ export function contradictionOfEmptiness(
   return null
 }
 
-/** Whether the operation found the queue empty, at its end at the latest. */
+/** Whether the operation saw an empty queue: a `drain`, or a `dequeue` that returned nothing. */
 function foundEmpty({ f, output, outcome }: Operation): boolean {
   return outcome === 'ok' && (f === 'drain' || (f === 'dequeue' && output === null))
 }
 
 /**
- * Returns messages of which at least one was in the queue at each moment of the operation: as few as
- * possible, or all if somebody may have taken some of them.
+ * Returns messages that together kept the queue non-empty throughout the operation: as few as
+ * possible, or all candidates if `all` says that operations of unknown outcome may have taken some.
  */
 function staying(
   messages: readonly Message[],

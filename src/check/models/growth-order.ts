@@ -79,8 +79,8 @@ function branches(reads: readonly Read[]): Contradiction | null {
 }
 
 /**
- * Finds a read that misses an append. What a read misses is also missed by all that saw less, so of
- * the reads after an append only the one that saw least has to be checked.
+ * Finds a read that lacks an append that had completed before it. Only the shortest of the later
+ * reads has to be checked: if a longer read lacks the append, so does the shortest.
  */
 function misses(
   all: readonly CellOperation[],

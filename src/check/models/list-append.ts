@@ -150,7 +150,7 @@ function relate(graph: PrecedenceGraph, { name, reads }: List, order: readonly A
   }
 }
 
-/** Appends that no read shows come after all that the reads show, in any order. */
+/** Adds the dependencies of appends that no read saw: they follow all observed appends. */
 function relateUnseen(
   graph: PrecedenceGraph,
   { list, order, unseen }: { list: List; order: readonly Append[]; unseen: readonly Append[] },
@@ -166,8 +166,8 @@ function relateUnseen(
     ...(last === undefined ? [] : [{ op: last.op, type: 'ww' as const }]),
     ...readers.map(({ op }) => ({ op, type: 'rw' as const })),
   ]
-  // A reader that also made an unseen append needs direct edges, to avoid a cycle with itself. Two
-  // such operations already contradict each other, so a few are enough.
+  // A reader that also made an unobserved append needs direct edges, to avoid a cycle with itself.
+  // Two such operations already form a cycle, so a few are enough.
   const both = before.filter(({ op }) => writers.has(op))
   for (const { op, type } of before) if (!writers.has(op)) graph.add(op, later, type)
   for (const { op, type } of both.slice(0, 3))

@@ -29,7 +29,7 @@ interface Register {
 /** What a transaction does to a register. Values are given as ids, or NONE. */
 interface Touch {
   readonly register: number
-  /** The position of the transaction among those of the register. */
+  /** The position of the transaction among all transactions that access this register. */
   readonly place: number
   readonly need: number
   readonly brings: number
@@ -40,7 +40,7 @@ const NONE = -1
 class TransactionSpace implements Space {
   readonly operations: readonly Operation[]
   readonly initial: number
-  /** Null for a transaction whose result contradicts itself. */
+  /** Each transaction's effect on each register. Null if its result contradicts itself. */
   readonly #touches: readonly (readonly Touch[] | null)[]
   readonly #classes: readonly number[]
   readonly #names: readonly Value[]
@@ -113,7 +113,7 @@ class TransactionSpace implements Space {
         before[register] !== brings &&
         this.#remaining[register]?.isMissing(before[register] ?? NONE),
     )
-    // A transaction with an unknown outcome is optional, so place it only if it is useful.
+    // A transaction with an unknown outcome is optional, so linearize it only if it is useful.
     return (
       lost ||
       (this.operations[op]?.outcome === 'info' &&
@@ -144,7 +144,7 @@ class TransactionSpace implements Space {
     )
   }
 
-  /** Each transaction that reads something requires its own kind of state. */
+  /** A transaction that reads has its own requirement on the state, identified by its number. */
   needOf(op: number): number | null {
     return this.#at(op).some(({ need }) => need !== NONE) ? op : null
   }

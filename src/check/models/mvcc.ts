@@ -56,7 +56,7 @@ class VersionedSpace implements Space {
   readonly #known: ReadonlyMap<number, ReadonlyMap<string, string>>
   /** The revisions that completed requests have created. */
   readonly #owned = new Set<number>()
-  /** The requests with a revision in their response, sorted by it. A write precedes its reads. */
+  /** The requests whose response has a revision, sorted by it, with the write before the reads. */
   readonly #byRevision: Queue
   /** For requests with an unknown outcome, the revision that reads prove they created. */
   readonly #createdRevisions: ReadonlyMap<number, number>
@@ -193,7 +193,7 @@ class VersionedSpace implements Space {
       if (this.#owned.has(revision)) continue
       for (const [key, value] of changes) {
         const [op, ...others] = byPair.get(encodeValue([key, value])) ?? []
-        // A completed request whose response has no revision could have created it too.
+        // Credit the revision to this request only if no completed request can have created it.
         if (op !== undefined && others.length === 0 && !this.#maybeAnswered(key, value))
           createdRevisions.set(op, revision)
       }

@@ -25,7 +25,7 @@ const STARTS_MAX = 50
 
 export class PrecedenceGraph {
   readonly #operations: readonly Operation[]
-  /** The outgoing edges of each node: first the operations, then the auxiliary groups. */
+  /** The outgoing edges of each graph node: first the operations, then the auxiliary nodes. */
   readonly #edges: Edge[][]
 
   constructor(operations: readonly Operation[]) {
@@ -115,7 +115,7 @@ export class PrecedenceGraph {
     const reached = new Map<number, Step>()
     for (let level = [start]; level.length > 0; ) {
       const next: number[] = []
-      // Groups do not count, so they belong to the level of the operation before them.
+      // Auxiliary nodes do not add to a cycle's length, so they stay in the current search level.
       for (const from of level)
         for (const edge of present(this.#edges[from])) {
           const { to } = edge

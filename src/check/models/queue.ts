@@ -1,9 +1,9 @@
-/** A sorted list of operations that finds the first one that the search has not yet placed. */
+/** A sorted list of operations that finds the first one that the search has not linearized yet. */
 export class Queue {
   readonly #order: readonly number[]
   readonly #taken: Uint8Array
   readonly #placeOf = new Map<number, number>()
-  /** All operations before this position are taken. */
+  /** All operations before this position have been linearized. */
   #first = 0
 
   constructor(operations: readonly number[], by: (op: number) => number) {

@@ -88,14 +88,14 @@ function contradictionOfOrder(
   unknown: readonly Operation[],
 ): Contradiction | null {
   const byPut = [...messages].sort((a, b) => a.put.invokedAt - b.put.invokedAt)
-  /** For each position in `byPut`, the message from there on whose dequeue completed first. */
+  /** For each position in `byPut`: of the messages from there on, the first to be dequeued. */
   const firstTakers: (Message | null)[] = []
   for (let i = byPut.length - 1, first: Message | null = null; i >= 0; i--) {
     const message = byPut[i] as Message
     if (endOf(message) < endOf(first)) first = message
     firstTakers[i] = first
   }
-  /** Messages that an unanswered dequeue must have taken, each with a later dequeued message. */
+  /** Messages that a dequeue of unknown outcome must have taken, each with its overtaker. */
   const gone: (readonly [Message, Message])[] = []
   let next = 0
   for (const message of [...messages].sort((a, b) => a.put.completedAt - b.put.completedAt)) {

@@ -1,20 +1,20 @@
 /**
- * Tracks the remaining operations on a cell by value: which need it, which produce it, and when.
- * This shows immediately when a value is replaced that another operation still has to see and that
- * none can restore in time.
+ * Tracks the operations on a register that are not linearized yet, by value: which require it,
+ * which produce it, and when. The search thus notices at once if it overwrites a value that another
+ * operation still has to see, and that no operation can restore in time.
  */
 import type { Operation } from '../history.js'
 import { Queue } from './queue.js'
 
-/** An action whose values are given as ids, or -1 if there is none. */
+/** An operation on a register, with its values given as ids, or -1 where there is none. */
 export interface Coded {
   readonly type: 'read' | 'differs' | 'write' | 'swap' | 'append' | 'nothing'
-  /** The value that it requires, or for a failed comparison the value that it excludes. */
+  /** The value that the operation requires, or that a failed comparison excludes. */
   readonly need: number
   readonly brings: number
-  /** What it appends, or null if the value cannot be appended. */
+  /** The string that the operation appends, or null if its value cannot be appended. */
   readonly piece: string | null
-  /** Whether it appends something that no response contains. */
+  /** Whether the operation appends something that no response contains. */
   readonly unseen: boolean
   readonly classId: number
   readonly optional: boolean
@@ -35,15 +35,15 @@ export class RemainingOperations {
   readonly #usersByCall: ReadonlyMap<number, Queue>
   readonly #bringersByCall: ReadonlyMap<number, Queue>
   /**
-   * For cells with appends: the operations that can be the first append to a required value, and
-   * those that can be the last change.
+   * For each required value: the operations that can be its first append, and those that can be its
+   * last change. Used only if the history has appends.
    */
   readonly #firstOf = new Map<number, Queue>()
   readonly #lastOf = new Map<number, Queue>()
   /** For each append, the required values to which it can be the last change. */
   readonly #endedBy = new Map<number, number[]>()
   readonly #queuesOf: readonly Queue[][]
-  /** For all values. Changers are writes and swaps. */
+  /** Across all values: the operations that require a value, and the writes and swaps. */
   readonly #needers: Queue
   readonly #changersByEnd: Queue
   readonly #changersByCall: Queue
@@ -74,8 +74,8 @@ export class RemainingOperations {
     this.#changersByCall = this.#queue(changers, call)
     this.#horizons = this.#findHorizons(changers.filter(required))
     this.differs = all.filter((op) => this.#is(op, 'differs')).length
-    // If there are only appends, the value never shrinks, and the next read is sufficient to detect
-    // all conflicts.
+    // Skip this if there are only appends: the value never shrinks, so checking the next read
+    // detects every conflict.
     if (growing !== null && changers.length > 0)
       this.#findEnds(growing, new Set(needers.map(need)), changers)
   }
@@ -98,7 +98,7 @@ export class RemainingOperations {
     return bringer === null || this.call(bringer) > this.end(needer)
   }
 
-  /** Whether `fails` returns true for one of the `max` most urgent needers. */
+  /** Whether `fails` is true for one of the `max` earliest operations that require a value. */
   anyNeeder(fails: (op: number) => boolean, max: number): boolean {
     let seen = 0
     return this.#needers.find(fails, () => seen++ < max) !== null
@@ -117,8 +117,8 @@ export class RemainingOperations {
   }
 
   /**
-   * Whether the cell's current value is no longer useful: each remaining operation that could use
-   * it comes after one that must change it.
+   * Whether the register's current value is no longer useful: each remaining operation that could
+   * use it comes after an operation that must overwrite it.
    */
   isSpent(value: number): boolean {
     const user = this.#usersByCall.get(value)?.first() ?? null
@@ -149,8 +149,8 @@ export class RemainingOperations {
   }
 
   /**
-   * For cells with appends: whether an operation that is invoked by `end` can make the last change
-   * to a required value. `canBegin` is the same for the first append.
+   * Whether a remaining operation that is invoked by `end` can be the last change that leads to the
+   * required value `need`. Only used with appends.
    */
   canFinish(need: number, end: number): boolean {
     if (this.#lastOf.size === 0) return true
@@ -164,9 +164,7 @@ export class RemainingOperations {
     return first !== null && this.call(first) <= end
   }
 
-  /**
-   * Whether this append was the last that could have led to a required value other than `state`.
-   */
+  /** Whether linearizing this append leaves no way to reach a required value other than `state`. */
   wasted(append: number, state: number): boolean {
     return (this.#endedBy.get(append) ?? []).some((need) => {
       if (need === state) return false
@@ -192,8 +190,8 @@ export class RemainingOperations {
   }
 
   /**
-   * Returns for each change the time at which its value is certainly gone: the end of another
-   * change that began after it and produces another value.
+   * Returns for each write the time by which its value is certainly overwritten: the completion of
+   * another write that began after it and produces another value.
    */
   #findHorizons(changers: readonly number[]): Float64Array {
     const horizons = new Float64Array(this.#coded.length).fill(Number.POSITIVE_INFINITY)

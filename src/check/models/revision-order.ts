@@ -68,7 +68,7 @@ function disagrees(answered: readonly Operation[]): Contradiction | null {
     if (other !== undefined)
       return { operations: [other, operation], why: `revision ${revision} was made by another` }
     makers.set(revision, operation)
-    // The search checks which keys a transaction changed.
+    // Leave transactions to the search, which determines the keys that they changed.
     if (operation.f === 'txn') continue
     const key = keyText(operation.key)
     makersOfKey.set(key, [...(makersOfKey.get(key) ?? []), operation])
@@ -88,7 +88,7 @@ function disagrees(answered: readonly Operation[]): Contradiction | null {
   return null
 }
 
-/** Returns null if an unknown change may have happened between the two. */
+/** Returns why a read contradicts its key's newest known write, or null if it may be correct. */
 function differs(read: Operation, newest: Operation): string | null {
   const revision = Number(revisionOf(newest))
   const { mod } = read.answer

@@ -24,7 +24,7 @@ interface Read {
   readonly elements: ReadonlySet<string>
 }
 
-/** All reads with the same elements. */
+/** One observed state of the set, with all reads that returned it. */
 interface Version {
   readonly elements: ReadonlySet<string>
   readonly readers: number[]
@@ -51,7 +51,7 @@ function contradictionOfSet(operations: readonly Operation[]): Contradiction | n
 
   const graph = new PrecedenceGraph(operations)
   const unseen = new Map(adds)
-  /** An auxiliary node that follows all reads so far. */
+  /** An auxiliary graph node that is ordered after all reads so far. */
   let later: number | null = null
   const addMissed = (element: string, ops: readonly number[], certain: number | null) => {
     for (const op of later === null ? [] : ops)
@@ -68,7 +68,7 @@ function contradictionOfSet(operations: readonly Operation[]): Contradiction | n
           ? against(readers.slice(0, 1), `it read ${element}, which nobody had added`)
           : against([failed, ...readers.slice(0, 1)], `it read ${element}, whose add had failed`)
       if (!unseen.delete(element)) continue
-      // If the element was added several times, the one that was invoked first can come first.
+      // If the element was added several times, only the earliest add must precede the reads.
       graph.add(first, added, null, `the other read its ${element}`)
       addMissed(element, ops, first)
     }

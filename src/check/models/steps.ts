@@ -20,11 +20,11 @@ export interface StepModelOptions {
   readonly name?: string
   /** The state of each partition before its first operation. */
   readonly initial: Value
-  /** Must depend only on its arguments and must not change them. */
+  /** Applies one operation. It must depend only on its arguments, and must not change them. */
   readonly step: (state: Value, operation: Pick<Operation, 'f' | 'key' | 'input'>) => Step
   /**
-   * Operations of different partitions must not affect each other. By default all are in the same
-   * partition.
+   * Splits the history into independent parts, such as keys, whose operations do not affect each
+   * other. By default there is one part.
    */
   readonly partitionOf?: (operation: Operation) => string
 }

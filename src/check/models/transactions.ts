@@ -11,9 +11,9 @@ export interface Access {
 /** What a transaction found in a register before its own writes, and what it left there. */
 export interface Effect {
   readonly register: Value
-  /** Undefined if it did not read, or if its outcome is unknown. */
+  /** The value that the transaction read. Undefined without a read or a known outcome. */
   readonly found: Value | undefined
-  /** Undefined if it did not write. */
+  /** The value that the transaction wrote last. Undefined if it did not write. */
   readonly left: Value | undefined
 }
 

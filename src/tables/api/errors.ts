@@ -50,7 +50,7 @@ export class TablesError extends Error implements QuorateError {
   /** True if the stored value is invalid, not the caller's input. It may need a migration. */
   readonly isStored: boolean
 
-  /** Creates an error, as for a test fake. The message is prefixed with `about`'s table and key. */
+  /** Creates an error, e.g. for a test fake. The table and key in `about` prefix the message. */
   constructor(
     kind: TablesErrorKind,
     message: string,
@@ -92,7 +92,7 @@ export class DuplicateError extends WithAnyKind implements QuorateError {
   /** The key of the other row that has these values. */
   readonly otherKey: Key
 
-  /** Creates an error, as for a test fake. */
+  /** Creates an error, for example for a test fake. */
   constructor(message: string, about: Place & { index: string; otherKey: Key }) {
     super('Invalid', message, about)
     this.otherKey = about.otherKey
@@ -101,7 +101,7 @@ export class DuplicateError extends WithAnyKind implements QuorateError {
 
 /**
  * Adds the caller's async stack frames to the error. Unless `isOwn` is true, the error is copied
- * first, because all calls of a group may share it.
+ * first, because all writes of one group commit may share the same error object.
  */
 export function forCaller(error: TablesError, isOwn: boolean): TablesError {
   const copy = new TablesError(error.kind, error.message, { cause: error.cause })

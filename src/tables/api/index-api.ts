@@ -67,7 +67,7 @@ export interface Index<Row, K, Values> {
   count(range?: Range<IndexBound<Values>>): Promise<number>
 }
 
-/** A tuple with a value for each field of an index. The value of a single field needs no tuple. */
+/** The values of all fields of an index, as a tuple. A single field needs no tuple. */
 type AllOf<Values> = Values extends readonly [infer Only] ? Only | Values : Values
 
 /** An index with `unique: true`, in which each value identifies at most one row. */

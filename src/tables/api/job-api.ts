@@ -60,7 +60,7 @@ export interface ListedCron {
   readonly nextAt?: Date
   /** The scheduled time of the last run that started. */
   readonly lastAt?: Date
-  /** Whether an instance holds an unexpired claim on a run. */
+  /** Whether an instance is running the cron job, that is, holds an unexpired claim on it. */
   readonly isRunning: boolean
   /** The last run that failed permanently. Later runs may have succeeded. */
   readonly failure?: Omit<DeadJob, 'id' | 'data'>

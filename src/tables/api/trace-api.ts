@@ -6,7 +6,7 @@ export interface WriteTrace {
   readonly prefix: string
   /** The name of the write's function, or '' if it is anonymous. */
   readonly name: string
-  /** How many times the function has run so far. A conflicting write from any process reruns it. */
+  /** How many times the transaction function has run so far. Each conflict runs it again. */
   readonly runs: number
   /** The call's result. It is set when the call ends. */
   readonly result?: unknown

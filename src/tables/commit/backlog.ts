@@ -8,16 +8,22 @@ import type { Call } from './call.js'
 import { type Body, OPERATIONS_MAX, type Outcome, type Run } from './run.js'
 
 const WAITING_MAX = 10_000
-/** A lane's pace is its median time per commit attempt, over this many samples. */
+/** How many recent commit attempts are sampled to estimate the time per attempt. */
 const SAMPLES = 5
 /** A write is admitted if its expected wait is at most this fraction of its timeout. */
 const WAITING_SHARE = 0.75
-/** Commits per round for a long `calls` lane. With one, jobs and expiry could take two thirds. */
+/**
+ * How many commits in a row the application's writes get while they are backlogged. With only one,
+ * job and expiry writes could take two thirds of all commits.
+ */
 const COMMITS_PER_TURN = 3
 const TOO_MANY = `${WAITING_MAX} writes are waiting, which is the limit`
 export const OVERLOADED = 'more writes are waiting in this process than it can commit in time'
 
-/** Admission control applies only to `calls`. The producers of the other lanes limit themselves. */
+/**
+ * The round-robin queues of pending writes. Admission control applies only to `calls`, the
+ * application's writes, because background work limits its own rate.
+ */
 export type LaneName = 'calls' | 'jobs' | 'expiry' | 'indexes'
 
 export class Write {
@@ -25,12 +31,15 @@ export class Write {
   readonly body: Body
   readonly lane: LaneName
   readonly addedAt = performance.now()
-  /** The write is grouped only with writes that have the same key. Set by `Backlog.isolate`. */
+  /** Only writes with the same `groupKey` commit together. `Backlog.isolate` sets it. */
   groupKey = ''
   conflicts = 0
-  /** The write's function is slow and runs in the background, so the queue skips it for now. */
+  /** True while the write's slow function runs in the background. The commit queue skips it. */
   isDetached = false
-  /** The previous run, if it made many sequential reads. The next run prefetches them together. */
+  /**
+   * The function's previous execution, if it made many sequential reads. The next execution
+   * prefetches those reads in one batch.
+   */
   last: Run | null = null
   #resolve: ((outcome: Outcome) => void) | null
 
@@ -53,18 +62,21 @@ export class Write {
 
 export class Lane {
   writes: Write[] = []
-  /** The lane's last group needed a confirmed snapshot, so the next one confirms before it runs. */
+  /**
+   * True if the last group needed the leader to confirm its snapshot. The next group then gets that
+   * confirmation before its functions run.
+   */
   confirmsFirst = false
-  /** The maximum number of writes per attempt. It tracks the group size, to waste few runs. */
+  /** How many writes to execute per commit attempt: about as many as fit into one commit. */
   #headLength = OPERATIONS_MAX
-  /** The expected number of writes per commit while the lane is long. */
+  /** The expected number of writes per commit while the lane has a backlog. */
   #groupLength = OPERATIONS_MAX
   /** Recent intervals between commit attempts. `#paceMs` is their median. */
   #intervalsMs: number[] = []
   #paceMs = 0
   #takenAt: number | null = null
 
-  /** Returns the head: the writes to try next. They stay in the lane until they are settled. */
+  /** Returns the writes to try next. They stay in the lane until they succeed or fail. */
   head(): Write[] {
     if (this.writes.length === 0 && this.#takenAt === null) return []
     const now = performance.now()
@@ -77,7 +89,8 @@ export class Lane {
     let error: TablesError | undefined
     for (const [at, write] of this.writes.entries()) {
       if (write.isDetached || write.groupKey !== (head[0] ?? write).groupKey) continue
-      // Shed writes near their deadline, or a long lane would only ever run calls about to expire.
+      // Reject writes that are near their deadline. Otherwise a backlogged lane would only ever
+      // execute calls that are about to time out.
       const isLate = write.call.endsAt - now < Math.min(2 * this.#paceMs, now - write.addedAt)
       if (isLate && this.writes.length - at > this.#headLength) {
         error ??= new TablesError('Unavailable', OVERLOADED)
@@ -91,11 +104,12 @@ export class Lane {
   /** True if a new write would spend too much of this timeout waiting in the lane. */
   isTooLongFor(timeoutMs: number): boolean {
     const now = performance.now()
-    // Until the first attempt completes, its elapsed time is the only estimate of the pace.
+    // Until the first commit attempt completes, use its elapsed time as the time per attempt.
     const paceMs = this.#intervalsMs.length > 0 ? this.#paceMs : now - (this.#takenAt ?? now)
     const waitMs = Math.floor(this.writes.length / this.#groupLength) * paceMs
     if (waitMs <= WAITING_SHARE * timeoutMs) return false
-    // The pace may stem from earlier, slower writes, so admit a burst until it has been measured.
+    // The estimate may come from earlier, slower writes. Admit a burst of new writes until the
+    // oldest has waited long enough for the time per attempt to be measured again.
     const behindMs = now - (this.writes[0]?.addedAt ?? 0)
     return behindMs > Math.min(SAMPLES * paceMs, timeoutMs / 2)
   }
@@ -105,7 +119,7 @@ export class Lane {
     return this.writes.length > this.#headLength
   }
 
-  /** Discards the current interval, because an outage says nothing about the lane's pace. */
+  /** Stops timing the current commit attempt, so that an outage does not skew the median. */
   interrupted(): void {
     this.#takenAt = null
   }
@@ -125,7 +139,7 @@ export class Backlog {
     isolated: new Lane(),
   }
   #order = Object.values(this.#lanes)
-  /** The number of consecutive commit attempts that the `calls` lane has had in this round. */
+  /** How many commit attempts in a row the application's writes have had. */
   #commits = 0
 
   get writes(): Write[] {
@@ -165,9 +179,9 @@ export class Backlog {
   }
 
   /**
-   * Moves the writes of a failed group to the `isolated` lane, where each is grouped only with
-   * writes that failed for the same cause. Writes with an empty cause did not conflict, and go
-   * first.
+   * Moves the writes of a failed group commit to the `isolated` lane. There, a write commits only
+   * together with writes that failed for the same cause. An empty cause means that the write itself
+   * did not conflict, so it goes first.
    */
   isolate(lane: Lane, causes: ReadonlyMap<Write, string>): void {
     const { isolated } = this.#lanes

@@ -18,7 +18,7 @@ export class Call {
   /** The deadline, on the `performance.now` clock. */
   endsAt = 0
 
-  /** Settles as `work` does, unless the deadline or the signal comes first. */
+  /** Returns the result of `work`, or rejects when the timeout expires or the signal aborts. */
   static within<R>(options: CallOptions, work: (call: Call) => Promise<R>): Promise<R> {
     return new Promise((resolve, reject) => {
       const { signal, timeoutMs = TIMEOUT_MS } = options

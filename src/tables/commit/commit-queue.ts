@@ -17,12 +17,18 @@ import { type Body, type Outcome, Run } from './run.js'
 import type { TicketQueue } from './ticket-queue.js'
 import { Writer } from './writer.js'
 
-/** A function counts as slow after both this many rounds of reads and this much time. */
+/** A transaction function is slow once it exceeds both limits: sequential reads, and time. */
 const SLOW_STEPS = 8
 const SLOW_MS = 100
-/** Two conflicts make the process's ticket urgent. A write that conflicts again is isolated. */
+/**
+ * After more conflicts than this, a write is separated from the other writes of its group. Two
+ * conflicts are allowed because the process needs two to get priority (ticket-queue.ts).
+ */
 const SHARED_CONFLICTS_MAX = 2
-/** Longer than the slice for reads, or a flood of new calls would leave little time for commits. */
+/**
+ * The time slice for writes. It is longer than the slice for reads, because otherwise a flood of
+ * new calls would leave little time for commits.
+ */
 const SLICE_MS = 20
 export const CONFLICT = 'other processes keep changing what the function reads'
 
@@ -40,7 +46,7 @@ export class CommitQueue {
   #writer: Writer | null = null
   #isWorking = false
 
-  /** If `tickets` is null, the queue never waits for another process. */
+  /** `tickets` makes conflicting processes take turns. If it is null, this queue never waits. */
   constructor(store: Store, tickets: TicketQueue | null) {
     this.#store = store
     this.#tickets = tickets
@@ -50,7 +56,10 @@ export class CommitQueue {
     return this.#tickets?.isContended === true
   }
 
-  /** Resolves with the outcome of the committed run. Never settles if the call ends first. */
+  /**
+   * Queues a write, and resolves with its function's outcome after the commit. The promise never
+   * settles if the call times out or is aborted first.
+   */
   write<R>(call: Call, body: Body<R>, lane: LaneName): Promise<Outcome<R>> {
     return new Promise((resolve) => {
       this.backlog.add(new Write(call, body, lane, resolve as (outcome: Outcome) => void))
@@ -83,7 +92,7 @@ export class CommitQueue {
   /** Runs and commits one group of writes. Throws if the store is unavailable. */
   async #attempt(lane: Lane, head: readonly Write[]): Promise<void> {
     const snapshot = this.#snapshotFor(lane, head)
-    // The functions first run concurrently, so that their reads share requests.
+    // Start all transaction functions concurrently, so that their reads share requests.
     const firsts = head.map((write) => this.#runFirst(write, snapshot, head.length === 1))
     for (;;) {
       const { group, members, tooLarge } = await this.#buildGroup(lane, snapshot, firsts)
@@ -94,14 +103,14 @@ export class CommitQueue {
       for (const [write, error] of tooLarge) write.settle({ type: 'Failed', error })
       try {
         const writer = group.isEmpty ? null : await this.#usableWriter()
-        // Rebuild the group without ended calls. Their callers were told that nothing changed, and
-        // the other runs may have read their writes.
+        // If a call timed out or was aborted, rebuild the group without it. Its caller was told
+        // that nothing changed, and the group's other functions may have read its writes.
         if (members.some(({ write }) => !write.isWaiting)) continue
-        // The snapshot is newer than all these calls, so a read-only group needs no validation.
+        // A group without writes needs no commit, because its snapshot is newer than its calls.
         if (writer === null) this.#releaseUnusedTicket(members)
         else if (!(await this.#commit(writer, group, members)))
           return await this.#conflicted(lane, members)
-        // Exceptions also wait for the commit, since they may depend on the group's writes.
+        // Deliver results and exceptions only now, since both may depend on the group's writes.
         for (const { write, outcome } of members) write.settle(outcome)
       } catch (error) {
         if (hasKind(error, 'Unavailable')) throw error
@@ -112,9 +121,10 @@ export class CommitQueue {
   }
 
   /**
-   * Opens the snapshot for a group. It may use the local store without confirmation, because the
-   * commit validates the reads. It does not do so under contention, where that would cost a failed
-   * commit, or without a leader, where the calls would end as indeterminate.
+   * Opens the snapshot that a group of writes reads. Normally it may read the local node's store
+   * without asking the leader, because the commit detects stale reads. There are two exceptions:
+   * under contention a stale read would cost a failed commit, and without a leader the calls would
+   * end as indeterminate.
    */
   #snapshotFor(lane: Lane, head: readonly Write[]): Snapshot {
     const snapshot = new Snapshot(this.#store, this.#slices)
@@ -122,7 +132,7 @@ export class CommitQueue {
     // Background writes have no deadline. Their reads use the client's timeout and are retried.
     snapshot.endsAt = Math.max(0, ...head.map(({ call }) => call.endsAt).filter(Number.isFinite))
     const isContended = this.isContended || head.some(({ conflicts }) => conflicts > 0)
-    // A directory's holder checks for a leader itself when it serves the reads.
+    // If another process runs the node, that process checks for a leader when it serves the reads.
     const mayBeOld = this.#store.own?.hasLeader ?? this.#store.holder !== null
     if (!lane.confirmsFirst && !isContended && mayBeOld) snapshot.revisionMin = 0
     snapshot.begin()
@@ -130,8 +140,9 @@ export class CommitQueue {
   }
 
   /**
-   * Runs a write's function. Resolves with null if it is slow while other writes are waiting. It
-   * then continues in the background, only to discover the reads that its next run can prefetch.
+   * Executes a write's function. Resolves with null if the function is slow while other writes are
+   * waiting. The function then continues in the background, only to find out which keys to prefetch
+   * for its next execution.
    */
   #runFirst(write: Write, snapshot: Snapshot, isOnly: boolean): Promise<Executed | null> {
     const isKnown = write.last?.isFunctionRunning === false
@@ -139,8 +150,9 @@ export class CommitQueue {
     write.last?.prefetch(snapshot)
     return new Promise((resolve) => {
       const run = new Run(snapshot, this.#slices, write.call)
-      // V8 allocates a function literal that is assigned to a property in the old generation. The
-      // run and everything it references would then survive until the next full collection.
+      // Define the callback in a variable. V8 allocates a function literal that is assigned
+      // directly to a property in the old generation, which would keep `run` alive until the next
+      // full GC.
       const onStep = (): void => {
         if (write.isDetached || run.steps < SLOW_STEPS || performance.now() < slowAt) return
         write.isDetached = this.backlog.hasOtherThan(write)
@@ -160,7 +172,10 @@ export class CommitQueue {
     })
   }
 
-  /** Builds a group in call order. A run that read the group's writes reruns on top of them. */
+  /**
+   * Collects the executed writes into one group commit, in call order. A function that read a key
+   * that the group already writes is executed again, on top of the group's writes.
+   */
   async #buildGroup(lane: Lane, snapshot: Snapshot, firsts: readonly Promise<Executed | null>[]) {
     const group = new Group()
     const members: Executed[] = []
@@ -172,7 +187,7 @@ export class CommitQueue {
       if (executed === null || !executed.write.isWaiting) continue
       const { write } = executed
       if (group.outdates(executed.run)) {
-        // Reruns are sequential and may each need new reads, so limit how long they take.
+        // Re-executions are sequential and may each need new reads, so limit their total time.
         isFull = waits >= SLOW_STEPS && performance.now() > slowAt
         if (isFull) break
         const { requests } = snapshot
@@ -183,7 +198,7 @@ export class CommitQueue {
       }
       if (executed.outcome.type === 'Interrupted') {
         if (members.length > 0) break
-        // Other reads succeeded, so this write's reads may never succeed. Isolate it.
+        // The store served other reads, so this write's reads may never succeed. Retry it alone.
         if (snapshot.revision > 0 && write.last !== null) this.#isolate(lane, [write])
         throw executed.outcome.error
       }
@@ -198,7 +213,7 @@ export class CommitQueue {
     return { group, members, tooLarge }
   }
 
-  /** Releases the ticket, unless a write that has conflicted before is still waiting for it. */
+  /** Gives up this process's turn to commit, unless a write that conflicted still needs it. */
   #releaseUnusedTicket(members: readonly Executed[]): void {
     const needsTurn = (write: Write): boolean =>
       write.conflicts > 0 &&
@@ -263,13 +278,16 @@ export class CommitQueue {
 
 const CONFLICTED = new Error(CONFLICT)
 
-/** Writes that do not add data eventually free space, so they may use a full store's reserve. */
+/**
+ * True if the write may grow the stored data. Other writes eventually free space, so they may use
+ * the space that a full store keeps in reserve.
+ */
 function addsData({ write, run }: Executed): boolean {
   if (run.needsSpace) return true
   return write.lane === 'calls' && !run.freesSpace && storesValues(run) && !onlyDeletes(run)
 }
 
-/** Selects the members to fail when the store is full. The others may still be able to commit. */
+/** Selects the group's writes to fail when the store is full. The rest may still commit. */
 function needingMostSpace(members: readonly Executed[]): readonly Executed[] {
   const levels = [
     members.filter(addsData),

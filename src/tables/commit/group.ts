@@ -1,4 +1,4 @@
-/** Group commit: combines runs on one snapshot into a Txn that validates all of their reads. */
+/** Group commit: combines transactions that read one snapshot into a single etcd Txn. */
 import { compare } from '../../client/etcd/txn.js'
 import type { Compare, RequestOp } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { TablesError } from '../api/errors.js'
@@ -15,15 +15,16 @@ import { nested, type Store } from '../store/store.js'
 import { BYTES_MAX, GUARDED_MAX, KEYS_MAX, OPERATIONS_MAX, type Run, type Writes } from './run.js'
 
 /**
- * A Txn's longest lists, one per nesting level, may add up to 128 entries. A large write adds two
- * levels of this length. That leaves 100 for the comparisons, which are all on one outer level.
+ * The length of each nested operation list in a large commit. etcd allows 128 entries in total,
+ * counting the longest list of each nesting level. Two levels of 10 leave room for 100 comparisons,
+ * which are all on one outer level.
  */
 const NESTED_LENGTH = 10
 const NESTED_CONDITIONS_MAX = 100
 /** The encoding overhead of an operation, in addition to its key and value. */
 const OPERATION_BYTES = 20
 
-/** Requires that a path has this revision, or that no key in a span is newer than the snapshot. */
+/** Requires that a key has this revision, or that no key in a range is newer than the snapshot. */
 type Condition =
   | { readonly from: string; readonly to?: undefined; readonly revision: number }
   | (Span & { readonly revision?: undefined })
@@ -37,7 +38,10 @@ export class Group {
   #bytes = 0
   #readAt = 0
 
-  /** Returns, for each run, the name of its first condition that now fails, or '' if none does. */
+  /**
+   * Asks the store why a group commit failed. Returns, for each transaction, the name of its first
+   * comparison that is now false, or '' if all still hold.
+   */
   static async causesOfConflict(store: Store, runs: readonly Run[]): Promise<string[]> {
     const ofRuns = runs.map(conditionsOf)
     const all = [...new Map(ofRuns.flatMap((conditions) => [...conditions]))]
@@ -55,14 +59,14 @@ export class Group {
     return this.writes.size + this.#guarded.size === 0
   }
 
-  /** Whether the run has read something that the group writes. */
+  /** Whether the transaction `run` has read a key that this group writes. */
   outdates(run: Run): boolean {
     const paths = run.listings.length > 0 ? this.writes.keys() : run.reads.keys()
     for (const path of paths) if (this.writes.has(path) && run.hasRead(path)) return true
     return false
   }
 
-  /** Adds the run and returns null, or returns the error for the limit that it would exceed. */
+  /** Adds a transaction to the group and returns null, or returns an error if it does not fit. */
   add(run: Run): TablesError | null {
     const conditions = [...conditionsOf(run)].filter(([name]) => !this.#conditions.has(name))
     let bytes = conditions.reduce((sum, [name]) => sum + name.length, this.#bytes)
@@ -76,7 +80,7 @@ export class Group {
     const guarded = [...run.guarded].filter(([name]) => !this.#guarded.has(name))
     for (const [, one] of guarded) bytes += one.bytes
     const catalog = run.reads.get(CATALOG) ?? this.#catalog
-    // A large write commits alone, so that other lanes wait for at most one such write.
+    // A transaction with many keys commits alone, so that it delays other writes only once.
     const isApart =
       (keys > OPERATIONS_MAX && !this.isEmpty) ||
       this.#guarded.size + guarded.length > GUARDED_MAX ||
@@ -124,8 +128,9 @@ function inChunks(operations: readonly RequestOp[]): RequestOp[] {
 }
 
 /**
- * True if the commit's comparisons would detect every stale read of the run. A non-empty span does
- * not qualify, because another tool could delete its keys without writing the deletion mark.
+ * True if the commit's comparisons would detect every stale read of this transaction. That is false
+ * after listing a non-empty range: another tool could delete keys in the range without updating the
+ * table's deletion mark, the key through which commits detect deletions.
  */
 export function isCheckedByCommit(run: Run): boolean {
   const { reads, listings, hasPeeked, acceptsOldHints } = run
@@ -136,12 +141,12 @@ export function isCheckedByCommit(run: Run): boolean {
   )
 }
 
-/** True if the run writes a non-empty value. Deletion marks and most timers are empty. */
+/** True if the transaction writes a non-empty value. Most bookkeeping keys have empty values. */
 export function storesValues({ writes }: Run): boolean {
   return [...writes.values()].some(Boolean)
 }
 
-/** True if the run deletes keys and stores no value, apart from the result of `once`. */
+/** True if the transaction deletes keys and stores no value, except the result of `once`. */
 export function onlyDeletes({ writes }: Run): boolean {
   let deletes = false
   for (const [path, text] of writes) {
@@ -158,7 +163,10 @@ function comparisonOf(store: Store, { from, to, revision }: Condition, readAt: n
     : compare.modRevision(store.keyOf(from), '<', readAt + 1, { rangeEnd: store.keyOf(to) })
 }
 
-/** Returns the run's conditions. If there are too many, merges them into one span per table. */
+/**
+ * Returns the conditions under which the transaction's reads are still valid. If they are too many
+ * for one Txn, merges them into one key range per table.
+ */
 function conditionsOf({ reads: all, listings, writes }: Run): Map<string, Condition> {
   const reads = [...all].filter(([path]) => path !== CATALOG)
   const spans = listings.filter(({ isCompared }) => isCompared)

@@ -9,15 +9,18 @@ import type { Entry } from '../store/store.js'
 import { afterMicrotasks, never, WatchedPromise } from '../store/waiting.js'
 import type { Call } from './call.js'
 
-/** A Txn allows 128 operations per list and 1.5 MiB. The receipt and ticket need the rest. */
+/**
+ * etcd allows a Txn 128 operations per list and 1.5 MiB. These limits are lower, to leave room for
+ * the bookkeeping keys that writer.ts and ticket-queue.ts add.
+ */
 export const OPERATIONS_MAX = 120
 /** Nested Txns allow a commit to write more keys than OPERATIONS_MAX (group.ts). */
 export const KEYS_MAX = 10_000
 export const BYTES_MAX = 1_400_000
-/** The maximum number of guarded operations in a run, and also in a group. */
+/** The maximum number of conditional operations (`Run.guarded`) in one commit. */
 export const GUARDED_MAX = 500
 const GUARDED_BYTES_MAX = 700_000
-/** Stops a function that polls a row: the row cannot change within one snapshot. */
+/** Limits a transaction's reads, to stop a loop that polls a row: its snapshot never changes. */
 const READS_MAX = 10_000
 /** The number of rows that `convert` processes before it yields to other work. */
 const ROWS_PER_STEP = 500
@@ -25,7 +28,7 @@ export const TRANSACTION_RULE =
   'a transaction may only await its own tables, and must have no side effects'
 const UNAWAITED = 'the transaction returned with a pending read or `update`; await it first'
 
-/** The text to store at each path. Undefined deletes the key. */
+/** The value to store under each key. Undefined deletes the key. */
 export type Writes = Map<string, string | undefined>
 
 export type Body<R = unknown> = (run: Run) => Promise<R>
@@ -33,19 +36,18 @@ export type Body<R = unknown> = (run: Run) => Promise<R>
 export type Outcome<R = unknown> =
   | { readonly type: 'Returned'; readonly value: R }
   | { readonly type: 'Threw'; readonly error: unknown }
-  /** The library aborted the run, for example at a limit. The function did not throw. */
+  /** The library aborted the transaction, for example at a limit. The function did not throw. */
   | { readonly type: 'Failed'; readonly error: unknown }
   /** The store was unavailable for a read. */
   | { readonly type: 'Interrupted'; readonly error: unknown }
 
 interface Listing extends Span {
-  /** True if the commit validates this span. */
+  /** True if the commit checks that this key range has not changed. */
   readonly isCompared: boolean
-  /** The span was empty in the snapshot, so no deletion can affect it. */
+  /** The key range was empty in the snapshot, so no deletion can affect it. */
   readonly isEmpty: boolean
 }
 
-/** One read of the snapshot. */
 interface Request {
   readonly send: (snapshot: Snapshot) => Promise<readonly Entry[]>
   entries?: readonly Entry[]
@@ -55,7 +57,7 @@ export interface Page {
   readonly limit: number
   readonly reverse?: boolean
   readonly isCompared?: boolean
-  /** Additional writes that the listing treats as if the run had already made them. */
+  /** Additional writes that the listing treats as if the transaction had already made them. */
   readonly pending?: Writes
   /** A byte budget. The page ends early when it is exhausted. */
   readonly budget?: Budget | undefined
@@ -63,40 +65,40 @@ export interface Page {
 
 export class Run {
   readonly snapshot: Snapshot
-  /** The revision of each path that was read from the snapshot, or 0 if it was absent. */
+  /** The read set: the revision of each key read from the snapshot, or 0 if it was absent. */
   readonly reads = new Map<string, number>()
   readonly listings: Listing[] = []
   readonly writes: Writes = new Map()
   /**
    * Conditional operations (nested Txns), which cannot fail the commit. Operations with the same
-   * name are identical, so a group keeps one. Reads do not see their effects.
+   * name are identical, so a group commit keeps only one. Reads do not see their effects.
    */
   readonly guarded = new Map<string, { readonly operation: RequestOp; readonly bytes: number }>()
   isReadOnly = false
-  /** May use a full store's reserve: the run shrinks rows, or a job needs it to finish. */
+  /** True if the commit may use a full store's reserved space: it shrinks rows or is for a job. */
   freesSpace = false
-  /** The run must not use the reserve of a full store, regardless of its lane. */
+  /** True if this commit must never use the space that a full store keeps in reserve. */
   needsSpace = false
-  /** Other instances attempt the same work. If one of them wins, this run has nothing to do. */
+  /** True if other processes attempt the same work, so a conflict means that the work is done. */
   isRace = false
-  /** The run has called `peek`, whose reads the commit does not validate. */
+  /** The transaction has called `peek`, whose reads the commit does not validate. */
   hasPeeked = false
-  /** The run's unvalidated listings may come from a snapshot older than the call. */
+  /** True if listings that the commit does not validate may come from a stale snapshot. */
   acceptsOldHints = false
-  /** True until the function settles. An aborted run can end before its function does. */
+  /** True until the transaction function settles, which may be after this `Run` was aborted. */
   isFunctionRunning = true
   /** The number of sequential rounds of reads. Concurrent reads count as one round. */
   steps = 0
   onStep: (() => void) | null = null
   readonly #slices: Slices
   readonly #call: Call
-  /** The writes of the earlier runs in the same group. */
+  /** The writes of the earlier transactions in the same group commit. */
   readonly #earlier: Writes
   readonly #requests: Request[] = []
-  /** The values that `before` has read from the snapshot. */
+  /** The values that the method `before` has read from the snapshot, by path. */
   readonly #texts: Writes = new Map()
   #end: ((outcome: Outcome<never>) => void) | null = null
-  /** The error with which the library aborted the run. */
+  /** The error with which the library aborted this transaction. */
   #failure: TablesError | null = null
   /** The application's function has returned, so any further call comes from unawaited code. */
   #refusesCalls = false
@@ -146,7 +148,7 @@ export class Run {
     return this.#read(path, async () => this.writes.get(path))
   }
 
-  /** Like `get`, but ignores this run's own writes. */
+  /** Returns the value that the path had before this transaction's own writes. */
   before(path: string): Promise<string | undefined> {
     return this.#read(path, async () => {
       if (this.#earlier.has(path)) return this.#earlier.get(path)
@@ -157,7 +159,7 @@ export class Run {
     })
   }
 
-  /** Like `before` for several paths. It counts as one read towards READS_MAX. */
+  /** Returns the values that the paths had before this transaction's writes. Counts as one read. */
   async allBefore(paths: readonly string[]): Promise<(string | undefined)[]> {
     const [first] = paths
     if (first === undefined) return []
@@ -171,13 +173,13 @@ export class Run {
     })
   }
 
-  /** A synchronous `allBefore`. Returns null unless `before` has already read every path. */
+  /** Returns the paths' values from before this transaction, or null unless all are cached. */
   knownBefore(paths: readonly string[]): (string | undefined)[] | null {
     const texts = this.#texts
     return paths.every((path) => texts.has(path)) ? paths.map((path) => texts.get(path)) : null
   }
 
-  /** Reads the snapshot without adding to the read set, which commits and live queries check. */
+  /** Reads the snapshot without recording the read, so commits and live queries ignore it. */
   peek<T>(path: string, read: (snapshot: Snapshot) => Promise<T>): Promise<T> {
     this.hasPeeked = true
     return this.#read(path, () => read(this.snapshot))
@@ -215,7 +217,7 @@ export class Run {
           if (text !== undefined && !isUnread(path)) rows.push([path, text])
         rows = rows.sort(([a], [b]) => (a < b === reverse ? 1 : -1)).slice(0, limit)
       }
-      // Keys after the last row of a full page cannot affect it, so the span ends there.
+      // Keys after the last row of a full page cannot affect the page, so do not validate them.
       const [last] = rows[limit - 1] ?? []
       const cut = last === undefined ? {} : reverse ? { from: last } : { to: successorOf(last) }
       if (this.#end !== null)
@@ -233,7 +235,10 @@ export class Run {
     return results
   }
 
-  /** Buffers a write; undefined deletes. Fails early at limits that `Group.add` checks exactly. */
+  /**
+   * Buffers a write, or a deletion if `text` is undefined. It rejects an oversized transaction
+   * early, with approximate sizes. `Group.add` does the exact check.
+   */
   set(path: string, text: string | undefined): void {
     if (!this.#use(path)) return
     if (this.isReadOnly) throw this.#fail('Invalid', 'a read cannot write')
@@ -249,12 +254,12 @@ export class Run {
       )
     if (stored.keys > KEYS_MAX) throw over(`writes at least ${stored.keys} keys`, KEYS_MAX)
     if (stored.length > BYTES_MAX) throw over(`has at least ${stored.length} bytes`, BYTES_MAX)
-    // Deleting a row that is absent writes nothing, but reads it.
+    // Limit deletions too. Even deleting an absent row, which writes nothing, costs a read.
     if (this.writes.size - stored.keys > KEYS_MAX)
       throw over(`deletes over ${KEYS_MAX} keys`, KEYS_MAX)
   }
 
-  /** Adds a guarded operation. Returns false if that would exceed the count or byte limit. */
+  /** Adds a conditional operation. Returns false if it would exceed the count or byte limit. */
   addOperation(name: string, operation: RequestOp): boolean {
     const bytes = RequestOp.encode(operation).finish().length
     if (this.guarded.size === GUARDED_MAX || this.#guardedBytes + bytes > GUARDED_BYTES_MAX)
@@ -264,18 +269,21 @@ export class Run {
     return true
   }
 
-  /** Aborts the run with this error. The promise never settles, so the function stops there. */
+  /** Aborts the transaction with this error. Never settles, so the awaiting function stops. */
   stop(error: unknown): Promise<never> {
     return this.#waitFor(Promise.reject(error))
   }
 
-  /** Starts all of this run's reads on another snapshot, so that a rerun finds them cached. */
+  /** Starts all recorded reads on another snapshot, so that a re-execution finds them cached. */
   prefetch(snapshot: Snapshot): void {
     if (snapshot.isDirect) return
     for (const { send } of this.#requests) send(snapshot).catch(() => {})
   }
 
-  /** Also compares values, because after a restore the same revision may hold another value. */
+  /**
+   * True if both executions read the same data. Compares values as well as revisions, because after
+   * a restore the same revision may hold another value.
+   */
   hasReadTheSameAs(other: Run): boolean {
     const isSame = (a: Entry, b: Entry | undefined) =>
       a.revision === b?.revision && a.path === b.path && a.text === b.text
@@ -292,14 +300,14 @@ export class Run {
     return this.reads.has(path) || this.listings.some((span) => contains(span, path))
   }
 
-  /** Fails the run if a read is pending: writes after a missing `await` would be lost. */
+  /** Fails the transaction if a read is pending: writes after a missing `await` would be lost. */
   requireNoOpenRead(): void {
     if (this.#openReads > 0) throw this.#fail('Invalid', UNAWAITED)
   }
 
   /**
-   * Awaits the application's function, and fails the run if it left unawaited work. Checking for
-   * pending reads is not enough:
+   * Awaits the application's function, and fails the transaction if it left unawaited work.
+   * Checking for pending reads is not enough:
    *
    * 1. The function sets a row, and updates it without `await`. That read completes immediately.
    * 2. The function returns, and the update writes a few microtasks later.
@@ -310,7 +318,7 @@ export class Run {
     this.requireNoOpenRead()
     await this.#waitFor(new Promise<void>(afterMicrotasks))
     this.#refusesCalls = false
-    // Only the library reads from here on: at most once per key, to check unique indexes.
+    // Allow for the library's own remaining reads: at most one per key, to check unique indexes.
     this.#readsLeft += KEYS_MAX
     for (const { call, error } of this.#failedCalls.splice(0)) if (!call.isAwaited) throw error
     return result
@@ -328,7 +336,10 @@ export class Run {
     return call
   }
 
-  /** False once the run has ended. A call made after the function returned fails the run. */
+  /**
+   * Returns false once the transaction has ended. A call that arrives after the transaction
+   * function has returned fails the transaction.
+   */
   acceptsCall(path: string): boolean {
     if (this.#refusesCalls && this.#end !== null) this.#fail('Invalid', UNAWAITED, path)
     return this.#end !== null
@@ -380,8 +391,8 @@ export class Run {
   }
 
   /**
-   * Waits for a read. If the read fails, the run ends and the promise never settles. Otherwise a
-   * function could catch the error, treat the row as absent, and commit.
+   * Waits for a read. If the read fails, the transaction is aborted and the promise never settles.
+   * Otherwise the application could catch the error, treat the row as absent, and commit.
    */
   #waitFor<T>(read: Promise<T>): Promise<T> {
     this.#openReads++
@@ -400,7 +411,10 @@ export class Run {
     })
   }
 
-  /** Returns false for a late call. Throwing there would cause an unhandled rejection. */
+  /**
+   * Checks that the transaction is still usable. If its function has already returned, this returns
+   * false instead of throwing, which would cause an unhandled rejection.
+   */
   #use(path: string): boolean {
     if (this.#refusesCalls) return this.acceptsCall(path)
     if (this.#failure !== null) throw this.#failure
@@ -415,8 +429,8 @@ export class Run {
   }
 
   /**
-   * Fails a function that awaits anything but a read, since it would block the process's other
-   * writes. The check runs before any I/O completes, so the result does not depend on timing.
+   * Fails the transaction if its function awaits anything but a read, since it would block the
+   * process's other writes. The check runs before any I/O completes, so it is deterministic.
    */
   #expectProgress(): void {
     if (this.#openReads > 0 || this.#end === null) return

@@ -1,7 +1,8 @@
 /**
  * Makes conflicting processes take turns; otherwise the one nearest to the leader would always win.
- * A failed commit writes a ticket, and its process waits until every older ticket has moved, that
- * is, was rewritten or deleted. Tickets only provide fairness: safety depends on the comparisons.
+ * A failed commit writes a key called a ticket. Its process then waits until every older ticket has
+ * been rewritten or deleted. Tickets only provide fairness: safety depends on the Txn's
+ * comparisons.
  */
 import crypto from 'node:crypto'
 import { compare } from '../../client/etcd/txn.js'
@@ -13,12 +14,15 @@ import { Sleeper } from '../store/waiting.js'
 import type { Group } from './group.js'
 import type { Receipt } from './writer.js'
 
-/** A waiting process deletes the ticket at the front if it has not moved within this time. */
+/** A waiting process deletes the oldest ticket if its owner does not rewrite it in this time. */
 const TURN_MS = 500
 const TURN_MS_MIN = 4
-/** A process releases its ticket after this many commits that read no new writes of others. */
+/** A process stops taking turns after this many commits that read no other process's new writes. */
 const QUIET_COMMITS = 4
-/** Marks the ticket of a process that lost during its own turn. All others must then queue too. */
+/**
+ * The value of a ticket whose process conflicted although it was that process's turn. The other
+ * writer must have had no ticket, so this value makes every writer take turns.
+ */
 const URGENT = 'urgent'
 
 export class TicketQueue {
@@ -26,18 +30,21 @@ export class TicketQueue {
   readonly #feed: Feed
   readonly #path = `${TURNS}/${crypto.randomUUID()}`
   readonly #sleeper = new Sleeper()
-  /** The revision of this process's ticket, or 0 if it has none. */
+  /** The revision of this process's ticket (its place in the queue), or 0 if it has none. */
   #ticket = 0
   /** The tickets that this process waits for, oldest first. */
   #ahead: Entry[] = []
-  /** The revision at which each ticket moved during the commit in flight. Null between commits. */
+  /** The revision of each ticket that changed during the commit in flight. Null between commits. */
   #moved: Map<string, number> | null = null
   #commitsLeft = 0
   #respondedAt = 0
   #committedAt = 0
-  /** No other writer is active: the last two commits were consecutive, and left no ticket. */
+  /**
+   * True if no other writer is active: our last two commits had consecutive revisions, and no
+   * ticket remained.
+   */
   #isAlone = false
-  /** The commit in flight lists the tickets only if it fails. */
+  /** True if the commit in flight reads the list of tickets only in its failure branch. */
   #skipsTickets = false
   readonly #listAll: RequestOp
 
@@ -47,12 +54,15 @@ export class TicketQueue {
     this.#listAll = store.get(startingWith(`${TURNS}/`))
   }
 
-  /** True if a recent commit conflicted or found an urgent ticket. */
+  /** True if a recent commit conflicted, or found that another process demands taking turns. */
   get isContended(): boolean {
     return this.#commitsLeft > 0
   }
 
-  /** Waits for this process's turn. Long waits halve the timeout, so dead tickets cost little. */
+  /**
+   * Waits until it is this process's turn to commit. Each long wait for a ticket halves the timeout
+   * for the next ticket, so that the tickets of many crashed processes cost little time.
+   */
   async wait(): Promise<void> {
     let turnMs = TURN_MS
     for (let [first] = this.#ahead; first !== undefined; [first] = this.#ahead) {
@@ -66,7 +76,7 @@ export class TicketQueue {
     }
   }
 
-  /** Returns the ticket operations to append to each branch of a commit. */
+  /** Returns the operations that write and list tickets, for each branch of a commit's Txn. */
   operations(
     group: Group,
     lease: string,
@@ -76,7 +86,8 @@ export class TicketQueue {
     if (this.#commitsLeft > 0 && group.hasReadNewerThan(this.#committedAt))
       this.#commitsLeft = QUIET_COMMITS
     this.#moved = new Map()
-    // A new ticket increments the store's revision, so the next commit at the latest finds it.
+    // Skip listing the tickets if this is the only writer and the revision is unchanged. A new
+    // ticket raises the revision, so if this commit misses the ticket, the next commit lists it.
     this.#skipsTickets = this.#isAlone && store.revision === this.#respondedAt
     this.#isAlone = false
     const all = this.#listAll
@@ -126,7 +137,7 @@ export class TicketQueue {
   #delete(path: string, revision: number): void {
     const store = this.#store
     const isUnmoved = compare.modRevision(store.keyOf(path), '=', revision)
-    // If this fails, the next process that waits for the ticket deletes it.
+    // If the deletion fails, the next process that waits for this ticket deletes it.
     store.txn({ compare: [isUnmoved], success: [store.set(path, undefined)] }).catch(() => {})
   }
 }

@@ -1,7 +1,8 @@
 /**
- * Executes a Txn at most once, even if it is retried. A writer owns one key, its receipt. Each Txn
- * requires the receipt's version and increments it in both branches, so a duplicate only reads the
- * first outcome. The receipt expires with a lease, after which a duplicate cannot recreate it.
+ * Executes a Txn at most once, even if it is retried. A writer records each Txn's outcome in a key
+ * of its own, the receipt. Each Txn compares the receipt's version and increments it in both
+ * branches, so a duplicate only reads the first outcome. The receipt expires with a lease, after
+ * which a duplicate cannot recreate it.
  */
 import crypto from 'node:crypto'
 import { compare, op } from '../../client/etcd/txn.js'
@@ -16,17 +17,17 @@ import { hasLostLease, isFull, nested, requireFormat, type Store } from '../stor
 import { pause } from '../store/waiting.js'
 import { indeterminate } from './call.js'
 
-/** The lease is never renewed. A new writer replaces this one after half of the TTL. */
+/** The TTL of a writer's lease. It is never renewed: a new writer takes over after half the TTL. */
 const LEASE_SECONDS = 600
 /** The minimum timeout of the first attempt. Attempt n gets n times the base timeout. */
 const ATTEMPT_MS = 2_000
-/** An upload that makes progress extends its attempt, down to this rate (64 kbit/s). */
+/** A request's timeout is extended while its upload progresses at this rate (64 kbit/s) or more. */
 const UPLOAD_BYTES_PER_MS_MIN = 8
 
 export interface Receipt {
   readonly succeeded: boolean
   readonly revision: number
-  /** The response to the last operation of the executed branch. Absent if it was lost. */
+  /** The response to the last operation of the executed branch. Absent if the response was lost. */
   readonly last?: ResponseOp | undefined
 }
 
@@ -44,11 +45,12 @@ export class Writer {
   static async open(store: Store): Promise<Writer> {
     try {
       await declareFormat(store)
-      // A full store still grants this lease. Without a receipt, a process could not free space.
+      // Use a reserved lease id, which even a full store grants. Every commit needs the lease,
+      // including a commit that frees space.
       const id = reserveLeaseId(crypto.randomInt(2 ** 40))
       return new Writer(store, await store.grant(LEASE_SECONDS, id))
     } catch (cause) {
-      // No caller's write was sent yet, so its outcome is not indeterminate.
+      // Report a definite failure, because none of the application's writes has been sent yet.
       if (!hasKind(cause, 'Indeterminate')) throw cause
       throw new TablesError(isFull(cause) ? 'Refused' : 'Unavailable', messageOf(cause), { cause })
     }
@@ -66,7 +68,7 @@ export class Writer {
     return performance.now() < this.#usableUntil
   }
 
-  /** Retries the Txn until its outcome is known or no caller waits. Calls must not overlap. */
+  /** Retries the Txn until its outcome is known or no caller waits. Run one commit at a time. */
   async commit(txn: TxnRequest, usesReserve: boolean, isAwaited: () => boolean): Promise<Receipt> {
     let isInDoubt = false
     for (let attempt = 1; ; attempt++) {
@@ -78,8 +80,8 @@ export class Writer {
         const isTransient = hasKind(error, 'Indeterminate', 'Unavailable') && !isFull(error)
         if (isInDoubt && isTransient && this.#usableUntil > 0 && isAwaited()) await pause(attempt)
         else {
-          // Discard this writer: the next Txn could mistake a delayed duplicate's receipt for its
-          // own.
+          // Discard this writer. If a delayed duplicate of this Txn were still executed, the next
+          // Txn could mistake the duplicate's recorded outcome for its own.
           if (isInDoubt || isTransient) this.#usableUntil = 0
           throw isInDoubt ? indeterminate(error) : error
         }
@@ -97,7 +99,8 @@ export class Writer {
     }
     const key = this.#key
     const marks = usesReserve ? [reserveMark(key)] : []
-    // Allow for the upload. An early timeout wastes bandwidth, and both copies may be replicated.
+    // Allow time for the upload. An early timeout resends the Txn, which wastes bandwidth, and both
+    // the original and the retry may be replicated.
     const bytes = putBytes(txn.success)
     const uploadMs = bytes / UPLOAD_BYTES_PER_MS
     const uploadMsMax = bytes < UPLOAD_BYTES_MIN ? 0 : Math.ceil(bytes / UPLOAD_BYTES_PER_MS_MIN)
@@ -109,7 +112,8 @@ export class Writer {
         success: [nested(value)],
         failure: [this.#getReceipt],
       },
-      // Only the first attempt ends on silence; otherwise a very slow link could fail all of them.
+      // Abort only the first attempt early if the endpoint is silent. Otherwise a very slow link
+      // could fail every attempt.
       { timeoutMs: attempt * attemptMs, endsIfSilent: attempt === 1, uploadMsMax },
     )
     this.#version++
@@ -146,7 +150,7 @@ async function declareFormat(store: Store): Promise<void> {
     await store.txn({ compare: isAbsent, success: [...success, ...more] })
   } catch (error) {
     if (!hasKind(error, 'Refused')) throw error
-    // The user may only have permission to write under its own prefix.
+    // Retry without the compaction key: the user may only be allowed to write under its prefix.
     await store.txn({ compare: isAbsent, success })
   }
 }

@@ -1,6 +1,6 @@
 /**
  * Splits large operations into batches, each of which is one read or write. `Batches` adapts the
- * batch size, and `inBatches` uses it to iterate over a span.
+ * batch size, and `inBatches` uses it to iterate over a key range.
  */
 import { hasKind } from '../api/errors.js'
 import type { Run } from '../commit/run.js'
@@ -13,7 +13,10 @@ import type { Change, Transaction } from './transaction.js'
 export const BATCH_BYTES = 1_000_000
 export const BATCH_LENGTH_MAX = 500
 const FIRST_LENGTH = 16
-/** Few enough rows to be compared one by one. Larger commits may compare ranges (group.ts). */
+/**
+ * The maximum batch length after a conflict. A commit validates this many rows individually, but
+ * may validate more rows as a whole key range, which conflicts more often (group.ts).
+ */
 const CONTENDED_LENGTH = 40
 /** After a failure, this many batches must succeed before the failed length is tried again. */
 const CAPPED_BATCHES = 16
@@ -36,7 +39,7 @@ export class Batch {
     this.length = limit
   }
 
-  /** True if a listing that returned this many rows has reached the end of its span. */
+  /** True if a listing that returned `listed` rows has reached the end of its key range. */
   isLast(listed: number): boolean {
     return listed < this.limit && !this.budget.isSpent
   }
@@ -59,12 +62,13 @@ export class Batch {
 
 export class Batches {
   #limit = FIRST_LENGTH
-  /** Set by a failure: a cap on the batch length, and the number of batches it still applies to. */
+  /** The cap on the batch length after a failure, and for how many more batches the cap applies. */
   #cap: { readonly lengthMax: number; batches: number } | null = null
 
   /**
-   * Runs one batch, and halves it while it is rejected. `work` must call `begin` in each run. With
-   * `onRefused`, halving also isolates an invalid row, whose error is then converted to a result.
+   * Processes one batch, and retries with half as many rows while the batch is rejected. `work`
+   * must call `begin` each time that its transaction function runs. If `onRefused` is given,
+   * halving also narrows down an invalid row, and `onRefused` turns that row's error into a result.
    */
   async next<R>(
     work: (begin: (run?: Run) => Batch) => Promise<R>,
@@ -104,7 +108,7 @@ export class Batches {
     this.#cap = { lengthMax, batches: CAPPED_BATCHES }
   }
 
-  /** Sizes the next batch from the last rows, to avoid oversized responses that are discarded. */
+  /** Sizes the next batch from this batch's row size, since an oversized response is discarded. */
   #grow({ limit, rowBytes }: Batch): void {
     const cap = this.#cap
     const limits = [BATCH_LENGTH_MAX, Math.max(1, Math.floor(BATCH_BYTES / rowBytes))]
@@ -119,7 +123,7 @@ interface Work<R> {
   call<T>(change: Change<T>): Promise<T>
   /**
    * Processes one batch of at least one row, and may run several times. The commit validates only
-   * the rows that this function reads again, which is served from the snapshot's cache.
+   * the rows that this function reads again itself. The snapshot's cache serves those reads.
    */
   step(transaction: Transaction, rows: Rows, batch: Batch): R | Promise<R>
   readonly reverse?: boolean
@@ -129,11 +133,11 @@ interface Work<R> {
   readonly onRefused?: (path: string, error: unknown) => R
 }
 
-/** Yields the result of each batch of the span. */
+/** Processes the key range `all` in batches, and yields the result of each batch. */
 export async function* inBatches<R>(all: Span, work: Work<R>): AsyncGenerator<R, void> {
   const { reverse = false, onRefused } = work
   const batches = new Batches()
-  // Both are overwritten by each run, so they describe the latest one.
+  // These variables describe the latest attempt at a batch. Each attempt overwrites them.
   let [rows, isEnd]: [Rows, boolean] = [[], false]
   for (let span = all; !isEnd; ) {
     const attempt = async (transaction: Transaction, batch: Batch) => {

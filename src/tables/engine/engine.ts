@@ -25,9 +25,9 @@ interface Owner {
   readonly now: () => number
   /** Receives the errors of background work. */
   readonly onError: (error: Error) => void
-  /** True if no other instance shares the store, so due timers are handled without delay. */
+  /** True if no other instance shares the store, so due jobs and expiries need no random delay. */
   readonly isAlone: boolean
-  /** Resolves when a call that needs an index should retry. `waits` counts its earlier waits. */
+  /** Resolves when a call that needs an unfinished index should retry. `waits` counts retries. */
   readonly waitForIndex: (waits: number) => Promise<void>
 }
 
@@ -48,7 +48,7 @@ export class Engine {
   readonly #slices = { calls: new Slices(SLICE_MS), live: new Slices(SLICE_MS) }
   readonly #closing = new Sleeper()
   readonly #closed = new AbortController()
-  /** The latest snapshot of each kind. New reads share it until its revision is being fixed. */
+  /** The latest snapshot of each kind. New reads share it until it starts to read the store. */
   readonly #snapshots: { [of in ReadKind]?: Snapshot } = {}
   #refusal: Promise<never> | null = null
 
@@ -77,8 +77,8 @@ export class Engine {
 
   /**
    * Admission control: returns null to admit a write, or else a promise that rejects. Rejections in
-   * one event loop turn share an error, since creating it is most of their cost. They are deferred
-   * to the next turn, or a caller that retries immediately would starve the commits.
+   * one event loop turn share an error, since creating the error is most of their cost. They are
+   * deferred to the next turn, because a caller that retries immediately would starve the commits.
    */
   refusal({ timeoutMs = TIMEOUT_MS }: CallOptions): Promise<never> | null {
     const message = timeoutMs > 0 ? this.#queue.backlog.refusal(timeoutMs) : null
@@ -224,7 +224,7 @@ export class Engine {
     }
   }
 
-  /** Deletes expired rows in separate calls, so that they cannot make `call` indeterminate. */
+  /** Deletes expired rows in separate writes, which cannot make `call` indeterminate. */
   async #expire(call: Call, timers: readonly string[]): Promise<void> {
     call.failed(new Error('expired rows have to be deleted first'))
     for (let at = 0; at < timers.length && !call.isOver; ) {

@@ -1,7 +1,8 @@
 /**
- * Deletes expired rows. Each deletion is a nested Txn that checks the row's expiry time against its
- * timer. A concurrent update therefore cannot fail the commit, and hundreds of deletions fit into
- * one Txn. A row is read first only if its table has indexes.
+ * Deletes expired rows. Each expiring row has a timer: a key that sorts by the expiry time. Each
+ * deletion is a nested Txn that checks that the row still has the timer's expiry time. A concurrent
+ * update therefore cannot fail the commit, and hundreds of deletions fit into one Txn. A row is
+ * read first only if its table has indexes.
  */
 import { compare } from '../../client/etcd/txn.js'
 import { GUARDED_MAX, type Run } from '../commit/run.js'
@@ -27,7 +28,7 @@ import type { Transaction } from './transaction.js'
 export const EXPIRIES_MAX = GUARDED_MAX
 /** After all due rows are deleted, wait this long so that the next commit has more to do. */
 const BATCH_DELAY_MS = 50
-/** The page length when searching all due timers for those of one table. */
+/** The page length when scanning the due expiry timers of all tables for those of one table. */
 const SEARCH_LENGTH = 5_000
 
 export function expirySchedule(engine: Engine): Schedule {
@@ -42,7 +43,7 @@ export function expirySchedule(engine: Engine): Schedule {
         const timers = listed.map(([timer]) => timer)
         const lostRace = runs++ > 0
         if (timers[0] === undefined) return { rest: span.to, lostRace }
-        // Read the first timer, so that if two instances race, one conflicts and backs off.
+        // Add the first timer key to the read set, so that of two racing instances one backs off.
         const [, count] = await Promise.all([run.get(timers[0]), expire(transaction, timers)])
         const isAll = count === listed.length && count < EXPIRIES_MAX
         run.isRace = isAll
@@ -53,8 +54,8 @@ export function expirySchedule(engine: Engine): Schedule {
 }
 
 /**
- * Returns the timers of some expired rows in the span, if there are any. Other tables may have very
- * many due timers, so it scans the timers and the rows alternately until either is exhausted.
+ * Returns the expiry timers of some expired rows in `span`, if there are any. Other tables may have
+ * very many due timers, so it scans timers and rows alternately until either scan is complete.
  */
 export async function overdueIn(run: Run, span: Span, now: number): Promise<string[]> {
   const [batches, found] = [new Batches(), new Set<string>()]
@@ -80,7 +81,7 @@ export async function overdueIn(run: Run, span: Span, now: number): Promise<stri
   }
 }
 
-/** Deletes as many of these timers and their rows as fit into one Txn, and returns that count. */
+/** Deletes as many of these expiry timers and their rows as fit into one Txn. Returns the count. */
 export async function expire({ run, indexing }: Transaction, timers: readonly string[]) {
   const { store } = run.snapshot
   const paths = timers.map((timer) => parseTimer(timer).path)
@@ -98,10 +99,11 @@ export async function expire({ run, indexing }: Transaction, timers: readonly st
     const members = membersOf(row?.text)
     const entries = indexesOf(path).flatMap((index) => storedEntryOf(index, path, members) ?? [])
     const all = [timer, path, ...entries].map((one) => store.set(one, undefined))
-    // A changed row may have other index entries, so skip it. Its writer has rewritten the timer.
+    // Skip a row that changed since it was read, because its index entries may differ. The write
+    // that changed the row has also rewritten its expiry timer.
     const isUnchanged = compare.modRevision(key, '=', row?.revision ?? 0)
     const operation = nested({
-      // Tests for the prefix `start`: the next character is a quote, which sorts just before `#`.
+      // Tests that the value begins with `start`. A quote follows, which sorts just before `#`.
       compare: [compare.value(key, '>', start), compare.value(key, '<', `${start}#`)],
       success:
         indexesOf(path).length > 0 ? [nested({ compare: [isUnchanged], success: all })] : all,
@@ -113,7 +115,7 @@ export async function expire({ run, indexing }: Transaction, timers: readonly st
   return timers.length
 }
 
-/** Reads up to two batches of rows. The first is short, and only determines the row size. */
+/** Reads the first rows of `paths` in two batches. A short first batch measures the row size. */
 async function firstRows(run: Run, paths: readonly string[]) {
   const [batches, rows] = [new Batches(), [] as (Entry | undefined)[]]
   for (let nth = 0; nth < 2; nth++)

@@ -1,13 +1,14 @@
 /**
- * Fences off 0.4.0 instances, which would write rows without index entries. They reject the format
- * version that the first index sets, but check it only when they read or open a writer, and a plain
- * `set` does neither. Overwriting their receipts makes their next commit fail (commit/writer.ts).
+ * Stops instances of release 0.4.0 from writing, because they would write rows without index
+ * entries. They reject the format version that the first index sets, but a plain `set` never checks
+ * it. So we overwrite their receipts (the key in which each writer records its last commit, see
+ * commit/writer.ts), which makes their next commit fail.
  *
- * An old writer without a receipt can still commit once. Every index query checks for the resulting
- * receipt. If there is one, it is overwritten too, and all indexes are rebuilt.
+ * A 0.4.0 writer that has no receipt yet can still commit once. Every index query checks for the
+ * resulting receipt. If there is one, it is overwritten too, and all indexes are rebuilt.
  *
- * A receipt expires with its lease. While an old lease may exist, instances therefore record the
- * time of their last check. If a gap was long enough to hide a receipt, they assume there was one.
+ * A receipt expires with its lease. While a 0.4.0 lease may exist, instances therefore record the
+ * time of their last check. If a receipt could have come and gone since then, they assume it did.
  */
 import { compare, op } from '../../client/etcd/txn.js'
 import { reserveLeaseId } from '../../machine/kv/reserve.js'
@@ -19,27 +20,30 @@ import type { Snapshot } from '../store/snapshot.js'
 import { type Entry, nested } from '../store/store.js'
 
 export const FENCE_CHECK_INTERVAL_MS = 60_000
-/** A writer is used for five minutes and its receipt lasts for ten, so a shorter gap hides none. */
+/**
+ * The longest safe gap between checks for 0.4.0 writers. A writer commits for five minutes and its
+ * receipt key lasts for ten, so the key exists for at least five minutes after any commit.
+ */
 const GAP_MS_MAX = 4 * 60_000
 const RECORDING_PERIOD_MS = 12 * 60_000
 const FENCED = 'fenced'
 
-/** Later releases mark their lease ids, so their receipts sort between these two spans. */
 const ALL = startingWith(`${WRITERS}/`)
+/** The key ranges of 0.4.0's commit receipts. Those of later releases sort between the two. */
 const OLD_RECEIPTS = [
   { from: ALL.from, to: ALL.from + reserveLeaseId(0) },
   { from: successorOf(ALL.from + reserveLeaseId(2 ** 40 - 1)), to: ALL.to },
 ]
 
 export interface Fence {
-  /** The receipts of old writers that can still commit. */
+  /** The receipt keys (commit/writer.ts) of the 0.4.0 writers that can still commit. */
   readonly receipts: readonly string[]
-  /** An old writer has committed, or may have done so unnoticed. */
+  /** True if a 0.4.0 writer has committed, or may have done so unnoticed. */
   readonly isBreached: boolean
-  /** The time of this check must be recorded in the store. */
+  /** True if the time of this check for 0.4.0 writers must be recorded in the store. */
   readonly isDue: boolean
   readonly checkedAt: number
-  /** The time after which checks no longer need to be recorded. */
+  /** The time after which checks for 0.4.0 writers no longer need to be recorded. */
   readonly until: string | undefined
 }
 
@@ -57,7 +61,10 @@ export async function checkFence(run: Run, now: number): Promise<Fence> {
   }
 }
 
-/** Returns the fence record and the old receipts. Reads of the local store are cached by reader. */
+/**
+ * Reads the record of the last check for 0.4.0 writers, and those writers' receipt keys. The result
+ * is cached while an in-process node's store is unchanged.
+ */
 async function readFence(snapshot: Snapshot): Promise<readonly (readonly Entry[])[]> {
   const { store } = snapshot
   if (store.fence?.reader === snapshot.reader) return store.fence.found
@@ -69,7 +76,10 @@ async function readFence(snapshot: Snapshot): Promise<readonly (readonly Entry[]
   return found
 }
 
-/** Fences old writers and records the check. `begins` is true if this commit sets the format. */
+/**
+ * Makes the next commit of each 0.4.0 writer fail, and records the time of this check. `begins` is
+ * true if this commit sets the format version, which starts the period of recorded checks.
+ */
 export function updateFence(run: Run, fence: Fence, begins: boolean): void {
   for (const path of fence.receipts) {
     const key = run.snapshot.store.keyOf(path)

@@ -20,7 +20,7 @@ import type { Transaction } from './transaction.js'
 
 const NONE: ReadonlySet<string> = new Set()
 
-/** Thrown when a run needs an index that is not filled yet. The engine waits and retries. */
+/** Thrown when a transaction needs an index that is still being built. The engine retries it. */
 export class IndexNotReady extends Error {
   constructor({ table, name }: Named) {
     super(`the index ${name} of ${table} is not filled yet`)
@@ -54,8 +54,9 @@ export class Indexing {
   }
 
   /**
-   * True if the cached catalog has no index for the tables of these paths. This saves a plain `set`
-   * a read: the catalog's revision joins the read set, so the commit conflicts if it has changed.
+   * True if the cached index catalog lists no index for the tables of these paths. This saves a
+   * plain `set` from reading the catalog. It is safe because the cached revision is added to the
+   * read set, so the commit conflicts if the catalog has changed.
    */
   hasNoneFor(paths: readonly string[]): boolean {
     const { run } = this.#transaction
@@ -85,7 +86,7 @@ export class Indexing {
     return (await this.#stored()).filter((index) => isOfThem(index) && index.state !== 'dropping')
   }
 
-  /** Aborts the run unless the index is complete. The function cannot catch that error. */
+  /** Aborts the transaction unless the index is fully built. The application cannot catch this. */
   async requireReady(index: Definition): Promise<void> {
     const { run } = this.#transaction
     this.#isBreached ??= checkFence(run, this.#now).then(({ isBreached }) => isBreached)
@@ -104,7 +105,7 @@ export class Indexing {
     if (stored?.state !== 'ready' || isBreached) return run.stop(new IndexNotReady(index))
   }
 
-  /** Returns the changes to the index's entries that the function's writes so far imply. */
+  /** Returns the changes to the index's entries that the transaction's writes so far imply. */
   async pending(index: Definition): Promise<Writes> {
     const changes: Writes = new Map()
     if (this.#transaction.run.writes.size === 0) return changes
@@ -151,7 +152,7 @@ export class Indexing {
     throw new TablesError('TooLarge', message, { table: indexes[0]?.table ?? '' })
   }
 
-  /** Adding to a declared unique index requires it to be ready, or duplicates could be missed. */
+  /** Requires a unique index to be fully built before adding to it, so no duplicate is missed. */
   async #requireReadyToAdd(index: Definition): Promise<void> {
     if ([...(await this.pending(index)).values()].includes('')) await this.requireReady(index)
   }
@@ -164,7 +165,8 @@ export class Indexing {
       if (entry !== undefined && index.state !== 'ready') unchanged.set(entry, '')
     }
     if (index.unique) await this.#requireUnique(index, changes)
-    // The backfill skips rows that change concurrently, so also write entries that are unchanged.
+    // While the index is being built, also write entries that have not changed. The backfill skips
+    // rows that are written concurrently.
     return new Map([...changes, ...unchanged])
   }
 
@@ -172,10 +174,11 @@ export class Indexing {
     const added = [...changes.keys()].filter((entry) => changes.get(entry) !== undefined)
     if (added.length === 0) return
     const { run } = this.#transaction
-    // Enough to find an entry that is neither being removed nor the row's own.
+    // Read enough entries to find one that is not being removed and does not belong to this row.
     const limit = changes.size - added.length + 2
     const [, ...found] = await Promise.all([
-      // While the index is filling, a writer that does not declare it gets only a partial check.
+      // Do not wait for an index that is still being built. A process that does not declare the
+      // index then checks only the entries that exist so far.
       index.state === 'ready' && this.requireReady(index),
       ...added.map((entry) => run.list(startingWith(valuesOf(index, entry)), { limit })),
     ])
@@ -198,7 +201,7 @@ export class Indexing {
     return (await this.#catalog) ?? []
   }
 
-  /** Returns a table's written rows. Caches them, as each query between writes needs them. */
+  /** Returns the rows that the transaction wrote to a table. Caches them for index queries. */
   async #writtenTo(table: string): Promise<Written[]> {
     const { run } = this.#transaction
     const writes = [...run.writes].filter(([path]) => path.startsWith(`${table}/`))

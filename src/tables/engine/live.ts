@@ -13,15 +13,15 @@ import { Sleeper } from '../store/waiting.js'
 import type { Engine } from './engine.js'
 import type { Change, Transaction } from './transaction.js'
 
-/** If more changes arrive during a run, the query reruns without checking their paths. */
+/** If more changes than this arrive while a query runs, it reruns even if none affects it. */
 const NOTICES_MAX = 1_000
-/** As a required revision, this means that the run must see every committed write. */
+/** A minimum revision that makes the query see every committed write. */
 const NEWEST = Number.POSITIVE_INFINITY
 /** The interval for rechecking the wall clock while waiting, since the clock may be adjusted. */
 const CLOCK_MS = 1_000
 
 interface Subscriber {
-  /** The number of the first run that started after the subscriber joined. It sees none earlier. */
+  /** The number of the query's first run after the subscriber joined. It gets no older result. */
   firstRun: number
   /** The number of the last result that the subscriber received. */
   shown: number
@@ -33,9 +33,9 @@ interface Subscriber {
 }
 
 interface Result {
-  /** Incremented by each run that read different data than the previous run. */
+  /** A version number. It increases whenever the query reads different data than last time. */
   readonly number: number
-  /** The number of the run that produced this result. */
+  /** The sequence number of the query execution that produced this result. */
   readonly run: number
   readonly value: unknown
 }
@@ -128,20 +128,20 @@ class LiveQuery {
   readonly #stop = new AbortController()
   readonly #sleeper = new Sleeper()
   readonly #waiting = new Set<Subscriber>()
-  /** The waiting subscribers without the latest result, so that a new one needs no full scan. */
+  /** The waiting subscribers that lack the latest result. This avoids scanning them all. */
   #behind = new Set<Subscriber>()
-  /** The folders that any run of this query has read. */
+  /** The key prefixes (tables, indexes or queues) that this query has ever read. */
   readonly #folders = new Set<string>()
   #subscribers = 0
   #runs = 0
   #result: Result = { number: 0, run: 0, value: undefined }
   #failure: { readonly error: unknown } | null = null
-  /** The last run. Null during a run, when the read set is unknown and changes are buffered. */
+  /** The query's last execution, with its read set. Null while it runs and buffers changes. */
   #last: Run | null = null
   readonly #buffered: Notice[] = []
-  /** The revision that the next run must see, or 0 if the result is up to date. */
+  /** The revision that the query must see when it runs again, or 0 if its result is up to date. */
   #outdatedAt = 0
-  /** When the result changes without a write, because a job in a queue that it read becomes due. */
+  /** The time at which the result changes without a write, because a delayed job becomes due. */
   #validUntil = Number.POSITIVE_INFINITY
 
   /** Listens for changes until the last subscriber leaves or a run fails, then calls `onEnd`. */
@@ -159,7 +159,7 @@ class LiveQuery {
     })
   }
 
-  /** Reruns the query, since the last result may lack a write that the new subscriber knows of. */
+  /** Adds a subscriber and reruns the query, so that the subscriber sees its own earlier writes. */
   add(subscriber: Subscriber): void {
     subscriber.firstRun = this.#runs + 1
     this.#outdatedAt = NEWEST
@@ -175,7 +175,8 @@ class LiveQuery {
   /** Resolves when `take` has a new result for the subscriber, or the subscriber has ended. */
   next(subscriber: Subscriber): Promise<void> {
     return new Promise((resolve) => {
-      // Do not wait for a run that others triggered: it can take as long as an outage.
+      // If the query is already running again, deliver the previous result instead of waiting. The
+      // running query can be blocked for as long as an outage lasts.
       const isRunning = this.#runs > this.#result.run
       const isNewest = isRunning || this.#outdatedAt === 0
       if (this.#failure !== null || (isNewest && this.#hasNewsFor(subscriber))) return resolve()
@@ -226,7 +227,7 @@ class LiveQuery {
     this.#runs++
     this.#last = null
     this.#outdatedAt = 0
-    // Listen to whole folders: this run may read new rows, which may change before it ends.
+    // Listen to the whole tables for now: the query may read new rows, which may change meanwhile.
     for (const folder of this.#folders) this.#engine.feed.listen(folder, this.#listener)
     const query = async (transaction: Transaction) => {
       transaction.validUntil = Number.POSITIVE_INFINITY
@@ -245,7 +246,7 @@ class LiveQuery {
     return run
   }
 
-  /** Narrows the subscription to the paths and spans that the run has read. */
+  /** Narrows the subscription to the keys and key ranges that the query has read. */
   #listenTo({ reads, listings }: Run): void {
     const interests = new Map<string, (string | Span)[]>()
     for (const part of [...reads.keys(), ...listings]) {
@@ -273,7 +274,8 @@ class LiveQuery {
     const last = this.#last
     if (last === null && this.#buffered.length < NOTICES_MAX) this.#buffered.push(notice)
     else if (last === null || outdates(notice, last)) {
-      // The local node has the change that it reported, so the rerun needs no confirmation.
+      // Rerun at the change's revision. The node that reported the change has it, so the read does
+      // not need the leader's confirmation.
       this.#outdatedAt = last === null ? NEWEST : notice.revision
       this.#sleeper.wake()
     }

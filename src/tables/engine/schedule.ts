@@ -1,9 +1,10 @@
 /**
- * Watches one folder of timers, and calls a consumer when a timer is due.
+ * Watches the timers under one key prefix, and calls a consumer when one is due. A timer is a key
+ * that sorts by the time at which a job is due or a row expires.
  *
- * It learns the earliest timers from one read and a watch, and never polls. Invariant: every timer
- * whose path is before the horizon is either known, or its watch event is in flight. Keeping a
- * timer that was already deleted only costs a read.
+ * The schedule learns the earliest timers from one read and a watch, and never polls. Invariant:
+ * every timer whose key sorts before `#horizon` is either known, or its watch event is in flight.
+ * Keeping a timer that was already deleted only costs a read.
  *
  * All instances watch the same timers. The instance that handled the last timer goes first. The
  * others wait for a random delay, during which they usually see the timer deleted.
@@ -18,12 +19,15 @@ import type { Transaction } from './transaction.js'
 
 const PAGE_LENGTH = 128
 const KNOWN_MAX = 1_024
-/** The spread: the maximum delay of instances that do not go first. Collisions increase it. */
+/** Bounds on the random delay before an instance competes for a due timer. Conflicts raise it. */
 const SPREAD_MS = { min: 20, first: 160, max: 640 }
-/** The spread on a slow store. Its shortest delay is twice the three round trips of a `take`. */
+/**
+ * On a slow store, the maximum random delay is this many round trips. The minimum, a third of that,
+ * then lets another instance complete a `take` (three round trips) twice over.
+ */
 const SPREAD_ROUND_TRIPS = 18
 const SLOW_SPREAD_MS_MAX = 2_000
-/** Delays are distributed so that, among this many instances, one is usually well ahead. */
+/** The random delays are skewed so that, of this many instances, one is usually well ahead. */
 const INSTANCES = 64
 /** The interval for rechecking the wall clock while waiting, since the clock may be adjusted. */
 const CLOCK_MS = 60_000
@@ -31,16 +35,16 @@ const RETRY_MS = 1_000
 const STOP_MS = 2_000
 
 export interface TakeResult {
-  /** All of the span's timers before this path have been handled. */
+  /** The timers that sort before this path have been handled. */
   readonly rest: string
   /** The commit conflicted with another instance that took the same timers. */
   readonly lostRace: boolean
 }
 
 export interface Consumer {
-  /** The minimum delay before the next call, once the consumer has taken all due timers. */
+  /** The minimum delay before the next `take`, once all due timers have been handled. */
   readonly batchDelayMs: number
-  /** Called with the earliest timer before each step of the schedule. */
+  /** Called with the key of the earliest timer each time the schedule reconsiders what is due. */
   onEarliest?(timer: string | undefined): void
   /** Whether `take` may be called. The consumer must wake the schedule when this becomes true. */
   isReady(): boolean
@@ -52,9 +56,9 @@ interface Timer {
   readonly time: number
   /** A sequence number, in the order in which the timers became known. */
   readonly nth: number
-  /** The fraction of the spread for which this instance leaves the timer to other instances. */
+  /** A random fraction of the maximum delay, for which this instance leaves the timer to others. */
   readonly jitter: number
-  /** When the timer first became available to any instance, on the `performance.now` clock. */
+  /** The `performance.now` time from which any instance could have handled this timer. */
   openAt: number
 }
 
@@ -83,12 +87,12 @@ export class Schedule {
     this.#horizon = this.#all.from
   }
 
-  /** When the earliest timer is due. */
+  /** The time at which the earliest timer is due. */
   get nextAt(): number {
     return (this.#stop.signal.aborted ? null : this.#timers[0]?.time) ?? Number.POSITIVE_INFINITY
   }
 
-  /** Whether the consumer would be called now if it were ready. */
+  /** Whether a timer is due, and this instance has waited long enough to handle it. */
   get isDue(): boolean {
     const [first] = this.#timers
     if (first === undefined || first.path >= this.#horizon || this.#stop.signal.aborted)
@@ -96,7 +100,7 @@ export class Schedule {
     return this.#waitMs(first) <= 0
   }
 
-  /** Resolves after `stop`, or when the client is closed. */
+  /** Handles timers as they become due. Resolves after `stop`, or when the client is closed. */
   async follow(): Promise<void> {
     const engine = this.#engine
     const { signal } = this.#stop
@@ -125,14 +129,14 @@ export class Schedule {
     this.sleeper.wake()
   }
 
-  /** Returns whether the consumer was called. */
+  /** Loads timers, sleeps, or handles the due timers. Returns true if it handled timers. */
   async #step(): Promise<boolean> {
     const [first] = this.#timers
     if ((first?.path ?? this.#all.to) >= this.#horizon && this.#horizon < this.#all.to)
       return this.#loadMore().then(() => false)
     this.#consumer.onEarliest?.(first?.path)
     const waitMs = first === undefined ? 0 : this.#waitMs(first)
-    // Unreferenced, so that test tables let the process exit. A real node or watch keeps it alive.
+    // Do not keep the process alive, so that tests can exit. A real node or watch keeps it alive.
     if (waitMs > 0) await this.sleeper.sleep(Math.min(waitMs, CLOCK_MS), { ref: false })
     else if (first === undefined || !this.#consumer.isReady()) await this.sleeper.sleep()
     else return this.#take(first).then(() => true)
@@ -150,7 +154,7 @@ export class Schedule {
     return timer.openAt + 2 * this.#consumer.batchDelayMs + leftToOthersMs - now
   }
 
-  /** Loads more timers. It raises the horizon first, so that events during the read are kept. */
+  /** Loads the next page of timers. Raises `#horizon` first, to keep concurrent watch events. */
   async #loadMore(): Promise<void> {
     const span = { from: this.#horizon, to: this.#all.to }
     this.#horizon = span.to
@@ -172,7 +176,7 @@ export class Schedule {
     // Another tool may have written a key without a valid time, which counts as due.
     const span = { from: first.path, to: first.path < end ? end : successorOf(first.path) }
     const { rest, lostRace } = await this.#consumer.take(span, this.#giveUp.signal)
-    // Keep timers that arrived meanwhile: they may be newer than the consumer's snapshot.
+    // Forget the handled timers, except those that arrived meanwhile and may have been missed.
     this.#timers = this.#timers.filter(({ path, nth }) => path >= rest || nth > timersAdded)
     if (rest === span.to) this.#nextBatchAt = performance.now() + this.#consumer.batchDelayMs
     if (!lostRace) this.#spreadMs = Math.max(SPREAD_MS.min, this.#spreadMs / 2)
@@ -191,7 +195,10 @@ export class Schedule {
     if (path === null || this.#timers[0] !== first) this.sleeper.wake()
   }
 
-  /** `earlyMsMin` is 0 for a new timer: even if it is overdue, no instance could take it sooner. */
+  /**
+   * Remembers a timer. `earlyMsMin` is 0 for a timer that was just written: even if it is overdue,
+   * no instance could have handled it before now.
+   */
   #addTimer(path: string, earlyMsMin: number): void {
     if (path >= this.#horizon) return
     const time = Date.parse(parseTimer(path).date) || 0

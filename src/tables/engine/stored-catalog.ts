@@ -1,4 +1,4 @@
-/** Reads and writes the index catalog, the stored list of all indexes, within a run. */
+/** Reads and writes the index catalog, the stored list of all indexes, within a transaction. */
 import { TablesError } from '../api/errors.js'
 import type { StoredIndex } from '../api/index-api.js'
 import type { Run } from '../commit/run.js'

@@ -1,6 +1,6 @@
 /**
- * Reads and writes rows and jobs on top of a run. It detects expired rows, and adds the timers,
- * index entries and deletion marks that the writes require.
+ * Reads and writes rows and jobs on top of the raw keys of a `Run`. It detects expired rows, and
+ * adds the bookkeeping keys that the writes require: timers, index entries and deletion marks.
  */
 import { TablesError } from '../api/errors.js'
 import { type Body, type Page, type Run, TRANSACTION_RULE, type Writes } from '../commit/run.js'
@@ -40,17 +40,19 @@ export class Transaction {
   /** For a live query, the time at which its result may change without a write. Otherwise null. */
   validUntil: number | null = null
   readonly #calledAt: number
-  /** The timers of the expired rows that the transaction has read. */
+  /** The expiry timers (keys) of the expired rows that the transaction has read. */
   readonly #overdue = new Set<string>()
-  /** Paths that cannot have existed before. */
+  /** The paths of added jobs with generated ids, which cannot have existed before. */
   readonly #created = new Set<string>()
-  /** The paths of the added jobs, in order. */
   readonly #added = new Set<string>()
   readonly #staleTimers: string[] = []
   readonly #checks = new Map<string, { text: string; check: (before: string) => void }>()
   #hasReturned = false
 
-  /** Every run judges expiry as of `calledAt`, or a busy table could cause endless reruns. */
+  /**
+   * Wraps a transaction function. Every retry judges expiry as of `calledAt`. Otherwise, in a table
+   * whose rows keep expiring, the function could be retried forever.
+   */
   static body<R>(change: Change<R>, calledAt: number): Body<R> {
     return (run) => new Transaction(run, calledAt).#execute(change)
   }
@@ -67,7 +69,6 @@ export class Transaction {
     return text
   }
 
-  /** Like `get`, for several paths. */
   async getAll(paths: readonly string[]): Promise<(string | undefined)[]> {
     const { run } = this
     const befores = await run.allBefore(paths)
@@ -86,16 +87,16 @@ export class Transaction {
     return rows
   }
 
-  /** Counts the keys of a span. If they are index entries, `table` is the indexed table. */
+  /** Counts the keys in a range. If they are index entries, `table` is the indexed table. */
   async count(span: Span, table = folderOf(span.from), pending?: Writes): Promise<number> {
     const rows = table === folderOf(span.from) ? span : startingWith(`${table}/`)
     const [count] = await Promise.all([this.run.count(span, pending), this.#findOverdue(rows)])
     return count
   }
 
-  /** Undefined deletes. */
+  /** Buffers a write, or a deletion if `text` is undefined. */
   set(path: string, text: string | undefined): void {
-    // Too late: index entries may already have been computed, and this row would have none.
+    // Reject a write after the function has returned, because the row could miss its index entries.
     if (this.#hasReturned && this.run.snapshot.store.catalog?.indexes.length !== 0)
       throw new TablesError(
         'Invalid',
@@ -122,7 +123,7 @@ export class Transaction {
     else this.replaced.add(path)
   }
 
-  /** Deletes a stale timer, which remains when its row is replaced without being read. */
+  /** Deletes a stale timer key, which remains when its row is replaced without being read. */
   dropTimer(timer: string): void {
     this.#staleTimers.push(timer)
   }
@@ -170,7 +171,7 @@ export class Transaction {
     return timer !== undefined
   }
 
-  /** Finds the expired rows that would move up into the page, so that one commit deletes all. */
+  /** Finds the expired rows that would move up into a page, so that one commit deletes all. */
   async #lookAhead(span: Span, page: Page, rows: readonly [string, string][]): Promise<void> {
     const rowBytes = rows.reduce((sum, [, text]) => sum + text.length, 0) / rows.length
     const limit = Math.min(EXPIRIES_MAX, Math.floor(AHEAD_BYTES / rowBytes))
@@ -181,13 +182,13 @@ export class Transaction {
       if (!this.#isOverdue(path, text) && --missing === 0) return
   }
 
-  /** A count reads no values, so it must search for expired rows separately. */
+  /** Searches a key range for expired rows. A count needs this, because it reads no values. */
   async #findOverdue(rows: Span): Promise<void> {
     if (this.showsOverdue || rows.from >= rows.to) return
     for (const timer of await overdueIn(this.run, rows, this.#calledAt)) this.#overdue.add(timer)
   }
 
-  /** Whether the commit needs to know what the write replaces. */
+  /** Whether the commit must first read the old value that this write replaces. */
   #isWorthRead(path: string, written: string | undefined): boolean {
     if (this.#created.has(path)) return false
     if (written === undefined || written === this.#checks.get(path)?.text) return true
@@ -209,7 +210,10 @@ export class Transaction {
     else if (text === undefined) run.set(deletionMarkOf(folderOf(path)), '')
   }
 
-  /** Timers of one millisecond sort by id. Stores positions where the jobs' order differs. */
+  /**
+   * Keeps jobs that are due in the same millisecond in the order in which they were added. Their
+   * timer keys sort by job id, so a position is stored as the value where the two orders differ.
+   */
   #keepOrder(): void {
     const { run } = this
     const lasts = new Map<string, { path: string; position: number }>()

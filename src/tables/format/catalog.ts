@@ -9,7 +9,7 @@ import type { StoredIndex } from '../api/index-api.js'
 import { isPlainObject } from './json.js'
 import { NAME } from './paths.js'
 
-/** Indexes per table. Expiry must delete all of a row's entries in one list of a nested Txn. */
+/** The limit per table. It lets expiry delete all index entries of a row in one nested Txn. */
 export const INDEXES_MAX = 16
 const FIELDS_MAX = 8
 const NONE: Readonly<Record<string, unknown>> = {}
@@ -66,7 +66,7 @@ export function definitionOf(named: Named, options: unknown): Definition {
     throw invalid(`needs \`on\` with 1 to ${FIELDS_MAX} different fields, got ${inspect(options)}`)
   if (typeof unique !== 'boolean' || Object.keys(others).length > 0)
     throw invalid(`has only \`on\` and \`unique\`, which is true or false, got ${inspect(options)}`)
-  // An index on a nested field would stay empty, and a unique one would check nothing.
+  // Reject nested fields: such an index would stay empty, and a unique one would check nothing.
   const path = fields.find((field) => field.includes('.'))
   if (path !== undefined) throw invalid(`can have only top-level fields, not ${path}`)
   return { ...named, on: fields, unique }

@@ -1,8 +1,8 @@
 /**
- * Fixes a schema's defaults in a value that must be stored as the schema's input. It copies into
- * the input each part of the output that the schema would leave unchanged. Otherwise a transform on
- * one field would cause another field's random or time-based default to be regenerated on each
- * read.
+ * Makes a schema's default values permanent when a value must be stored as the schema's input. That
+ * is the case if the schema transforms a field. Each part of the output that the schema would leave
+ * unchanged is copied into the input. Otherwise a random or time-based default would be regenerated
+ * on each read.
  */
 import { types } from 'node:util'
 import { TablesError } from '../api/errors.js'
@@ -10,10 +10,10 @@ import { agrees, isAlike, isEqual } from './equality.js'
 import { edited, missingNames, nameOf, type Path, valueAt, wrapped } from './fields.js'
 import { copyOf, fieldOf, isPlainObject, type Serialized, serialize } from './json.js'
 
-/** The maximum number of groups of parts to try, since each one costs a run of the schema. */
+/** The maximum number of output fields to try storing, since each try runs the schema. */
 const GROUPS_MAX = 100
 
-/** A value in the output that is absent from the input, or different there. */
+/** A value in the schema's output that is absent from its input, or different there. */
 interface Part {
   readonly path: Path
   readonly value: unknown
@@ -27,7 +27,10 @@ export interface Settled extends Serialized {
   readonly unstored: readonly string[]
 }
 
-/** `read` runs the schema, and returns undefined if that rejects the value. */
+/**
+ * Returns `input` with the defaults from the schema's `output` filled in. `read` runs the schema,
+ * and returns undefined if the schema rejects the value.
+ */
 export function settled(
   input: Serialized,
   output: unknown,
@@ -35,7 +38,7 @@ export function settled(
   allowsDates: boolean,
 ): Settled {
   const { kept, refused } = sorted(input, output, read, allowsDates)
-  // One part, such as a version number, may change how others are read. If so, try fewer parts.
+  // Storing one field, such as a version number, may change how others are read. Then store fewer.
   for (const parts of [kept, kept.filter(({ isAbsent }) => isAbsent), []]) {
     const stored = serialize(withParts(input, parts), allowsDates, {})
     if (stored instanceof TablesError) continue
@@ -52,7 +55,7 @@ export function settled(
   return { ...input, unstored: [] }
 }
 
-/** Returns the parts that can be copied into the input, and the defaults that cannot. */
+/** Returns the output values that can be copied into the input, and the defaults that cannot. */
 function sorted(
   input: Serialized,
   output: unknown,
@@ -61,7 +64,7 @@ function sorted(
 ): { kept: Part[]; refused: Part[] } {
   const [kept, refused]: [Part[][], Part[][]] = [[], []]
   const readsRight = (group: readonly Part[], given: readonly Part[]) => {
-    // A part may be derived from a random default.
+    // Include the defaults kept so far, because this field may be derived from a random default.
     const drawn = kept.filter(([first]) => first?.isAbsent).flat()
     const result = read(withParts(input, [...drawn, ...given]))
     return group.every(({ path, value }) => isEqual(value, valueAt(result, path)))
@@ -77,7 +80,8 @@ function sorted(
   for (const [tries, group] of groups.entries()) {
     if (tries === GROUPS_MAX) break
     if (group.every(isStorable) && readsRight(group, group)) {
-      // Keep simple values, which an index may need. A derived list would only double the row.
+      // Store a derived value only if it is simple, as an index may need it. A derived list would
+      // only double the row's size.
       if (group.every(isSimple) || !isDerived(group)) kept.push(group)
     } else if (group[0]?.isAbsent && !isDerived(group)) {
       const inner = group.flatMap(({ path, value }) =>
@@ -99,7 +103,8 @@ function partsOf(input: unknown, output: unknown, path: Path): Part[] {
   const parts = members.flatMap(([step, value]) =>
     partsOf(fieldOf(Object(input), step), value, [...path, step]),
   )
-  // The schema may have sorted the array. Replacing values by position would mix up the omitted fields.
+  // The schema may have sorted the array. Replacing values by position would then attach fields
+  // that the schema omits to the wrong elements, so only add the absent values.
   const mayMix =
     Array.isArray(output) && output.length > 1 && missingNames(input, output).length > 0
   return mayMix ? parts.filter(({ isAbsent }) => isAbsent) : parts

@@ -12,14 +12,14 @@ import { bounded, encodePart, placeOf, type Span, startingWith } from './paths.j
 
 const VALUES_BYTES_MAX = 2_048
 const SHOWN = { depth: 0, maxArrayLength: 8, maxStringLength: 100, breakLength: 1_000 }
-/** The ISO strings of other years begin with a sign, and would not sort by time. */
+/** Such dates cannot be indexed: their ISO strings have a sign, and would not sort by time. */
 const FAR_DATE = 'a Date outside the years 0 to 9999'
 
 type Members = Readonly<Record<string, unknown>>
 
 export const entriesOf = ({ table, name }: Named): string => `${table}~by~${name}`
 
-/** Returns the row's entry, undefined if it has none, or an error if it cannot be indexed. */
+/** Returns the row's index entry, undefined if it has none, or an error if it cannot be indexed. */
 export function entryOf(
   index: Definition,
   path: string,
@@ -51,7 +51,7 @@ export function storedEntryOf(index: Definition, path: string, row: Members): st
   return entry instanceof TablesError ? undefined : entry
 }
 
-/** Returns the entry without the key of its row. */
+/** Returns the start of an index entry: the indexed values, without the row's key. */
 export function valuesOf({ on }: Definition, entry: string): string {
   return `${entry.split('#', on.length).join('#')}#`
 }
@@ -89,7 +89,7 @@ export function startOf(index: Definition, given: unknown): string {
     const part = partOf(types.isDate(value) ? new Date(value).toJSON() : value)
     if (part === null) throw invalid(inspect(value, SHOWN))
     if (types.isDate(value) && /^[+-]/.test(part)) throw invalid(FAR_DATE)
-    // Truncating is safe, because no entry is longer.
+    // Truncating the value is safe, because no index entry has a longer value.
     return `${part.slice(0, VALUES_BYTES_MAX)}#`
   })
   return `${entriesOf(index)}/${parts.join('')}`

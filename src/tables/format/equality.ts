@@ -2,10 +2,13 @@
 import { isDeepStrictEqual } from 'node:util'
 import { fieldOf, isPlainObject } from './json.js'
 
-/** A property that is undefined equals an absent one. */
+/** Deep equality, in which a property that is undefined equals an absent property. */
 export const isEqual = (a: unknown, b: unknown): boolean => agrees(a, b, a)
 
-/** True if `first` equals `other`, ignoring the parts in which `first` differs from `again`. */
+/**
+ * True if `first` equals `other`. `again` is a second computation of `first`: wherever those two
+ * differ, as with a random value, the comparison ignores the field.
+ */
 export function agrees(first: unknown, other: unknown, again: unknown): boolean {
   if (first === other) return true
   if (typeof first !== 'object' && first === again) return false

@@ -14,7 +14,7 @@ export interface Field {
 export const valueAt = (value: unknown, path: Path): unknown =>
   path.reduce((holder, step) => fieldOf(Object(holder), step), value)
 
-/** Returns a name like `value.items.id`, which all elements of an array share. */
+/** Returns a field name like `value.items.id`. Array indexes are left out of the name. */
 export const nameOf = (path: Path): string =>
   ['value', ...path.filter((step) => typeof step === 'string')].join('.')
 
@@ -84,7 +84,7 @@ export function edited<T>(row: T, edits: readonly Field[]): T {
 }
 
 /**
- * Wraps a value in a container of another type. A schema that uses a field notices the wrapper, which
- * distinguishes a default from a derived field. The result must never decide to remove a stored field.
+ * Wraps a value in a container of another type, to test whether a schema's output depends on that
+ * value. This tells a default from a derived field. Never use the test to remove a stored field.
  */
 export const wrapped = (value: unknown): unknown => (isPlainObject(value) ? [value] : { value })

@@ -6,8 +6,8 @@ import { dueTimers, laterTimers } from './timers.js'
 export const JOB_STATES: readonly JobState[] = ['waiting', 'delayed', 'running', 'dead']
 
 /**
- * A running job's timer is its claim's expiry. `delayed` therefore includes the running jobs, and a
- * job whose claim has expired is `waiting`.
+ * Returns the key range of each job state. A running job counts as due when its claim expires. So
+ * `delayed` also includes the running jobs, and a job whose claim has expired is `waiting`.
  */
 export function spansOfQueue(queue: string, now: number): Record<JobState, Span> {
   return {

@@ -12,7 +12,7 @@ const DATED_BYTES_MAX = 500_000
 export interface StoredJob {
   readonly due?: string | undefined
   readonly data?: unknown
-  /** Overrides `data`, which then omits the schema's Date defaults for 0.5.0 workers. */
+  /** The job's full data, if it has Date defaults. `data` then omits them, for 0.5.0 workers. */
   readonly dated?: unknown
   /** The path to each Date in the data. */
   readonly dates?: unknown
@@ -27,7 +27,7 @@ export interface StoredJob {
   readonly lost?: number | undefined
   /** The worker was closed, so the job is not to blame if this claim expires. */
   readonly cutOff?: true
-  /** The job replaced one that is still running under `claim`. `at` is its requested due time. */
+  /** Set if this job replaced one that is still running. `at` is this job's own due time. */
   readonly behind?: { readonly claim: string; readonly until: string; readonly at: string }
 }
 
@@ -40,9 +40,9 @@ export const dataOf = ({ data, dated, dates }: StoredJob): unknown =>
   dates === undefined ? data : withDates(cloneOf(dated ?? data), dates)
 
 /**
- * Encodes a new job's data as JSON properties, without the braces. A 0.5.0 worker reads and keeps
- * only `data`. `data` therefore omits Date defaults, which `z.date()` would reject as strings
- * there.
+ * Encodes a new job's data as JSON properties, without the braces. A 0.5.0 worker reads only
+ * `data`, and does not turn strings back into Dates. `data` therefore omits Date defaults, which
+ * that worker's `z.date()` would reject.
  */
 export function encode(
   value: unknown,
@@ -73,7 +73,7 @@ export const textOf = ({ due, ...rest }: StoredJob): string => JSON.stringify({ 
 /** Returns the job's claim token, or that of the running job that it replaced. */
 export const holderOf = ({ claim, behind }: StoredJob): string | undefined => claim ?? behind?.claim
 
-/** Returns the running mark of a claimed job: a copy of its timer, used to count running jobs. */
+/** Returns the key that marks a claimed job as running. Running jobs are counted by these keys. */
 export function runningMarkOf(path: string, text: string | undefined): string | undefined {
   if (!text?.startsWith('{"due":') || !text.includes('"claim":')) return undefined
   const { claim, due } = jobOf(text)
@@ -87,7 +87,10 @@ export function renewed(job: StoredJob, time: number): StoredJob {
   return { ...job, due: later(until, job.behind.at), behind: { ...job.behind, until } }
 }
 
-/** Delays a job that replaces a running one until that handler ends or loses its claim. */
+/**
+ * Returns a new job's value. If it replaces a running job, it is delayed until the old job's
+ * handler ends or loses its claim.
+ */
 export function replacing(before: string | undefined, text: string): string {
   if (!before?.includes('"claim":')) return text
   const [old, job] = [jobOf(before), jobOf(text)]

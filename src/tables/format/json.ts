@@ -15,14 +15,14 @@ export interface Serialized {
 }
 
 interface Walk {
-  /** The remaining size budget. The walk underestimates sizes, so it never rejects too early. */
+  /** The remaining size budget. Sizes are underestimated, so no valid value is rejected. */
   bytesLeft: number
   readonly steps: Step[]
   /** The paths of the Dates found so far. Null if Dates are not allowed. */
   readonly dates: Step[][] | null
 }
 
-/** Returns an error instead of throwing, if the value is too large or would not round-trip. */
+/** Serializes a value. Returns an error if it is too large, or would not survive JSON unchanged. */
 export function serialize(
   value: unknown,
   allowsDates: boolean,
@@ -43,7 +43,7 @@ export function serialize(
   return { json, dates: walk.dates ?? [] }
 }
 
-/** Returns the path to the first part that JSON would change. It is empty if the value is too large. */
+/** Returns the path to the first field that JSON would change, or [] if the value is too large. */
 export function pathOfFlaw(value: unknown): readonly Step[] {
   const walk: Walk = { bytesLeft: ROW_BYTES_MAX, steps: [], dates: [] }
   flawOf(value, walk)
@@ -53,8 +53,9 @@ export function pathOfFlaw(value: unknown): readonly Step[] {
 export const copyOf = ({ json, dates }: Serialized): unknown => withDates(JSON.parse(json), dates)
 
 /**
- * Restores Dates in place. It skips paths that hold no date, as after another tool's edit. The
- * paths are untrusted, and thousands of them may lead to one long string.
+ * Turns the strings at the paths in `dates` back into Dates, in place. It skips a path that holds
+ * no date, as after another tool's edit. It also skips long strings, because the paths are
+ * untrusted and thousands of them may lead to the same string.
  */
 export function withDates(value: unknown, dates: unknown): unknown {
   if (!Array.isArray(dates)) return value

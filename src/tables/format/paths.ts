@@ -22,10 +22,10 @@ export const NAME = /^[\w-]{1,64}$/
 export const dueOf = (queue: string): string => `${queue}~due`
 export const runningOf = (queue: string): string => `${queue}~running`
 export const deadOf = (queue: string): string => `${queue}~dead`
-/** Every deletion writes this key, because a range comparison cannot see deleted keys. */
+/** The key that each deletion in a table rewrites, as range comparisons cannot see deleted keys. */
 export const deletionMarkOf = (folder: string): string => `${folder}~deleted`
 export const folderOf = (path: string): string => path.slice(0, path.indexOf('/'))
-/** Each cron job is its own queue, since an instance may have handlers for only some of them. */
+/** Returns a job's queue. Each cron job has its own, as an instance may run only some of them. */
 export const queueOf = (path: string): string =>
   folderOf(path) === CRONS ? `${path.slice(CRONS.length + 1)}~cron` : folderOf(path)
 export const deadPathOf = (path: string): string =>
@@ -36,7 +36,7 @@ const PLAIN = /^[&-~]*$/
 const DIGITS = 16
 const COMPLEMENT = 10n ** BigInt(DIGITS)
 
-/** The half-open range of paths [from, to), within one folder. */
+/** A half-open key range [from, to), within one table, index or queue. */
 export interface Span {
   readonly from: string
   readonly to: string
@@ -44,7 +44,7 @@ export interface Span {
 
 export const contains = ({ from, to }: Span, path: string): boolean => from <= path && path < to
 export const successorOf = (path: string): string => `${path}\0`
-/** The span of all paths with this prefix. The byte 0xff never occurs in UTF-8. */
+/** The range of all keys with this prefix. The byte 0xff never occurs in UTF-8. */
 export const startingWith = (from: string): Span => ({ from, to: `${from}\xff` })
 
 /** True if a key needs no escaping, which is the common case. */
@@ -57,7 +57,7 @@ export function pathOf(table: string, key: Key): string {
     const message = `a key must be a string, a safe integer or a tuple of them, not ${inspect(key)}`
     throw new TablesError('Invalid', message, { table })
   }
-  // Escaping only makes a key longer.
+  // Reject a huge key before encoding it. Escaping can only make it longer.
   const length = parts.reduce<number>((sum, part) => sum + String(part).length, 0)
   if (length > 8 * KEY_BYTES_MAX) {
     const message = `the key has ${length} characters, and the limit is ${KEY_BYTES_MAX} bytes`
@@ -100,7 +100,7 @@ export function spanOf(table: string, options: ListOptions<Key>): Span {
   return after === undefined || after === null ? span : beyond(span, pathOf(table, after), reverse)
 }
 
-/** Narrows a span by a range. `of` maps a bound to a span, since it may be a partial tuple. */
+/** Narrows a key range by a query's bounds. `of` returns the keys that one bound covers. */
 export function bounded<B>(span: Span, range: Range<B>, of: (bound: B) => Span) {
   const { equals, gt, gte, lt, lte } = range
   let { from, to } = span
@@ -112,7 +112,7 @@ export function bounded<B>(span: Span, range: Range<B>, of: (bound: B) => Span) 
   return { from, to }
 }
 
-/** Returns what is left of a span after a page that ends with this path. */
+/** Returns the rest of a key range after a page whose last key is `last`. */
 export function beyond({ from, to }: Span, last: string, reverse = false): Span {
   return reverse ? { from, to: earlier(to, last) } : { from: later(from, successorOf(last)), to }
 }
@@ -132,9 +132,9 @@ function isPart(part: unknown): part is string | number {
 }
 
 /**
- * Escapes all characters up to `%`. That preserves their order, and lets `!`, `#` and `$` sort
- * before any text. Lone surrogates are escaped too, since UTF-8 would map them all to one
- * character.
+ * Encodes one part of a key. It escapes all characters up to `%`, which preserves their order and
+ * lets the separators `!`, `#` and `$` sort before any text. Lone surrogates are escaped too, since
+ * UTF-8 would map them all to one character.
  */
 export function encodePart(part: string | number): string {
   if (typeof part === 'number')

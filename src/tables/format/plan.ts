@@ -44,10 +44,10 @@ export function checkPattern(name: string, { pattern, timezone }: Pattern): void
     throw invalid(`the pattern ${inspect(pattern)} matches no date`)
 }
 
-/** Returns the job with a new pattern from `time` on. A run that is due or started is kept. */
+/** Returns the cron job with a new pattern from `time` on. A run that is due or started is kept. */
 export function replanned(job: StoredJob, pattern: Pattern, time: number, now: number): StoredJob {
   const { last, next: before } = planOf(job)
-  // The instance that started the last run may have a faster clock.
+  // Never schedule before the last run, which an instance with a faster clock may have started.
   const from = Math.max(time, Date.parse(last ?? '') || 0)
   const next = before !== undefined && before <= dateOf(now) ? before : firstAfter(pattern, from)
   const data = { ...pattern, last, next }

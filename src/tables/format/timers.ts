@@ -4,7 +4,7 @@
  */
 import { dueOf, EXPIRY, queueOf, type Span, startingWith } from './paths.js'
 
-/** Later dates have more digits, and would sort first. */
+/** The end of the year 9999. Later ISO dates begin with `+`, and would sort first. */
 const TIME_MAX = 253_402_300_799_999
 const DATE_LENGTH = '1970-01-01T00:00:00.000Z'.length
 const TIMED = /^\{"(expires|due)":"([\d:.TZ-]{24})"/
@@ -22,7 +22,7 @@ export function isOverdue(text: string | undefined, now: number): boolean {
   return date !== undefined && Date.parse(date) <= now
 }
 
-/** Returns the timer that belongs to a value, if it has a time. */
+/** Returns the timer key for a stored value, if the value has a due time or an expiry time. */
 export function timerOf(path: string, text: string | undefined): string | undefined {
   const [, field, date] = TIMED.exec(text ?? '') ?? []
   if (field === undefined) return undefined

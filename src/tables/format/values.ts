@@ -16,7 +16,10 @@ export interface Storable extends Serialized {
   readonly isAsGiven?: true
 }
 
-/** Prefers to store the schema's output, which fixes random defaults and omits unknown fields. */
+/**
+ * Validates a value, and returns what to store. It prefers the schema's output to its input,
+ * because the output has fixed values for random defaults and omits unknown fields.
+ */
 export function storableOf(
   value: unknown,
   schema: Schema<unknown> | undefined,
@@ -61,7 +64,7 @@ export interface Outcome {
   readonly rejected: readonly (readonly string[])[]
 }
 
-/** Like `validate`, but a rejection does not pay for an error and its stack trace. */
+/** Runs the schema. Unlike `validate`, it creates no costly Error if the value is rejected. */
 export function outcomeOf(value: unknown, schema: Schema<unknown>): Outcome {
   try {
     const result = schema['~standard'].validate(value)

@@ -1,6 +1,7 @@
 /**
- * Finds violations of unique indexes that may not be stored yet. A large table's values would not
- * fit into the heap, so it keeps an 8-byte hash of each. A second pass finds the colliding rows.
+ * Finds the rows that would violate a unique index, even if the index does not exist yet. A large
+ * table's values would not fit into the heap, so the first pass keeps an 8-byte hash of each. A
+ * second pass finds the rows whose hashes collide.
  */
 import { createHash } from 'node:crypto'
 import type { RewriteReport } from '../api/rewrite-api.js'
@@ -31,7 +32,7 @@ export class DuplicateSearch {
     }
   }
 
-  /** `again` must yield the same rows a second time. It is consumed only as far as needed. */
+  /** Returns the duplicates. `again` must yield the same rows a second time, and is read lazily. */
   async finish(
     again: AsyncIterable<readonly { path: string; text?: string }[]>,
     pairsMax: number,

@@ -1,7 +1,6 @@
 /**
- * Fills, checks or drops an index, one batch at a time. A stored cursor records the progress. It
- * first moves through the rows, to write their entries, and then through the entries, to check
- * them.
+ * Builds, checks or drops an index, one batch at a time. A stored cursor records the progress. It
+ * first scans the rows to write their index entries, and then scans the entries to check them.
  */
 import { compare, op } from '../../client/etcd/txn.js'
 import { TablesError } from '../api/errors.js'
@@ -23,7 +22,7 @@ import { membersOf } from '../format/values.js'
 import type { Budget } from '../store/budget.js'
 import { type Entry, nested } from '../store/store.js'
 
-/** Entries have no value, so a batch takes this many of them instead of each row. */
+/** Index entries have no value, so a batch of entries is this many times as long as one of rows. */
 const ENTRIES_PER_ROW = 4
 
 export const progressOf = ({ table, name }: Named): string => `${INDEXES}/${table}/${name}`
@@ -127,8 +126,9 @@ function listFrom(
 }
 
 /**
- * Returns the entries whose rows fit into the batch, and the stale ones among them. `repeated` ends
- * the previous batch. It is exempt from the byte budget, or one large row would stall the work.
+ * Checks index entries against their rows. Returns the entries whose rows fit into the batch, and
+ * the stale ones among them. `repeated` is the last entry of the previous batch. Its row does not
+ * count towards the byte budget, because otherwise one large row would stall the scan.
  */
 export async function compareWithRows(
   run: Run,

@@ -22,7 +22,10 @@ export async function listIndexes(engine: Engine, options?: CallOptions) {
   return structuredClone(await engine.read(({ run }) => readCatalog(run), options)) ?? []
 }
 
-/** Puts an index into `state`, and waits until it leaves it. Returns false if it is absent. */
+/**
+ * Sets an index's state, and waits until the resulting work is done. Returns false if the index
+ * does not exist.
+ */
 export async function goThrough(
   engine: Engine,
   named: Named,
@@ -43,7 +46,7 @@ export async function goThrough(
   return true
 }
 
-/** Compares rows with entries, and entries with rows. Each batch has its own revision. */
+/** Checks rows against index entries and vice versa. Each batch is read at its own revision. */
 export async function verifyIndex(
   engine: Engine,
   { schema, ...named }: Named & { readonly schema?: Schema<unknown> | undefined },

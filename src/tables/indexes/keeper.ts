@@ -1,6 +1,7 @@
 /**
- * Background index maintenance: adds a layout's indexes to the catalog, maintains the 0.4.0 fence,
- * and fills or drops indexes. Every instance runs it, but backs off while another makes progress.
+ * Background index maintenance: adds a layout's indexes to the catalog, builds or drops indexes,
+ * and locks out 0.4.0 writers (engine/fence.ts). Every instance runs it, but backs off while
+ * another instance makes progress.
  */
 import { hasKind, TablesError } from '../api/errors.js'
 import type { StoredIndex } from '../api/index-api.js'
@@ -17,7 +18,10 @@ import { type Advance, advance, progressOf } from './filling.js'
 
 /** The retry delay, and the minimum delay before rechecking another instance's progress. */
 const RETRY_MS = 1_000
-/** A call's first waits end when the work is done. Later ones back off, for stale reads. */
+/**
+ * A call that needs an index is woken this many times as soon as maintenance is idle. After that it
+ * only backs off, because a stale read may not see the finished index yet.
+ */
 const PROMPT_WAITS = 8
 /** The maximum number of problems reported per index. */
 const FINDINGS_MAX = 20
@@ -26,11 +30,11 @@ export class Keeper {
   /** Called once for each declared index that is found not to be ready. */
   onUnready: (index: Definition) => void = () => {}
   readonly #unready = new Set<Definition>()
-  /** True while the layout is only used for a dry run. Undefined until the first relevant call. */
+  /** True while the layout only serves a dry run, which adds no indexes. Undefined at first. */
   #isTrial: boolean | undefined
   /** True if a hot reload has opened the same tables from a newer copy of the module. */
   isReplaced = false
-  /** The declared indexes that were dropped after this instance was replaced. */
+  /** The declared indexes that were dropped after a hot reload had replaced this instance. */
   readonly abandoned = new Set<Definition>()
   readonly #engine: Engine
   readonly #sleeper = new Sleeper()
@@ -42,10 +46,10 @@ export class Keeper {
   readonly #seen = new WeakSet<Definition>()
   /** The error of the last step, if it failed. */
   #failure: unknown
-  /** The cursor that this instance last wrote or saw. */
+  /** The progress of the current index build, as this instance last wrote or read it. */
   #progress: string | undefined
   #findings = 0
-  /** Whether the store is known to have a catalog. Until then, the keeper does not poll. */
+  /** Whether the store is known to have an index catalog. Until then, maintenance does not poll. */
   #hasCatalog = false
   /** True if nothing had been written to the tables at the first check. */
   #wereEmpty: boolean | undefined
@@ -60,7 +64,7 @@ export class Keeper {
     return this.#isTrial ? [] : this.#declared.filter((index) => !this.abandoned.has(index))
   }
 
-  /** Resolves when the tables are closed. */
+  /** Maintains the indexes in the background. Resolves when the tables are closed. */
   async follow(declared: readonly Definition[]): Promise<void> {
     const engine = this.#engine
     const { closed } = engine
@@ -104,7 +108,7 @@ export class Keeper {
     this.endTrial()
     this.#sleeper.wake()
     let wake = (): void => {}
-    // Also wait for the keeper's wake-up, because the pause never ends under fake timers.
+    // Also resume when maintenance becomes idle, because `pause` never ends under fake timers.
     await new Promise<void>((resolve) => {
       wake = resolve
       if (waits < PROMPT_WAITS) this.#waiting.add(wake)
@@ -141,7 +145,7 @@ export class Keeper {
     }
   }
 
-  /** `findings` is null if another instance has advanced the cursor. */
+  /** Does one batch of maintenance. `findings` is null if another instance made progress. */
   async #step(
     run: Run,
     begin: (run: Run) => Batch,
@@ -190,8 +194,9 @@ export class Keeper {
   }
 
   /**
-   * After a hot reload, the old module must not recreate a dropped index. It still adds each index
-   * once, since an application may also open its tables twice, with two layouts.
+   * Stops recreating the indexes that were dropped after a hot reload replaced this instance. A
+   * replaced instance still adds each index once, since an application may also open its tables
+   * twice, with two layouts.
    */
   #abandonDropped(all: readonly StoredIndex[]): void {
     for (const index of this.#declared) {
@@ -210,7 +215,7 @@ export class Keeper {
   }
 }
 
-/** Resets the index's cursor, and returns the index with the new state. */
+/** Resets the index's stored progress, and returns the index with the new state. */
 export function restart(run: Run, index: StoredIndex, state: StoredIndex['state']): StoredIndex {
   run.set(progressOf(index), undefined)
   return { ...index, state }

@@ -24,7 +24,7 @@ import {
   type WorkerConfig,
 } from './failures.js'
 
-/** `finish` has no deadline, so this limit stops a function that always conflicts. */
+/** How often `finish` may rerun its function after conflicts. It has no deadline to stop it. */
 const FINISH_RUNS_MAX = 100
 
 export type Handler = (
@@ -35,12 +35,12 @@ export type Handler = (
 
 export interface Claim {
   readonly path: string
-  /** The job's stored value after the claim. `due` is its due time before the claim. */
+  /** The job's stored value after it was claimed. */
   readonly text: string
   readonly due: string | undefined
   readonly token: string
   readonly attempt: number
-  /** When the claim expires unless it is renewed. */
+  /** The time at which the claim expires unless it is renewed. */
   readonly until: number
   /** The number of consecutive claims of this job that expired before this one. */
   readonly lost: number
@@ -59,7 +59,7 @@ export class Attempt {
   #finished: Promise<void> | undefined
   #isFinishing = false
   #isHandling = false
-  /** The handler has accessed its signal. Otherwise an abort cannot be why it returned. */
+  /** True if the handler has accessed its abort signal, and so may have returned early on abort. */
   #hasUsedSignal = false
   #isCutOff = false
   #isReleased = false
@@ -74,19 +74,22 @@ export class Attempt {
     this.#until = claim.until
   }
 
-  /** `claimsNext` returns whether the job's completion should commit with the next claims. */
+  /**
+   * Runs the handler, then records the outcome. `claimsNext` returns whether to commit the job's
+   * completion together with the claims of the worker's next jobs.
+   */
   async run(handler: Handler, claimsNext: () => boolean): Promise<void> {
     const { signal } = this.#abort
     try {
-      // The claim may have committed long before its response arrived.
+      // Renew the claim first if it is half expired: its response may have been delayed.
       if (this.#leftMs < this.#config.claimMs / 2) await this.#renew()
       signal.throwIfAborted()
       await this.#handle(handler)
       if (this.#finished === undefined && this.#hasUsedSignal) signal.throwIfAborted()
-      // A `finish` that failed fails the attempt, even if the handler has not noticed.
+      // If the handler's `finish` failed, the attempt fails even if nobody awaited that call.
       await (this.#finished ?? this.#end(claimsNext()))
     } catch (error) {
-      // A `finish` that is in flight may still commit.
+      // Wait for any `finish` in flight, because it may still commit.
       await this.#finished?.catch(() => {})
       this.#stopRenewing()
       // Report the handler's error even if the job is completed or belongs to another worker.
@@ -135,7 +138,7 @@ export class Attempt {
       return this.#finished
     }
     this.#renewals = setInterval(() => {
-      // A renewal would conflict with a `finish` that is in flight.
+      // Postpone the renewal while `finish` is in flight, because the two would conflict.
       const canWait = this.#isFinishing && this.#leftMs > this.#config.claimMs / 2
       if (!canWait && !this.#isRenewing) void this.#renew()
     }, this.#config.claimMs / 3)
@@ -163,7 +166,7 @@ export class Attempt {
     })
   }
 
-  /** Extends the claim. If another job has replaced this one, delays that job instead. */
+  /** Extends the claim. If a job with the same id has replaced this one, postpones that job. */
   async #renew(): Promise<void> {
     const { path, token } = this.#claim
     this.#isRenewing = true
@@ -177,7 +180,7 @@ export class Attempt {
       if (holderOf(job) === token) this.#until = until
       else this.#stopRenewing()
       if (job.claim === token) this.#watchDeadline()
-      // During `finish`, a missing claim may mean success. If not, `finish` reports the loss.
+      // The claim is gone. During `finish` that may mean success, so let `finish` report any loss.
       else if (!this.#isFinishing) this.#lose(job)
     } catch (error) {
       if (hasKind(error, 'Closed')) this.#abort.abort(error)
@@ -199,7 +202,10 @@ export class Attempt {
     this.#renewals = undefined
   }
 
-  /** Handles a lost claim. `job` is the stored job, or null on expiry. Only expiry is reported. */
+  /**
+   * Aborts the attempt because its claim is lost, and reports an error if the claim expired. `job`
+   * is the job as now stored, or null if the claim's deadline passed locally.
+   */
   #lose(job: StoredJob | null): TablesError {
     const hasExpired =
       !this.#isReleased && (job === null || job.claim !== undefined || this.#leftMs <= 0)
@@ -215,7 +221,10 @@ export class Attempt {
     return error
   }
 
-  /** Completes the job. Without new claims, it uses the claim queue, which runs no user code. */
+  /**
+   * Completes the job. If `isWithClaim`, this commits together with the claims of the next jobs.
+   * Otherwise it uses the commit queue for claims, where no application code can delay it.
+   */
   async #end(isWithClaim: boolean): Promise<void> {
     try {
       if (isWithClaim) return await this.#finishQueued(null)
@@ -240,7 +249,7 @@ export class Attempt {
     const ending = async (transaction: Transaction): Promise<StoredJob | null> => {
       const job = jobOf(await transaction.get(path))
       const isOwn = job.claim === token
-      // If another worker only marked the job as dead, it has not rerun it, so finishing is safe.
+      // A lost claim may still finish if the job was only marked as dead, as nobody has rerun it.
       if (!isOwn && jobOf(await transaction.get(deadPathOf(path))).claim !== token) return job
       // Complete the job first, so that `change` can add a successor with the same id.
       if (isOwn) end(transaction, path, job)
@@ -257,7 +266,10 @@ export class Attempt {
     this.#stopRenewing()
   }
 
-  /** Schedules a retry, marks the job as dead, or releases its replacement. Returns the report. */
+  /**
+   * Records a failed attempt: schedules a retry, marks the job as dead, or unblocks the job that
+   * has replaced it. Returns the error to report.
+   */
   async #release(cause: unknown): Promise<unknown> {
     const { path, token, attempt, due } = this.#claim
     const { attempts, deadTtlMs: ttlMs } = this.#config

@@ -28,7 +28,7 @@ export async function storeCron(engine: Engine, path: string, pattern: Pattern):
   }
   for (let failures = 0; ; await pause(failures++)) {
     try {
-      // Use the application's lane, so that a later `removeCron` commits after this write.
+      // Queue with the application's writes, so that a later `removeCron` commits after this write.
       await engine.background('calls', engine.closed, change)
       return
     } catch (error) {

@@ -14,7 +14,7 @@ const PAUSE_MS_MIN = 1_000
 const PAUSE_MS_MAX = 3_600_000
 const ERROR_LENGTH_MAX = 1_000
 const STACK_LENGTH_MAX = 4_000
-/** Used instead of `instanceof`, since `require` and `import` may load two copies of the class. */
+/** Marks a PermanentError. `instanceof` fails if `require` and `import` load two copies of it. */
 const PERMANENT = Symbol.for('quorate.PermanentError')
 
 /**
@@ -81,7 +81,10 @@ export interface FinalFailure {
   readonly stack?: string | undefined
 }
 
-/** Marks a job as dead, and returns the error to report. An expired claim may still finish it. */
+/**
+ * Marks a job as dead, and returns the error to report. A handler whose claim has expired can still
+ * finish the job afterwards.
+ */
 export function markDead(
   transaction: Transaction,
   path: string,
@@ -95,7 +98,7 @@ export function markDead(
   const dead = { expires, ...payloadOf(job), attempts, error, failed: dateOf(at), stack, claim }
   end(transaction, path, job)
   transaction.set(deadPathOf(path), textOf(dead))
-  // A stack trace is optional, so it must not use the reserve of a full store.
+  // A stack trace is optional, so it must not use the space that a full store keeps in reserve.
   if (stack !== undefined) transaction.run.needsSpace = true
   const message = `the job is dead after attempt ${attempts}: ${error}`
   return new TablesError('JobDead', message, { ...placeOf(path), cause })
@@ -119,7 +122,10 @@ export function failureOf(job: StoredJob): Omit<DeadJob, 'id' | 'data'> {
 export const errorOf = (cause: unknown): string =>
   (messageOf(cause) || String(cause)).slice(0, ERROR_LENGTH_MAX)
 
-/** Includes the causes, but no other properties: a request's error may contain credentials. */
+/**
+ * Returns the stack traces of an error and its causes. It omits all other properties, because the
+ * error of an HTTP request may contain credentials.
+ */
 export function stackOf(error: unknown): string | undefined {
   let text = ''
   for (let one = Object(error); typeof one.stack === 'string'; one = Object(one.cause)) {

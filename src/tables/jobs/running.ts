@@ -1,14 +1,14 @@
 /**
  * Tracks an instance's running jobs across all queues. A job whose claim expired may have crashed
- * its process. Its next attempt therefore runs alone, so that it cannot use up other jobs'
- * attempts.
+ * its process. Its next attempt therefore runs alone, so that another crash cannot use up the
+ * attempts of other jobs.
  */
 import { TIMER_MS_MAX } from '../../base/timers.js'
 
 export interface Started {
   readonly worker: Wake
   readonly isAlone: boolean
-  /** When other jobs stop waiting for this one, which may never end (`performance.now` clock). */
+  /** The `performance.now` time at which other jobs stop waiting for this job, in case it hangs. */
   readonly blocksUntil: number
 }
 
@@ -21,18 +21,21 @@ export class RunningJobs {
   readonly workers = new Set<Wake>()
   #claims = 0
   #alone: Started | null = null
-  /** The worker whose next job must run alone. Other workers do not claim until it has started. */
+  /** The worker whose next job must run alone. No other worker claims until that job starts. */
   #waiting: Wake | null = null
   #aloneSince = 0
   /** The workers that could not claim a due job because another job was running alone. */
   readonly #heldUp = new Set<Wake>()
-  /** Until this time, other queues may catch up: a crash can leave many jobs that run alone. */
+  /**
+   * Until this time no job starts running alone, so that other queues can catch up. One crash can
+   * leave many jobs that must run alone.
+   */
   #sharedUntil = 0
   #timer: NodeJS.Timeout | undefined
 
   /**
-   * Returns whether the worker may claim now, and otherwise wakes it when that may have changed.
-   * `isBlocked` is true if the worker's next job must run alone.
+   * Returns whether the worker may claim jobs now. If not, the worker is woken when it should ask
+   * again. `isBlocked` is true if the worker's next job must run alone.
    */
   allows(worker: Wake, isBlocked: boolean): boolean {
     const waitMs = this.#allowedAt(worker, isBlocked) - performance.now()
@@ -49,7 +52,7 @@ export class RunningJobs {
     return this.#alone === null && this.#waiting === null
   }
 
-  /** Tracks a claim transaction. `claim` must start the claimed jobs before it resolves. */
+  /** Runs and tracks a transaction that claims jobs. `claim` must start them before it resolves. */
   async claiming<R>(worker: Wake, claim: (mayRunAlone: boolean) => Promise<R>): Promise<R> {
     const mayRunAlone = this.#waiting === worker
     this.#claims++

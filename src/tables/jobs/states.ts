@@ -1,6 +1,6 @@
 /**
- * Counts and lists a queue's jobs by state, without needing a layout. Timers show which jobs are
- * due, and running jobs have a mark, so counting does not read the jobs themselves.
+ * Counts and lists a queue's jobs by state, without needing a layout. Each job has a timer key that
+ * sorts by due time, and each running job has a marker key, so counting reads no job data.
  */
 import { inspect } from 'node:util'
 import type { DeadJob, Key, ListOptions } from '../api/api.js'
@@ -82,7 +82,8 @@ export function listDead(
 }
 
 function spansOf({ transaction, now }: Scope, queue: string) {
-  // A commit could not validate these reads: timers have no deletion mark, and time changes states.
+  // Reject this in a write, whose commit could not validate the reads: deletions of timer keys are
+  // not detected, and jobs change state as time passes.
   if (!transaction.run.isReadOnly) {
     const message = 'jobs can be counted and listed only in `read` or `watch`, not in a write'
     throw new TablesError('Invalid', message, { table: queue })
@@ -90,18 +91,19 @@ function spansOf({ transaction, now }: Scope, queue: string) {
   return spansOfQueue(queue, now())
 }
 
-/** Makes a live query run again when the next timer is due, or an earlier one is added. */
+/** Makes a live query run again when the next delayed job is due, or an earlier one is added. */
 async function followTime({ transaction }: Scope, later: Span): Promise<void> {
   if (transaction.validUntil === null) return
   const { run } = transaction
-  // Use `peek`: with `list`, each change of this timer would resend an unchanged result.
+  // Read with `peek`, which is not tracked. Otherwise each change of this timer key would make the
+  // live query resend an unchanged result.
   const [next] = await run.peek(later.from, (snapshot) => snapshot.list(later, 1))
   run.listings.push({ ...later, to: next?.path ?? later.to, isCompared: false, isEmpty: true })
   const dueAt = Date.parse(parseTimer(next?.path ?? '').date)
   if (dueAt < transaction.validUntil) transaction.validUntil = dueAt
 }
 
-/** Returns the timers of running jobs. Skips the stale marks of jobs that 0.4.0 has cancelled. */
+/** Returns the timer keys of running jobs. Skips stale markers, left when 0.4.0 cancels a job. */
 async function claimsOf(run: Run, queue: string, span: Span): Promise<string[]> {
   const marks = await run.list(span, { limit: Number.POSITIVE_INFINITY })
   const timers = marks.map(([mark]) => dueOf(queue) + mark.slice(runningOf(queue).length))

@@ -35,7 +35,7 @@ const BATCH_MAX = 36
 const BATCH_BYTES = 100_000
 /** Up to this many jobs of the same millisecond run in the order in which they were added. */
 const ORDERED_MAX = 256
-/** One group can hold this many job completions and the same number of new claims. */
+/** The highest concurrency at which job completions and the next claims fit into one commit. */
 const ENDING_MAX = 16
 const STALE_MARKS_MAX = 100
 const ALONE_MS_MAX = 3_600_000
@@ -48,9 +48,9 @@ interface Batch {
   readonly claims: Claim[]
   /** An error to report for each expired claim that was found. */
   readonly reports: TablesError[]
-  /** The timers that the transaction has handled. */
+  /** The timer keys of the due jobs that the transaction has handled. */
   readonly taken: Set<string>
-  /** The timer of a job that must run alone, if such a job ended the batch. */
+  /** The timer key of the job that ended the batch because it must run alone, or null. */
   blocked: string | null
   rest: string
 }
@@ -74,7 +74,7 @@ export class QueueWorker {
   /** The number of jobs to read per batch. It adapts to their size, to waste few reads. */
   #batchLength = 4
   #blocked: string | null = null
-  /** The folder of running marks, until the first claim has deleted the stale ones. Then null. */
+  /** The key prefix of the queue's running-job markers. Null once the stale ones were deleted. */
   #uncleared: string | null
 
   constructor(
@@ -116,7 +116,7 @@ export class QueueWorker {
     return queue === this.#queue && this.#closed === null
   }
 
-  /** A repeated call can only shorten the grace period. */
+  /** Stops claiming, and gives running jobs `graceMs` to end. Later calls can only shorten that. */
   close(graceMs: number): Promise<void> {
     this.schedule.stop()
     const endsAt = performance.now() + graceMs
@@ -159,8 +159,9 @@ export class QueueWorker {
   }
 
   /**
-   * Returns the number of free concurrency slots. A job's slot is free once this run sees its
-   * completion, committed or in the same group. A crash thus leaves at most `concurrency` claims.
+   * Returns the number of free concurrency slots. A job's slot is free once this transaction sees
+   * the job's completion, committed or in the same group commit. A crash therefore leaves at most
+   * `concurrency` claimed jobs.
    */
   async #freeSlots(run: Run, ending: readonly Claim[]): Promise<number> {
     const texts = await run.allBefore(ending.map(({ path }) => path))
@@ -186,7 +187,7 @@ export class QueueWorker {
 
   async #claimSome(transaction: Transaction, due: Span, limit: number, mayRunAlone: boolean) {
     const { run } = transaction
-    // A stale listing is fine: the schedule learns of newer timers later, from the same store.
+    // A stale list of due timers is fine: the schedule's watch reports newer timers later.
     run.acceptsOldHints = true
     const [{ listed, next }] = await Promise.all([
       dueTimers(run, due, limit),
@@ -205,7 +206,7 @@ export class QueueWorker {
       batch.taken.add(timer)
       bytes += timer.length + Buffer.byteLength(text)
     }
-    // Mark the name as a queue, so that tools can tell a drained queue from an emptied table.
+    // Write a key that only queues have, so that tools can tell an empty queue from an empty table.
     if (this.#uncleared !== null && batch.claims.length > 0 && NAME.test(this.#queue))
       run.set(deletionMarkOf(deadOf(this.#queue)), '')
     if (bytes > 0)
@@ -215,7 +216,7 @@ export class QueueWorker {
     return batch
   }
 
-  /** Deletes the running marks that 0.4.0 leaves when it cancels, replaces or takes over a job. */
+  /** Deletes the running-job markers left when 0.4.0 cancels, replaces or takes over a job. */
   async #clearMarks(transaction: Transaction): Promise<void> {
     const folder = this.#uncleared
     if (folder === null) return
@@ -234,7 +235,7 @@ export class QueueWorker {
     const until = now + this.#config.claimMs
     const made = Number(job.attempts) || 0
     const hasExpired = job.claim !== undefined && !job.cutOff
-    // If its handler is still running in this process, as after an outage, just renew the claim.
+    // If the job's handler is still running in this process, as after an outage, renew its claim.
     if (this.#running.jobs.has(holderOf(job) ?? ''))
       transaction.set(path, textOf(renewed(job, until)))
     else if (made >= this.#config.attempts) {
@@ -289,14 +290,16 @@ export class QueueWorker {
 }
 
 /**
- * Returns the `next` timers to take, and all `listed` timers, which include more if more are due.
- * The commit validates only the jobs that are taken, so new timers cause no conflict.
+ * Lists the timer keys of due jobs. `next` has the first `limit` of them in execution order, and
+ * `listed` has all that were read. The commit does not validate the list, so new jobs cause no
+ * conflict.
  */
 async function dueTimers(run: Run, due: Span, limit: number) {
   let page = await run.list(due, { limit: limit + 1, isCompared: false })
   const dateAt = (at: number) => parseTimer(page[at]?.[0] ?? '').date
   const date = dateAt(limit - 1)
-  // If timers have positions, the first job can be anywhere in its millisecond, so read them all.
+  // If the page ends within a millisecond whose jobs have stored positions, read the rest of that
+  // millisecond: the job that was added first can sort anywhere in it.
   if (
     page.length > limit &&
     dateAt(limit) === date &&

@@ -1,11 +1,17 @@
-/** Finds an update's base: an input in the current shape that reads like the stored row. */
+/**
+ * Finds the base into which `update` merges: a row in the schema's current shape that the schema
+ * parses to the same output as the stored row.
+ */
 import { TablesError } from '../api/errors.js'
 import { isAlike, isEqual } from '../format/equality.js'
 import { type Fields, merged, type Path, picked } from '../format/fields.js'
 import { fieldOf, isPlainObject, serialize } from '../format/json.js'
 import { CONFIRMATIONS, type Reading, TRIES_MAX } from './reading.js'
 
-/** Starts from the schema's output, and uses stored values where it would reject or change that. */
+/**
+ * Returns the row into which an update is merged. It starts from the schema's output, and uses the
+ * stored value of each field whose output the schema would reject or transform again.
+ */
 export function baseOf(old: Reading): Fields | undefined {
   const { input: stored, output: read } = old
   if (!isPlainObject(stored) || !isPlainObject(read)) return undefined
@@ -23,7 +29,8 @@ export function baseOf(old: Reading): Fields | undefined {
   if (isEqual(first.output, read)) return start
   let base: Fields | undefined = corrected(old, start, (row) => old.of(row).rejected)
   if (!isAccepted(base)) {
-    // A union does not report which field it rejects. Try stored values last: they may be outdated.
+    // A union schema does not report which field it rejects, so try several candidates. Try the
+    // stored values last, because they may be outdated.
     const changed = differing.filter((name) => Object.hasOwn(stored, name)).slice(0, TRIES_MAX)
     const retyped = asStored(
       start,
@@ -43,7 +50,7 @@ export function baseOf(old: Reading): Fields | undefined {
   return old.isSameWith(base, CONFIRMATIONS) ? base : undefined
 }
 
-/** The fallback base: the stored row, with renamed or converted fields replaced by their output. */
+/** The fallback for `baseOf`: the stored row, plus the fields that the schema adds or renames. */
 export function storedBaseOf(old: Reading): Fields {
   const stored: Fields = Object(old.input)
   if (!isPlainObject(old.output)) return stored
@@ -58,7 +65,10 @@ export function storedBaseOf(old: Reading): Fields {
   )
 }
 
-/** Resets each wrong field to its stored source. `wrongIn` returns null if it cannot tell. */
+/**
+ * Resets each field that `wrongIn` reports to the stored value from which it derives. `wrongIn`
+ * returns null if it cannot tell which fields are wrong.
+ */
 function corrected(
   old: Reading,
   start: Fields,
@@ -76,7 +86,10 @@ function corrected(
   }, start)
 }
 
-/** A field that is not stored comes from a default, or from a field that reads omit. */
+/**
+ * Returns variants of `row`, one for each stored value from which the field `name` may derive. A
+ * field that is not stored comes from a default, or from a stored field that the schema omits.
+ */
 function withSourcesOf(name: string, row: Fields, old: Reading): Fields[] {
   const stored = Object(old.input)
   const others = Object.hasOwn(stored, name) ? [] : old.omitted.slice(0, TRIES_MAX)

@@ -41,7 +41,7 @@ export function queriesOf(
   const { table } = index
   const folder = `${entriesOf(index)}/`
 
-  /** If the index is probably ready, the readiness check shares a request with the read. */
+  /** Runs `read` once the index is built. If it was already built, rechecks that in parallel. */
   async function whenReady<T>(read: (pending: Writes) => Promise<T>): Promise<T> {
     const ready = indexing.requireReady(index)
     const last = run.snapshot.store.catalog?.indexes.find((one) => isNamed(one, index))
@@ -58,7 +58,7 @@ export function queriesOf(
       const texts = await transaction.getAll(entries.map((entry) => rowPathOf(index, entry)))
       for (const [nth, entry] of entries.entries()) {
         const [path, text] = [rowPathOf(index, entry), texts[nth]]
-        // Another tool may have changed the row without its entry.
+        // Skip a stale entry: another tool may have changed the row without updating the index.
         if (text !== undefined && storedEntryOf(index, path, membersOf(text)) === entry)
           found.push({ entry, key: keyOf(path), text })
       }
@@ -66,7 +66,7 @@ export function queriesOf(
     return { listed: listed.map(([entry]) => entry), found }
   }
 
-  /** Reads `ahead` extra entries, to find out whether more follow. */
+  /** Returns one page of rows. It reads `ahead` extra index entries to find out if more follow. */
   async function page(options: Options, ahead: 0 | 1) {
     const unknown = checkQuery(table, options)
     if (unknown.length > 0) await refuseFields(transaction, table, schema, unknown)

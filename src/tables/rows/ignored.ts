@@ -1,4 +1,4 @@
-/** Rejects an update that would commit without giving a named field its value. */
+/** Rejects an `update` if the schema would silently ignore or change a value that it sets. */
 import type { Schema } from '../api/api.js'
 import { type Place, TablesError } from '../api/errors.js'
 import { isEqual } from '../format/equality.js'
@@ -26,7 +26,7 @@ const isBlank = (value: unknown): boolean => value === undefined || value === nu
 const readAt = ({ output }: Reading, path: Path): unknown =>
   path.reduce((holder, step) => Object(holder)[step], output)
 
-/** Throws if a named field would read as before instead of as given, with or without the value. */
+/** Throws if the schema ignores a value that the update sets, so that the field reads as before. */
 export function refuseIgnored(old: Reading, next: Reading, fields: Fields, place: Place): void {
   const isUnchanged = ({ path, value }: Field) =>
     path.every((step) => typeof step === 'string') &&
@@ -40,7 +40,8 @@ export function refuseIgnored(old: Reading, next: Reading, fields: Fields, place
     const isSame = (other: Reading) =>
       other.output !== undefined && isEqual(readAt(other, path), read)
     if (!isSame(readWith(path, undefined))) continue
-    // A blank value resets a default. It is lost only if an omitted field still supplies the old value.
+    // A blank value just resets the field to its default. That is an error only if a stored field
+    // that the schema omits, such as an old name, still supplies the old value.
     const others = isBlank(value) ? next.omitted : Object.keys(Object(next.input))
     const source = others.slice(0, TRIES_MAX).find((name) => {
       if (Object.hasOwn(fields, name)) return false
@@ -60,7 +61,7 @@ export function refuseIgnored(old: Reading, next: Reading, fields: Fields, place
   }
 }
 
-/** Whether an ordinary coercion explains the value that is read. */
+/** Whether an ordinary coercion, such as trimming, turns `given` into `read`. */
 function isEquivalent(given: unknown, read: unknown): boolean {
   const textOf = (value: unknown) =>
     String(value ?? '')
@@ -72,7 +73,8 @@ function isEquivalent(given: unknown, read: unknown): boolean {
 }
 
 /**
- * Throws if the schema would migrate a new value again. This can happen without a base (base.ts):
+ * Throws if the schema would migrate an updated value as if it were old. This can happen when the
+ * row cannot be converted to the current shape first (base.ts):
  *
  * 1. `{ v: 1, price: 10 }` is read as `{ v: 2, price: 1000 }`.
  * 2. The update sets the price to 300, which would be read as 30000.
@@ -102,7 +104,7 @@ export function refuseOldUnit(next: Reading, fields: Fields, place: Place): void
   }
 }
 
-/** Other databases accept `'address.city'` as a path. Here it is the name of a top-level field. */
+/** Rejects a field name like `'address.city'`, which other databases would treat as a path. */
 export function refusePaths(
   stored: Fields,
   fields: Fields,

@@ -1,4 +1,4 @@
-/** Traces stored data to the schema's output, where it may have another name or array index. */
+/** Finds where a stored value ends up in the schema's output, which may rename or reorder it. */
 import { isAlike, isEqual } from '../format/equality.js'
 import { fieldsOf, merged, nameOf, type Path, picked, valueAt } from '../format/fields.js'
 import { CONFIRMATIONS, type Reading } from './reading.js'
@@ -6,7 +6,7 @@ import { CONFIRMATIONS, type Reading } from './reading.js'
 /** JSON values that a schema often supplies as constants. */
 const COMMON = /^(true|false|null|-?\d|""|\[\]|\{\})$/
 
-/** Detects a rename: returns the output field that gets its value from this omitted field. */
+/** Detects a rename: returns the output field that gets its value from the stored field `name`. */
 export function newNameOf(name: string, old: Reading, next: Reading): string | undefined {
   if (!old.budget.allowsSearch) return undefined
   const [value, targets] = [valueAt(old.input, [name]), Object.keys(Object(old.output))]
@@ -25,13 +25,14 @@ export function newNameOf(name: string, old: Reading, next: Reading): string | u
     if (!yields(value, read)) return false
     const isUpdated = updated !== undefined && !isEqual(updated, read)
     const { output, rejected } = readWith(undefined)
-    // If other fields are rejected too, this one is a discriminator. The target may then be a
-    // constant of its variant.
+    // If removing the field makes the schema reject other fields too, it is the discriminator of a
+    // union. `target` may then be a constant of that variant, and not a new name.
     const selectsShape =
       rejected.some((path) => path.at(-1) !== target) || suppliesStored(name, target, old)
     if (!selectsShape && rejected.length > 0) return true
     if (isUpdated && isConfirmed(() => yields(updated, updated))) return true
-    // A rejection only shows that the field is required, so the equal value could be a coincidence.
+    // A rejection only shows that the field is required. Its value may equal that of `target` by
+    // coincidence, so require a value that is unusual and occurs only once in the row.
     const isDistinctive = () =>
       isEqual(value, read) &&
       !COMMON.test(JSON.stringify(value)) &&
@@ -43,7 +44,10 @@ export function newNameOf(name: string, old: Reading, next: Reading): string | u
   })
 }
 
-/** True if the field supplies a required one that an earlier write stored along with the target. */
+/**
+ * True if the schema derives another required field from `name`, and an earlier write has stored
+ * that field along with `target`.
+ */
 function suppliesStored(name: string, target: string, old: Reading): boolean {
   if (!old.isAt([target], old.input)) return false
   const without = (...names: string[]) => old.of(merged(old.input, picked({}, names)))
@@ -68,7 +72,7 @@ export function originsOf(array: Reading): (number | undefined)[] {
   const alone = input.map((element, at) =>
     array.budget.allowsSearch ? array.part(at).of(element).output : undefined,
   )
-  // The elements of a tuple cannot be read alone, but may differ in their field names.
+  // The elements of a tuple cannot be parsed one by one, so also try matching by field names.
   const shapeOf = (element: unknown) => [...namesOf(element)].filter(isShared).sort().join()
   const found = [
     matches(alone, output, stableNames(array)),
@@ -80,7 +84,7 @@ export function originsOf(array: Reading): (number | undefined)[] {
   return found.reduce((best, other) => (gapsOf(other) < gapsOf(best) ? other : best))
 }
 
-/** Returns a filter that excludes the random defaults of an array's elements. */
+/** Returns a filter on field names that excludes the random defaults of an array's elements. */
 export function stableNames(array: Reading): (name: string) => boolean {
   const stored = namesOf(array.input)
   const hasDefaults = [...namesOf(array.output)].some((name) => !stored.has(name))

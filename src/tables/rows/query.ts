@@ -32,11 +32,11 @@ export function checkQuery(table: string, query: unknown): string[] {
   return unknown
 }
 
-/** An optional filter that is undefined means all rows, so ignoring it is correct. */
+/** Whether an option is another library's filter. One that is undefined can safely be ignored. */
 const isCondition = (query: unknown, name: string): boolean =>
   CONDITION.test(name) && Object(query)[name] !== undefined
 
-/** A web framework may pass query options as a class instance instead of a plain object. */
+/** Accepts a plain object, or a class instance with query options, as a web framework may pass. */
 function isQuery(query: unknown): query is object {
   if (isPlainObject(query)) return true
   const isInstance = Object.prototype.toString.call(query) === '[object Object]'
@@ -61,7 +61,7 @@ export async function refuseFields(
   const isField = (name: string) =>
     indexing.declared.some((index) => index.table === table && index.on.includes(name)) ||
     Object.hasOwn(sample, name) ||
-    // A strict schema rejects any name.
+    // Also try a made-up name, because a strict schema rejects every unknown field.
     (isChecked(name) && !isChecked(`no ${name}`))
   const field = names.slice(0, TRIES_MAX).find(isField)
   if (field === undefined) return

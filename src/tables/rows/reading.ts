@@ -1,4 +1,7 @@
-/** A reading is an input with the schema's output for it. This file probes how outputs change. */
+/**
+ * Runs a schema on variants of a row, to find out how its output depends on its input. A `Reading`
+ * is one input together with the schema's output for it.
+ */
 import type { Schema } from '../api/api.js'
 import { type Place, TablesError } from '../api/errors.js'
 import { isEqual } from '../format/equality.js'
@@ -6,11 +9,14 @@ import { differences, merged, type Path, valueAt } from '../format/fields.js'
 import { cloneOf, fieldOf, isPlainObject } from '../format/json.js'
 import { type Outcome, outcomeOf } from '../format/values.js'
 
-/** A search tries at most this many fields, since each try runs the schema. */
+/** The maximum number of fields to probe in one search, since each probe runs the schema. */
 export const TRIES_MAX = 32
-/** How often a difference must recur. A random default does so with a probability below 4^-16. */
+/** How many times a probe is repeated. A random default passes all with probability below 4^-16. */
 export const CONFIRMATIONS = 16
-/** The search budget: a fixed number of values, plus copies of the row. At 3x, the write fails. */
+/**
+ * In one write, probes may pass the schema `values` values, plus `rows` times the row's size. The
+ * write fails at three times that total.
+ */
 const BUDGET = { values: 200_000, rows: 200 }
 
 type Read = (input: unknown) => Outcome
@@ -33,7 +39,7 @@ export class Reading {
     this.#read = read
   }
 
-  /** The fields of the input that reads omit. */
+  /** The fields of the input that the schema's output omits. */
   get omitted(): string[] {
     return Object.keys(Object(this.input)).filter((name) => this.field(name) === undefined)
   }
@@ -54,14 +60,14 @@ export class Reading {
     return fieldOf(Object(this.output), name)
   }
 
-  /** Narrows the reading to a field or element, which is at `from` in the input and `to` in the output. */
+  /** Narrows this to one field or element: `from` in the input, and `to` in the output. */
   part(from: Path[0], to = from): Reading {
     const { input } = this
     const isElement = Array.isArray(input)
     let length: number | undefined
     const holderOf = (value: unknown): unknown => {
       if (!isElement) return merged(input, { [from]: value })
-      // The array may have a minimum length.
+      // If the schema rejects a single element, repeat it: the array may have a minimum length.
       length ??= this.#read([valueAt(input, [from])]).output ? 1 : Math.min(input.length, TRIES_MAX)
       return Array(length).fill(value)
     }
@@ -74,8 +80,9 @@ export class Reading {
   }
 
   /**
-   * Returns the paths that read differently with another input, or null if the schema rejects it.
-   * A difference counts only if it recurs in each round, which excludes clocks and random values.
+   * Returns the paths at which the schema's output changes for another input, or null if the schema
+   * rejects that input. A difference counts only if it recurs `rounds` times, which excludes
+   * timestamps and random values.
    */
   changesWith(input: unknown, rounds = 1, counts = (_: Path) => true): Path[] | null {
     const { output } = this.of(input)
@@ -108,7 +115,10 @@ export function readingOf(row: unknown, schema: Schema<unknown>, place: Place): 
   return new Reading(row, read, budget)
 }
 
-/** Limits the schema runs of one write. Optional searches stop first, and keep the fields in question. */
+/**
+ * Limits how much data one write may pass through the schema. Optional probes stop first, and the
+ * fields that they would have examined are kept.
+ */
 class WorkBudget {
   readonly #place: Place
   #spent = 0

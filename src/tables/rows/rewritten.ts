@@ -63,7 +63,7 @@ export function rewritten(path: string, text: string, rule: Rule): string {
   return isEqual(stored, result) ? text : textOf(row, expiryOf(text))
 }
 
-/** Warns because the report omits such rows, which suggests that the migration is complete. */
+/** Warns of rows that a rewrite cannot convert. The report omits them, and so looks complete. */
 function warnOfUnconverted({ table, warn }: Rule, row: Storable, stored: unknown): void {
   const field = row.changed?.find((name) => Object.hasOwn(Object(stored), name))
   warn(
@@ -88,7 +88,7 @@ function changed(row: unknown, { change }: Rule, place: At): unknown {
   }
   if (result === undefined && !isEqual(row, copy))
     throw new BadChange('has changed its argument, and must return it', place)
-  // `old.mail && renamed(old)` would replace the whole row with a falsy value.
+  // Reject a falsy result, as from `old.mail && renamed(old)`, which would replace the whole row.
   if (!result && result !== undefined && typeof row === 'object' && row !== null)
     throw new BadChange(`must return a row or undefined, not ${String(result) || "''"}`, place)
   return isEqual(row, result) ? undefined : result
@@ -104,7 +104,7 @@ function isLeftAlone(row: unknown, rule: Rule, place: At): boolean {
   }
 }
 
-/** Like `update(key, {})`, for a row of any type. */
+/** Returns the row as `update(key, {})` would store it, even if the row is not an object. */
 function asRead(row: unknown, { schema, declared }: Rule, place: Place): Storable {
   const plain = (value: unknown) => storableOf(value, undefined, true, place)
   if (schema === undefined || isEqual(row, validate(cloneOf(row), schema, place))) return plain(row)

@@ -88,7 +88,7 @@ export function rowsOf(
     const row = updated(old, fields, { schema, indexed: indexes.flatMap(({ on }) => on) }, place)
     return rowOf(key, put(path, key, row, expires ?? expiryOf(old), { names: Object.keys(fields) }))
   }
-  // This runs for each table in each call, so it avoids spreads.
+  // Avoid object spreads here, because this code runs for each table in each transaction.
   const readers = readersOf(scope, table, schema, rowOf)
   const queries = indexes.map((index) => [index.name, queriesOf(scope, index, rowOf, schema)])
   return {

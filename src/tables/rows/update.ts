@@ -74,7 +74,10 @@ function simpleMerge(old: Reading, fields: Fields): Storable | undefined {
   return isEqual(next.output, merged(output, fields)) && omitted.every(isUnknown) ? row : undefined
 }
 
-/** The named fields that the schema uses but does not return, such as an old name. They apply to the stored row. */
+/**
+ * Returns the update's fields that the schema uses but does not return, such as a field's old name.
+ * They are merged into the stored row, not into the schema's output.
+ */
 function inputOnlyNames(old: Reading, fields: Fields): string[] {
   return Object.keys(fields)
     .filter((name) => fields[name] !== undefined && old.field(name) === undefined)
@@ -87,7 +90,10 @@ function inputOnlyNames(old: Reading, fields: Fields): string[] {
     })
 }
 
-/** Adds the omitted fields that only matter after the update, such as those of another variant of a union. */
+/**
+ * Adds the stored fields that the schema omits now but uses after the update, such as the fields of
+ * another variant of a union.
+ */
 function withRevealed(old: Reading, base: Fields, fields: Fields): Fields {
   const omitted = old.omitted.filter((name) => !Object.hasOwn(base, name))
   if (omitted.length === 0 || Object.keys(fields).length === 0) return base
@@ -98,7 +104,7 @@ function withRevealed(old: Reading, base: Fields, fields: Fields): Fields {
   const isRevealed = (name: string, at: number) => {
     if (whole.field(name) !== undefined) return before.field(name) === undefined
     if (at >= TRIES_MAX || !old.isSameWith(baseWith([name]))) return false
-    // An old name must not hide that the new value is invalid.
+    // Do not restore a field under its old name if that would hide an invalid new value.
     if (bare.output === undefined) return bare.rejected.some(([first]) => first === name)
     const changes = bare.changesWith(merged(baseWith([name]), fields)) ?? []
     return changes.length > 0 && changes.every(([first = '']) => !Object.hasOwn(fields, first))

@@ -17,8 +17,9 @@ import { baseOf } from './base.js'
 import { CONFIRMATIONS, type Reading, readingOf, TRIES_MAX } from './reading.js'
 
 /**
- * Returns the check that a `set` needs against the replaced row, if any. A check makes the commit
- * read that row, so a field that the schema merely strips is checked only if `isRead` is true.
+ * Returns a check that `set` runs on the row that it replaces (`refuseLostSource`), or undefined if
+ * none is needed. A check costs a read of that row. So a field that the schema merely strips is
+ * checked only if `isRead` says that the transaction has already read the row.
  */
 export function lostSourceCheck(
   given: unknown,
@@ -79,7 +80,7 @@ function leavesOf(value: unknown, name = 'value', leaves = new Map<string, strin
 
 const textOf = (leaf: unknown): string => String(leaf instanceof Date ? leaf.getTime() : leaf)
 
-/** Returns the given values that the schema overwrites whether they are present or not, one for each name. */
+/** Returns the paths of input values that the schema ignores and overwrites, one per field name. */
 function overwrittenIn(next: Reading): Path[] {
   const paths = differences(next.input, next.output).filter(
     (path) => typeof path.at(-1) === 'string' && valueAt(next.input, path) !== undefined,
@@ -116,7 +117,7 @@ export function refuseLostSource(
     if (names?.includes(String(path[0])) === false) continue
     if (!read.some((one) => nameOf(one.path) === name && isEqual(one.value, value))) continue
     const lost = new Set(omitted)
-    // Other elements of an array do not supply this one.
+    // Ignore fields of other array elements: they cannot supply this element's value.
     for (const one of fieldsOf(given))
       if (
         one.path.every(

@@ -84,13 +84,13 @@ export interface Simulation<L extends Layout, Outside, Service, Next extends Lay
    * `Unavailable` only end this client. Any other uncaught error fails the seed.
    */
   client?(service: Remote<Service>, context: SimulationContext<Outside>): unknown
-  /** Checks an invariant after each commit. Like a `read` callback, it may await only the view. */
+  /** Checks an invariant after each commit. Like a `read` callback, it may await only `view`. */
   always?(view: View<L & Omit<Next, keyof L>>, outside: Outside): unknown
   /** Checks the final state, after all faults and jobs have ended. The instances still run. */
   atEnd?(db: Tables<Next>, outside: Outside): unknown
   /** The number of concurrent instances of the application. Default: 3. */
   readonly instances?: number | undefined
-  /** How often `client` is called per seed, at random and partly equal times. Default: 10. */
+  /** How many clients run per seed. They start at random times, some together. Default: 10. */
   readonly clients?: number | undefined
   /** How long clients arrive and faults are injected. Default: 30,000. */
   readonly durationMs?: number | undefined

@@ -12,7 +12,7 @@ const POLL_INTERVAL_MS = 100
 
 export class Client {
   readonly name: string
-  /** The client's pending call. */
+  /** Describes the client's pending call, or null if there is none. */
   waitsFor: string | null = null
   readonly #seed: Seed
   readonly #routes: RandomState

@@ -16,11 +16,11 @@ import { Replacements } from './replace.js'
 import type { Process, Runtime } from './runtime.js'
 import { adopt, importedTimers, type RealTimer, replaceClocks, replaceTimers } from './timers.js'
 
-/** The watchdog is reset after this much real time. */
+/** The watchdog that detects endless loops is reset after this much real time. */
 const SLICE_MS = 200
-/** Below this much CPU time in the last slice, a timeout does not prove an endless loop. */
+/** If the watchdog fires after less CPU time than this, that does not prove an endless loop. */
 const LOOP_MS_MIN = 1_000
-/** The limit of promises and ticks per event. The largest transaction needs a fifth of it. */
+/** The limit of promises and ticks per simulated event. The largest transaction needs a fifth. */
 const MICROTASKS_MAX = 1_000_000
 const CHAIN = 'a chain of promises or ticks'
 const STANDS_STILL = 'Simulated time passes only while the program waits for a timer or the tables'
@@ -134,8 +134,9 @@ class Stretch implements Execution {
   }
 
   /**
-   * Only the watchdog can end a promise chain. If it fired inside an async hook, Node could never
-   * change its hooks again. The next promise therefore blocks in a V8 promise hook until it fires.
+   * Stops an endless promise chain, which only the watchdog can interrupt. If the watchdog fired
+   * inside an async hook, Node could never change its hooks again. The next promise therefore
+   * blocks in a V8 promise hook until the watchdog fires.
    */
   #blockPromises(): void {
     this.#stopBlocking ??= promiseHooks.onInit(block) as () => void
@@ -158,7 +159,7 @@ class Stretch implements Execution {
     const soon = (task: () => void) => void Promise.resolve().then(task)
     const tick = isFake(realProcess.nextTick) ? soon : realProcess.nextTick
     const nextTick = (task: () => void, ...values: unknown[]) => tick(guarded(task, values))
-    // Mark it as a fake (`isFake`), or the tables would rely on the order of real ticks.
+    // Mark `nextTick` as a fake (`isFake`), or the tables would rely on the order of real ticks.
     if (tick === soon) Object.assign(nextTick, { clock: null })
     const emitWarning = (...values: unknown[]) => this.warnings.set(String(values[0]), values)
     const exit = (code: unknown = 0): never => {
@@ -181,7 +182,7 @@ class Stretch implements Execution {
     this.#stopBlocking?.()
     this.#runtime.close()
     this.#replacements.undo()
-    // The test may have faked the timers of `require`, which must not reach those of `import`.
+    // Restore the ESM timer exports separately: the test may have faked only the CommonJS ones.
     for (const [exports, imported] of this.#imported) this.#replacements.set(exports, imported)
     syncBuiltinESMExports()
     this.#replacements.undo()
@@ -205,7 +206,7 @@ function takeUncaught(listener: (error: unknown) => void): () => void {
 
 const block = () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)
 
-/** No fake timer replaces this clock. */
+/** Real elapsed time, from a clock that fake timers do not replace. */
 const realMs = (): number => performance.nodeTiming.duration
 
 function cpuMs(): number {

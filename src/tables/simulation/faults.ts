@@ -12,7 +12,7 @@ export class Faults {
   readonly #world: World
   readonly #durationMs: number
   #waiting: readonly Fault[]
-  /** The number of events so far for each site and each client, job or instance. */
+  /** How many events each client, job or instance has had at each fault injection point. */
   readonly #counts = new Map<string, number>()
 
   constructor(world: World, { faults, durationMs }: Plan) {

@@ -113,7 +113,7 @@ export class Instance {
     this.life?.link.disconnect()
   }
 
-  /** Aborts the signal inside its process, since a dead or paused process must not run code. */
+  /** Aborts the application's signal from within its process, which may be paused or dead. */
   endLoad(): void {
     const { life } = this
     life?.process.after(0, () => this.#seed.runtime.as(life.process.main, () => life.load.abort()))

@@ -28,7 +28,7 @@ export class Link implements Source {
   readonly authors = new Map<string, string>()
   readonly #seed: Seed
   readonly #process: Process
-  /** Null for the checks, whose requests take no time and never fail. */
+  /** Null for the connection of the test's checks, whose requests take no time and never fail. */
   readonly #instance: Instance | null
   readonly #random: RandomState
   /** Maps each watcher to a function that notifies it of a broken connection. */
@@ -86,7 +86,7 @@ export class Link implements Source {
       deliver(() => answer(revision))
       if (signal.aborted || !this.#process.isAlive) return
       store.watchers.add(watcher)
-      // The feed ignores a disconnect until it has seen that the watch was created.
+      // Report a disconnect only after the watch's creation, because feed.ts ignores earlier ones.
       this.#watchers.set(
         watcher,
         () => void created.then(() => deliver(() => this.#tell(onDisconnect))),
@@ -168,7 +168,7 @@ export class Link implements Source {
       )
   }
 
-  /** `exchange` is null if the sender has already given up on this commit. */
+  /** Applies a commit to the store. `exchange` is null if the sender has already timed out. */
   #commit(request: TxnRequest, exchange: Exchange<TxnResponse> | null): void {
     const seed = this.#seed
     const { response, changes } = seed.store.commit(request, this.#process.wall)

@@ -23,13 +23,13 @@ export interface Attempt {
 }
 
 export class ObservedTables extends Database<Layout> {
-  /** The attempts whose handlers are still running. */
+  /** The job attempts whose handlers are still running. */
   readonly attempts = new Set<Attempt>()
   readonly #seed: Seed
   readonly #process: Process
   readonly #link: Link
   readonly #onAttempt: (name: string) => void
-  /** The run of the transaction function that is being called. */
+  /** The current execution of the application's transaction function. */
   #run: Run | null = null
 
   constructor(
@@ -110,7 +110,7 @@ export class ObservedTables extends Database<Layout> {
     }
   }
 
-  /** Runs a call as the process's main actor, so that it uses none of the caller's randomness. */
+  /** Runs and traces a tables call. It uses the process's random generator, not the caller's. */
   #call<R>(
     name: string,
     call: () => Promise<R>,
@@ -187,7 +187,7 @@ export class ObservedTables extends Database<Layout> {
   }
 }
 
-/** The tables for `always`. They delete expired rows only when a check reads one. */
+/** The tables that the `always` check reads. They delete an expired row only when it is read. */
 export class CheckTables extends Database<Layout> {
   constructor(link: Link, layout: Layout, now: () => number) {
     super(link, layout, { onError() {} }, now)

@@ -10,7 +10,7 @@ export type Site =
   | 'time'
   | 'before commit'
   | 'after commit'
-  /** A handler has begun. */
+  /** A job handler has started. */
   | 'handler'
   /** A method has returned to a client. */
   | 'answer'
@@ -22,7 +22,7 @@ export interface Fault {
   readonly atMs: number
   /** Whether the fault targets a job's commit or any other commit. Null matches both. */
   readonly isOfJob: boolean | null
-  /** The target of a fault whose site is `time`. Null means all instances. */
+  /** The instance to hit, if the fault is injected at a fixed time. Null means all instances. */
   readonly instance: number | null
   /** The fault's duration, or the clock's offset. */
   readonly ms: number
@@ -84,7 +84,7 @@ export function planOf(seed: number, settings: Settings): Plan {
     times.push(joins ? last + pick(random, [0, 0, 1, 10]) : int(0, durationMs - 1))
   }
 
-  // The versions run side by side for a good part of the seed.
+  // Spread the deploy over most of the run, so that both application versions run side by side.
   const order = settings.next === null ? [] : shuffled(random, [...Array(instances).keys()])
   const stepMs = (0.8 * durationMs) / instances
   return {

@@ -9,8 +9,8 @@ import { type Details, Story } from './story.js'
 const EVENTS_PER_SECOND_MAX = 200_000
 
 /**
- * A client, call, job attempt, or the rest of a process. Each has its own random generator, so it
- * behaves the same in a minimized run that omits most other actors.
+ * On whose behalf code runs: a client, a call, a job attempt, or a process itself. Each has its own
+ * random generator, so it behaves the same in a minimized run that omits most other actors.
  */
 export interface Actor {
   readonly process: Process
@@ -172,7 +172,7 @@ export class Process {
     return new Promise((resolve) => this.after(ms, resolve))
   }
 
-  /** Rounds up to whole ms, since the world rounds its times and would otherwise never resume. */
+  /** Freezes the process. `ms` is rounded up, or rounded simulated time would never reach it. */
   pause(ms: number): void {
     this.pausedUntil = Math.max(this.pausedUntil, this.#runtime.world.now + Math.ceil(ms))
   }

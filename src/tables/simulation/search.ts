@@ -9,7 +9,10 @@ import { Seed } from './seed.js'
 import { type Settings, settingsOf } from './settings.js'
 import { shorten } from './shorten.js'
 
-/** The first is below Vitest's and Jest's 5 s test timeout. The others are for a busy machine. */
+/**
+ * Timeouts for detecting an endless loop. The first is below Vitest's and Jest's 5 s test timeout.
+ * The longer ones are for retries on a busy machine.
+ */
 const WATCHDOGS_MS = [3_000, 15_000, 60_000]
 /** One in this many seeds runs twice, to check that it is deterministic. */
 const REPEATED = 25
@@ -134,7 +137,7 @@ function errorOf({ plan, runtime }: Seed, failure: Failure, paragraphs: string[]
   const where = reason === 'NothingTested' ? 'simulateTables' : `seed ${plan.seed}`
   const message = [`${where}: ${text}`, ...paragraphs].join('\n\n')
   const error = new Error(message, cause === undefined ? {} : { cause })
-  // Not enumerable, because test runners would print them, and the message has them already.
+  // Make these non-enumerable: test runners would print them, and the message has them already.
   const values = {
     name: 'SimulationError',
     kind: 'SimulationFailed',

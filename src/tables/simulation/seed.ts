@@ -19,7 +19,10 @@ import { errorOf, jobName, seconds } from './words.js'
 
 /** How long the application may take to finish something, once the faults have ended. */
 const WAIT_MS_MAX = 600_000
-/** A busy application may only double its event count, subject to these two minimums. */
+/**
+ * After the faults, a busy application times out once it has doubled the run's event count. It gets
+ * at least this many further events and this much simulated time.
+ */
 const WAIT_EVENTS_MIN = 50_000
 const BUSY_MS_MIN = 30_000
 const POLL_INTERVAL_MS = 1_000
@@ -36,7 +39,7 @@ export class Seed {
   readonly faults: Faults
   readonly instances: readonly Instance[]
   readonly counts = { commits: 0, calls: 0, attempts: 0 }
-  /** The exception of each job's last attempt, by path. */
+  /** The exception of each job's last attempt, by the job's key. */
   readonly thrown = new Map<string, unknown>()
   readonly #attempts = new Map<string, number>()
   /** The clients that are still running. */
@@ -69,7 +72,7 @@ export class Seed {
     return { name, outside: this.#outside, signal, draw: drawOf(runtime), trueNow: runtime.trueNow }
   }
 
-  /** Returns how often this job has started. Its `attempt` omits starts that a deploy cut off. */
+  /** Counts a start of this job, and returns the total. `job.attempt` omits aborted starts. */
   countAttempt(job: string): number {
     this.counts.attempts++
     this.#attempts.set(job, (this.#attempts.get(job) ?? 0) + 1)
@@ -81,7 +84,7 @@ export class Seed {
     void this.#checkAlways()
   }
 
-  /** An error from an outage may end a client or process. Any other error is an application bug. */
+  /** Handles an uncaught error. An outage may end a client or process; any other error is a bug. */
   uncaught(error: unknown, { process, name }: Actor): void {
     const { kind, code } = Object(error)
     const isOutage = kind === 'Unavailable' || kind === 'Indeterminate'
@@ -194,7 +197,10 @@ export class Seed {
       if (folderOf(path) !== CRONS) this.#left(path, job)
   }
 
-  /** A leftover job is normally just a warning: a fake may reject it, or `atEnd` may expect it. */
+  /**
+   * Reports a job that is unfinished at the end. This is normally only a warning, because a fake
+   * service may reject the job on purpose, or `atEnd` may expect it.
+   */
   #left(path: string, { error, attempts }: StoredJob): void {
     const thrown = this.thrown.get(path)
     if (['TypeError', 'ReferenceError'].includes(Object(thrown).name))
@@ -229,7 +235,7 @@ export class Seed {
     this.#clients.delete(client)
   }
 
-  /** The check's reads take no simulated time, so it sees the commit that triggered it. */
+  /** Runs the `always` check. Its reads take no simulated time, so it sees the last commit. */
   async #checkAlways(): Promise<void> {
     const checks = this.#checks
     if (checks === null) return

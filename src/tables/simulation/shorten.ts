@@ -3,7 +3,7 @@ import type { Plan } from './plan.js'
 import type { Failure } from './runtime.js'
 import type { Seed } from './seed.js'
 
-/** The budget is in events, not in time, so that a seed always produces the same trace. */
+/** Limits minimization by events, not by time, so that a seed always produces the same trace. */
 const EVENTS_MAX = 150_000
 const RUNS_MAX = 100
 
@@ -18,7 +18,7 @@ export async function shorten(failed: Seed, run: (plan: Plan) => Promise<Seed>):
     best = seed
     return true
   }
-  /** Tries to drop halves, then quarters, and so on. The later ones go first. */
+  /** Tries to drop half of the list, then quarters, and so on, starting from the end. */
   const thin = async (list: 'clients' | 'faults'): Promise<void> => {
     for (let size = best.plan[list].length; size > 0; size = size > 1 ? Math.ceil(size / 2) : 0)
       for (let end = best.plan[list].length; end > 0; end -= size) {
@@ -27,7 +27,7 @@ export async function shorten(failed: Seed, run: (plan: Plan) => Promise<Seed>):
         if (kept.length > 0 || list === 'faults') await fails({ [list]: kept })
       }
   }
-  // Pin each fault to the event that it hit, so that removing other things does not move it.
+  // Pin each fault to the event that it hit, so that removing clients or faults does not move it.
   await fails({ faults: failed.faults.struck })
   for (let before = -1; before !== sizeOf(best.plan); ) {
     before = sizeOf(best.plan)

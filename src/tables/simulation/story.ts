@@ -59,12 +59,15 @@ function withoutPlainJobs(lines: readonly Line[]): Line[] {
   )
 }
 
-/** Returns the faults, and the lines that share the rarest names with them and with the failure. */
+/**
+ * Selects the trace lines to show: the faults, and the lines that share the rarest words (such as
+ * keys and client names) with the faults or the failure message.
+ */
 function closest(lines: readonly Line[], failure: string): Line[] {
   const names = lines.map((line) => new Set(wholeOf(line).match(NAMES)))
   const counts = new Map<string, number>()
   for (const some of names) for (const name of some) counts.set(name, (counts.get(name) ?? 0) + 1)
-  // A fault at a commit follows the line of that commit.
+  // Also keep the line before each fault, which describes the commit that the fault hit.
   const struck = new Set(lines.flatMap(({ isFault }, at) => (isFault ? [at - 1, at] : [])))
   const wanted = new Set(failure.match(NAMES))
   const near = new Set([...struck].flatMap((at) => [...(names[at] ?? [])]))

@@ -14,7 +14,7 @@ interface Process {
   readonly wall: number
   /** The duration of one turn of the event loop. */
   readonly turnMs: number
-  /** The task is skipped if `isDue` returns false by then. */
+  /** Schedules a task. It is skipped if `isDue` returns false when its time comes. */
   after(ms: number, task: () => void, isDue?: () => boolean): void
 }
 
@@ -36,7 +36,7 @@ class Timer {
   readonly #task: () => void
   readonly #repeats: boolean
   readonly #numbered: Timer[]
-  /** Keeps the AsyncLocalStorage of its creator. */
+  /** Preserves the async context (AsyncLocalStorage) of the code that created the timer. */
   readonly #scope = new AsyncResource('quorate.timer')
   /** Incremented by `refresh`, which invalidates earlier events. Null once the timer is cleared. */
   #round: number | null = 0
@@ -185,8 +185,9 @@ export interface RealTimer {
 }
 
 /**
- * Moves a real timer, which cannot fire during a seed, into simulated time. A module creates one if
- * it saved Node's function, as `const { setTimeout } = require('node:timers/promises')` does.
+ * Moves a real timer, which cannot fire during a simulation, into simulated time. A module creates
+ * a real timer if it saved Node's function earlier, as `const { setTimeout } =
+ * require('node:timers/promises')` does.
  */
 export function adopt({ actor: { process } }: TimerRuntime, timer: RealTimer): void {
   const scope = new AsyncResource('quorate.timer')

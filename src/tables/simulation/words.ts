@@ -23,7 +23,7 @@ export function errorOf(error: unknown): string {
   return typeof message === 'string' ? `${kind ?? name}: ${message}` : messageOf(error)
 }
 
-/** True for a row, job or cron job, and false for a timer, index entry or mark. */
+/** True for a row, job or cron job, and false for a bookkeeping key such as an index entry. */
 export function isVisible(path: string): boolean {
   const folder = folderOf(path)
   return !folder.includes('~') || folder === CRONS || folder.endsWith(DEAD)
@@ -47,7 +47,7 @@ export interface Change {
   readonly isRoutine: boolean
 }
 
-/** Describes a change. Returns null for claims and other noise that the trace omits. */
+/** Describes a change for the trace. Returns null for noise, such as a worker claiming a job. */
 export function changeOf(
   path: string,
   before: string | undefined,

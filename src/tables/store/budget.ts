@@ -1,9 +1,9 @@
 /** Limits the size of a read in bytes, which etcd's Range cannot do. */
 
-/** The client rejects a larger response from its header. The read then retries with fewer keys. */
+/** The client aborts a response that announces more. The read is then retried with fewer keys. */
 export const RESPONSE_LIMIT = { answerBytesMax: 8 * 1024 * 1024 } as const
 
-/** A read stops after the entry that exhausts its budget, so it always returns at least one. */
+/** A read's byte limit. The entry that exceeds it is still returned, so reads always progress. */
 export class Budget {
   #bytesLeft: number
 

@@ -2,7 +2,7 @@
 export class Counters {
   writes = 0
   conflicts = 0
-  /** Has entries only for the queues and cron jobs that this instance works on. */
+  /** Job outcomes by queue name, only for the queues and cron jobs that this instance works on. */
   readonly queues = new Map<string, { returned: number; threw: number; lostClaims: number }>()
 
   of(queue: string) {

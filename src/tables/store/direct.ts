@@ -14,9 +14,9 @@ import { countEntry, type Entry, type Store } from './store.js'
 
 /** The approximate number of bytes to read before yielding to other work. */
 const STEP_BYTES = 500_000
-/** The cost of one key lookup, in bytes copied. */
+/** The cost of one key lookup, expressed as the number of bytes that take as long to copy. */
 const KEY_BYTES = 1_000
-/** The cost of one step of a range scan, which may visit only deleted keys. */
+/** The cost, in equivalent bytes, of one step of a range scan, even if it finds no live key. */
 const STORE_STEP_BYTES = 5_000
 
 export type Query = { readonly budget?: Budget | undefined } & (
@@ -54,7 +54,7 @@ export class DirectReader {
     return own === this.#own && own.applied() === this.reader
   }
 
-  /** A synchronous Get. Also returns null if it would first have to yield to other work. */
+  /** Reads one key synchronously. Returns null if it cannot be read, or if it is time to yield. */
   getAtOnce(path: string): Entry[] | null {
     if (this.#bytesLeft < 0 || !this.#isReadable) return null
     try {
@@ -123,7 +123,10 @@ export class DirectReader {
   }
 }
 
-/** A corrupt page stops the node. Match by name, since the package may be loaded twice. */
+/**
+ * Returns null for a corrupt page, which stops the node anyway, and rethrows other errors. It
+ * matches the error by name, because the package may be loaded twice.
+ */
 function unreadable(error: unknown): null {
   if (error instanceof Error && error.name === 'PageError') return null
   throw error

@@ -1,4 +1,4 @@
-/** Notifies listeners of changed paths. All listeners of a folder share one etcd watch. */
+/** Notifies listeners of changed keys. All listeners of a key prefix (folder) share one watch. */
 import { type Interest, Listeners } from './listeners.js'
 import type { Store } from './store.js'
 import { nextTurn, pause } from './waiting.js'
@@ -6,7 +6,7 @@ import { nextTurn, pause } from './waiting.js'
 const NOTICES_PER_TURN = 20_000
 
 export interface Notice {
-  /** Null if any path may have changed up to `revision`, as in every listener's first notice. */
+  /** The changed key. Null if any key may have changed, as in each listener's first notice. */
   readonly path: string | null
   readonly revision: number
   readonly isDeletion?: boolean
@@ -18,7 +18,7 @@ interface Watched {
   readonly listeners: Listeners<Listener>
   stream?: AbortController
   isStopped?: true
-  /** The revision of the last notice, or 0. */
+  /** The revision of the last change that the listeners were notified of, or 0. */
   revision: number
 }
 
@@ -35,7 +35,7 @@ export class Feed {
     }
   }
 
-  /** Registers a listener, or replaces its interest if it is already registered. */
+  /** Registers a listener for a key prefix, or replaces the keys and ranges that it follows. */
   listen(folder: string, listener: Listener, interest: Interest = null): void {
     if (this.#isClosed) return
     const known = this.#folders.get(folder)
@@ -76,7 +76,8 @@ export class Feed {
       const stream = new AbortController()
       const { signal } = stream
       let isCreated = false
-      // Do not resume: the watch would miss changes if the store was restored to an older revision.
+      // After a disconnect, start a new watch instead of resuming. A resumed watch would miss
+      // changes if the store was restored to an older revision.
       const onDisconnect = () => isCreated && stream.abort()
       watched.stream = stream
       try {
@@ -104,7 +105,7 @@ export class Feed {
         // The client was closed. Make the listeners read again, so that they get the error.
         if (!signal.aborted) return notifyAll(Number.POSITIVE_INFINITY)
       } catch {
-        // Likewise for other failures, such as a missing permission.
+        // The watch failed, e.g. for lack of permission. Listeners must reread to get the error.
         if (!signal.aborted) notifyAll(Number.POSITIVE_INFINITY)
       }
       if (!watched.isStopped) await pause(failures++)

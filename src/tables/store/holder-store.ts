@@ -3,18 +3,21 @@ import type { Query } from './direct.js'
 import type { Entry } from './store.js'
 
 export interface HolderStore {
-  /** Resolves with null if the caller must use a request instead. Hangs if the holder is frozen. */
+  /** Resolves with null if the caller must use etcd's API instead. Hangs if the node is frozen. */
   read(batch: ReadBatch): Promise<BatchResponse | null>
 }
 
-/** Queries of one snapshot. None of them has a byte budget. */
+/** Reads that must all see the same revision. None of them has a byte budget. */
 export interface ReadBatch {
   /** The key prefix of the tables, as a Latin-1 string with one character per byte. */
   readonly prefix: string
   readonly queries: readonly Query[]
-  /** 0 lets the holder choose the latest, or an older one if `isStale` or `revisionMin` allows. */
+  /**
+   * The revision to read. If 0, the serving process chooses the latest one, or an older one if
+   * `isStale` or `revisionMin` allows that.
+   */
   readonly revision: number
-  /** Any revision is acceptable. */
+  /** True if any revision is acceptable, however stale. */
   readonly isStale: boolean
   /** This revision or any later one is acceptable, provided that the node has a leader. */
   readonly revisionMin: number
@@ -24,7 +27,7 @@ export interface ReadBatch {
 
 export interface BatchResponse {
   readonly revision: number
-  /** The holder chose the revision, and it includes everything committed before the batch. */
+  /** True if the serving process chose the revision, and it includes all earlier commits. */
   readonly isConfirmed: boolean
   /** One result per query, in order. */
   readonly results: readonly (readonly Entry[])[]

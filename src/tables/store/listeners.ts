@@ -1,4 +1,4 @@
-/** Indexes a folder's listeners by path and span, so that a change finds them without a scan. */
+/** Indexes listeners by key and key range, so that a change finds its listeners without a scan. */
 import {
   findRange,
   holding,
@@ -9,7 +9,7 @@ import {
 } from '../../machine/watch/ranges.js'
 import type { Span } from '../format/paths.js'
 
-/** The paths and spans that a listener follows. Null means the whole folder. */
+/** The keys and key ranges that a listener follows. Null means the whole watched prefix. */
 export type Interest = readonly (string | Span)[] | null
 
 export class Listeners<L> {
@@ -44,7 +44,10 @@ export class Listeners<L> {
     this.#interests.delete(listener)
   }
 
-  /** Returns a listener once per part of its interest that contains the path. Null matches all. */
+  /**
+   * Returns the listeners that follow `path`, or all listeners if it is null. A listener appears
+   * once for each of its keys and ranges that matches.
+   */
   of(path: string | null): L[] {
     if (path === null) return [...this.#interests.keys()]
     const found = [...this.#ofFolder, ...(this.#byPath.get(path) ?? [])]

@@ -21,7 +21,7 @@ import { OWN_STORE, type OwnStore } from './own-store.js'
 import type { Source } from './store.js'
 import { isFake, Sleeper } from './waiting.js'
 
-/** A request waits this long for a connection, so that its call knows the cause by its deadline. */
+/** A request waits this long for a connection. It then fails, so a timeout can report the cause. */
 const WAIT_MS_MAX = 1_000
 /** The delay between connection attempts, as a fraction of the time spent disconnected. */
 const PAUSE = { share: 1 / 50, msMin: 5, msMax: 250 }
@@ -29,22 +29,25 @@ const PAUSE = { share: 1 / 50, msMin: 5, msMax: 250 }
 const HOLD_BACKOFF_MS = { min: 1_000, max: 30_000 }
 /** After the node fails, calls wait this long for another process to take over. */
 const TAKEOVER_WAIT_MS = 3_000
-/** How long background work pauses in an outage. Its own timers expire first, allowing an exit. */
+/**
+ * How long background work pauses during an outage. The pause outlasts the retry timers of that
+ * work, so an otherwise idle process can exit.
+ */
 const BACKGROUND_PAUSE_MS = 2_000
 /** The interval at which `open` polls whether a new member is ready. */
 const JOIN_POLL_INTERVAL_MS = 20
-/** How long to wait for another process to archive. A node allows the same time at shutdown. */
+/** How long to wait for another process to archive our writes. A node waits as long at shutdown. */
 const ARCHIVE_TIMEOUT_MS = 5_000
 const ARCHIVE_POLL_INTERVAL_MS = 100
 /** A new watch that still fails after this time, or at every endpoint, indicates an outage. */
 const FAILOVER_MS = 4_000
 
-/** Returns null if the archive has this revision, and otherwise the reason. */
+/** Returns null if the backup archive has this revision, and otherwise the reason why not. */
 export type ArchiveCheck = (revision: number, timeoutMs: number) => Promise<string | null>
 
 /** A data directory or a cluster to which the tables can connect. */
 export interface StoreLocation {
-  /** Whether `closeArchived` works. In a cluster, only the next leader would know the result. */
+  /** Whether `closeArchived` works. In a cluster, only the next leader could tell the result. */
   readonly confirmsArchive?: boolean
   /** Resolves with null if the caller should retry. Rejects if this process cannot run the node. */
   connect(attempt: ConnectAttempt): Promise<Connection | null>
@@ -72,7 +75,7 @@ export interface Connection {
   joining?(): string | null
   /** Returns the metrics of the application's own node. A server has its own metrics endpoint. */
   metrics?(timeoutMs: number): Promise<string>
-  /** Present only for a directory. The holder knows the result only after it has closed. */
+  /** Present only for a data directory. If this process runs the node, call it after closing. */
   readonly checkArchive?: ArchiveCheck
   /** Rejects if the node of this process has failed, or was removed. */
   readonly ended: Promise<void>
@@ -93,7 +96,7 @@ export class Opener implements Source {
   #connection: Connection | null = null
   #client: EtcdClient | null = null
   #why = 'the tables are being opened'
-  /** The last failure to run the node. Calls are rejected with `error` from the time `at`. */
+  /** The last failure to run the node. After the time `at`, calls are rejected with `error`. */
   #failure: { readonly error: Error; readonly at: number } | null = null
   #holds = 0
   #keepAlive: NodeJS.Timeout | null = null
@@ -156,7 +159,7 @@ export class Opener implements Source {
   /** Disconnects until the next use. */
   readonly suspend = (): void => void this.#end()
 
-  /** Suspends once idle, unless this process runs the node or the tables are used again. */
+  /** Disconnects once no call is open, unless this process runs the node or a new call starts. */
   suspendWhenIdle(): void {
     this.#suspendsWhenIdle = this.#holds > 0
     if (this.#holds === 0 && this.#connection?.isHolder !== true) this.suspend()
@@ -170,7 +173,10 @@ export class Opener implements Source {
     await this.#end()
   }
 
-  /** Like `close`. Returns null if the archive has all writes so far, and otherwise the reason. */
+  /**
+   * Closes the connection, after waiting for all writes so far to reach the backup archive. Returns
+   * null if they did, and otherwise the reason.
+   */
   async closeArchived(lastUse: Promise<void>): Promise<string | null> {
     await keepingAlive(lastUse)
     try {
@@ -180,7 +186,10 @@ export class Opener implements Source {
     }
   }
 
-  /** The holder may close at the same time. This process then takes over, and archives the rest. */
+  /**
+   * Waits until the archive has the current revision. If the process that runs the node closes
+   * meanwhile, this process takes over the node and archives the remaining writes.
+   */
   async #untilArchived(): Promise<string | null> {
     const release = this.hold()
     const deadline = performance.now() + ARCHIVE_TIMEOUT_MS
@@ -234,10 +243,10 @@ export class Opener implements Source {
       const since = performance.now()
       let failures = 0
       const onDisconnect = (): void => {
-        // This aborts a watch that was created, and the feed opens another one.
+        // If the watch was already created, this callback aborts it, and feed.ts opens a new one.
         options.onDisconnect()
         if (signal.aborted) return
-        // Keep the client while it fails over. A new one would start at the same endpoint again.
+        // Keep the client until it has tried every endpoint. A new client would start at the first.
         const isOutage =
           ++failures >= client.endpoints.length || performance.now() - since >= FAILOVER_MS
         if (this.#holds === 0 && isOutage) this.#pauseBackground()
@@ -255,7 +264,8 @@ export class Opener implements Source {
 
   async #send<T>(isRead: boolean, request: (client: EtcdClient) => Promise<T>): Promise<T> {
     const client = this.#client ?? (await this.#connected(WAIT_MS_MAX))
-    // Fail fast. The node would reject it too, but the client would retry past a short deadline.
+    // Fail at once while the node is joining. The node would reject the request too, but the client
+    // would keep retrying beyond a short deadline.
     const joining = this.#holds > 0 && this.#connection?.joining?.()
     if (joining) throw new ClientError('Unavailable', joining)
     try {

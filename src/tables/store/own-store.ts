@@ -3,12 +3,15 @@ import { VERSION } from '../../base/version.js'
 import type { RevisionReader } from '../../machine/kv/revision-reader.js'
 import type { KeyRange } from '../../machine/kv/store.js'
 
-/** Versioned, so that package copies from different releases fall back to ordinary requests. */
+/**
+ * The property under which a client exposes its in-process node's store. The symbol includes the
+ * version, so that tables from another release of the package fall back to ordinary requests.
+ */
 export const OWN_STORE: unique symbol = Symbol.for(`quorate.ownStore ${VERSION}`)
 
 /** The store of a node in this process. */
 export interface OwnStore {
-  /** False once the node or its client is closed. No reader may be used then. */
+  /** False once the node or its client is closed. The store must not be read after that. */
   readonly isOpen: boolean
   /** True if the store is known to have every committed write, without asking another member. */
   readonly isCurrent: boolean

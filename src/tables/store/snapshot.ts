@@ -1,7 +1,7 @@
 /**
  * A consistent view of the store at one revision. It reads an in-process node's store directly.
  * Otherwise the first request fixes the revision, and reads are cached and batched per event loop
- * turn. With a shared directory it first asks the holder, which is cheaper than an etcd request.
+ * turn. If another local process runs the node, reads first try a cheaper protocol than etcd's.
  */
 import { AsyncResource } from 'node:async_hooks'
 import { TIMER_MS_MAX } from '../../base/timers.js'
@@ -25,9 +25,9 @@ import {
 import { nextTurn } from './waiting.js'
 
 const READS_PER_REQUEST_MAX = 120
-/** A request times out this long before its last caller, which can then report the cause. */
+/** A request times out this long before its last caller does, so the cause can be reported. */
 const MARGIN_MS = 100
-/** The longest wait for a confirmation or for the holder before `#hedge` also sends a request. */
+/** The longest wait for a fast read path (`#hedge`) before an ordinary request is sent as well. */
 const LATE_MS_MAX = 5_000
 /** The maximum number of concurrent requests, once the revision is known. */
 const REQUESTS_MAX = 4
@@ -55,7 +55,7 @@ export class Snapshot {
   revisionMin: number = Number.POSITIVE_INFINITY
   /** The leader has not confirmed the snapshot, so it may miss commits that preceded its calls. */
   isUnconfirmed = false
-  /** The snapshot's functions may write, in which case they need the index catalog. */
+  /** True if the transactions on this snapshot may write, and so need the index catalog. */
   isForWrites = false
   readonly store: Store
   readonly #slices: Slices
@@ -64,11 +64,14 @@ export class Snapshot {
   /** Caches the entries that reads with a byte budget have returned, by path. */
   #fetched: Map<string, readonly Entry[]> | undefined
   readonly #waiting: Read[] = []
-  /** Keeps shared requests out of the async context of the function that happened to read first. */
+  /** Runs shared requests in a neutral async context, not in that of the first caller to read. */
   readonly #scope = new AsyncResource('quorate.tables')
   #direct: DirectReader | null = null
   #isFetching = false
-  /** False once a read had to fall back to a request, because later reads probably would too. */
+  /**
+   * Whether to send reads as a batch to the process that runs the node. False once a read had to
+   * fall back to etcd's API, because later reads probably would too.
+   */
   #asksHolder = true
 
   constructor(store: Store, slices: Slices, isStale = false) {
@@ -82,7 +85,7 @@ export class Snapshot {
     return this.#direct !== null
   }
 
-  /** The local store's reader, or null. Snapshots with the same reader see the same data. */
+  /** The reader of an in-process node's store, or null. Equal readers see the same data. */
   get reader(): RevisionReader | null {
     return this.#direct?.reader ?? null
   }
@@ -113,7 +116,6 @@ export class Snapshot {
     return this.#read(path, { type: 'Get', path })
   }
 
-  /** Returns the entries of the paths that exist. */
   async getAll(paths: readonly string[]): Promise<readonly Entry[]> {
     return (await Promise.all(paths.map((path) => this.get(path)))).flat()
   }
@@ -144,7 +146,7 @@ export class Snapshot {
     return entries
   }
 
-  /** Like `list`, but caches nothing, so that one run can scan any number of keys. */
+  /** Like `list`, but caches nothing, so that one transaction can scan any number of keys. */
   async scan(
     span: Span,
     limit: number,
@@ -161,12 +163,12 @@ export class Snapshot {
     }
   }
 
-  /** Returns one entry, whose text is the number of keys. */
+  /** Counts the keys in the range. Returns a single entry, whose text is the count. */
   count(span: Span): Promise<readonly Entry[]> {
     return this.#read(JSON.stringify([span.from, span.to]), { type: 'Count', span })
   }
 
-  /** Gives each request its own byte budget, because responses can arrive in any order. */
+  /** Reads the paths with one byte budget per request, since responses arrive in any order. */
   async #getWithin(paths: readonly string[], bytes: number): Promise<(readonly Entry[])[]> {
     // The first read decides whether the local store is read directly, which needs no budgets.
     if (this.store.own !== null && paths[0] !== undefined) await this.get(paths[0])
@@ -210,7 +212,7 @@ export class Snapshot {
     if (known !== undefined) return known
     const entries = this.#send(query)
     this.#cache.set(name, entries)
-    // Prefetch the index catalog, which a write would otherwise need a separate request for.
+    // Prefetch the index catalog with the first read, which saves a write an extra request.
     const { own, catalog } = this.store
     if (this.isForWrites && this.#cache.size === 1 && own === null && catalog?.indexes.length !== 0)
       this.get(CATALOG).catch(() => {})
@@ -255,7 +257,10 @@ export class Snapshot {
     this.#isFetching = false
   }
 
-  /** Checks permissions first, because under PBFT a confirmation would waste a log entry. */
+  /**
+   * Whether to ask the leader to confirm a local read. Checks the read permission first, because
+   * under PBFT the confirmation of a forbidden read would waste a log entry.
+   */
   #mayConfirm(own: OwnStore): boolean {
     return own.hasLeader && own.mayRead({ key: this.store.prefix + FORMAT.path, end: '' })
   }
@@ -274,7 +279,10 @@ export class Snapshot {
     return leftMs > 0 ? Math.min(leftMs, TIMER_MS_MAX) : TIMER_MS_MAX
   }
 
-  /** Switches to direct reads if possible. A revision below `known` indicates a restore. */
+  /**
+   * Switches to reading the in-process node's store, if possible. A store revision below `known`,
+   * the highest one seen so far, means that the store was restored from a backup.
+   */
   #take(own: OwnStore, revisionMin: number, known: number): boolean {
     const { store } = this
     const reader = own.applied()
@@ -310,7 +318,7 @@ export class Snapshot {
     })
   }
 
-  /** Fixes the revision from the holder's first response. Returns false for an unknown format. */
+  /** Adopts the revision of the first batch response. Returns false if the format is unknown. */
   #beginWith(response: BatchResponse, known: number): boolean {
     if (!isKnownFormat(response.results.at(-1) ?? [])) return false
     if (response.isConfirmed && response.revision < known) this.store.noteRestore(response.revision)
@@ -321,9 +329,9 @@ export class Snapshot {
   }
 
   /**
-   * Waits for `asked`, and falls back to a request if `use` returns false or `asked` is late. Only
-   * a request reports the cause of a failure. The first response wins, so a slow cluster loses no
-   * time.
+   * Waits for `asked`, the response of a fast read path. If it is late, or `use` rejects it, sends
+   * the reads as an ordinary request, which can also report the cause of a failure. The first
+   * response wins, so a slow cluster loses no time.
    */
   #hedge<T>(reads: Read[], asked: Promise<T>, use: (response: T) => boolean): Promise<void> {
     const { revision } = this
@@ -347,7 +355,10 @@ export class Snapshot {
     })
   }
 
-  /** Reads by Txn. Any member that has the known revision can serve it, so it is serializable. */
+  /**
+   * Sends the reads as one Txn. Once the revision is fixed, the Txn is serializable, because any
+   * member that has the revision can serve it.
+   */
   async #fetch(reads: Read[], serializable = this.#isStale || this.revision > 0): Promise<void> {
     const store = this.store
     const { revision } = this
@@ -365,7 +376,7 @@ export class Snapshot {
           ...(reads.some(hasBudget) && RESPONSE_LIMIT),
         },
       )
-      // The local store or the holder responded first (`#hedge`).
+      // Ignore this response if a faster read path has fixed the revision meanwhile (`#hedge`).
       if (revision !== this.revision) return
       if (revision === 0) requireFormat(store.entriesOf(response.responses.at(-1)))
       this.revision ||= response.revision

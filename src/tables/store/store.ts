@@ -1,4 +1,4 @@
-/** The tables' access to the key-value store, by path. Its requests reject with a TablesError. */
+/** Key-value access for tables. Keys are given as paths, without the tables' common prefix. */
 import type { OwnCallOptions } from '../../client/etcd/calls.js'
 import type { EtcdClient } from '../../client/etcd/client.js'
 import { isSerializable, op } from '../../client/etcd/txn.js'
@@ -24,12 +24,12 @@ import { median } from './waiting.js'
 const SAMPLES = 5
 const PREFIX_BYTES_MAX = 256
 export const SCRATCH_BYTES: number = 16 * 1024
-/** The tables retry failed requests themselves, so a write need not wait for a silent endpoint. */
+/** Gives up early on an unresponsive endpoint, because the tables retry requests themselves. */
 const RETRIED: OwnCallOptions = { endsIfSilent: true }
 
 /** The subset of EtcdClient that the tables use, with optional faster ways to read. */
 export interface Source extends Pick<EtcdClient, 'txn' | 'grant'> {
-  /** Marks the tables as in use until the returned function is called, exactly once (opener.ts). */
+  /** Marks the tables as in use (opener.ts). Call the returned function exactly once when done. */
   hold?(): () => void
   /** Present if the node runs in this process and may be read directly. */
   readonly [OWN_STORE]?: OwnStore | null | undefined
@@ -61,7 +61,7 @@ export class Store {
     readonly text: string | undefined
     readonly indexes: readonly StoredIndex[]
   } | null = null
-  /** The cached result of the last fence check (engine/fence.ts), valid for this reader. */
+  /** Caches the keys read by the last check for 0.4.0 writers, while `reader` is current. */
   fence: { readonly reader: RevisionReader; readonly found: readonly (readonly Entry[])[] } | null =
     null
   /** The key prefix of the tables, as a Latin-1 string with one character per byte. */
@@ -161,7 +161,10 @@ export class Store {
     return (await this.source.grant(seconds, id, RETRIED).catch(this.#translate)).ID
   }
 
-  /** An application that passed a node never saw its client, so the message also names the node. */
+  /**
+   * Converts a client error. If the in-process node is closed, the message says so, because an
+   * application that passed in a node has never seen its client.
+   */
   readonly #translate = (cause: Error & { readonly kind?: string }): never => {
     if (cause.kind !== 'Closed' || this.own?.isOpen !== false) translate(cause)
     throw new TablesError('Closed', 'the node or its client is closed', { cause })
@@ -220,10 +223,13 @@ const KINDS: Readonly<Record<string, TablesErrorKind>> = {
   Indeterminate: 'Indeterminate',
   Closed: 'Closed',
 }
-/** Errors that are transient here, because a retry uses a different revision or lease. */
+/** etcd errors that are transient for tables, because a retry uses another revision or lease. */
 const TRANSIENT = [KV_ERRORS.futureRevision, KV_ERRORS.leaseNotFound]
 
-/** Avoids `instanceof`: an application may `require` its client but `import` the tables. */
+/**
+ * Throws a ClientError as a TablesError. It avoids `instanceof`, because an application that uses
+ * both `require` and `import` may load two copies of the class.
+ */
 function translate(cause: Error & { readonly kind?: string }): never {
   let kind = KINDS[cause.kind ?? 'Indeterminate'] ?? 'Refused'
   if (kind === 'Unavailable' && isFull(cause)) kind = 'Refused'

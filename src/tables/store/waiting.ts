@@ -26,7 +26,7 @@ export function never(): Promise<never> {
   return new Promise(() => {})
 }
 
-/** A promise that records whether it was awaited. `await` calls `then` only on a subclass. */
+/** A promise that records whether it was awaited. `await` skips `then` on a plain Promise. */
 export class WatchedPromise<T> extends Promise<T> {
   static override readonly [Symbol.species] = Promise
   isAwaited = false
@@ -71,7 +71,7 @@ export class Sleeper {
       }
       const timer = ms === undefined ? undefined : setTimeout(end, ms, false)
       if (!ref) timer?.unref()
-      // V8 would allocate a function literal that is assigned to a property in the old generation.
+      // Use `bind`: V8 allocates a function literal assigned to a property in the old generation.
       this.#wake = end.bind(null, true)
     })
   }

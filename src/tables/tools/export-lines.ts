@@ -36,7 +36,7 @@ const OF_ROW = ['row', 'dates', 'expires']
 const OF_JOB = ['due', 'data', 'attempts', 'error', 'claim', 'lost', 'cutOff', 'behind', 'order']
 const OF_DEAD = ['dead', 'expires', 'data', 'attempts', 'error', 'failed', 'stack', 'claim']
 
-/** Returns null for a key or value from another tool, which no application could read. */
+/** Returns a stored key's export line, or null if another tool wrote it in a foreign format. */
 export function lineOf({ type, name, path, text, order }: Stored): Members | null {
   const members = membersOf(text)
   const dead = folderOf(path) !== (name ?? CRONS) && { dead: true }
@@ -153,12 +153,12 @@ function jobOf(line: Members, place: Place): { text: string; order?: number } {
       throw invalid(`${name} must be a string`, place)
   const times = ['due', 'expires', 'failed'].filter((name) => name in members)
   const timed = Object.fromEntries(times.map((name) => [name, timeOf(name, members[name], place)]))
-  // `due` or `expires` must be the first property.
+  // List `due` and `expires` first, because the stored format requires the time at the start.
   const text = JSON.stringify({ due: undefined, expires: undefined, ...members, ...timed })
   return dead === true ? { text } : { text, order: Number(order) }
 }
 
-/** Also rejects unknown properties: a misspelt `expires` would make a row permanent. */
+/** Rejects missing and unknown properties: a misspelt `expires` would make a row permanent. */
 function requireMembers(
   line: Members,
   needed: readonly string[],

@@ -3,11 +3,14 @@ import { createHash } from 'node:crypto'
 import type { CallOptions, Key } from '../api/api.js'
 import type { Inspector } from './inspector.js'
 
-/** A slot has 96 bits of a key's hash, its line and the number of its object. */
+/** A hash table slot holds 96 bits of a key's hash, and the key's line and object number. */
 const [HASH_WORDS, SLOT_WORDS] = [3, 5]
 const FIRST_SLOTS = 1_024
 const LOAD_MAX = 0.75
-/** Their slots take 160 MiB. Later keys are compared with these, but not with each other. */
+/**
+ * The most keys that are remembered to detect duplicates (160 MiB). Further keys are checked
+ * against the remembered ones, but not against each other.
+ */
 export const SEEN_KEYS_MAX = 6_000_000
 
 export interface ObjectPosition {
@@ -21,7 +24,7 @@ export class SeenKeys {
   #words = new Uint32Array(FIRST_SLOTS * SLOT_WORDS)
   #size = 0
 
-  /** Returns where the path was seen before, or null. */
+  /** Records a key. Returns the position in the input at which it occurred before, or null. */
   add(path: string, position: ObjectPosition): ObjectPosition | null {
     const digest = createHash('sha256').update(path, 'latin1').digest()
     const hash = [digest.readUInt32LE(0), digest.readUInt32LE(4), digest.readUInt32LE(8)]
@@ -34,7 +37,7 @@ export class SeenKeys {
     return null
   }
 
-  /** Returns the start of the slot that has this hash, or of the free one for it. */
+  /** Returns the offset of the slot that holds this hash, or else of a free slot for it. */
   #slotOf(hash: ArrayLike<number>): number {
     const words = this.#words
     for (let at = (hash[0] ?? 0) * SLOT_WORDS; ; at += SLOT_WORDS) {
@@ -54,7 +57,10 @@ export class SeenKeys {
   }
 }
 
-/** The first and the last key of each table. Numbers sort before strings, so these show whether it has both. */
+/**
+ * The first and the last key of each table. Numbers sort before strings, so the two keys show
+ * whether a table has keys of both types.
+ */
 export type KeySamples = ReadonlyMap<string, readonly Key[]>
 
 export async function sampleKeys(

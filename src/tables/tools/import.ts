@@ -43,7 +43,7 @@ export class LineError extends Error {
   }
 }
 
-/** Checks across lines that each export is complete, and that names and indexes fit the store. */
+/** Validates an import as a whole: each export is complete, and names and indexes fit the store. */
 export class Structure {
   readonly indexes: Definition[] = []
   /** The tables and queues that the store lacks. */
@@ -95,15 +95,15 @@ export class Structure {
 }
 
 export class Importer {
-  /** The totals of the lines up to `line`. */
+  /** The counts of the input lines that have been written so far. */
   readonly totals = noTotals()
-  /** How many of those lines were already stored with the same value. */
+  /** How many of the imported lines were already stored with the same value. */
   unchanged = 0
   /** How many cron job records were skipped because the store has a newer state. */
   newer = 0
   /** How many rows had a Date replaced by a string. */
   undated = 0
-  /** All lines up to this one are written. */
+  /** The position up to which all input lines have been written. */
   line: Position = 0
   readonly #tables: Inspector
   readonly #options: CallOptions
@@ -182,7 +182,7 @@ async function store(transaction: Transaction, lines: readonly Numbered[], batch
   return { length, live, unchanged, newer, undated }
 }
 
-/** True if the import would make a cron job repeat a run, even the export's latest one. */
+/** True if importing this cron job would make it repeat a run that has already started. */
 function setsBack(before: string | undefined, text: string): boolean {
   const [stored, imported = ''] = [before, text]
     .map(jobOf)

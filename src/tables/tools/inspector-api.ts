@@ -9,11 +9,11 @@ export interface Overview {
   /** `rows` includes expired rows that are not deleted yet. */
   readonly tables: readonly { readonly name: string; readonly rows: number }[]
   readonly queues: readonly QueueSummary[]
-  /** Emptied tables or queues. The store does not record which of the two they were. */
+  /** The names of emptied tables or queues. The store does not record which kind each was. */
   readonly empty: readonly string[]
   readonly indexes: readonly StoredIndex[]
   readonly crons: readonly ListedCron[]
-  /** The number of due expiry timers, and the oldest one's time. Applications delete their rows. */
+  /** How many rows await deletion after their expiry, and since when. Applications delete them. */
   readonly overdue: { readonly timers: number; readonly since?: Date }
 }
 
@@ -38,7 +38,7 @@ export interface ShownRow {
   readonly revision: number
 }
 
-/** The bounds apply to keys, or to the indexed values if `index` is given. */
+/** The bounds apply to keys or, if `index` is given, to the values of the index's first fields. */
 export interface RowQuery extends Range<unknown>, ReadOptions {
   readonly index?: string | undefined
   /** The `next` of the previous page. */

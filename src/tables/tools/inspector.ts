@@ -53,7 +53,7 @@ export class Inspector {
   readonly #engine: Engine
   readonly #keeper: Keeper
   readonly #kinds = new Map<string, Kind>()
-  /** The indexes that `addIndexes` wants the keeper to add. */
+  /** The indexes that `addIndexes` has asked background index maintenance to add. */
   readonly #declared: Definition[] = []
   #isKeeping = false
 
@@ -117,7 +117,10 @@ export class Inspector {
     )
   }
 
-  /** Returns whether a job existed. `state` selects between a dead and a newer job with this id. */
+  /**
+   * Removes a job, and returns whether it existed. If a dead job and a newer job have the same id,
+   * `state` selects which one to remove.
+   */
   async cancel(
     queue: string,
     id: string,
@@ -149,7 +152,7 @@ export class Inspector {
       const { path, date } = state === 'dead' ? { path: listed, date: '' } : parseTimer(listed)
       const text = await transaction.run.get(path)
       const isClaimed = jobOf(text).claim !== undefined
-      // Check the job itself: a timer may be stale, and the delayed timers include running jobs.
+      // Check the job itself: its timer key may be stale, and running jobs are listed as delayed.
       const isInState =
         state === 'dead' ||
         (timerOf(path, text) === `${dueOf(queue)}/${date}/${path}` &&
@@ -208,7 +211,7 @@ export class Inspector {
     return this.#engine.close()
   }
 
-  /** Starts the keeper, since a write may wait for an index that no application is filling. */
+  /** Starts index maintenance, since a write may need an index that no application is building. */
   #keeping(): Engine {
     if (!this.#isKeeping) void this.#keeper.follow(this.#declared)
     this.#isKeeping = true
@@ -223,7 +226,7 @@ export class Inspector {
     }, options)
   }
 
-  /** Returns whether there was a row. */
+  /** Replaces or deletes a row. Returns whether the row existed. */
   async #edit(
     table: string,
     key: Key,
@@ -236,7 +239,7 @@ export class Inspector {
         transaction.get(path),
         refuseKind(transaction, table, 'queue'),
       ])
-      // The read set has no revision if an earlier write in the same group has set the row.
+      // This also fails if an earlier write in the same commit set the row: it has no revision.
       if (ifRevision !== undefined && ifRevision !== transaction.run.reads.get(path)) {
         const since = before === undefined ? 'was deleted' : 'has changed'
         const what =
@@ -248,7 +251,10 @@ export class Inspector {
     }, options)
   }
 
-  /** Calls `change` for each path, and counts true results. Prefetches the jobs at `jobPathOf`. */
+  /**
+   * Calls `change` for each key in a range, in batches, and counts the true results. `jobPathOf`
+   * maps each key to the job to prefetch.
+   */
   async #forAll(
     all: Span,
     options: BatchOptions,
@@ -297,7 +303,10 @@ export function requireAddable(
   }
 }
 
-/** Rejects the wrong kind: a row in a queue would never run, and a job in a table is unreadable. */
+/**
+ * Throws if `name` is a table where a queue is expected, or vice versa. A row in a queue would
+ * never run, and a job in a table would be unreadable.
+ */
 export async function refuseKind({ run }: Transaction, name: string, wrong: Kind): Promise<void> {
   if ((await kindOf(run, name)) !== wrong) return
   const right = wrong === 'queue' ? 'table' : 'queue'

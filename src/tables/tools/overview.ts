@@ -18,7 +18,7 @@ import type { Overview, QueueSummary } from './inspector-api.js'
 
 export type Kind = 'table' | 'queue' | 'empty'
 
-/** `known` remembers each name's kind between calls, for names that have become empty. */
+/** Summarizes the store. `known` remembers whether an emptied name was a table or a queue. */
 export async function overviewOf(scope: Scope, known: Map<string, Kind>): Promise<Overview> {
   const { transaction, now } = scope
   const { run } = transaction
@@ -51,7 +51,10 @@ export async function overviewOf(scope: Scope, known: Map<string, Kind>): Promis
   return { revision, tables, queues, empty: all('empty'), indexes, crons, overdue }
 }
 
-/** Only a queue has its own timers or dead jobs. A commit does not validate these reads. */
+/**
+ * Returns whether `name` is a table or a queue, which has due times or dead jobs. A commit does not
+ * validate these reads.
+ */
 export async function kindOf(run: Run, name: string): Promise<Kind> {
   const [rows = 0, ...ofQueue] = await run.peek(`${name}/`, async (snapshot) => {
     const count = async (folder: string) => Number((await snapshot.count(rowsIn(folder)))[0]?.text)
@@ -64,7 +67,7 @@ export async function kindOf(run: Run, name: string): Promise<Kind> {
 
 const rowsIn = (folder: string): Span => startingWith(`${folder}/`)
 
-/** Finds all names by reading one key per folder, and skipping the rest of that folder. */
+/** Lists all tables and queues. It reads one key of each, and skips to the next key prefix. */
 async function namesIn(run: Run): Promise<string[]> {
   const names: string[] = []
   for (let from = ''; ; ) {

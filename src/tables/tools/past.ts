@@ -1,7 +1,7 @@
 /**
- * Reads folders at a fixed revision, even if the store compacts that revision meanwhile. A watch
- * saves the original value of each unread key that changes. After a compaction, pages are read at a
- * newer revision and corrected with the saved values.
+ * Reads tables and queues at a fixed revision, even if the store compacts that revision meanwhile.
+ * A watch saves the original value of each unread key that changes. After a compaction, pages are
+ * read at a newer revision and corrected with the saved values.
  */
 import type { EtcdClient } from '../../client/etcd/client.js'
 import { compare } from '../../client/etcd/txn.js'
@@ -62,7 +62,7 @@ export class Past {
     this.#stop.abort()
   }
 
-  /** Folders have to be read in the order of their paths. */
+  /** Yields the pages under a key prefix. Prefixes must be read in ascending key order. */
   async *pagesOf(folder: string): AsyncGenerator<readonly Pair[], void> {
     const { from, to } = startingWith(`${folder}/`)
     this.#cursor = from
@@ -138,7 +138,7 @@ export class Past {
       this.#readAt = revision
       return
     }
-    // Either the watch is behind, or only other keys of the store have changed.
+    // Either the watch is behind, or only keys outside the tables have changed. Check which.
     const all = startingWith('')
     const rangeEnd = store.keyOf(all.to)
     const now = await store.txn(

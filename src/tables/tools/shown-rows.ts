@@ -35,7 +35,7 @@ export function shownRowOf({ path, text, revision }: Entry): ShownRow {
   }
 }
 
-/** Unlike an application's `list`, it deletes no expired rows, so read permission is enough. */
+/** Returns a page of rows. It deletes no expired rows, so read permission is enough. */
 export async function pageOf(
   run: Run,
   table: string,
@@ -54,7 +54,7 @@ export async function pageOf(
   const counted = run.count(all)
   const rows: ShownRow[] = []
   let [left, bytes] = [Math.min(limit, PAGE_LENGTH.max), 0]
-  /** Returns whether more rows follow. */
+  /** Adds one batch of rows to the page. Returns whether more rows follow. */
   const addRows = async (batch: Batch): Promise<boolean> => {
     const [span, wanted] = [last ? beyond(all, last, reverse) : all, Math.min(left, batch.limit)]
     if (span.from >= span.to) return false
@@ -74,7 +74,7 @@ export async function pageOf(
   for (const batches = new Batches(); left > 0 && bytes < PAGE_BYTES; )
     if (!(await batches.next((begin) => addRows(begin())))) return { rows, count: await counted }
   const next = Buffer.from(last?.slice(folder.length) ?? '', 'latin1').toString('base64url')
-  // The empty key would have an empty cursor, which would look like the end.
+  // Use a placeholder for the empty key, whose empty cursor would look like the end.
   return { rows, next: next || 'A', count: await counted }
 }
 
@@ -102,7 +102,7 @@ async function endsOf(run: Run, index: StoredIndex): Promise<ShownRow[]> {
 async function rowsBehind(run: Run, index: StoredIndex, entries: readonly Entry[], batch: Batch) {
   const paths = entries.map(({ path }) => rowPathOf(index, path))
   const rows = await batch.fetch(run, paths)
-  // Another tool may have changed a row without its entry.
+  // Skip stale index entries: another tool may have changed a row without updating the index.
   return rows.flatMap((row, at) =>
     row && storedEntryOf(index, row.path, membersOf(row.text)) === entries[at]?.path ? row : [],
   )
@@ -155,8 +155,9 @@ function storable(row: unknown, allowsDates: boolean, place: Place): Serialized 
 }
 
 /**
- * Returns where the edited row has Dates. A string that starts like a date stays a Date if its field was one.
- * Array elements may have moved, so their previous value decides before their position does.
+ * Returns the paths at which the edited row has Dates. A string that starts like a date stays a
+ * Date if its field held a Date before. Array elements may have moved, so they are matched by their
+ * previous value first, and only then by position.
  */
 export function keptDates(row: unknown, before: string | undefined): DatePlaces {
   const { row: old, dates } = membersOf(before)
@@ -186,7 +187,7 @@ const stringsOf = (row: unknown): Field[] =>
 export const timeOf = (name: string, value: unknown, place: Place): string =>
   dateOf(Date.parse(isoOf(name, value, place)))
 
-/** Requires a time zone, or the result would depend on the machine. */
+/** Parses a time into an ISO string. Requires a zone, or the result would depend on the machine. */
 function isoOf(name: string, value: unknown, place: Place): string {
   const ms = typeof value === 'string' ? parseTime(value, Number.NaN, 'refused') : null
   if (ms !== null) return new Date(ms).toISOString()

@@ -1,4 +1,4 @@
-/** Converts typed times in a query's bounds to ISO strings, which is how indexes store Dates. */
+/** Converts the times that a user types as query bounds to ISO strings, as indexes store Dates. */
 import { inspect } from 'node:util'
 import type { Range } from '../api/api.js'
 import { type Definition, indexError } from '../format/catalog.js'
@@ -10,8 +10,9 @@ const STORED_FORM = '0000-00-00T00:00:00.000Z'
 const PARTS_MAX = [9999, 12, 31, 24, 59, 59]
 
 /**
- * Tools have no schema, so `samples` shows which fields are Dates. A time without a zone is UTC,
- * like the displayed rows. Throws a TablesError if a bound on a Date field is not a time.
+ * Converts the bounds on Date fields to ISO strings. Tools have no schema, so the rows from
+ * `samples` show which fields are Dates. A time without a zone is UTC, like the displayed rows.
+ * Throws a TablesError if a bound on a Date field is not a time.
  */
 export async function withStoredTimes(
   index: Definition,

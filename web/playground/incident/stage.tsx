@@ -121,7 +121,7 @@ function around({ fromMs, toMs }: Span, all: Span): Span {
   }
 }
 
-/** Merges recorded and replayed events without duplicates, since a note can be in both. */
+/** Merges recorded and replayed events without duplicates, since an event can be in both. */
 function happeningsAt({ happenings }: Summary, { scene, details }: Moment) {
   const keyOf = (one: (typeof details)[number]) => `${one.atMs.toFixed(1)} ${one.node} ${one.text}`
   const news = happenings

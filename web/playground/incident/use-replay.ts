@@ -18,7 +18,7 @@ export function useReplay(): Replay {
     ...{ summary: null, moment: null, problem: '', isOpening: false },
   })
   const link = useRef<{ worker: Worker; isBusy: boolean; next: Order | null } | null>(null)
-  // While the worker is busy only the last order is kept, so that a dragged cursor does not lag.
+  // While the worker is busy, keep only the latest command, so that a dragged cursor does not lag.
   const send = (order: Order) => {
     if (link.current === null) return
     const { worker, isBusy, next } = link.current
