@@ -6,7 +6,7 @@ import { Keyring } from '../dist/consensus/authentication/keyring.js'
 import { signRequests } from '../dist/consensus/authentication/sealed.js'
 import { browserSuite } from '../dist/crypto/browser.js'
 import { libsodium, openSsl } from '../dist/crypto/ed25519.js'
-import { nodeSuite, suiteBy } from '../dist/crypto/node.js'
+import { createNodeSuite, nodeSuite } from '../dist/crypto/node.js'
 
 const WORKER = `
 const { parentPort, workerData } = require('node:worker_threads')
@@ -40,8 +40,8 @@ function add(name, perSecond) {
 }
 
 for (const [name, suite] of [
-  ['OpenSSL', suiteBy(openSsl)],
-  ...(libsodium === null ? [] : [['libsodium', suiteBy(libsodium)]]),
+  ['OpenSSL', createNodeSuite(openSsl)],
+  ...(libsodium === null ? [] : [['libsodium', createNodeSuite(libsodium)]]),
   ['pure JavaScript', browserSuite],
 ]) {
   const signer = suite.signer(seed)

@@ -9,14 +9,14 @@ import { Writer } from './varint.js'
 
 const MARGIN_BYTES = 256
 /** Values below this size are copied instead of being wrapped in place. */
-export const ENCLOSED_BYTES_MIN: number = 64 * 1024
+export const IN_PLACE_BYTES_MIN: number = 64 * 1024
 
 /** The views whose buffer still has unused space before and after them. */
 const WITH_MARGINS = new WeakSet<Uint8Array>()
 
 /** Whether `inner` is large and the bytes around it are few. */
-export function isWorthEnclosing(inner: Uint8Array, wholeBytes: number): boolean {
-  return inner.length >= ENCLOSED_BYTES_MIN && wholeBytes - inner.length < ENCLOSED_BYTES_MIN
+export function isWorthWrappingInPlace(inner: Uint8Array, wholeBytes: number): boolean {
+  return inner.length >= IN_PLACE_BYTES_MIN && wholeBytes - inner.length < IN_PLACE_BYTES_MIN
 }
 
 /** Allocates bytes to which a later layer can add its own without a copy. */
@@ -39,7 +39,7 @@ export function replaceHead(bytes: Uint8Array, count: number, head: Uint8Array):
 }
 
 /** Returns the concatenation of the three parts. The result must not be modified. */
-export function enclose(before: Uint8Array, inner: Uint8Array, after: Uint8Array): Uint8Array {
+export function wrapInPlace(before: Uint8Array, inner: Uint8Array, after: Uint8Array): Uint8Array {
   const length = before.length + inner.length + after.length
   const from = inner.byteOffset - before.length
   const fits = from >= 0 && from + length <= inner.buffer.byteLength
@@ -54,7 +54,7 @@ export function enclose(before: Uint8Array, inner: Uint8Array, after: Uint8Array
 
 /** Returns a writer for about `capacity` bytes, one part of which will be `inner`. */
 export function writerAround(capacity: number, inner: Uint8Array = EMPTY): Writer {
-  return isWorthEnclosing(inner, capacity) ? new EnclosingWriter(inner) : new Writer(capacity)
+  return isWorthWrappingInPlace(inner, capacity) ? new EnclosingWriter(inner) : new Writer(capacity)
 }
 
 /** A writer that wraps `inner` without copying it. Its `length` does not count `inner`. */
@@ -76,6 +76,6 @@ class EnclosingWriter extends Writer {
   override finish(): Uint8Array {
     assert(this.#innerAt >= 0, 'the inner part was not written')
     const outer = super.finish()
-    return enclose(outer.subarray(0, this.#innerAt), this.#inner, outer.subarray(this.#innerAt))
+    return wrapInPlace(outer.subarray(0, this.#innerAt), this.#inner, outer.subarray(this.#innerAt))
   }
 }

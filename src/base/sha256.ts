@@ -57,14 +57,18 @@ export class Sha256 implements Hasher {
 }
 
 /** Returns the state after a first block, for many hashes that begin with it. */
-export function stateAfter(block: Uint8Array): Int32Array {
+export function hashStateAfter(block: Uint8Array): Int32Array {
   const state = INITIAL.slice()
   addBlock(state, block, 0)
   return state
 }
 
 /** Returns the HMAC of a message shorter than a block, from the precomputed key states. */
-export function macFrom(inner: Int32Array, outer: Int32Array, bytes: Uint8Array): Uint8Array {
+export function hmacFromStates(
+  inner: Int32Array,
+  outer: Int32Array,
+  bytes: Uint8Array,
+): Uint8Array {
   finish(inner, BLOCK_BYTES, bytes)
   for (let i = 0; i < 8; i++) {
     SCHEDULE[i] = ENDING[i] as number

@@ -3,7 +3,11 @@
  * its own. The easy parts go first, and the number of search steps is limited.
  */
 import { present } from '../base/assert.js'
-import { type Counterexample, explain, explainPlain } from './counterexample.js'
+import {
+  type Counterexample,
+  counterexampleOfContradiction,
+  minimalCounterexample,
+} from './counterexample.js'
 import { type HistoryEvent, type Operation, pairEvents } from './history.js'
 import type { Model } from './model.js'
 import { type SearchResult, search } from './search.js'
@@ -75,7 +79,7 @@ export function checkLinearizable(
     const plain = model.contradictionIn?.(part) ?? null
     if (plain === null) continue
     undecided = undecided.filter((other) => other !== name)
-    return result('violation', explainPlain(part, plain, name))
+    return result('violation', counterexampleOfContradiction(part, plain, name))
   }
   let latestFirst = false
   for (let budget = FIRST_ROUND_STEPS; undecided.length > 0; latestFirst = !latestFirst) {
@@ -93,7 +97,7 @@ export function checkLinearizable(
       if (found.verdict === 'violation') {
         undecided = undecided.filter((other) => other !== name)
         const stop = options.shouldStopShrinking ?? (() => false)
-        return result('violation', explain(part, model, name, stop))
+        return result('violation', minimalCounterexample(part, model, name, stop))
       }
     }
     undecided = left

@@ -32,7 +32,7 @@ export interface Counterexample {
 /** Maximum number of steps for each attempt to omit operations. */
 const STEPS_MAX = 200_000
 
-export function explain(
+export function minimalCounterexample(
   part: readonly Operation[],
   model: Model,
   partition: string,
@@ -55,7 +55,7 @@ export function explain(
 }
 
 /** Creates the counterexample for a contradiction that was found without a search. */
-export function explainPlain(
+export function counterexampleOfContradiction(
   part: readonly Operation[],
   { operations, why, ...cycle }: Contradiction,
   partition: string,

@@ -3,7 +3,7 @@ import type { Operation } from './history.js'
 import { escapeHtml } from './html.js'
 import { wordsOf } from './report.js'
 
-export interface Marks {
+export interface TimelineHighlights {
   /** Operation ids in the order of the longest linearization. */
   readonly order: readonly number[]
   /** The operations that cannot follow the longest linearization, by id, with the reason. */
@@ -20,7 +20,7 @@ const RIGHT = 30
 const TOP = 24
 const LETTER = 6.6
 
-export function drawTimeline(operations: readonly Operation[], marks: Marks): string {
+export function drawTimeline(operations: readonly Operation[], marks: TimelineHighlights): string {
   const processes = [...new Set(operations.map(({ process }) => process))].sort(byName)
   const row = new Map(processes.map((process, i) => [process, i]))
   const columns = columnsOf(operations)
@@ -59,7 +59,7 @@ function columnsOf(operations: readonly Operation[]) {
 /** Returns the width of a column, so that most texts fit into their bars. */
 function stepOf(
   operations: readonly Operation[],
-  { dim }: Marks,
+  { dim }: TimelineHighlights,
   columns: { readonly count: number; of(at: number): number },
 ): number {
   // When concurrent operations are shown too, the picture must fit on a page.
@@ -74,7 +74,7 @@ function stepOf(
 
 function bar(
   operation: Operation,
-  { dim, wrong }: Marks,
+  { dim, wrong }: TimelineHighlights,
   x: (at: number) => number,
   y: number,
   width: number,
@@ -98,7 +98,7 @@ function bar(
  */
 function way(
   operations: readonly Operation[],
-  { order }: Marks,
+  { order }: TimelineHighlights,
   x: (at: number) => number,
   y: (operation: Operation) => number,
 ): string {
@@ -124,7 +124,7 @@ function way(
 /** Writes below the rows, in red, why the first operation that should follow is impossible. */
 function reason(
   operations: readonly Operation[],
-  { wrong }: Marks,
+  { wrong }: TimelineHighlights,
   x: (at: number) => number,
   width: number,
   height: number,

@@ -35,7 +35,7 @@ function byUrgencyLatest(a: Choice, b: Choice): number {
 }
 
 /** A partial linearization, and the operations that remain to be added to it. */
-export class Board {
+export class PartialLinearization {
   readonly order: number[] = []
   /** The number of operations with a known outcome that are not linearized yet. */
   remaining: number

@@ -8,8 +8,8 @@
  *   does not affect the others.
  * - Of interchangeable operations, the one that completes first is placed first; in any solution
  *   they could be swapped.
- * - A search state consists of the remaining operations and the model's state. If two differ only in
- *   the operations of unknown outcome that they have used, the one that has used fewer allows
+ * - A search state consists of the remaining operations and the model's state. If two differ in
+ *   only the operations of unknown outcome that they have used, the one that has used fewer allows
  *   everything that the other does, because these operations never have to be placed. (They have no
  *   completion, except for those that a counterexample has made optional: these took effect in
  *   their time or never.)
@@ -18,7 +18,7 @@
  */
 import { present } from '../base/assert.js'
 import type { Space } from './model.js'
-import { Board } from './search-board.js'
+import { PartialLinearization } from './search-board.js'
 
 export interface SearchLimits {
   /** Maximum number of steps. */
@@ -55,7 +55,7 @@ interface Frame {
 }
 
 export function search(space: Space, limits: SearchLimits): SearchResult {
-  const board = new Board(space)
+  const board = new PartialLinearization(space)
   const memo = new Memo(board, space)
   const frames: Frame[] = []
   if (space.impossible() !== null) return { verdict: 'violation', steps: 0, order: [] }
@@ -111,11 +111,11 @@ const SETS_MAX = 64
 
 /** The visited search states. Visiting one again cannot lead to a solution. */
 class Memo {
-  readonly #board: Board
+  readonly #board: PartialLinearization
   readonly #space: Space
   readonly #met = new Map<string, Int32Array[]>()
 
-  constructor(board: Board, space: Space) {
+  constructor(board: PartialLinearization, space: Space) {
     this.#board = board
     this.#space = space
   }

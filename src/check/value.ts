@@ -18,11 +18,11 @@ export function encodeValue(value: Value): string {
  * Returns the first number that may differ from what was written, or null. Beyond 2^53,
  * neighbouring integers are read as the same number, so different values could be taken for one.
  */
-export function inexactIn(value: Value | undefined): number | null {
+export function findUnsafeInteger(value: Value | undefined): number | null {
   if (typeof value === 'number') return Math.abs(value) > Number.MAX_SAFE_INTEGER ? value : null
   if (typeof value !== 'object' || value === null) return null
   for (const part of Object.values(value)) {
-    const found = inexactIn(part)
+    const found = findUnsafeInteger(part)
     if (found !== null) return found
   }
   return null

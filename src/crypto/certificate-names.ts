@@ -22,7 +22,7 @@ export function uriOf({ role, cluster, name }: Holder): string {
 }
 
 /** How a certificate relates to an expected holder. */
-export type Claim =
+export type HolderMatch =
   /** It belongs to this holder. */
   | 'own'
   /** It belongs to another member, cluster or client. */
@@ -31,7 +31,7 @@ export type Claim =
   | 'none'
 
 /** Checks whether a certificate belongs to `holder`. `subjectAltName` is in Node's format. */
-export function claimOf(subjectAltName: string | undefined, holder: Holder): Claim {
+export function claimOf(subjectAltName: string | undefined, holder: Holder): HolderMatch {
   const uris = holdersIn(subjectAltName)
   if (uris.length === 0) return 'none'
   return uris.includes(uriOf(holder)) ? 'own' : 'foreign'

@@ -1,7 +1,7 @@
 /** Digests and MACs for servers. Separate from node.ts, to avoid loading the signature code. */
 import { createCipheriv, createHmac, hash } from 'node:crypto'
 import { latin1Encode } from '../base/latin1.js'
-import { BLOCK_BYTES, macFrom, stateAfter } from '../base/sha256.js'
+import { BLOCK_BYTES, hashStateAfter, hmacFromStates } from '../base/sha256.js'
 
 /** SHA-256 in one call with a string result: three times faster than a Hash, and no garbage. */
 export function digest(bytes: Uint8Array): Uint8Array {
@@ -20,10 +20,10 @@ export function mac(key: Uint8Array, bytes: Uint8Array): Uint8Array {
     return latin1Encode(createHmac('sha256', key).update(bytes).digest('binary'))
   let starts = STARTS.get(key)
   if (starts === undefined) {
-    starts = [stateAfter(padded(key, 0x36)), stateAfter(padded(key, 0x5c))]
+    starts = [hashStateAfter(padded(key, 0x36)), hashStateAfter(padded(key, 0x5c))]
     STARTS.set(key, starts)
   }
-  return macFrom(starts[0], starts[1], bytes)
+  return hmacFromStates(starts[0], starts[1], bytes)
 }
 
 /** GMAC: AES-256-GCM without plaintext (NIST SP 800-38D). Never reuse a nonce with a key. */

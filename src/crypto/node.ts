@@ -22,7 +22,7 @@ import { montgomeryOf, montgomerySecretOf } from './montgomery.js'
 import { checkPublicKey, isStrictSignature } from './strict.js'
 
 /** Returns the server's crypto suite, with the given implementation of Ed25519 signatures. */
-export function suiteBy(ed25519: Ed25519): Suite {
+export function createNodeSuite(ed25519: Ed25519): Suite {
   return {
     digest,
     mac,
@@ -69,4 +69,4 @@ function verifierOf(publicKey: Uint8Array, ed25519: Ed25519): Verifier {
   }
 }
 
-export const nodeSuite: Suite = suiteBy(fastest)
+export const nodeSuite: Suite = createNodeSuite(fastest)

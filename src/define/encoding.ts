@@ -1,7 +1,7 @@
 /** The stored formats of values, calls and results (docs/internals/machine-format.md). */
 import { isUtf8 } from 'node:buffer'
 import { TablesError } from '../tables/api/errors.js'
-import { pathOfFlaw, serialize, withDates } from '../tables/format/json.js'
+import { pathOfNonJsonValue, serialize, withDates } from '../tables/format/json.js'
 import { MachineError, ValueError } from './errors.js'
 
 export const FORMAT = 1
@@ -30,7 +30,7 @@ export const textOf = (bytes: Uint8Array): string =>
 export function encodeValue(value: unknown, name: string, key?: string): string {
   const serialized = serialize(value, true, { table: name, key })
   if (serialized instanceof TablesError)
-    throw new ValueError(serialized.message, [name, ...pathOfFlaw(value)].join('.'))
+    throw new ValueError(serialized.message, [name, ...pathOfNonJsonValue(value)].join('.'))
   const { json, dates } = serialized
   if (dates.length === 0) return json
   let length = 0

@@ -4,11 +4,11 @@ import { toHex } from '../base/bytes.js'
 import { type LoggingMachine, MACHINE_LOG } from '../base/log.js'
 import { FIRST_VERSION } from '../consensus/machine-version.js'
 import type { ApplyContext, MachineIdentity } from '../machine/state-machine.js'
-import { outputOf } from '../tables/format/values.js'
+import { schemaOutputOf } from '../tables/format/values.js'
 import type { CommandContext, CommandDefinition, MachineInstance } from './api.js'
 import { decodeCall, encodeResult, encodeValue } from './encoding.js'
 import { ValueError } from './errors.js'
-import { Maps } from './maps.js'
+import { StateMaps } from './maps.js'
 
 /** The messages of these errors come from the engine, and differ between versions of Node. */
 const ENGINE_ERROR =
@@ -33,7 +33,7 @@ export function createInstance(
   definition: Definition,
 ): MachineInstance<Record<string, unknown>> & LoggingMachine {
   const { identity, commands, queries, advance, nextDeadline } = definition
-  const maps = new Maps()
+  const maps = new StateMaps()
   const state = Object.fromEntries(definition.mapNames.map((name) => [name, maps.view(name)]))
   const logged = { second: 0, count: 0 }
 
@@ -55,7 +55,7 @@ export function createInstance(
     // A command of a version that is not active yet is unknown, as on members with older code.
     if (called === undefined || (called.since ?? 0) > (context.version ?? 0))
       return encodeResult('unknown')
-    const args = called.args === undefined ? call.args : outputOf(call.args, called.args)
+    const args = called.args === undefined ? call.args : schemaOutputOf(call.args, called.args)
     if (!Array.isArray(args)) return encodeResult('invalid')
     const run = (): Uint8Array => {
       const result = synchronous(called.run({ ...state, context }, ...args))

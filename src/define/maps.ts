@@ -16,7 +16,7 @@ const HEADER = `state maps ${FORMAT}`
 const CHUNK_LENGTH = 64 * 1024
 const KEY_LENGTH_MAX = 1024
 
-export class Maps {
+export class StateMaps {
   readonly #hasher = new Hasher()
   /** The maps by name, including maps from a snapshot that this version does not declare. */
   #trees = new Map<string, Tree>()
@@ -93,7 +93,7 @@ export class Maps {
   }
 
   restore(chunks: Iterable<Uint8Array>): void {
-    const restored = new Maps()
+    const restored = new StateMaps()
     let header: string | undefined
     for (const chunk of chunks) {
       const [name = '', ...lines] = textOf(chunk).split('\n')

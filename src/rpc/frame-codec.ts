@@ -4,7 +4,7 @@
  * would block the node for a second.
  */
 import { EMPTY } from '../base/bytes.js'
-import { enclose, isWorthEnclosing } from '../base/margins.js'
+import { isWorthWrappingInPlace, wrapInPlace } from '../base/margins.js'
 import { Reader } from '../base/varint.js'
 import { ExchangeRequest, type PeerFrame } from '../gen/quorate/peer/v1/peer.js'
 import type { Codec } from './types.js'
@@ -45,7 +45,7 @@ function encodeFrame(frame: PeerFrame): Uint8Array {
   for (const bytes of frame.messages) length += chunkLength(bytes.length)
   if (frame.crc32c !== 0) length += 5
   // A message that is nearly all of the frame is not copied.
-  const inner = frame.messages.find((bytes) => isWorthEnclosing(bytes, length))
+  const inner = frame.messages.find((bytes) => isWorthWrappingInPlace(bytes, length))
   const out = Buffer.allocUnsafe(chunkLength(length) - (inner?.length ?? 0))
   let innerAt = 0
   let at = writeHead(out, 0, 2, length)
@@ -59,7 +59,9 @@ function encodeFrame(frame: PeerFrame): Uint8Array {
     out[at] = tag(4, FIXED32)
     out.writeUInt32LE(frame.crc32c, at + 1)
   }
-  return inner === undefined ? out : enclose(out.subarray(0, innerAt), inner, out.subarray(innerAt))
+  return inner === undefined
+    ? out
+    : wrapInPlace(out.subarray(0, innerAt), inner, out.subarray(innerAt))
 }
 
 /** Throws if the frame is malformed or too large. The messages are views of the bytes. */

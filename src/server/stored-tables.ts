@@ -2,7 +2,12 @@
 import type { KvMachine } from '../machine/kv/kv-machine.js'
 import { isReserveLease } from '../machine/kv/reserve.js'
 import { FORMAT, type Span, startingWith, WRITERS } from '../tables/format/paths.js'
-import { type Gauges, type Paths, QUEUES_MAX, readGauges } from '../tables/monitoring/gauges.js'
+import {
+  type Gauges,
+  type KeyRangeReader,
+  QUEUES_MAX,
+  readGauges,
+} from '../tables/monitoring/gauges.js'
 
 const DEFAULT_PREFIX = '/tables/'
 const PREFIXES_MAX = 10
@@ -81,6 +86,6 @@ export class StoredTables {
   }
 }
 
-interface OwnPaths extends Paths {
+interface OwnPaths extends KeyRangeReader {
   first(span: Span): string | undefined
 }

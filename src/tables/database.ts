@@ -10,16 +10,16 @@ import { type Run, TRANSACTION_RULE } from './commit/run.js'
 import { Engine } from './engine/engine.js'
 import { expirySchedule } from './engine/expiry.js'
 import { LiveQueries } from './engine/live.js'
-import type { Schedule } from './engine/schedule.js'
+import type { TimerSchedule } from './engine/schedule.js'
 import type { Change, Transaction } from './engine/transaction.js'
 import { clear, each } from './engine/whole-table.js'
-import { type Definition, declaredIn, isNamed } from './format/catalog.js'
-import { jobOf } from './format/jobs.js'
-import { ONCE, placeOf, queueOf } from './format/paths.js'
-import { checkPattern, firstAfter, planOf } from './format/plan.js'
+import { declaredIndexes, type IndexDefinition, isSameIndex } from './format/catalog.js'
+import { parseJob } from './format/jobs.js'
+import { ONCE, queueOf, tableAndKeyOf } from './format/paths.js'
+import { checkPattern, cronScheduleOf, nextCronTime } from './format/plan.js'
 import { decode } from './format/values.js'
-import { goThrough, listIndexes, verifyIndex } from './indexes/index-calls.js'
-import { Keeper } from './indexes/keeper.js'
+import { listIndexes, setIndexStateAndWait, verifyIndex } from './indexes/index-calls.js'
+import { IndexMaintainer } from './indexes/keeper.js'
 import { hasOutdated, outdatedWarning } from './indexes/outdated.js'
 import { cronPathOf, listCrons, removeCron, storeCron } from './jobs/crons.js'
 import { type WorkerConfig, workerConfigOf } from './jobs/failures.js'
@@ -28,9 +28,9 @@ import { QueueWorker } from './jobs/worker.js'
 import { checkLayout, txOf } from './layout.js'
 import { metricsOf } from './monitoring/metrics.js'
 import { traceJob, traceWrite } from './monitoring/tracing.js'
-import { checkQuery, refuseFields } from './rows/query.js'
+import { checkQuery, rejectFieldFilters } from './rows/query.js'
 import { checkRewrite, rewrite } from './rows/rewrite.js'
-import { rowsOf, type Scope } from './rows/rows.js'
+import { rowsOf, type TransactionScope } from './rows/rows.js'
 import { requirePrefix, type Source, Store } from './store/store.js'
 
 const ONCE_MS = 24 * 3_600_000
@@ -45,12 +45,12 @@ const HANDLING = new AsyncLocalStorage<{ isRunning: boolean }>()
 export class Database<L extends api.Layout> implements api.Tables<L> {
   readonly now: () => number
   protected readonly engine: Engine
-  protected readonly expiry: Schedule
-  protected readonly keeper: Keeper
+  protected readonly expiry: TimerSchedule
+  protected readonly keeper: IndexMaintainer
   protected readonly workers = new Set<QueueWorker>()
   readonly #layout: L
   readonly #prefix: string
-  readonly #declared: readonly Definition[]
+  readonly #declared: readonly IndexDefinition[]
   readonly #live: LiveQueries
   readonly #running = new RunningJobs()
   readonly #checkOptions = optionCheck()
@@ -73,12 +73,12 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     checkLayout(layout)
     this.#layout = layout
     this.#prefix = prefix
-    this.#declared = declaredIn(layout)
+    this.#declared = declaredIndexes(layout)
     this.now = now
     const store = new Store(source, prefix)
     const waitForIndex = (waits: number): Promise<void> => keeper.hurry(waits)
     this.engine = new Engine(store, { now, onError, isAlone, waitForIndex })
-    const keeper = new Keeper(this.engine, store)
+    const keeper = new IndexMaintainer(this.engine, store)
     this.keeper = keeper
     keeper.onUnready = (index) => void this.#warnOfOutdated(index)
     this.#live = new LiveQueries(this.engine)
@@ -128,7 +128,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     const { schema } = this.#table(table)
     const unknown = checkQuery(table, options)
     if (unknown.length > 0)
-      await this.engine.read((one) => refuseFields(one, table, schema, unknown), options)
+      await this.engine.read((one) => rejectFieldFilters(one, table, schema, unknown), options)
     this.#checkOptions('each', options)
     const range = options as api.EachOptions<api.Key>
     yield* each(
@@ -173,7 +173,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     this.#checkOptions('indexes', options)
     const stored = await listIndexes(this.engine, options)
     const declared = this.keeper.wanted
-    const coming = declared.filter((index) => !stored.some((one) => isNamed(one, index)))
+    const coming = declared.filter((index) => !stored.some((one) => isSameIndex(one, index)))
     return structuredClone([
       ...stored,
       ...coming.map((one) => ({ ...one, state: 'filling' as const })),
@@ -183,7 +183,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
   dropIndex(table: string, name: string, options?: api.CallOptions): Promise<boolean> {
     if (isNested()) return refuseNested('dropIndex')
     this.#checkOptions('dropIndex', options)
-    return goThrough(this.engine, { table, name }, 'dropping', options)
+    return setIndexStateAndWait(this.engine, { table, name }, 'dropping', options)
   }
 
   verifyIndex(table: string, name: string, options?: VerifyOptions): Promise<IndexReport> {
@@ -217,20 +217,20 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     const { timezone = 'UTC', attempts = CRON_ATTEMPTS } = options
     checkPattern(name, { pattern, timezone })
     if (typeof handler !== 'function')
-      throw new TablesError('Invalid', 'expected a function after the pattern', placeOf(path))
+      throw new TablesError('Invalid', 'expected a function after the pattern', tableAndKeyOf(path))
     if ('timeZone' in options || 'tz' in options)
-      throw new TablesError('Invalid', 'the option is spelt `timezone`', placeOf(path))
+      throw new TablesError('Invalid', 'the option is spelt `timezone`', tableAndKeyOf(path))
     this.#checkOptions('cron', options)
-    if (firstAfter({ pattern, timezone }, this.now()) === undefined)
+    if (nextCronTime({ pattern, timezone }, this.now()) === undefined)
       this.#warn(`the cron job ${name} has no future runs: the last year of its pattern is over`)
     // Only warn, since a hot reload legitimately repeats the call.
     if ([...this.workers].some((worker) => worker.isOpenFor(queueOf(path))))
       this.#warn(
         `the cron job ${name} is started twice. Only the last pattern applies, and each run calls one handler`,
       )
-    const config = workerConfigOf({ ...options, attempts, concurrency: 1 }, placeOf(path))
+    const config = workerConfigOf({ ...options, attempts, concurrency: 1 }, tableAndKeyOf(path))
     const worker = this.#startWorker(queueOf(path), config, (text, job) => {
-      const { last = '' } = planOf(jobOf(text))
+      const { last = '' } = cronScheduleOf(parseJob(text))
       return handler(new Date(last), Object.assign(job, { id: `${name}@${last}` }))
     })
     this.#unstoredCrons++
@@ -336,14 +336,14 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     return part
   }
 
-  async #warnOfOutdated(index: Definition): Promise<void> {
+  async #warnOfOutdated(index: IndexDefinition): Promise<void> {
     const { schema } = this.#table(index.table)
     // Ignore errors, because index maintenance already reports problems with the store.
     const isFound = schema && (await hasOutdated(this.engine, index, schema).catch(() => false))
     if (isFound && !this.#rewritten.has(index.table)) this.#warn(outdatedWarning(index))
   }
 
-  #scopeOf(transaction: Transaction): Scope {
+  #scopeOf(transaction: Transaction): TransactionScope {
     return { transaction, now: this.now, checkOptions: this.#checkOptions, warn: this.#warn }
   }
 

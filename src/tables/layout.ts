@@ -6,7 +6,7 @@ import type { Indexes, OnlyKnown } from './api/index-api.js'
 import { optionCheck } from './api/options.js'
 import { NAME } from './format/paths.js'
 import { jobsOf } from './jobs/queue.js'
-import { rowsOf, type Scope } from './rows/rows.js'
+import { rowsOf, type TransactionScope } from './rows/rows.js'
 
 /**
  * Declares a table with a schema and indexes. Its keys are strings. For others, see `indexed`.
@@ -72,7 +72,7 @@ export function checkLayout(layout: Layout): void {
   }
 }
 
-export function txOf<L extends Layout>(layout: L, scope: Scope): Tx<L> {
+export function txOf<L extends Layout>(layout: L, scope: TransactionScope): Tx<L> {
   const tx = new Proxy<Record<string, unknown>>(
     { ...layout },
     {

@@ -20,7 +20,7 @@ import { corrupt, type WalError } from './refusal.js'
 
 const SECTOR_BYTES = 512
 
-export interface Cut {
+export interface TornTail {
   readonly file: string
   readonly offset: number
   /** The length of the torn tail, which recovery overwrites with zeros. */
@@ -51,7 +51,7 @@ export interface RecordAfter {
 export type TailVerdict =
   /** Only zeros follow: the end of the log. */
   | { readonly type: 'end' }
-  | { readonly type: 'torn'; readonly cut: Cut }
+  | { readonly type: 'torn'; readonly cut: TornTail }
   | { readonly type: 'damaged'; readonly error: WalError }
 
 /** Classifies an unreadable region of the last segment. */
@@ -63,33 +63,36 @@ export function classifyTail(region: UnreadableRegion): TailVerdict {
   // record that reports this batch as durable therefore proves corruption.
   const batch = found?.batch ?? region.batch
   let next: number | null = null
-  for (const { at, header } of intactAfter(region)) {
+  for (const { at, header } of intactRecordsAfter(region)) {
     next ??= at
     if (header.durableBatch >= batch || header.allBeforeDurable) {
       const what = `damaged, and the record at byte ${at} says that it was on disk`
-      return { type: 'damaged', error: damaged(region, what) }
+      return { type: 'damaged', error: corruptionError(region, what) }
     }
   }
   const rest = next ?? Math.ceil(used / RECORD_ALIGN) * RECORD_ALIGN
   const end = found === null ? rest : offset + recordBytes(found.length)
   if (endsRecord(bytes, end) && !hasHole(bytes, offset, end))
-    return { type: 'damaged', error: damaged(region, 'written whole and has changed since') }
+    return {
+      type: 'damaged',
+      error: corruptionError(region, 'written whole and has changed since'),
+    }
   const cut = { file: name, offset, bytes: used - offset, reason: 'an unfinished write' }
   return { type: 'torn', cut }
 }
 
 /** Returns the error for a corrupt region. `what` completes the sentence "a record was ...". */
-export function damaged(region: UnreadableRegion, what: string): WalError {
+export function corruptionError(region: UnreadableRegion, what: string): WalError {
   const { name, offset, found, lastIndex } = region
   let through = found !== null && found.lastIndex > 0 ? found.lastIndex : null
-  for (const { header } of intactAfter(region))
+  for (const { header } of intactRecordsAfter(region))
     if (header.lastIndex > 0) through = Math.max(through ?? 0, header.lastIndex)
   const entries = through !== null && through <= lastIndex ? null : { after: lastIndex, through }
   return corrupt(name, offset, `a record was ${what}`, entries)
 }
 
 /** Yields every intact record after the unreadable region, skipping any garbage in between. */
-export function* intactAfter(region: UnreadableRegion): Generator<RecordAfter> {
+export function* intactRecordsAfter(region: UnreadableRegion): Generator<RecordAfter> {
   const { bytes, number, salt, offset } = region
   const used = usedBytes(bytes)
   let at = offset + RECORD_ALIGN

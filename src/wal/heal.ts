@@ -14,16 +14,16 @@
 
 import { chainSum } from './record.js'
 import type { WalError } from './refusal.js'
-import type { Break, Part, RecordRun, RecoveredRecord, Survey } from './survey.js'
+import type { LogDiscontinuity, LogPart, LogScan, RecordRun, RecoveredRecord } from './survey.js'
 
 /** A placeholder for a corrupt part of the log. */
-export interface Lost {
+export interface LostRecord {
   readonly kind: 'lost'
   /** The first intact metadata record after the corrupt part. It describes the log there. */
   readonly shape: Uint8Array
 }
 
-export interface DamagedStretch {
+export interface CorruptRegion {
   readonly file: string
   readonly offset: number
   /** The error to report if the log cannot be repaired. */
@@ -38,11 +38,11 @@ export interface DamagedStretch {
 export interface Damage {
   /** The error that causes the log to be rejected, or otherwise the first error. */
   readonly error: WalError
-  readonly stretches: readonly DamagedStretch[]
+  readonly stretches: readonly CorruptRegion[]
 }
 
-export interface Healed {
-  readonly items: readonly (RecoveredRecord | Lost)[]
+export interface TrustedRecords {
+  readonly items: readonly (RecoveredRecord | LostRecord)[]
   readonly damage: Damage | null
   /** `damage.error` if the log cannot be repaired. */
   readonly refusal: WalError | null
@@ -59,17 +59,17 @@ export interface Loss {
 /** A maximal sequence of consecutive records, with the gaps or mismatches before and after it. */
 interface Group {
   readonly runs: RecordRun[]
-  readonly before: Break | null
-  after: Break | null
+  readonly before: LogDiscontinuity | null
+  after: LogDiscontinuity | null
 }
 
-export function heal(survey: Survey): Healed {
+export function selectTrustedRecords(survey: LogScan): TrustedRecords {
   const groups = grouped(survey.parts)
   const trusted = trustedRuns(survey, groups)
-  const items: (RecoveredRecord | Lost)[] = []
-  const stretches: DamagedStretch[] = []
+  const items: (RecoveredRecord | LostRecord)[] = []
+  const stretches: CorruptRegion[] = []
   const losses: Loss[] = []
-  let lost: Break | null = null
+  let lost: LogDiscontinuity | null = null
   const { parts } = survey
   for (const [i, part] of parts.entries()) {
     if (part.type !== 'run') {
@@ -98,36 +98,36 @@ export function heal(survey: Survey): Healed {
   return { items, damage: error === null ? null : { error, stretches }, refusal, losses }
 }
 
-function stretchOf(error: WalError, outcome: DamagedStretch['outcome']): DamagedStretch {
+function stretchOf(error: WalError, outcome: CorruptRegion['outcome']): CorruptRegion {
   const { file, offset } = error.refusal
   return { file, offset, error, outcome }
 }
 
 /** Returns the first gap or checksum mismatch in the log from position `from` on, or null. */
-function breakAfter(parts: readonly Part[], from: number): Break | null {
+function breakAfter(parts: readonly LogPart[], from: number): LogDiscontinuity | null {
   for (const part of parts.slice(from)) if (part.type !== 'run') return part
   return null
 }
 
 function shapeAfter(
-  parts: readonly Part[],
+  parts: readonly LogPart[],
   trusted: ReadonlySet<RecordRun>,
 ): RecoveredRecord | null {
   for (const part of parts) {
     if (part.type !== 'run' || !trusted.has(part)) continue
-    for (const { record } of part.records) if (isShape(record)) return record
+    for (const { record } of part.records) if (hasLogMetadata(record)) return record
   }
   return null
 }
 
 /** True if the record holds the log's metadata. An empty one only stands in for a torn record. */
-export function isShape(record: RecoveredRecord): boolean {
+export function hasLogMetadata(record: RecoveredRecord): boolean {
   return (record.kind === 'shape' || record.kind === 'mark') && record.payload.length > 0
 }
 
-function grouped(parts: readonly Part[]): Group[] {
+function grouped(parts: readonly LogPart[]): Group[] {
   const groups: Group[] = []
-  let before: Break | null = null
+  let before: LogDiscontinuity | null = null
   let open: Group | null = null
   for (const part of parts) {
     if (part.type === 'run') {
@@ -145,7 +145,7 @@ function grouped(parts: readonly Part[]): Group[] {
   return groups
 }
 
-function trustedRuns(survey: Survey, groups: readonly Group[]): Set<RecordRun> {
+function trustedRuns(survey: LogScan, groups: readonly Group[]): Set<RecordRun> {
   const trusted = new Set<RecordRun>()
   let lastBatch = 0
   for (const group of groups) {

@@ -4,13 +4,13 @@ import { present } from '../base/assert.js'
 import type { Hasher } from '../base/sha256.js'
 import { finish } from '../base/steps.js'
 import type { Done, FileSystem } from './file-system.js'
-import { heal } from './heal.js'
+import { selectTrustedRecords } from './heal.js'
 import { readSegments } from './open.js'
-import { type Recovered, recovered, type SegmentFile } from './recovery.js'
+import { buildRecoveryResult, type Recovered, type SegmentFile } from './recovery.js'
 import { ioError, WalError } from './refusal.js'
 import { type Identity, readSegmentHeader } from './segment-header.js'
 import { segmentNumber } from './segments.js'
-import { survey } from './survey.js'
+import { scanLog } from './survey.js'
 
 /** Maximum number of attempts while the log's node creates and deletes segments. */
 const READS_MAX = 5
@@ -41,9 +41,9 @@ export function inspectWal(
     }
     let result: { readonly refusal: WalError | null; readonly inspection: Inspection }
     try {
-      const surveyed = finish(survey(files, { identity, newHasher }))
-      const healed = heal(surveyed)
-      const inspection = { recovered: recovered(surveyed, healed), identity }
+      const surveyed = finish(scanLog(files, { identity, newHasher }))
+      const healed = selectTrustedRecords(surveyed)
+      const inspection = { recovered: buildRecoveryResult(surveyed, healed), identity }
       result = { refusal: healed.refusal, inspection }
     } catch (thrown) {
       if (!(thrown instanceof WalError)) throw thrown

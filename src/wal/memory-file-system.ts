@@ -7,12 +7,12 @@ import { chance, type RandomState } from '../base/random.js'
 import { type Done, type File, type FileError, type FileSystem, parentOf } from './file-system.js'
 import {
   alter,
-  forget,
+  applyPowerLoss,
   isReadable,
-  type Medium,
-  mediumOf,
+  loseUnsyncedWrites,
+  newSimulatedFile,
+  type SimulatedFile,
   sectorsOf,
-  settle,
   sync,
   writeTo,
 } from './memory-medium.js'
@@ -48,8 +48,8 @@ export type DiskImage = ReadonlyMap<string, Uint8Array>
 export class MemoryFileSystem implements FileSystem {
   readonly #options: MemoryFileSystemOptions
   /** Files by name, as listed now and as listed after a crash. */
-  #names = new Map<string, Medium>()
-  #syncedNames = new Map<string, Medium>()
+  #names = new Map<string, SimulatedFile>()
+  #syncedNames = new Map<string, SimulatedFile>()
   /** Directories whose parents are not synced yet. */
   readonly #newDirectories = new Set<string>()
   readonly #directories = new Set<string>()
@@ -84,10 +84,10 @@ export class MemoryFileSystem implements FileSystem {
       if (mode === 'existing') {
         if (node === undefined) throw new Failed('ENOENT')
       } else {
-        node = mediumOf(new Uint8Array(0))
+        node = newSimulatedFile(new Uint8Array(0))
         this.#names.set(path, node)
       }
-      return this.#handle(path, node as Medium)
+      return this.#handle(path, node as SimulatedFile)
     })
   }
 
@@ -141,7 +141,7 @@ export class MemoryFileSystem implements FileSystem {
       for (const name of names.keys()) if (name.startsWith(`${made}/`)) names.delete(name)
     }
     this.#newDirectories.clear()
-    for (const node of new Set(names.values())) settle(node, random)
+    for (const node of new Set(names.values())) applyPowerLoss(node, random)
     this.#names = names
     this.#syncedNames = new Map(names)
   }
@@ -209,7 +209,7 @@ export class MemoryFileSystem implements FileSystem {
 
   /** Replaces a file's durable content, to simulate bit rot or to set up a test. */
   overwrite(path: string, bytes: Uint8Array): void {
-    const node = mediumOf(bytes)
+    const node = newSimulatedFile(bytes)
     this.#names.set(path, node)
     this.#syncedNames.set(path, node)
   }
@@ -251,7 +251,7 @@ export class MemoryFileSystem implements FileSystem {
     return other
   }
 
-  #handle(path: string, node: Medium): File {
+  #handle(path: string, node: SimulatedFile): File {
     const life = this.#life
     return {
       path,
@@ -283,7 +283,8 @@ export class MemoryFileSystem implements FileSystem {
         // The sync covers only the writes that were made before it was requested.
         const covered = node.unsynced.length
         const failed: Done<void> = (error, value) => {
-          if (error !== null && this.#options.failedSyncLoses === true) forget(node, covered)
+          if (error !== null && this.#options.failedSyncLoses === true)
+            loseUnsyncedWrites(node, covered)
           done(error, value)
         }
         this.#run('datasync', path, failed, () => {

@@ -9,7 +9,7 @@ export interface Write {
   readonly bytes: Uint8Array
 }
 
-export interface Medium {
+export interface SimulatedFile {
   /** The content that survives a crash. */
   synced: Uint8Array
   /** The content as read now. */
@@ -22,11 +22,11 @@ export interface Medium {
 /** A torn write ends at a sector boundary or inside a sector. */
 export const SECTOR_BYTES = 512
 
-export function mediumOf(bytes: Uint8Array): Medium {
+export function newSimulatedFile(bytes: Uint8Array): SimulatedFile {
   return { synced: bytes.slice(), current: bytes.slice(), unsynced: [], unreadable: new Set() }
 }
 
-export function writeTo(medium: Medium, write: Write): void {
+export function writeTo(medium: SimulatedFile, write: Write): void {
   medium.current = place(medium.current, write)
   medium.unsynced.push(write)
   if (medium.unreadable.size === 0) return
@@ -34,7 +34,7 @@ export function writeTo(medium: Medium, write: Write): void {
 }
 
 /** Makes the first `count` writes durable. */
-export function sync(medium: Medium, count: number): void {
+export function sync(medium: SimulatedFile, count: number): void {
   for (const write of medium.unsynced.splice(0, count)) medium.synced = place(medium.synced, write)
 }
 
@@ -42,11 +42,11 @@ export function sync(medium: Medium, count: number): void {
  * Marks writes as synced without making them durable, as a failed fsync does. They can still be
  * read, like data in the page cache, but no later sync writes them.
  */
-export function forget(medium: Medium, count: number): void {
+export function loseUnsyncedWrites(medium: SimulatedFile, count: number): void {
   medium.unsynced.splice(0, count)
 }
 
-export function isReadable(medium: Medium, at: number, length: number): boolean {
+export function isReadable(medium: SimulatedFile, at: number, length: number): boolean {
   if (medium.unreadable.size === 0) return true
   return sectorsOf(at, length).every((sector) => !medium.unreadable.has(sector))
 }
@@ -58,7 +58,11 @@ export function sectorsOf(at: number, length: number): number[] {
 }
 
 /** Changes bytes in place, in the durable and the readable content. */
-export function alter(medium: Medium, at: number, change: (bytes: Uint8Array) => void): void {
+export function alter(
+  medium: SimulatedFile,
+  at: number,
+  change: (bytes: Uint8Array) => void,
+): void {
   change(medium.synced.subarray(Math.min(at, medium.synced.length)))
   change(medium.current.subarray(Math.min(at, medium.current.length)))
 }
@@ -67,7 +71,7 @@ export function alter(medium: Medium, at: number, change: (bytes: Uint8Array) =>
  * Applies a power loss. Either a prefix of the unsynced bytes survives or, since a cache writes its
  * pages in any order, each sector independently keeps a prefix of its writes.
  */
-export function settle(medium: Medium, random: RandomState): void {
+export function applyPowerLoss(medium: SimulatedFile, random: RandomState): void {
   const before = medium.synced
   let content: Uint8Array
   if (chance(random, 0.5)) content = upToAByte(before, medium.unsynced, random)

@@ -3,7 +3,7 @@ import { present } from '../base/assert.js'
 import { concat, EMPTY } from '../base/bytes.js'
 import type { Hasher } from '../base/sha256.js'
 import { inTurns, type Steps } from '../base/steps.js'
-import type { Cut } from './damage.js'
+import type { TornTail } from './damage.js'
 import {
   type Done,
   type File,
@@ -16,7 +16,7 @@ import {
 import { EMPTY_RECORD_BYTES, RECORD_ALIGN, writeRecord } from './record.js'
 import {
   type Damage,
-  type Lost,
+  type LostRecord,
   type Recovered,
   type RecoveredRecord,
   recoverInSteps,
@@ -24,7 +24,13 @@ import {
 } from './recovery.js'
 import { ioError, WalError } from './refusal.js'
 import { FORMAT_VERSION, SEGMENT_HEADER_BYTES, saltOf } from './segment-header.js'
-import { adoptSpare, createSpare, SPARE_NAME, segmentName, segmentNumber } from './segments.js'
+import {
+  createSpareFile,
+  SPARE_NAME,
+  segmentName,
+  segmentNumber,
+  turnSpareIntoSegment,
+} from './segments.js'
 import { hashInSteps, STEP_BYTES } from './survey.js'
 import { Wal, type WalOptions } from './wal.js'
 import { WrittenSegment } from './written-segment.js'
@@ -32,8 +38,8 @@ import { WrittenSegment } from './written-segment.js'
 export interface Opened {
   readonly wal: Wal
   /** The State and batch records, in order, with a Lost record in place of each corrupt part. */
-  readonly records: readonly (RecoveredRecord | Lost)[]
-  readonly cut: Cut | null
+  readonly records: readonly (RecoveredRecord | LostRecord)[]
+  readonly cut: TornTail | null
   /**
    * The corruption found, if any. A Lost record replaces each corrupt part that had content. The
    * same corruption is reported again at the next startup.
@@ -102,7 +108,7 @@ function beginLog(fs: FileSystem, dir: string, options: WalOptions, done: OpenDo
     previousEnd: 0,
     capacity: segmentBytes,
   }
-  createSpare(fs, dir, { size: segmentBytes, wanted: () => true }, (error, spare) => {
+  createSpareFile(fs, dir, { size: segmentBytes, wanted: () => true }, (error, spare) => {
     if (error !== null || spare === null) return done(ioError(present(error)), null)
     const then =
       (next: () => void): Done<unknown> =>
@@ -110,7 +116,7 @@ function beginLog(fs: FileSystem, dir: string, options: WalOptions, done: OpenDo
         if (failed !== null) spare.close(() => done(ioError(failed), null))
         else next()
       }
-    adoptSpare({ fs, dir, then }, spare, header, (written) => {
+    turnSpareIntoSegment({ fs, dir, then }, spare, header, (written) => {
       const hasher = newHasher()
       hasher.update(written)
       const wal = new Wal(fs, dir, options, {
@@ -231,7 +237,7 @@ function resumeLog(
  * 3. What remains ends like a record and has no hole. It looks like a record that was written
  *    completely and has changed.
  */
-function cutTail(file: File, cut: Cut | null, done: Done<void>): void {
+function cutTail(file: File, cut: TornTail | null, done: Done<void>): void {
   if (cut === null) return done(null, null)
   const { offset, bytes } = cut
   const first = Math.min(bytes, RECORD_ALIGN)

@@ -5,15 +5,21 @@
 import { EMPTY } from '../base/bytes.js'
 import type { Hasher } from '../base/sha256.js'
 import { finish, type Steps } from '../base/steps.js'
-import type { Cut } from './damage.js'
+import type { TornTail } from './damage.js'
 import type { SegmentFile } from './headers.js'
-import { type Damage, type Healed, heal, isShape, type Lost } from './heal.js'
+import {
+  type Damage,
+  hasLogMetadata,
+  type LostRecord,
+  selectTrustedRecords,
+  type TrustedRecords,
+} from './heal.js'
 import type { RecordKind } from './record.js'
 import type { Identity } from './segment-header.js'
-import { type RecoveredRecord, type Survey, survey } from './survey.js'
+import { type LogScan, type RecoveredRecord, scanLog } from './survey.js'
 
 export type { SegmentFile } from './headers.js'
-export type { Damage, DamagedStretch, Lost } from './heal.js'
+export type { CorruptRegion, Damage, LostRecord } from './heal.js'
 export type { RecoveredRecord } from './survey.js'
 
 export interface RecoveredSegment {
@@ -31,8 +37,8 @@ export interface RecoveredSegment {
 export interface Recovered {
   readonly segments: readonly RecoveredSegment[]
   /** All records, except the seal records that end segments. */
-  readonly items: readonly (RecoveredRecord | Lost)[]
-  readonly cut: Cut | null
+  readonly items: readonly (RecoveredRecord | LostRecord)[]
+  readonly cut: TornTail | null
   readonly damage: Damage | null
   readonly lastBatch: number
   readonly highestIndex: number
@@ -60,14 +66,14 @@ export function* recoverInSteps(
   files: readonly SegmentFile[],
   options: RecoverOptions,
 ): Steps<Recovered> {
-  const surveyed = yield* survey(files, options)
-  const healed = heal(surveyed)
+  const surveyed = yield* scanLog(files, options)
+  const healed = selectTrustedRecords(surveyed)
   if (healed.refusal !== null) throw healed.refusal
-  return recovered(surveyed, healed)
+  return buildRecoveryResult(surveyed, healed)
 }
 
 /** Summarises the records that `heal` trusts. */
-export function recovered(surveyed: Survey, healed: Healed): Recovered {
+export function buildRecoveryResult(surveyed: LogScan, healed: TrustedRecords): Recovered {
   const { items, damage, losses } = healed
   const lastIndices = new Map<string, number>()
   const stated = new Set<string>()
@@ -96,7 +102,7 @@ export function recovered(surveyed: Survey, healed: Healed): Recovered {
     highestIndex = Math.max(highestIndex, item.lastIndex)
     // Skip a State record: it has the number of the following batch, which may be torn.
     if (item.kind !== 'state') lastBatch = item.batch
-    if (isShape(item)) shape = item.payload
+    if (hasLogMetadata(item)) shape = item.payload
     else if (item.kind === 'batch') shape = EMPTY
   }
   const { cut, chain } = surveyed

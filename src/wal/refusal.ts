@@ -1,7 +1,7 @@
 /** Errors for logs that cannot be opened. Each says what is wrong, where, and what to do. */
 import type { FileError } from './file-system.js'
 
-export type RefusalCode =
+export type WalErrorCode =
   | 'WAL_CORRUPT'
   | 'WAL_FOREIGN'
   | 'WAL_NEWER_FORMAT'
@@ -9,8 +9,8 @@ export type RefusalCode =
   | 'WAL_IO'
   | 'SNAPSHOT_CORRUPT'
 
-export interface Refusal {
-  readonly code: RefusalCode
+export interface WalErrorDetails {
+  readonly code: WalErrorCode
   readonly file: string
   readonly offset: number
   readonly problem: string
@@ -34,20 +34,20 @@ export const REPLACE_OR_RESTORE = `${REPLACE_MEMBER}, or restore a backup (docs/
 
 export class WalError extends Error {
   override readonly name = 'WalError'
-  readonly refusal: Refusal
+  readonly refusal: WalErrorDetails
 
-  constructor(refusal: Refusal) {
+  constructor(refusal: WalErrorDetails) {
     super(`${describe(refusal)}. ${refusal.advice}`)
     this.refusal = refusal
   }
 }
 
 /** Returns what is wrong, without the advice. */
-export function describe({ code, file, offset, problem, entries }: Refusal): string {
+export function describe({ code, file, offset, problem, entries }: WalErrorDetails): string {
   return `${code}: ${file} at byte ${offset}: ${problem}${entriesText(entries)}`
 }
 
-function entriesText(entries: Refusal['entries']): string {
+function entriesText(entries: WalErrorDetails['entries']): string {
   if (entries === null) return ''
   const { after, through } = entries
   return through === null ? ` (entries after ${after})` : ` (entries ${after + 1} to ${through})`
@@ -57,7 +57,7 @@ export function corrupt(
   file: string,
   offset: number,
   problem: string,
-  entries: Refusal['entries'] = null,
+  entries: WalErrorDetails['entries'] = null,
 ): WalError {
   return new WalError({
     code: 'WAL_CORRUPT',

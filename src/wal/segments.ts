@@ -22,7 +22,7 @@ export function capacityFor(segmentBytes: number, recordsBytes: number): number 
   return Math.max(segmentBytes, SEGMENT_HEADER_BYTES + recordsBytes)
 }
 
-export interface SpareOptions {
+export interface SpareFileOptions {
   readonly size: number
   /** The file is synced each time this many bytes are written. Default: only at the end. */
   readonly unsyncedBytesMax?: number
@@ -31,10 +31,10 @@ export interface SpareOptions {
 }
 
 /** Preallocates a durable file of zeros, so that later syncs write no metadata. */
-export function createSpare(
+export function createSpareFile(
   fs: FileSystem,
   dir: string,
-  options: SpareOptions,
+  options: SpareFileOptions,
   done: Done<File>,
 ): void {
   const { size, unsyncedBytesMax = size } = options
@@ -57,7 +57,7 @@ export function createSpare(
   })
 }
 
-export interface Adoption {
+export interface SegmentCreation {
   readonly fs: FileSystem
   readonly dir: string
   /** Wraps the next step in a completion callback that handles errors. */
@@ -68,8 +68,8 @@ export interface Adoption {
  * Turns the spare file into a segment: writes and syncs the header, renames the file, and syncs the
  * directory. Records may be appended only afterwards.
  */
-export function adoptSpare(
-  adoption: Adoption,
+export function turnSpareIntoSegment(
+  adoption: SegmentCreation,
   spare: File,
   header: SegmentHeader,
   done: (written: Uint8Array) => void,

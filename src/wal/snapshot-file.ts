@@ -122,7 +122,7 @@ export function readSnapshotHeader(bytes: Uint8Array, index: number): SnapshotHe
 }
 
 /** Returns the checksums, or a description of the problem. */
-export function readTable(bytes: Uint8Array, header: SnapshotHeader): Uint32Array | string {
+export function readChecksumTable(bytes: Uint8Array, header: SnapshotHeader): Uint32Array | string {
   const count = pieceCount(header.bytes)
   if (bytes.length !== count * 4) return 'it ends within the table of its checksums'
   if (crc32c(bytes) !== header.tableSum) return 'the table of its checksums is damaged'
@@ -130,7 +130,7 @@ export function readTable(bytes: Uint8Array, header: SnapshotHeader): Uint32Arra
   return Uint32Array.from({ length: count }, (_, i) => view.getUint32(i * 4, true))
 }
 
-export function joined(pieces: readonly Uint8Array[]): Uint8Array {
+export function concatChunks(pieces: readonly Uint8Array[]): Uint8Array {
   const [only] = pieces
   if (pieces.length === 1 && only !== undefined) return only
   return pieces.length === 0 ? EMPTY : concat(pieces)

@@ -5,12 +5,12 @@
 import { EMPTY } from '../base/bytes.js'
 import type { Done, File, FileError, FileSystem } from './file-system.js'
 import {
-  joined,
+  concatChunks,
   PIECE_BYTES,
   pieceCount,
   pieceSum,
+  readChecksumTable,
   readSnapshotHeader,
-  readTable,
   SNAPSHOT_HEADER_BYTES,
   type SnapshotFile,
   snapshotName,
@@ -95,7 +95,7 @@ export class SnapshotReader {
         const at = SNAPSHOT_HEADER_BYTES + header.bytes
         file.read(at, pieceCount(header.bytes) * 4, (unreadTable, table) => {
           if (unreadTable !== null || table === null) return end(unreadTable)
-          const sums = readTable(table, header)
+          const sums = readChecksumTable(table, header)
           if (typeof sums === 'string') return refuse(at, sums)
           const { digest, bytes: length } = header
           done(null, new SnapshotReader(file, { index, digest, bytes: length }, sums))
@@ -155,7 +155,7 @@ export class SnapshotReader {
     const to = Math.min(offset + length, this.snapshot.bytes)
     const parts: Uint8Array[] = []
     const next = (at: number): void => {
-      if (at >= to) return done(null, joined(parts))
+      if (at >= to) return done(null, concatChunks(parts))
       const number = Math.floor(at / PIECE_BYTES)
       const begin = number * PIECE_BYTES
       this.#read(number, (error, piece) => {

@@ -6,10 +6,10 @@ import { equalBytes } from '../base/bytes.js'
 import type { Hasher } from '../base/sha256.js'
 import type { Steps } from '../base/steps.js'
 import {
-  type Cut,
   classifyTail,
-  damaged,
-  intactAfter,
+  corruptionError,
+  intactRecordsAfter,
+  type TornTail,
   type UnreadableRegion,
   usedBytes,
 } from './damage.js'
@@ -54,7 +54,7 @@ export interface RecordRun {
   readonly records: ScannedRecord[]
 }
 
-export interface Break {
+export interface LogDiscontinuity {
   /**
    * `gap`: something is missing. `clash`: two intact records are adjacent, but their checksum chain
    * does not match, so one of them is stale.
@@ -67,9 +67,9 @@ export interface Break {
   readonly found: RecordHeader | null
 }
 
-export type Part = RecordRun | Break
+export type LogPart = RecordRun | LogDiscontinuity
 
-export interface SurveyedSegment {
+export interface ScannedSegment {
   readonly name: string
   readonly number: number
   readonly capacity: number
@@ -79,18 +79,18 @@ export interface SurveyedSegment {
   readonly isSolid: boolean
 }
 
-export interface Survey {
+export interface LogScan {
   readonly identity: Identity | null
-  readonly segments: readonly SurveyedSegment[]
-  readonly parts: readonly Part[]
-  readonly cut: Cut | null
+  readonly segments: readonly ScannedSegment[]
+  readonly parts: readonly LogPart[]
+  readonly cut: TornTail | null
   /** Corruption that loses no information. */
   readonly harmless: readonly WalError[]
   /** The checksum that links the last record to the next one (`chainSum`), or null if unknown. */
   readonly chain: number | null
 }
 
-export interface SurveyOptions extends HeaderOptions {
+export interface ScanOptions extends HeaderOptions {
   readonly newHasher: () => Hasher
 }
 
@@ -98,10 +98,10 @@ export interface SurveyOptions extends HeaderOptions {
 export const STEP_BYTES: number = 256 * 1024
 
 /** Scans all segments for intact records. Throws WalError if this node cannot read the log. */
-export function* survey(files: readonly SegmentFile[], options: SurveyOptions): Steps<Survey> {
+export function* scanLog(files: readonly SegmentFile[], options: ScanOptions): Steps<LogScan> {
   const { headed, identity } = readHeaders(files, options)
   const surveyor = new Surveyor(identity === null ? 0 : saltOf(identity))
-  const segments: SurveyedSegment[] = []
+  const segments: ScannedSegment[] = []
   for (const [i, one] of headed.entries()) {
     const next = headed[i + 1] ?? null
     const before = headed[i - 1]?.file.number
@@ -156,9 +156,9 @@ interface Neighbours {
 }
 
 class Surveyor {
-  readonly parts: Part[] = []
+  readonly parts: LogPart[] = []
   readonly harmless: WalError[] = []
-  cut: Cut | null = null
+  cut: TornTail | null = null
   /** The `previousSum` that the next record must have, or `any` if that is unknown. */
   chain: number | 'any' = 'any'
   /** The number of gaps and checksum mismatches that were found within segments. */
@@ -219,7 +219,7 @@ class Surveyor {
     const bytes = file.bytes.subarray(0, capacity)
     const offset = SEGMENT_HEADER_BYTES - RECORD_ALIGN
     const place = { name, number, salt: this.#salt, bytes, offset, found: null }
-    for (const { at, header } of intactAfter({ ...place, batch: 0, lastIndex: 0 })) {
+    for (const { at, header } of intactRecordsAfter({ ...place, batch: 0, lastIndex: 0 })) {
       const isSeal = header.kind === 'seal'
       if (isSeal ? at !== end : at + recordBytes(header.length) > end) return true
     }
@@ -296,11 +296,11 @@ class Surveyor {
     } else {
       // Only zeros follow, so assume the segment ends here. The next segment's chain checks that.
       if (!isBounded && usedBytes(bytes) <= offset) return null
-      const error = damaged(region, 'damaged')
+      const error = corruptionError(region, 'damaged')
       if (this.#isDispensable(region)) return this.#skip(region, error)
       this.#gap(segment, error, found)
     }
-    const [next] = intactAfter(region)
+    const [next] = intactRecordsAfter(region)
     return next?.at ?? null
   }
 
@@ -346,7 +346,12 @@ class Surveyor {
     this.#lastKind = null
   }
 
-  #break(type: Break['type'], segment: number, error: WalError, found: RecordHeader | null): void {
+  #break(
+    type: LogDiscontinuity['type'],
+    segment: number,
+    error: WalError,
+    found: RecordHeader | null,
+  ): void {
     const last = this.parts.at(-1)
     // A checksum mismatch between two segments does not count against either of them.
     if (type === 'gap' || last?.segment === segment) this.breaks++

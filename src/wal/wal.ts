@@ -19,7 +19,7 @@ import { ioError, type WalError } from './refusal.js'
 import { Retention, type Segment } from './retention.js'
 import { type Identity, SEGMENT_HEADER_BYTES, saltOf } from './segment-header.js'
 import { capacityFor } from './segments.js'
-import { type Piece, SegmentWriter, type Write } from './writer.js'
+import { type BufferedWrite, SegmentWriter, type Write } from './writer.js'
 import type { WrittenSegment } from './written-segment.js'
 
 export interface WalOptions {
@@ -279,9 +279,9 @@ export class Wal {
   }
 
   /** Returns the write queue's last buffer, with space for `size` more bytes. */
-  #chunk(size: number): Piece {
+  #chunk(size: number): BufferedWrite {
     const last = this.#queue.at(-1)
-    const isFull = (one: Piece) =>
+    const isFull = (one: BufferedWrite) =>
       one.length > COPIED_BYTES_MAX && one.length + size > one.bytes.length
     if (last?.type === 'bytes' && !isFull(last)) {
       if (last.length + size > last.bytes.length) {
@@ -294,7 +294,7 @@ export class Wal {
     let bytes = this.#kept.pop()
     // Leave extra space for the metadata record that follows a batch.
     if (bytes === undefined || bytes.length < size) bytes = new Uint8Array(size + CHUNK_BYTES)
-    const chunk: Piece = { type: 'bytes', at: this.#at, bytes, length: 0 }
+    const chunk: BufferedWrite = { type: 'bytes', at: this.#at, bytes, length: 0 }
     this.#queue.push(chunk)
     return chunk
   }

@@ -19,13 +19,13 @@ import {
   SEGMENT_HEADER_BYTES,
   type SegmentHeader,
 } from './segment-header.js'
-import { adoptSpare, createSpare, segmentName } from './segments.js'
+import { createSpareFile, segmentName, turnSpareIntoSegment } from './segments.js'
 import { WrittenSegment } from './written-segment.js'
 
 /** The log fails if this many preallocated files in a row are deleted before their use. */
 const ADOPTIONS_MAX = 3
 
-export interface Piece {
+export interface BufferedWrite {
   readonly type: 'bytes'
   /** Offset in the segment that is the newest when this is written. */
   readonly at: number
@@ -43,7 +43,7 @@ export interface Rotation {
   readonly seal: Uint8Array
 }
 
-export type Write = Piece | Rotation
+export type Write = BufferedWrite | Rotation
 
 export interface WriterOptions {
   readonly fs: FileSystem
@@ -189,7 +189,7 @@ export class SegmentWriter {
         ended(isDeleted ? null : error, null)
       }
     }
-    adoptSpare({ fs, dir, then }, spare, header, (written) => done(spare, written))
+    turnSpareIntoSegment({ fs, dir, then }, spare, header, (written) => done(spare, written))
   }
 
   /**
@@ -229,7 +229,7 @@ export class SegmentWriter {
     const { fs, dir } = this.#options
     this.#making = true
     const options = { size, unsyncedBytesMax: UNSYNCED_BYTES_MAX, wanted: () => !this.#stopped }
-    createSpare(fs, dir, options, (error, spare) => {
+    createSpareFile(fs, dir, options, (error, spare) => {
       this.#making = false
       if (this.#stopped) this.#spare = spare
       else if (error !== null) this.#fail(error)

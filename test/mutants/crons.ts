@@ -41,7 +41,7 @@ export const BUGS: Bugs = {
   },
   'cron-ends-with-a-dead-run': {
     file: 'tables/jobs/failures.ts',
-    find: '  end(transaction, path, job)',
+    find: '  completeJob(transaction, path, job)',
     replace: '  transaction.set(path, undefined)',
     why: 'A run that fails for good has no successor.',
     caughtBy: { test: test('is tried three times') },

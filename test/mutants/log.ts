@@ -51,13 +51,13 @@ export const BUGS: Bugs = {
   }
 
   /**
-   * Never retries`,
+   * Stops the writer`,
     replace: `      next()
     }
   }
 
   /**
-   * Never retries`,
+   * Stops the writer`,
     why: 'A node continues after a failed write or sync, and acknowledges data that is lost.',
     caughtBy: { mode: 'raft' },
   },

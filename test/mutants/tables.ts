@@ -58,7 +58,7 @@ export const BUGS: Bugs = {
     file: 'tables/engine/transaction.ts',
     find: 'const rows = await this.run.list(span, page)',
     replace:
-      'const rows = (await this.run.list(span, page)).filter(([, text]) => !isOverdue(text, this.#calledAt))',
+      'const rows = (await this.run.list(span, page)).filter(([, text]) => !isExpired(text, this.#calledAt))',
     why: 'An overdue row is left out but not deleted, so an instance with a slower clock sees it again.',
     caughtBy: { test: { file: 'tables/time.test.ts', title: 'is committed before a read' } },
   },
@@ -183,8 +183,8 @@ export const BUGS: Bugs = {
   },
   'tables-idle-write-unconfirmed': {
     file: 'tables/commit/commit-queue.ts',
-    find: 'group.isEmpty ? run.steps > 0 : !isCheckedByCommit(run)',
-    replace: '!isCheckedByCommit(run)',
+    find: 'group.isEmpty ? run.steps > 0 : !commitDetectsStaleReads(run)',
+    replace: '!commitDetectsStaleReads(run)',
     why: 'A function that writes nothing, or throws, reports what an old store has.',
     caughtBy: {
       mode: 'raft-reads',

@@ -61,14 +61,14 @@ export async function send(
   throw new ApiError(message ?? `HTTP status ${response.status}`, code ?? UNAVAILABLE)
 }
 
-export function mayPass(error: unknown): boolean {
+export function isOutcomeUnknown(error: unknown): boolean {
   return error instanceof ApiError && UNCERTAIN_CODES.includes(error.code)
 }
 
 /** Describes a failed save. Saving again is safe, because a save compares the revision. */
-export function reasonOf(error: unknown): string {
+export function saveErrorMessage(error: unknown): string {
   const message = error instanceof Error ? error.message : String(error)
-  return mayPass(error)
+  return isOutcomeUnknown(error)
     ? `The save may or may not have succeeded (${message}). Save again to find out.`
     : `Not saved: ${message}.`
 }

@@ -28,17 +28,17 @@ export function textOf(bytes: Uint8Array): string | null {
 const HIDDEN = /[\r\p{Bidi_Control}\u00ad\u200b\u2028\u2029\u2060-\u2064\ufeff]/gu
 
 /** Escapes hidden characters as JSON would. */
-export function visible(text: string): string {
+export function escapeInvisible(text: string): string {
   return text.replace(HIDDEN, (one) =>
     one === '\r' ? '\\r' : `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`,
   )
 }
 
 /** Formats bytes on one line, with escapes such as `\x00` for anything that is not text. */
-export function nameOf(bytes: Uint8Array): string {
+export function formatBytes(bytes: Uint8Array): string {
   const text = textOf(bytes)
   if (text !== null)
-    return visible(text).replace(/[\t\n]/g, (one) => JSON.stringify(one).slice(1, -1))
+    return escapeInvisible(text).replace(/[\t\n]/g, (one) => JSON.stringify(one).slice(1, -1))
   return Array.from(bytes, escapedByte).join('')
 }
 
@@ -94,17 +94,17 @@ export function jsonOf(text: string): string | null {
 }
 
 /** A value for a textarea, which converts line ends to LF. Unedited text keeps its bytes. */
-export interface Editable {
+export interface EditableText {
   readonly text: string
   readonly hasEscapes: boolean
   bytesOf(text: string): Uint8Array
 }
 
-export function editable(value: Uint8Array): Editable {
+export function toEditableText(value: Uint8Array): EditableText {
   const stored = textOf(value)
   const text = stored?.replaceAll('\r\n', '\n') ?? ''
   const end = ['\n', '\r\n'].find((one) => text.replaceAll('\n', one) === stored)
-  if (end !== undefined && visible(text) === text)
+  if (end !== undefined && escapeInvisible(text) === text)
     return { text, hasEscapes: false, bytesOf: (now) => encode(now.replaceAll('\n', end)) }
   const escaped =
     stored === null
@@ -123,7 +123,7 @@ function unescaped(text: string): Uint8Array {
   return Uint8Array.from(bytes)
 }
 
-export function sizeOf(bytes: number): string {
+export function formatSize(bytes: number): string {
   if (bytes < 1_000) return `${bytes} B`
   return bytes < 1_000_000
     ? `${(bytes / 1_000).toFixed(1)} KB`

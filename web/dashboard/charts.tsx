@@ -27,7 +27,7 @@ const LATENCY: readonly Line[] = [
 
 export function Charts({ samples }: { samples: readonly Sample[] }) {
   const last = samples.at(-1)
-  const rate = last === undefined ? '–' : shown(last.requestsPerSecond)
+  const rate = last === undefined ? '–' : formatNumber(last.requestsPerSecond)
   const median = samples.findLast((sample) => sample.medianMs !== null)?.medianMs
   return (
     <div class="charts">
@@ -41,7 +41,7 @@ export function Charts({ samples }: { samples: readonly Sample[] }) {
         title="Latency"
         aside={
           <span class="muted">
-            {median == null ? 'no requests yet' : `last ${shown(median)} ms for a write`}
+            {median == null ? 'no requests yet' : `last ${formatNumber(median)} ms for a write`}
           </span>
         }
       >
@@ -129,7 +129,9 @@ function resolved(parent: HTMLElement, name: string): string {
 }
 
 function withUnit(number: number, unit: string): string {
-  return unit === ' ms' && number >= 1_000 ? `${shown(number / 1_000)} s` : shown(number) + unit
+  return unit === ' ms' && number >= 1_000
+    ? `${formatNumber(number / 1_000)} s`
+    : formatNumber(number) + unit
 }
 
 function ago(seconds: number): string {
@@ -137,7 +139,7 @@ function ago(seconds: number): string {
   return seconds % 60 === 0 ? `${seconds / 60} min` : `${seconds} s`
 }
 
-export function shown(number: number): string {
+export function formatNumber(number: number): string {
   const digits = number >= 100 || Number.isInteger(number) ? 0 : number >= 10 ? 1 : 2
   return number.toLocaleString('en', { maximumFractionDigits: digits })
 }

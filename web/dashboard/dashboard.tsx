@@ -15,8 +15,8 @@ import { Nodes } from './nodes.js'
 import { JobsSummary, Problems, Summary } from './summary.js'
 import { Tables } from './tables.js'
 import { Trace } from './trace.js'
-import { type Seen, useCluster } from './use-cluster.js'
-import { judge } from './verdict.js'
+import { type ClusterPollState, useCluster } from './use-cluster.js'
+import { assessHealth } from './verdict.js'
 
 const PARTS = [
   { hash: '#cluster', title: 'Cluster', isOfKeys: false },
@@ -57,7 +57,15 @@ export function Dashboard() {
   )
 }
 
-function Body({ seen, part, address }: { seen: Seen; part: Part; address: URLSearchParams }) {
+function Body({
+  seen,
+  part,
+  address,
+}: {
+  seen: ClusterPollState
+  part: Part
+  address: URLSearchParams
+}) {
   const { cluster, samples, problem, needsLogin } = seen
   if (needsLogin) return <Login />
   if (cluster === null) return <p role="status">{problem === '' ? 'Loading …' : problem}</p>
@@ -77,7 +85,7 @@ function Body({ seen, part, address }: { seen: Seen; part: Part; address: URLSea
         <Tables {...{ cluster, address }} />
       </>
     )
-  const verdict = judge(cluster)
+  const verdict = assessHealth(cluster)
   return (
     <>
       {problem === '' ? (

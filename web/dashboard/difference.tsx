@@ -1,6 +1,6 @@
 /** Shows a line-by-line diff of two values. */
 import { diffLines } from 'diff'
-import { hexDump, jsonOf, textOf, visible } from './bytes.js'
+import { escapeInvisible, hexDump, jsonOf, textOf } from './bytes.js'
 
 /** The diff gives up after this many edits, since very different values take long to compare. */
 const EDITS_MAX = 2_000
@@ -37,7 +37,7 @@ export function Difference({ before, after }: { before: Uint8Array; after: Uint8
           return (
             <span key={i} class={part.added ? 'good' : part.removed ? 'bad' : ''}>
               {lines
-                .map((line) => (line === null ? '  …\n' : `${sign} ${visible(line)}\n`))
+                .map((line) => (line === null ? '  …\n' : `${sign} ${escapeInvisible(line)}\n`))
                 .join('')}
             </span>
           )

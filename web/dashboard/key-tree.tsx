@@ -2,7 +2,7 @@
 import { useCallback, useEffect, useState } from 'preact/hooks'
 import type { Change, KeyEntry, KeysAnswer } from '../../src/replica/dashboard-answers.js'
 import { ApiError, post } from './api.js'
-import { fromBase64, nameOf, sizeOf } from './bytes.js'
+import { formatBytes, formatSize, fromBase64 } from './bytes.js'
 
 const PERMISSION_DENIED = 7
 
@@ -68,9 +68,9 @@ export function KeyTree({ prefix, isFlat = false, changes, open, onOpen }: TreeP
               aria-current={entry.key === open ? 'true' : undefined}
               onClick={() => onOpen(entry.key)}
             >
-              {nameOf(fromBase64(entry.key).subarray(isFlat ? 0 : begin.length))}
+              {formatBytes(fromBase64(entry.key).subarray(isFlat ? 0 : begin.length))}
             </button>
-            <span class="muted">{sizeOf(entry.bytes)}</span>
+            <span class="muted">{formatSize(entry.bytes)}</span>
           </li>
         ),
       )}
@@ -88,7 +88,7 @@ export function KeyTree({ prefix, isFlat = false, changes, open, onOpen }: TreeP
 /** One expandable folder of the key tree. `of` is the prefix of its parent. */
 function Folder({ of, ...tree }: TreeProps & { of: string }) {
   const [isOpen, setIsOpen] = useState(false)
-  const name = nameOf(fromBase64(tree.prefix).subarray(of.length))
+  const name = formatBytes(fromBase64(tree.prefix).subarray(of.length))
   return (
     <li>
       <button

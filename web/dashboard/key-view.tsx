@@ -2,8 +2,17 @@
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks'
 import type { Change } from '../../src/replica/dashboard-answers.js'
 import { Badge, Panel } from '../shared/components.js'
-import { reasonOf } from './api.js'
-import { editable, fromBase64, hexDump, jsonOf, nameOf, sizeOf, textOf, visible } from './bytes.js'
+import { saveErrorMessage } from './api.js'
+import {
+  escapeInvisible,
+  formatBytes,
+  formatSize,
+  fromBase64,
+  hexDump,
+  jsonOf,
+  textOf,
+  toEditableText,
+} from './bytes.js'
 import { Difference } from './difference.js'
 import { KeyHistory } from './key-history.js'
 import { readKey, type Version, writeKey } from './store.js'
@@ -71,7 +80,7 @@ export function KeyView(props: { name: string; changes: readonly Change[]; mayWr
             )
           }
         >
-          <h3 class="mono key-name">{nameOf(fromBase64(name))}</h3>
+          <h3 class="mono key-name">{formatBytes(fromBase64(name))}</h3>
           {problem !== '' && <p role="alert">{problem}</p>}
           {isEditing ? (
             <Editor
@@ -111,7 +120,7 @@ function Shown({ version }: { version: Version }) {
   const shown =
     format === 'Hex'
       ? hexDump(value.subarray(0, SHOWN_BYTES_MAX / 4))
-      : visible(whole.slice(0, SHOWN_BYTES_MAX))
+      : escapeInvisible(whole.slice(0, SHOWN_BYTES_MAX))
   const isPossible = { Text: text !== null, JSON: json !== null, Hex: true }
   const isCut = (format === 'Hex' ? 4 * value.length : whole.length) > SHOWN_BYTES_MAX
   return (
@@ -132,7 +141,7 @@ function Shown({ version }: { version: Version }) {
           ))}
         </fieldset>
         <span class="muted">
-          {sizeOf(value.length)}, created in revision {createRevision}, changed in {modRevision}
+          {formatSize(value.length)}, created in revision {createRevision}, changed in {modRevision}
         </span>
         {lease !== '0' && (
           <Badge tone="plain">deleted when lease {BigInt(lease).toString(16)} expires</Badge>
@@ -152,7 +161,7 @@ function Shown({ version }: { version: Version }) {
 function Editor(props: { name: string; version: Version | null; onEnd: () => void }) {
   const { name, onEnd } = props
   const [base, setBase] = useState(props.version)
-  const [form] = useState(() => editable(props.version?.value ?? NOTHING))
+  const [form] = useState(() => toEditableText(props.version?.value ?? NOTHING))
   const [text, setText] = useState(form.text)
   const [problem, setProblem] = useState('')
   /** The value from before another client changed it. */
@@ -171,12 +180,12 @@ function Editor(props: { name: string; version: Version | null; onEnd: () => voi
         `Nothing was saved: another client ${others} in the meantime. Save again to replace that.`,
       )
     } catch (error) {
-      setProblem(reasonOf(error))
+      setProblem(saveErrorMessage(error))
     }
     setIsSaving(false)
   }
   const remove = () => {
-    if (confirm(`Delete ${nameOf(fromBase64(name))}?`)) write(null)
+    if (confirm(`Delete ${formatBytes(fromBase64(name))}?`)) write(null)
   }
   return (
     <form

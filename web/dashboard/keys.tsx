@@ -3,7 +3,7 @@ import { useCallback, useEffect, useState } from 'preact/hooks'
 import type { Change, ChangesAnswer } from '../../src/replica/dashboard-answers.js'
 import { Panel } from '../shared/components.js'
 import { post } from './api.js'
-import { encode, fromBase64, nameOf, sizeOf, toBase64 } from './bytes.js'
+import { encode, formatBytes, formatSize, fromBase64, toBase64 } from './bytes.js'
 import { KeyTree } from './key-tree.js'
 import { KeyView } from './key-view.js'
 
@@ -80,12 +80,12 @@ function Changes(props: {
           <li key={`${change.modRevision} ${change.key}`}>
             <span class="muted number">{change.modRevision}</span>
             <button type="button" class="plain mono" onClick={() => onOpen(change.key)}>
-              {nameOf(fromBase64(change.key))}
+              {formatBytes(fromBase64(change.key))}
             </button>
             <span class="muted mono cut">
-              {change.isDeleted ? 'deleted' : `${nameOf(fromBase64(change.value))}`}
+              {change.isDeleted ? 'deleted' : `${formatBytes(fromBase64(change.value))}`}
             </span>
-            {!change.isDeleted && <span class="muted">{sizeOf(change.bytes)}</span>}
+            {!change.isDeleted && <span class="muted">{formatSize(change.bytes)}</span>}
           </li>
         ))}
       </ol>

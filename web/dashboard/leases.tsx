@@ -3,7 +3,7 @@ import { useEffect, useState } from 'preact/hooks'
 import type { LeasesAnswer } from '../../src/replica/dashboard-answers.js'
 import { Panel } from '../shared/components.js'
 import { post } from './api.js'
-import { fromBase64, nameOf } from './bytes.js'
+import { formatBytes, fromBase64 } from './bytes.js'
 import { duration } from './table-parts.js'
 
 const EVERY_MS = 1_000
@@ -39,11 +39,11 @@ export function Leases() {
                 {claims.map(({ name, value, lease, leftSeconds, waiting }) => (
                   <tr key={name}>
                     <th scope="row" class="mono">
-                      {nameOf(fromBase64(name))}
+                      {formatBytes(fromBase64(name))}
                     </th>
                     <td class="number">{duration(leftSeconds)}</td>
                     <td>
-                      {value !== '' && <strong>{nameOf(fromBase64(value))} </strong>}
+                      {value !== '' && <strong>{formatBytes(fromBase64(value))} </strong>}
                       <span class="muted mono">lease {lease}</span>
                     </td>
                     <td class="number">{waiting}</td>
@@ -92,7 +92,7 @@ export function Leases() {
                       {duration(leftSeconds)}
                     </td>
                     <td class="mono keys-of">
-                      {keys.map((key) => nameOf(fromBase64(key))).join(', ')}
+                      {keys.map((key) => formatBytes(fromBase64(key))).join(', ')}
                       {keysTotal > keys.length && ` and ${keysTotal - keys.length} more`}
                     </td>
                     <td class="number">{duration(ttlSeconds)}</td>

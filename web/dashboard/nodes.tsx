@@ -4,7 +4,7 @@ import type { ClusterAnswer, NodeReport } from '../../src/replica/dashboard-answ
 import { Badge, Panel } from '../shared/components.js'
 import { post } from './api.js'
 import { CHANGED } from './faults.js'
-import { certificateDays, isAlive, isHeard, leaderOf, trailsOf } from './verdict.js'
+import { certificateDays, hasRecentReport, isAlive, lagOf, leaderOf } from './verdict.js'
 
 export function Nodes({ cluster }: { cluster: ClusterAnswer }) {
   const isPbft = cluster.nodes.some(({ status }) => status?.protocol === 'pbft')
@@ -47,10 +47,10 @@ export function Nodes({ cluster }: { cluster: ClusterAnswer }) {
 
 function Row({ node, cluster }: { node: NodeReport; cluster: ClusterAnswer }) {
   const { name, endpoint, status, ageMs } = node
-  const heard = isHeard(node)
+  const heard = hasRecentReport(node)
   const days = certificateDays(node, Date.now())
   const endsSoon = status?.diagnosis?.problems.some(({ kind }) => kind === 'certificate-ends')
-  const trails = trailsOf(node, cluster)
+  const trails = lagOf(node, cluster)
   const sync = status?.diskSyncUs
   return (
     <tr class={heard ? '' : 'stale'} data-node={name}>

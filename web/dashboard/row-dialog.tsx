@@ -7,7 +7,7 @@ import type {
   SavedAnswer,
   Steps,
 } from '../../src/replica/dashboard-tables.js'
-import { post, reasonOf } from './api.js'
+import { post, saveErrorMessage } from './api.js'
 import { encode, jsonOf } from './bytes.js'
 import { Difference } from './difference.js'
 import { CHANGED } from './faults.js'
@@ -18,14 +18,14 @@ const ISO = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/
 const DATE_BOXES_MAX = 12
 
 /** An existing row and the field to select, or a new row modelled on the current page. */
-export type Opened =
+export type RowDialogTarget =
   | { readonly key: string; readonly field?: string | null }
   | { readonly key: null; readonly like: RowsAnswer | null }
 
 interface Props {
   prefix: string
   table: string
-  opened: Opened
+  opened: RowDialogTarget
   mayWrite: boolean
   onClose: () => void
 }
@@ -133,7 +133,7 @@ function Editor({ prefix, table, opened, row, onClose }: Props & { row: RowAnswe
         )
       }
     } catch (error) {
-      setProblem(reasonOf(error))
+      setProblem(saveErrorMessage(error))
     }
     setIsSaving(false)
   }

@@ -2,7 +2,7 @@
 import { useState } from 'preact/hooks'
 import type { Cell, RowsAnswer, TableEntry } from '../../src/replica/dashboard-tables.js'
 import { Panel } from '../shared/components.js'
-import { type Opened, RowDialog } from './row-dialog.js'
+import { RowDialog, type RowDialogTarget } from './row-dialog.js'
 import { counted, line, linkTo, Pager, Problem, Time } from './table-parts.js'
 import { usePolled } from './use-polled.js'
 
@@ -16,7 +16,7 @@ export function Rows(props: { prefix: string; table: TableEntry; now: number; ma
     return { index, search, isReversed: address.has('descending') }
   })
   const [cursors, setCursors] = useState(FIRST_PAGE)
-  const [opened, setOpened] = useState<Opened | null>(null)
+  const [opened, setOpened] = useState<RowDialogTarget | null>(null)
   const { answer, isCurrent, problem } = usePolled<RowsAnswer>('rows', {
     ...{ prefix, table: table.name, ...query, after: cursors.at(-1) },
   })
@@ -96,7 +96,11 @@ export function Rows(props: { prefix: string; table: TableEntry; now: number; ma
   )
 }
 
-function Grid(props: { answer: RowsAnswer; now: number; onOpen: (opened: Opened) => void }) {
+function Grid(props: {
+  answer: RowsAnswer
+  now: number
+  onOpen: (opened: RowDialogTarget) => void
+}) {
   const { answer, now, onOpen } = props
   const { columns, rows } = answer
   const hasExpiry = rows.some(({ expiresAt }) => expiresAt !== null)

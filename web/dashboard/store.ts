@@ -34,14 +34,14 @@ export async function readKey(key: string, revision = 0): Promise<Version | null
   return kvs[0] === undefined ? null : versionOf(kvs[0])
 }
 
-export type Written = 'done' | 'changed meanwhile'
+export type WriteResult = 'done' | 'changed meanwhile'
 
 /** Writes the key if it still has `modRevision`, where 0 means absent. A null value deletes. */
 export async function writeKey(
   key: string,
   value: Uint8Array | null,
   modRevision: number,
-): Promise<Written> {
+): Promise<WriteResult> {
   const put = value === null ? {} : { key, value: toBase64(value), ignore_lease: modRevision !== 0 }
   const { succeeded } = await post<{ succeeded?: boolean }>('v3/kv/txn', {
     compare: [{ key, target: 'MOD', result: 'EQUAL', mod_revision: modRevision }],

@@ -3,7 +3,7 @@ import type { ComponentChildren } from 'preact'
 import type { TablesNotice } from '../../src/replica/dashboard-tables.js'
 import { Badge, Panel } from '../shared/components.js'
 import { CRONS, counted, duration, linkTo } from './table-parts.js'
-import type { Problem, Verdict } from './verdict.js'
+import type { ClusterHealth, Problem } from './verdict.js'
 
 const SIGNS = { good: '✓', warn: '!', bad: '✕' } as const
 
@@ -12,7 +12,7 @@ const LONG_WAIT_MS = 600_000
 const FINDINGS_MAX = 3
 const CRON = '~cron'
 
-export function Summary(props: { verdict: Verdict; tables: readonly TablesNotice[] }) {
+export function Summary(props: { verdict: ClusterHealth; tables: readonly TablesNotice[] }) {
   const { title, text } = props.verdict
   const findings = findingsIn(props.tables)
   const tone = props.verdict.tone === 'good' && findings.length > 0 ? 'warn' : props.verdict.tone
@@ -34,7 +34,7 @@ export function JobsSummary({ tables }: { tables: readonly TablesNotice[] }) {
   )
 }
 
-function Line({ tone, children }: { tone: Verdict['tone']; children: ComponentChildren }) {
+function Line({ tone, children }: { tone: ClusterHealth['tone']; children: ComponentChildren }) {
   return (
     <div class={`verdict ${tone}`} role="status">
       <span class="sign" aria-hidden="true">

@@ -1,6 +1,6 @@
 /** Shared helpers of the Tables tab: links, escaping, times, failures and paging. */
 import type { Failure } from '../../src/replica/dashboard-tables.js'
-import { visible } from './bytes.js'
+import { escapeInvisible } from './bytes.js'
 
 /** Stands for the list of cron jobs in links. No table can have this name. */
 export const CRONS = '~crons'
@@ -15,7 +15,7 @@ export function linkTo(prefix: string, name = '', state = ''): string {
 
 /** Escapes invisible characters as JSON would, but keeps line ends. */
 export function lines(text: string): string {
-  return visible(text).replace(/[^\P{Cc}\n]|\p{Surrogate}/gu, (one) =>
+  return escapeInvisible(text).replace(/[^\P{Cc}\n]|\p{Surrogate}/gu, (one) =>
     one === '\t' ? '\\t' : `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`,
   )
 }

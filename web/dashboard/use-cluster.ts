@@ -10,7 +10,7 @@ const SAMPLES_MAX = 300
 /** etcd reports a missing token as INVALID_ARGUMENT, and an expired one as UNAUTHENTICATED. */
 const LOGIN_CODES = [3, 16]
 
-export interface Seen {
+export interface ClusterPollState {
   /** Null until the first response. */
   readonly cluster: ClusterAnswer | null
   readonly samples: readonly Sample[]
@@ -19,9 +19,9 @@ export interface Seen {
   readonly needsLogin: boolean
 }
 
-const NOTHING: Seen = { cluster: null, samples: [], problem: '', needsLogin: false }
+const NOTHING: ClusterPollState = { cluster: null, samples: [], problem: '', needsLogin: false }
 
-export function useCluster(): Seen {
+export function useCluster(): ClusterPollState {
   const [seen, setSeen] = useState(NOTHING)
   useEffect(() => {
     let last = NOTHING

@@ -1,13 +1,13 @@
 /** Polls once per second while the page is visible, and immediately after the page has written. */
 import { useEffect, useState } from 'preact/hooks'
-import { mayPass, post } from './api.js'
+import { isOutcomeUnknown, post } from './api.js'
 import { CHANGED } from './faults.js'
 
 const EVERY_MS = 1_000
 /** The interval after a rejected request. It is long because the node logs each rejection. */
 const REFUSED_MS = 15_000
 
-export interface Polled<Answer> {
+export interface PollState<Answer> {
   /** The latest response, or null before the first. */
   readonly answer: Answer | null
   /** Whether the response is for the current `fields`, not for earlier ones. */
@@ -19,7 +19,7 @@ export interface Polled<Answer> {
 export function usePolled<Answer>(
   path: string,
   fields: Readonly<Record<string, unknown>>,
-): Polled<Answer> {
+): PollState<Answer> {
   const asked = JSON.stringify(fields)
   const [seen, setSeen] = useState({ answer: null as Answer | null, asked: '', problem: '' })
   useEffect(() => {
@@ -38,7 +38,7 @@ export function usePolled<Answer>(
         const answer = await post<Answer>(path, JSON.parse(asked), signal)
         if (!signal.aborted) setSeen({ answer, asked, problem: '' })
       } catch (error) {
-        if (!mayPass(error)) pauseMs = REFUSED_MS
+        if (!isOutcomeUnknown(error)) pauseMs = REFUSED_MS
         const problem = error instanceof Error ? error.message : String(error)
         if (!signal.aborted) setSeen((last) => ({ ...last, problem }))
       }

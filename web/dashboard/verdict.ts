@@ -25,30 +25,30 @@ export interface Problem {
   readonly command?: string
 }
 
-export interface Verdict {
+export interface ClusterHealth {
   readonly tone: 'good' | 'warn' | 'bad'
   readonly title: string
   readonly text: string
   readonly problems: readonly Problem[]
 }
 
-export function isHeard({ status, ageMs, problem }: NodeReport): boolean {
+export function hasRecentReport({ status, ageMs, problem }: NodeReport): boolean {
   return status !== null && ageMs <= STALE_MS && problem === ''
 }
 
 /** A node that does not report still counts as alive if a peer is connected to it. */
 export function isAlive(node: NodeReport, { nodes }: ClusterAnswer): boolean {
-  if (isHeard(node)) return true
+  if (hasRecentReport(node)) return true
   if (node.isLate) return false
   const isConnected = (one: NodeReport) =>
     one.status?.peers.some(({ name, connected }) => name === node.id && connected) === true
-  return nodes.some((one) => isHeard(one) && isConnected(one))
+  return nodes.some((one) => hasRecentReport(one) && isConnected(one))
 }
 
 /** Returns the state of the link from one node to another. */
 export function linkState(from: NodeReport, to: string): LinkState {
   const { status } = from
-  if (status === null || !isHeard(from)) return 'unknown'
+  if (status === null || !hasRecentReport(from)) return 'unknown'
   if (status.blocked.includes(to)) return 'cut'
   if (status.peers.find(({ name }) => name === to)?.connected !== true) return 'down'
   const isTarget = status.faults.some(({ nodeId }) => nodeId === to || nodeId === '')
@@ -61,7 +61,7 @@ export function linkState(from: NodeReport, to: string): LinkState {
  */
 export function leaderOf(cluster: ClusterAnswer): { id: string; term: number } | null {
   const terms = cluster.nodes.flatMap((node) =>
-    node.status !== null && isHeard(node) && node.status.leader !== '' ? [node.status] : [],
+    node.status !== null && hasRecentReport(node) && node.status.leader !== '' ? [node.status] : [],
   )
   const inViews = isPbft(cluster) ? terms.filter(({ pbft }) => pbft?.active !== false) : []
   const support = ({ term, leader }: NodeStatus) =>
@@ -76,7 +76,7 @@ export function leaderOf(cluster: ClusterAnswer): { id: string; term: number } |
  * Returns the cluster's health. It combines the problems that nodes report with those that the page
  * sees sooner, or that no single node can see.
  */
-export function judge(cluster: ClusterAnswer): Verdict {
+export function assessHealth(cluster: ClusterAnswer): ClusterHealth {
   const reported = reportedIn(cluster)
   const isExplained = ({ name }: NodeReport) =>
     reported.some(({ kind, member }) => kind === 'peer-unreachable' && member === name)
@@ -154,7 +154,7 @@ export function judge(cluster: ClusterAnswer): Verdict {
 function reportedIn({ nodes }: ClusterAnswer): SharedProblem[] {
   return mergeProblems(
     nodes.flatMap((node) =>
-      node.status !== null && isHeard(node)
+      node.status !== null && hasRecentReport(node)
         ? { name: node.name, problems: problemsIn(node.status) }
         : [],
     ),
@@ -186,7 +186,7 @@ interface Gap {
 
 /** Returns the pairs of running nodes with a broken link in at least one direction. */
 function gapsOf({ nodes }: ClusterAnswer): Gap[] {
-  const running = nodes.filter(isHeard)
+  const running = nodes.filter(hasRecentReport)
   return running.flatMap((one, i) =>
     running.slice(i + 1).flatMap((other) => {
       const states = [linkState(one, other.id), linkState(other, one.id)]
@@ -233,7 +233,7 @@ function takesPart(
   const { pbft, leader: itsLeader } = node.status ?? {}
   // The replica has started a view change alone, while the others still follow the primary.
   const hasLeftAlone = pbft?.active === false && itsLeader !== ''
-  if (isHeard(node) && (hasLeftAlone || pbft?.mute === true)) return false
+  if (hasRecentReport(node) && (hasLeftAlone || pbft?.mute === true)) return false
   const reaches = (other: NodeReport) =>
     other.id === node.id ||
     (isOpen(linkState(node, other.id)) &&
@@ -272,7 +272,7 @@ function silenceOf(node: NodeReport, cluster: ClusterAnswer): Problem[] {
       },
     ]
   }
-  if (status === null || !isHeard(node))
+  if (status === null || !hasRecentReport(node))
     return [
       {
         tone: 'warn',
@@ -288,7 +288,7 @@ function silenceOf(node: NodeReport, cluster: ClusterAnswer): Problem[] {
 function divergence({ nodes }: ClusterAnswer): Problem[] {
   const hashes = new Map<number, { readonly name: string; readonly hash: string }>()
   for (const node of nodes) {
-    if (node.status === null || !isHeard(node) || !node.status.formed) continue
+    if (node.status === null || !hasRecentReport(node) || !node.status.formed) continue
     const { appliedIndex, stateHash: hash } = node.status
     const other = hashes.get(appliedIndex)
     hashes.set(appliedIndex, { name: node.name, hash })
@@ -306,8 +306,8 @@ function divergence({ nodes }: ClusterAnswer): Problem[] {
 }
 
 /** Returns how far a node lags behind the highest commit index, or null without a report. */
-export function trailsOf(node: NodeReport, { nodes }: ClusterAnswer): number | null {
-  if (node.status === null || !isHeard(node)) return null
+export function lagOf(node: NodeReport, { nodes }: ClusterAnswer): number | null {
+  if (node.status === null || !hasRecentReport(node)) return null
   const newest = Math.max(...nodes.map(({ status }) => status?.commitIndex ?? 0))
   return newest - node.status.appliedIndex
 }

@@ -5,7 +5,7 @@ import type { View } from './messages.js'
 /** Throttles URL updates, which browsers reject if they are as frequent as key repeats. */
 const INTERVAL_MS_MIN = 350
 
-export function useAddress(view: View | null, isPlaying: boolean): void {
+export function useUrlSync(view: View | null, isPlaying: boolean): void {
   const writtenAtMs = useRef(-INTERVAL_MS_MIN)
   // While playing, omit the position from the URL. A lesson's URL keeps its last position.
   const link = view && (isPlaying && view.lesson === null ? view.link : view.linkToMoment)
@@ -21,7 +21,7 @@ export function useAddress(view: View | null, isPlaying: boolean): void {
   }, [change])
 }
 
-export function hasMoment(link: string): boolean {
+export function hasPosition(link: string): boolean {
   return new URLSearchParams(link).has('at')
 }
 

@@ -2,7 +2,7 @@
 import type { ActionName } from '../../src/sim/play/actions.js'
 import { messageArguments } from '../../src/sim/play/actions.js'
 import type { MessageScene, NodeScene, Scene } from '../../src/sim/play/scene.js'
-import { isLeading, roleWords } from './words.js'
+import { isLeading, roleLabel } from './words.js'
 
 export type Act = (name: ActionName, ...on: string[]) => void
 
@@ -50,7 +50,7 @@ export function NodeControls(props: {
   return (
     <>
       <p>
-        <b>{id}</b>: {roleWords(node)}
+        <b>{id}</b>: {roleLabel(node)}
         {core && `, has committed up to entry ${core.commitIndex}`}
         {core?.timer && `, ${core.timer.name} ${core.timer.elapsed} of ${core.timer.of} ticks`}
       </p>

@@ -6,7 +6,7 @@ import type { Story } from '../../src/sim/play/story.js'
 
 export type LogsById = { readonly [id: string]: readonly EntryScene[] }
 
-export class DownLogs {
+export class StoppedNodeLogs {
   /** The logs, keyed by the action that stopped the node. */
   readonly #logs = new WeakMap<Action, readonly EntryScene[]>()
   #before: Scene | null = null

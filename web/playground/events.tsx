@@ -1,7 +1,7 @@
 /** The event list, newest first, with the paper's rule for each. A click seeks to that event. */
 import { useState } from 'preact/hooks'
 import type { Happening } from '../../src/sim/play/scene.js'
-import { plainEvents } from './plain-events.js'
+import { simplifyEvents } from './plain-events.js'
 
 const SHOWN = 80
 
@@ -13,7 +13,7 @@ export function Events(props: {
 }) {
   const { timeOf = (atMs) => `${atMs.toFixed(0)} ms` } = props
   const [details, setDetails] = useState(false)
-  const some = plainEvents(props.happenings).filter(({ isDetail }) => details || !isDetail)
+  const some = simplifyEvents(props.happenings).filter(({ isDetail }) => details || !isDetail)
   const shown = some.slice(-SHOWN).reverse()
   return (
     <>

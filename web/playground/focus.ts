@@ -2,7 +2,7 @@
 import { useEffect, useLayoutEffect, useRef } from 'preact/hooks'
 
 /** Blurs a clicked control, which would otherwise capture the keys that play and step. */
-export function useReleasedFocus(): void {
+export function useBlurAfterClick(): void {
   useEffect(() => {
     let pointed: HTMLElement | SVGElement | null = null
     const follow = ({ type, target }: Event) => {
@@ -22,7 +22,7 @@ export function useReleasedFocus(): void {
 }
 
 /** Moves the focus to a nearby button if the focused one disappears, as "Kill" does. */
-export function useKeptFocus(): void {
+export function useFocusRecovery(): void {
   /** The element that the keyboard has reached, and then its ancestors. */
   const path = useRef<readonly Element[]>([])
   useEffect(() => {

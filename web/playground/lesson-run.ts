@@ -1,7 +1,7 @@
 /** Plays a lesson part by part. Each part acts, and then runs until its end condition holds. */
 import { newPlayer, type Player } from '../../src/sim/play/player.js'
 import { LinkError, type Story } from '../../src/sim/play/story.js'
-import type { Lesson, Part } from './lessons.js'
+import type { Lesson, LessonStep } from './lessons.js'
 import type { LessonView } from './messages.js'
 
 /** A lesson step that takes more simulated time than this has diverged from its text. */
@@ -69,7 +69,7 @@ export class LessonRun {
     return run
   }
 
-  #begin(part: Part): void {
+  #begin(part: LessonStep): void {
     this.#part++
     this.#isOver = false
     this.#leftAtEvent = null

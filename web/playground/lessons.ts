@@ -8,10 +8,10 @@ export interface Lesson {
   readonly title: string
   readonly about: string
   readonly story: Omit<Story, 'build' | 'seed' | 'actions'>
-  readonly parts: readonly Part[]
+  readonly parts: readonly LessonStep[]
 }
 
-export interface Part {
+export interface LessonStep {
   /** Describes this step. It stays visible during the pause, so it must not anticipate the next. */
   readonly text: string
   act?(player: Player): void

@@ -17,7 +17,7 @@ const EVENTS_MAX = 10_000_000
 /** A link's time may be at most this far after its event. Nodes tick much more often. */
 const GAP_MS_MAX = 1_000
 
-export function momentOf(player: Player): Moment {
+export function positionOf(player: Player): Moment {
   const { event, atMs, hasEnded } = player.scene
   const hasActed = player
     .happeningsFrom(player.happenings - 100)
@@ -36,7 +36,7 @@ export function linkAt(link: string, moment: Moment, lesson: LessonView | null):
 }
 
 /** Returns the position that a link specifies, or null if it has none. Throws LinkError. */
-export function momentIn(link: string): Moment | null {
+export function parsePosition(link: string): Moment | null {
   const fields = new URLSearchParams(link)
   if (!fields.has('at')) return null
   const [event, ms] = [Number(fields.get('at')), Number(fields.get('ms'))]
@@ -45,7 +45,7 @@ export function momentIn(link: string): Moment | null {
   return { event, ms, hasActed: fields.has('acted') }
 }
 
-export function lessonIn(link: string): LessonView | null {
+export function parseLessonStep(link: string): LessonView | null {
   const fields = new URLSearchParams(link)
   const id = fields.get('lesson')
   return id === null ? null : { id, part: Number(fields.get('step')), isOver: fields.has('done') }

@@ -2,7 +2,7 @@
 import { useEffect, useRef } from 'preact/hooks'
 import type { EntryScene, NodeScene, Scene } from '../../src/sim/play/scene.js'
 import type { LogsById } from './down-logs.js'
-import { hueOf, roleWords } from './words.js'
+import { hueOf, roleLabel } from './words.js'
 
 export function Logs(props: {
   readonly scene: Scene
@@ -38,7 +38,7 @@ export function Logs(props: {
             {scene.nodes.map((node) => (
               <tr key={node.id} class={node.life}>
                 <th scope="row">
-                  {node.id} <span class="muted">{roleWords(node)}</span>
+                  {node.id} <span class="muted">{roleLabel(node)}</span>
                 </th>
                 {indices.map((index) => (
                   <td key={index}>

@@ -5,20 +5,20 @@ import { messageArguments } from '../../src/sim/play/actions.js'
 import '../shared/base.css'
 import { Badge, Panel } from '../shared/components.js'
 import { applyTheme, ThemeButton } from '../shared/theme.js'
-import { hasMoment, keepInHistory, useAddress } from './address.js'
+import { hasPosition, keepInHistory, useUrlSync } from './address.js'
 import { type Act, MessageControls, NetworkControls, NodeControls } from './controls.js'
-import { Engine, merged } from './engine.js'
+import { mergeViews, SimulationWorker } from './engine.js'
 import { Events } from './events.js'
-import { useKeptFocus } from './focus.js'
+import { useFocusRecovery } from './focus.js'
 import { Invariants } from './invariants.js'
 import { LessonCard } from './lesson-card.js'
 import { LESSONS } from './lessons.js'
 import { Logs } from './logs.js'
-import type { Order, Report, View } from './messages.js'
+import type { View, WorkerCommand, WorkerReply } from './messages.js'
 import './playground.css'
 import { Ring } from './ring.js'
-import { FRAME_MS_MAX, SPEEDS, type Speed, Time, useKeys } from './time.js'
-import { nodesWords } from './words.js'
+import { FRAME_MS_MAX, PlaybackControls, SPEEDS, type Speed, useKeys } from './time.js'
+import { nodeCountLabel } from './words.js'
 
 const FIRST = 'protocol=raft&seed=1&nodes=5'
 
@@ -29,22 +29,22 @@ function App() {
   const [isPlaying, setPlaying] = useState(true)
   const [speed, setSpeed] = useState<Speed>('Normal')
   const [selected, setSelected] = useState<string | null>(null)
-  const engine = useRef<Engine | null>(null)
+  const engine = useRef<SimulationWorker | null>(null)
   const latest = useRef<View | null>(null)
   const goesOn = useRef(true)
-  const send = (order: Order) => engine.current?.send(order)
+  const send = (order: WorkerCommand) => engine.current?.send(order)
 
-  useAddress(view, isPlaying)
-  useKeptFocus()
+  useUrlSync(view, isPlaying)
+  useFocusRecovery()
 
   const show = (link: string) => {
     setSelected(null)
     send({ type: 'open', link })
-    goesOn.current = !hasMoment(link)
+    goesOn.current = !hasPosition(link)
     setPlaying(goesOn.current)
   }
 
-  const onReport = (report: Report) => {
+  const onReport = (report: WorkerReply) => {
     if (report.type === 'refused') {
       latest.current = null
       setView(null)
@@ -52,7 +52,7 @@ function App() {
       return
     }
     const before = latest.current
-    const now = merged(before, report)
+    const now = mergeViews(before, report)
     latest.current = now
     setView(now)
     setRefused(null)
@@ -64,7 +64,7 @@ function App() {
   }
 
   useEffect(() => {
-    engine.current = new Engine(onReport, setCrash)
+    engine.current = new SimulationWorker(onReport, setCrash)
     const open = () => {
       // Clear the view, or the previous simulation would overwrite the new URL with its own.
       setView(null)
@@ -91,7 +91,7 @@ function App() {
     return () => cancelAnimationFrame(frame)
   }, [isPlaying, speed])
 
-  const still = (order: Order) => {
+  const still = (order: WorkerCommand) => {
     setPlaying(false)
     send(order)
   }
@@ -181,7 +181,7 @@ function App() {
             </section>
           </div>
           <div class="side">
-            <Time
+            <PlaybackControls
               {...{ isPlaying, speed, setSpeed }}
               clock={`${(scene.atMs / 1_000).toFixed(3)} s`}
               isAtStart={scene.event === 0}
@@ -295,10 +295,10 @@ function Choice(props: {
         value={nodes ?? ''}
         onChange={({ currentTarget: { value } }) => anew(protocol, Number(value))}
       >
-        {nodes === null && <option value="">{nodesWords(view.scene.nodes.length)}</option>}
+        {nodes === null && <option value="">{nodeCountLabel(view.scene.nodes.length)}</option>}
         {(protocol === 'raft' ? [1, 2, 3, 4, 5, 7] : [4, 5, 6, 7]).map((size) => (
           <option key={size} value={size}>
-            {nodesWords(size)}
+            {nodeCountLabel(size)}
           </option>
         ))}
       </select>

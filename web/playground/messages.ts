@@ -3,7 +3,7 @@ import type { ActionName } from '../../src/sim/play/actions.js'
 import type { Happening, Scene } from '../../src/sim/play/scene.js'
 import type { LogsById } from './down-logs.js'
 
-export type Order =
+export type WorkerCommand =
   /** Opens a run. `link` is the URL's fragment, without the `#`. */
   | { readonly type: 'open'; readonly link: string }
   /** Begins the first part of a lesson. */
@@ -18,7 +18,7 @@ export type Order =
   | { readonly type: 'seek'; readonly event: number }
   | { readonly type: 'act'; readonly name: ActionName; readonly on: readonly string[] }
 
-export type Report =
+export type WorkerReply =
   | View
   /** The link cannot be opened here. */
   | { readonly type: 'refused'; readonly why: string }

@@ -5,7 +5,7 @@ import type { Happening } from '../../src/sim/play/scene.js'
 const STREAMS = /^streams to (\S+) from (\d+) on$/
 const PREPARE = /^receives from (\w+): Prepare, view (\d+): index (\d+), digest (\w+)$/
 
-export function plainEvents(happenings: readonly Happening[]): Happening[] {
+export function simplifyEvents(happenings: readonly Happening[]): Happening[] {
   /** The first vote for each index of a view. Null once a conflicting vote has been reported. */
   const votes = new Map<string, { from: string; digest: string } | null>()
   return happenings.flatMap((happening): Happening[] => {

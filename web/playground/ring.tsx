@@ -1,7 +1,7 @@
 /** The nodes in a ring, their timers as arcs, and the messages between them. */
 import { useRef, useState } from 'preact/hooks'
 import type { MessageScene, NodeScene, Scene } from '../../src/sim/play/scene.js'
-import { hueOf, isLeading, roleWords } from './words.js'
+import { hueOf, isLeading, roleLabel } from './words.js'
 
 const SIZE = 640
 const CENTRE = SIZE / 2
@@ -128,7 +128,7 @@ function Node(props: {
       role="button"
       tabindex={0}
       aria-pressed={isSelected}
-      aria-label={`${id}: ${roleWords(node)}${isFaulty ? `, faulty: ${byzantine}` : ''}`}
+      aria-label={`${id}: ${roleLabel(node)}${isFaulty ? `, faulty: ${byzantine}` : ''}`}
       onClick={onClick}
       onKeyDown={(event) => {
         if (event.key !== 'Enter' && event.key !== ' ') return
@@ -156,7 +156,7 @@ function Node(props: {
         >{`${core.role === 'view-change' || isPbft(core.role) ? 'view' : 'term'} ${core.term}`}</text>
       )}
       <text class="role" y={NODE + 32}>
-        {isFaulty ? `${roleWords(node)}, faulty` : roleWords(node)}
+        {isFaulty ? `${roleLabel(node)}, faulty` : roleLabel(node)}
       </text>
       {node.trouble !== undefined && (
         <text class="trouble" y={NODE + 52}>

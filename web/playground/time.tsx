@@ -1,6 +1,6 @@
 /** The playback controls and their keyboard shortcuts. */
 import { useEffect, useRef } from 'preact/hooks'
-import { useReleasedFocus } from './focus.js'
+import { useBlurAfterClick } from './focus.js'
 
 /** Simulated ms per real ms. */
 export const SPEEDS = { 'Very slow': 0.02, Slow: 0.06, Normal: 0.15, Fast: 1 } as const
@@ -8,7 +8,7 @@ export type Speed = keyof typeof SPEEDS
 /** Caps a frame's duration, so that time does not jump when a background tab becomes visible. */
 export const FRAME_MS_MAX = 100
 
-export function Time(props: {
+export function PlaybackControls(props: {
   readonly clock: string
   readonly isAtStart: boolean
   readonly hasEnded: boolean
@@ -50,7 +50,7 @@ export function Time(props: {
 export function useKeys(keys: { readonly [key: string]: () => void }): void {
   const current = useRef(keys)
   current.current = keys
-  useReleasedFocus()
+  useBlurAfterClick()
   useEffect(() => {
     const onKey = (event: KeyboardEvent) => {
       // Leave keys to a focused control. Buttons use the space bar, but not the arrow keys.

@@ -9,7 +9,7 @@ export function hueOf(term: number): string {
   return `light-dark(hsl(${hue} 65% 38%), hsl(${hue} 65% 66%))`
 }
 
-export function nodesWords(count: number): string {
+export function nodeCountLabel(count: number): string {
   return count === 1 ? '1 node' : `${count} nodes`
 }
 
@@ -17,7 +17,7 @@ export function isLeading(core: CoreScene | null): boolean {
   return core?.role === 'leader' || core?.role === 'primary'
 }
 
-export function roleWords({ life, core }: NodeScene): string {
+export function roleLabel({ life, core }: NodeScene): string {
   switch (life) {
     case 'down':
       return 'down'
@@ -36,6 +36,6 @@ export function roleWords({ life, core }: NodeScene): string {
 }
 
 /** Describes a worker's `error` event, which has no message if the script failed to load. */
-export function crashWords({ message }: { readonly message?: string }): string {
+export function workerErrorMessage({ message }: { readonly message?: string }): string {
   return message ?? 'a script could not be downloaded'
 }

@@ -1,11 +1,11 @@
 /** The web worker that runs the simulation, so that the page stays responsive. */
 import { newPlayer, type Player } from '../../src/sim/play/player.js'
 import { LinkError, parseLink, printLink, type Story } from '../../src/sim/play/story.js'
-import { DownLogs } from './down-logs.js'
+import { StoppedNodeLogs } from './down-logs.js'
 import { LessonRun, openLesson } from './lesson-run.js'
 import { LESSONS, type Lesson } from './lessons.js'
-import { lessonIn, linkAt, momentIn, momentOf, playerAt } from './link.js'
-import type { Order, Report } from './messages.js'
+import { linkAt, parseLessonStep, parsePosition, playerAt, positionOf } from './link.js'
+import type { WorkerCommand, WorkerReply } from './messages.js'
 
 /** The number of recent events that are sent to the page. */
 const HAPPENINGS_SHOWN = 250
@@ -16,13 +16,13 @@ const BUILD = /worker-([\w-]+)\.js$/.exec(self.location.pathname)?.[1] ?? 'devel
 let player: Player | null = null
 let lesson: LessonRun | null = null
 let shown: { readonly player: Player | null; readonly count: number } = { player, count: -1 }
-const downLogs = new DownLogs()
+const downLogs = new StoppedNodeLogs()
 
-self.addEventListener('message', ({ data }: MessageEvent<Order>) => {
+self.addEventListener('message', ({ data }: MessageEvent<WorkerCommand>) => {
   self.postMessage(answered(data))
 })
 
-function answered(order: Order): Report {
+function answered(order: WorkerCommand): WorkerReply {
   try {
     obey(order)
   } catch (error) {
@@ -32,7 +32,7 @@ function answered(order: Order): Report {
   return player === null ? { type: 'refused', why: 'nothing runs yet' } : view(player)
 }
 
-function obey(order: Order): void {
+function obey(order: WorkerCommand): void {
   switch (order.type) {
     case 'open':
       return open(order.link)
@@ -57,7 +57,7 @@ function obey(order: Order): void {
 
 function open(link: string): void {
   lesson = null
-  const [story, moment, step] = [storyOf(link), momentIn(link), lessonIn(link)]
+  const [story, moment, step] = [storyOf(link), parsePosition(link), parseLessonStep(link)]
   player = moment === null ? newPlayer(story) : playerAt(story, moment)
   if (step === null) return
   const chosen = lessonNamed(step.id)
@@ -86,7 +86,7 @@ function storyOf(link: string): Story {
   return { ...story, build: BUILD }
 }
 
-function view(player: Player): Report {
+function view(player: Player): WorkerReply {
   const { story, scene, happenings: count } = player
   const isSame = shown.player === player && shown.count === count
   shown = { player, count }
@@ -98,7 +98,7 @@ function view(player: Player): Report {
     downLogs: downLogs.of(player, scene),
     happenings: isSame ? null : player.happeningsFrom(count - HAPPENINGS_SHOWN),
     link,
-    linkToMoment: linkAt(link, momentOf(player), lesson?.view ?? null),
+    linkToMoment: linkAt(link, positionOf(player), lesson?.view ?? null),
     ...{ protocol, seed },
     nodes: setting.type === 'calm' ? setting.nodes : null,
     hasEnd: setting.type !== 'calm' && actions.length === 0,

@@ -11,7 +11,7 @@ const ATOM = /\\.[^\s,()[\]{}";]*|[^\s,()[\]{}";]+/y
 const NUMBER = /^[+-]?\d+(\.\d*)?([eE][+-]?\d+)?[NM]?$/
 
 /** A syntax error and its offset. The caller determines the line. */
-export class SyntaxFault extends Error {
+export class HistorySyntaxError extends Error {
   readonly at: number
 
   constructor(message: string, at: number) {
@@ -20,7 +20,7 @@ export class SyntaxFault extends Error {
   }
 }
 
-export interface Parsed<V = Value> {
+export interface ParseResult<V = Value> {
   readonly value: V
   /** Offset of the end of the value. */
   readonly end: number
@@ -35,7 +35,7 @@ export function skipEdn(text: string, from: number): number {
 }
 
 /** Reads one value. Throws a SyntaxFault. */
-export function readEdn(text: string, from: number, depth = 0): Parsed {
+export function readEdn(text: string, from: number, depth = 0): ParseResult {
   if (depth > DEPTH_MAX) throw wrong(text, from, 'a value nested less deeply')
   const at = skipEdn(text, from)
   switch (text[at]) {
@@ -67,7 +67,7 @@ export function readAllEdn(text: string): Value[] {
   return values
 }
 
-function readItems(text: string, from: number, close: string, depth: number): Parsed<Value[]> {
+function readItems(text: string, from: number, close: string, depth: number): ParseResult<Value[]> {
   const value: Value[] = []
   for (let at = skipEdn(text, from); ; ) {
     if (text[at] === close) return { value, end: at + 1 }
@@ -77,7 +77,7 @@ function readItems(text: string, from: number, close: string, depth: number): Pa
   }
 }
 
-function readMap(text: string, from: number, depth: number): Parsed {
+function readMap(text: string, from: number, depth: number): ParseResult {
   const { value: flat, end } = readItems(text, from, '}', depth)
   if (flat.length % 2 !== 0) throw wrong(text, from, 'a value for each key of the map')
   const fields: [string, Value][] = []
@@ -89,7 +89,7 @@ function readMap(text: string, from: number, depth: number): Parsed {
   return { value: Object.fromEntries(fields), end }
 }
 
-function readString(text: string, at: number): Parsed<string> {
+function readString(text: string, at: number): ParseResult<string> {
   let end = at + 1
   while (end < text.length && text[end] !== '"') end += text[end] === '\\' ? 2 : 1
   if (text[end] !== '"') throw wrong(text, at, 'the end of a string')
@@ -105,13 +105,13 @@ function readString(text: string, at: number): Parsed<string> {
 }
 
 /** Reads `#{...}` as a set, `##Inf` as a number, and `#some.Tag value` as the value. */
-function readDispatch(text: string, at: number, depth: number): Parsed {
+function readDispatch(text: string, at: number, depth: number): ParseResult {
   if (text[at + 1] === '{') return readItems(text, at + 2, '}', depth)
   const { value, end } = readAtom(text, at)
   return text[at + 1] === '#' ? { value, end } : readEdn(text, end, depth + 1)
 }
 
-function readAtom(text: string, at: number): Parsed {
+function readAtom(text: string, at: number): ParseResult {
   ATOM.lastIndex = at
   const word = ATOM.exec(text)?.[0]
   if (word === undefined) throw wrong(text, at, 'a value')
@@ -122,10 +122,10 @@ function readAtom(text: string, at: number): Parsed {
   return { value: word, end }
 }
 
-function wrong(text: string, at: number, expected: string): SyntaxFault {
+function wrong(text: string, at: number, expected: string): HistorySyntaxError {
   const column = at - text.lastIndexOf('\n', at - 1)
   const found = text.slice(at, at + 20)
-  return new SyntaxFault(
+  return new HistorySyntaxError(
     `expected ${expected} at column ${column}, found ${found === '' ? 'the end' : JSON.stringify(found)}`,
     at,
   )

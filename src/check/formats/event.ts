@@ -1,6 +1,6 @@
 /** Converts the fields of a record to an event, for all formats. */
 import { type EventType, HistoryError, type HistoryEvent } from '../history.js'
-import { inexactIn, isList, showValue, type Value } from '../value.js'
+import { findUnsafeInteger, isList, showValue, type Value } from '../value.js'
 
 const TYPES: readonly string[] = ['invoke', 'ok', 'fail', 'info']
 const KNOWN = new Set(['process', 'type', 'f', 'key', 'value', 'time', 'error', 'index'])
@@ -29,7 +29,7 @@ export function eventOf(fields: Fields, line: number, index: number): HistoryEve
   const { key, value, time, error } = fields
   if (time !== undefined && time !== null && typeof time !== 'number')
     throw new HistoryError(`expected time to be a number, found ${found(time)}`, line)
-  const inexact = inexactIn([process, key ?? null, value ?? null])
+  const inexact = findUnsafeInteger([process, key ?? null, value ?? null])
   if (inexact !== null)
     throw new HistoryError(
       `expected whole numbers up to 2^53, found about ${inexact}: write larger ones as strings`,
@@ -55,7 +55,7 @@ export function isNemesis(process: Value | undefined): boolean {
 }
 
 /** Handles an error that Jepsen wrote instead of the value, as in `:info :write :timed-out`. */
-export function withFailure(fields: Fields): Fields {
+export function moveErrorOutOfValue(fields: Fields): Fields {
   const type = bare(fields.type)
   const { value = null } = fields
   const failed = type === 'fail' || type === 'info'

@@ -4,7 +4,7 @@
 import { HistoryError, type HistoryEvent } from '../history.js'
 import { isList } from '../value.js'
 import { skipEdn } from './edn.js'
-import { eventOf, type Fields, withFailure } from './event.js'
+import { eventOf, type Fields, moveErrorOutOfValue } from './event.js'
 import { isJepsenLog, readJepsenLog } from './jepsen-log.js'
 import { lineAt, recordsOf } from './records.js'
 
@@ -50,7 +50,7 @@ export function formatOf(text: string): Format {
 }
 
 function readRecords(text: string, format: 'json' | 'edn'): HistoryEvent[] {
-  const fieldsOf = format === 'json' ? (fields: Fields) => fields : withFailure
+  const fieldsOf = format === 'json' ? (fields: Fields) => fields : moveErrorOutOfValue
   return recordsOf(text, format)
     .map(({ fields, line }, index) => eventOf(fieldsOf(fields), line, index))
     .filter((event) => event !== null)

@@ -3,8 +3,8 @@
  * event, among other output of the test.
  */
 import { HistoryError, type HistoryEvent } from '../history.js'
-import { readAllEdn, SyntaxFault } from './edn.js'
-import { eventOf, isNemesis, withFailure } from './event.js'
+import { HistorySyntaxError, readAllEdn } from './edn.js'
+import { eventOf, isNemesis, moveErrorOutOfValue } from './event.js'
 
 const EVENT = /(?:^|\s)(\S+)\s+:(invoke|ok|fail|info)\s+:(\S+)\s*(.*)$/
 /** A log message starts with its level, possibly after a date. */
@@ -45,9 +45,9 @@ function readEvent(match: RegExpExecArray, line: number, index: number): History
   const process = /^\d+$/.test(name) ? Number(name) : name
   try {
     const [value = null, error = null] = readAllEdn(rest)
-    return eventOf(withFailure({ process, f, type, value, error }), line, index)
+    return eventOf(moveErrorOutOfValue({ process, f, type, value, error }), line, index)
   } catch (error) {
-    if (error instanceof SyntaxFault) throw new HistoryError(error.message, line)
+    if (error instanceof HistorySyntaxError) throw new HistoryError(error.message, line)
     throw error
   }
 }

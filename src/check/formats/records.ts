@@ -3,7 +3,7 @@
 import { messageOf } from '../../base/error-code.js'
 import { HistoryError } from '../history.js'
 import { isRecord, type Value } from '../value.js'
-import { type Parsed, readEdn, SyntaxFault, skipEdn } from './edn.js'
+import { HistorySyntaxError, type ParseResult, readEdn, skipEdn } from './edn.js'
 import type { Fields } from './event.js'
 
 export interface TextRecord {
@@ -13,7 +13,7 @@ export interface TextRecord {
 
 interface RecordFormat {
   readonly skip: (text: string, from: number) => number
-  readonly read: (text: string, from: number) => Parsed
+  readonly read: (text: string, from: number) => ParseResult
 }
 
 const RECORD_FORMATS: { readonly [F in 'json' | 'edn']: RecordFormat } = {
@@ -43,15 +43,16 @@ export function recordsOf(text: string, format: 'json' | 'edn'): TextRecord[] {
         at++
       } else {
         const { value, end } = read(text, at)
-        if (!isRecord(value)) throw new SyntaxFault('expected an EDN map', at)
+        if (!isRecord(value)) throw new HistorySyntaxError('expected an EDN map', at)
         records.push({ fields: value, line })
         at = end
       }
     }
     if (closings.length > 0)
-      throw new SyntaxFault(`expected ${closings.at(-1)} at the end`, text.length)
+      throw new HistorySyntaxError(`expected ${closings.at(-1)} at the end`, text.length)
   } catch (error) {
-    if (error instanceof SyntaxFault) throw new HistoryError(error.message, lineAt(text, error.at))
+    if (error instanceof HistorySyntaxError)
+      throw new HistoryError(error.message, lineAt(text, error.at))
     throw error
   }
   return records
@@ -73,13 +74,13 @@ function skipJson(text: string, from: number): number {
 }
 
 /** Reads the object that starts at `from`. Throws a SyntaxFault. */
-function readJson(text: string, from: number): Parsed {
-  if (text[from] !== '{') throw new SyntaxFault('expected a JSON object', from)
+function readJson(text: string, from: number): ParseResult {
+  if (text[from] !== '{') throw new HistorySyntaxError('expected a JSON object', from)
   const end = endOfObject(text, from)
   try {
     return { value: JSON.parse(text.slice(from, end)) as Value, end }
   } catch (error) {
-    throw new SyntaxFault(`expected a JSON object: ${messageOf(error)}`, from)
+    throw new HistorySyntaxError(`expected a JSON object: ${messageOf(error)}`, from)
   }
 }
 

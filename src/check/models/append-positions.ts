@@ -2,7 +2,7 @@
  * Determines from the reads at which position each append took effect. A position is certain if the
  * value read splits into appended strings in only one way, and only one append adds that string.
  */
-export interface Pieces {
+export interface AppendedStrings {
   /** For each appended string, the operations that append it. */
   readonly appends: ReadonlyMap<string, readonly number[]>
   /** The encoded values that writes produce, without their leading `"` or `[`. */
@@ -24,7 +24,10 @@ export interface AppendPositions {
  * Locates the appends in `texts`: the values read, without their leading `"` or `[`. None of them
  * may be a prefix of another.
  */
-export function findAppendPositions(texts: readonly string[], pieces: Pieces): AppendPositions {
+export function findAppendPositions(
+  texts: readonly string[],
+  pieces: AppendedStrings,
+): AppendPositions {
   const positions = new Map<number, string>()
   const shownBy = new Map<number, string>()
   const lengths = [...new Set([...pieces.appends.keys()].map((piece) => piece.length))]
@@ -56,7 +59,7 @@ type Row = { readonly from: number; readonly to: number }[]
 /** Splits a value into the appended strings. Returns null if it cannot, and 'many' if ambiguous. */
 function onlyRow(
   text: string,
-  { appends, written }: Pieces,
+  { appends, written }: AppendedStrings,
   lengths: readonly number[],
 ): Row | 'many' | null {
   const reached = new Uint8Array(text.length + 1)

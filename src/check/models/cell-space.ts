@@ -4,8 +4,15 @@ import { IMPOSSIBLE, type Space } from '../model.js'
 import { shorten, type Value } from '../value.js'
 import { findAppendPositions } from './append-positions.js'
 import type { CellOperation } from './cell-actions.js'
-import { type Growth, NIL_TEXT, pieceOf, type Texts, textOf, UNSEEN } from './cell-texts.js'
-import { type Coded, RemainingOperations } from './remaining-operations.js'
+import {
+  type AppendType,
+  type CellStates,
+  encodeAppendedValue,
+  encodeCellValue,
+  NIL_TEXT,
+  UNOBSERVED_STATE,
+} from './cell-texts.js'
+import { type EncodedOperation, RemainingOperations } from './remaining-operations.js'
 
 /** After each step, the search checks that this many of the earliest reads remain possible. */
 const READERS_ASKED_MAX = 8
@@ -13,9 +20,9 @@ const READERS_ASKED_MAX = 8
 export class CellSpace implements Space {
   readonly operations: readonly Operation[]
   readonly initial: number
-  readonly #texts: Texts
-  readonly #growth: Growth
-  readonly #coded: readonly Coded[]
+  readonly #texts: CellStates
+  readonly #growth: AppendType
+  readonly #coded: readonly EncodedOperation[]
   readonly #remaining: RemainingOperations
   /**
    * `of`: for each append the only state that it can lead to, if known. `impossible`: whether a
@@ -24,7 +31,12 @@ export class CellSpace implements Space {
   readonly #positions: { readonly of: ReadonlyMap<number, number>; readonly impossible: boolean }
   readonly #grownTo = new Map<number, number>()
 
-  constructor(all: readonly CellOperation[], texts: Texts, growth: Growth, initial: string) {
+  constructor(
+    all: readonly CellOperation[],
+    texts: CellStates,
+    growth: AppendType,
+    initial: string,
+  ) {
     this.operations = all.map((one) => one.operation)
     this.#texts = texts
     this.#growth = growth
@@ -102,7 +114,7 @@ export class CellSpace implements Space {
   alike(state: number): number {
     const { differs } = this.#remaining
     return this.#growth === 'none' && differs === 0 && this.#remaining.isSpent(state)
-      ? UNSEEN
+      ? UNOBSERVED_STATE
       : state
   }
 
@@ -116,7 +128,7 @@ export class CellSpace implements Space {
   }
 
   isLost(state: number): boolean {
-    return this.#growth !== 'none' && state === UNSEEN
+    return this.#growth !== 'none' && state === UNOBSERVED_STATE
   }
 
   /**
@@ -129,7 +141,7 @@ export class CellSpace implements Space {
   forced(state: number, pending: readonly number[], deadline: number): readonly number[] {
     const remaining = this.#remaining
     if (this.#growth !== 'none')
-      return state === UNSEEN && remaining.differs === 0
+      return state === UNOBSERVED_STATE && remaining.differs === 0
         ? pending.filter((op) => this.#isUnseen(op))
         : []
     if (remaining.differs > 0 || !remaining.isSpent(state)) return []
@@ -174,13 +186,17 @@ export class CellSpace implements Space {
     return 'it would make the result of another operation impossible'
   }
 
-  #code({ action, optional }: CellOperation, op: number, classes: Map<string, number>): Coded {
-    const id = (value: Value) => this.#texts.idOf(textOf(value, this.#growth))
+  #code(
+    { action, optional }: CellOperation,
+    op: number,
+    classes: Map<string, number>,
+  ): EncodedOperation {
+    const id = (value: Value) => this.#texts.idOf(encodeCellValue(value, this.#growth))
     let need = -1
     if (action.type === 'swap') need = id(action.expected)
     if (action.type === 'read' || action.type === 'differs') need = id(action.value)
     const brings = action.type === 'write' || action.type === 'swap' ? id(action.value) : -1
-    const piece = action.type === 'append' ? pieceOf(action.value, this.#growth) : ''
+    const piece = action.type === 'append' ? encodeAppendedValue(action.value, this.#growth) : ''
     const name = `${action.type} ${need} ${brings} ${piece ?? `?${op}`}`
     const classId = classes.get(name) ?? classes.size
     classes.set(name, classId)
@@ -192,7 +208,7 @@ export class CellSpace implements Space {
     const of = new Map<number, number>()
     if (this.#growth === 'none') return { of, impossible: false }
     const ops = [...this.#coded.keys()]
-    const grows = (id: number) => id > UNSEEN && this.#texts.isGrown(id)
+    const grows = (id: number) => id > UNOBSERVED_STATE && this.#texts.isGrown(id)
     const needed = ops
       .filter(
         (op) => this.needOf(op) !== null && !this.#at(op).optional && grows(this.#at(op).need),
@@ -234,7 +250,7 @@ export class CellSpace implements Space {
 
   #isUnseen(op: number): boolean {
     const { type, brings, unseen } = this.#at(op)
-    return type === 'append' ? unseen : type === 'write' && brings === UNSEEN
+    return type === 'append' ? unseen : type === 'write' && brings === UNOBSERVED_STATE
   }
 
   #append(state: number, op: number): number {
@@ -247,7 +263,7 @@ export class CellSpace implements Space {
     return to
   }
 
-  #at(op: number): Coded {
-    return this.#coded[op] as Coded
+  #at(op: number): EncodedOperation {
+    return this.#coded[op] as EncodedOperation
   }
 }

@@ -5,15 +5,15 @@
  */
 import { encodeValue, isList, type Value } from '../value.js'
 
-export const UNSEEN = 0
+export const UNOBSERVED_STATE = 0
 
 /** The type of value that appends build, or `none` if the history has no appends. */
-export type Growth = 'none' | 'text' | 'list'
+export type AppendType = 'none' | 'text' | 'list'
 
 /** Encodes an absent value. With appends, it also stands for the empty string or list. */
 export const NIL_TEXT = 'null'
 
-export function textOf(value: Value, growth: Growth): string {
+export function encodeCellValue(value: Value, growth: AppendType): string {
   if (growth === 'text' && typeof value === 'string') return value === '' ? NIL_TEXT : `"${value}`
   if (growth === 'list' && isList(value)) {
     if (value.length === 0) return NIL_TEXT
@@ -23,7 +23,7 @@ export function textOf(value: Value, growth: Growth): string {
 }
 
 /** Returns the text that an append adds, or null if the value cannot be appended. */
-export function pieceOf(value: Value, growth: Growth): string | null {
+export function encodeAppendedValue(value: Value, growth: AppendType): string | null {
   if (growth === 'list') return `${encodeValue(value)},`
   return typeof value === 'string' ? value : null
 }
@@ -36,15 +36,15 @@ interface Place {
   readonly text: string | null
 }
 
-export class Texts {
-  readonly #growth: Growth
+export class CellStates {
+  readonly #growth: AppendType
   /** The observed values, sorted. With appends, it omits those that are a prefix of another. */
   readonly #shown: readonly string[]
   readonly #isShown: ReadonlySet<string>
   readonly #places: Place[] = [{ low: 0, high: 0, length: 0, text: '(a value that nobody reads)' }]
   readonly #ids = new Map<string, number>()
 
-  constructor(shown: ReadonlySet<string>, growth: Growth) {
+  constructor(shown: ReadonlySet<string>, growth: AppendType) {
     this.#growth = growth
     this.#isShown = shown
     const sorted = growth === 'none' ? [] : [...shown].sort()
@@ -58,7 +58,9 @@ export class Texts {
     const known = this.#ids.get(text)
     if (known !== undefined) return known
     const matters = this.#isShown.has(text) || (this.#growth !== 'none' && text === NIL_TEXT)
-    const id = matters ? this.#places.push({ low: -1, high: -1, length: -1, text }) - 1 : UNSEEN
+    const id = matters
+      ? this.#places.push({ low: -1, high: -1, length: -1, text }) - 1
+      : UNOBSERVED_STATE
     this.#ids.set(text, id)
     return id
   }
@@ -66,7 +68,7 @@ export class Texts {
   /** Returns the state after an append, or null if nothing can be appended to this state. */
   grown(state: number, piece: string): number | null {
     const from = this.#at(state)
-    if (state === UNSEEN) return UNSEEN
+    if (state === UNOBSERVED_STATE) return UNOBSERVED_STATE
     // The empty text is the same as no value.
     if (from.text === NIL_TEXT) return piece === '' ? state : this.idOf(this.opening + piece)
     return from.length < 0 ? null : this.#grow(from, piece)
@@ -80,7 +82,7 @@ export class Texts {
   /** Whether appends alone can lead from one state to the other. */
   canBecome(from: number, to: number): boolean {
     if (from === to) return true
-    if (from === UNSEEN) return false
+    if (from === UNOBSERVED_STATE) return false
     const a = this.#at(from)
     const b = this.#at(to)
     if (b.length < 0) return false
@@ -118,7 +120,7 @@ export class Texts {
     const at = from.length
     const part = (i: number) => (this.#shown[i] as string).slice(at, at + piece.length)
     const low = firstFrom(from.low, from.high, (i) => part(i) >= piece)
-    if (low === from.high || part(low) !== piece) return UNSEEN
+    if (low === from.high || part(low) !== piece) return UNOBSERVED_STATE
     const name = `${low} ${at + piece.length}`
     const known = this.#ids.get(name)
     if (known !== undefined) return known

@@ -6,10 +6,16 @@ import type { Contradiction, Space } from '../model.js'
 import { encodeValue, isList, type Value } from '../value.js'
 import type { Action, CellOperation } from './cell-actions.js'
 import { CellSpace } from './cell-space.js'
-import { type Growth, pieceOf, Texts, textOf, UNSEEN } from './cell-texts.js'
-import { contradictionOfGrowth } from './growth-order.js'
+import {
+  type AppendType,
+  CellStates,
+  encodeAppendedValue,
+  encodeCellValue,
+  UNOBSERVED_STATE,
+} from './cell-texts.js'
+import { contradictionOfAppends } from './growth-order.js'
 
-export function arrangeCell(
+export function cellSearchSpace(
   all: readonly CellOperation[],
   exact: boolean,
   initial: Value = null,
@@ -17,19 +23,25 @@ export function arrangeCell(
   const growth = growthOf(all)
   const { kept, shown } = relevant(all, growth)
   if (exact) {
-    shown.add(textOf(initial, growth))
+    shown.add(encodeCellValue(initial, growth))
     for (const { action } of kept)
-      if (action.type === 'write' || action.type === 'swap') shown.add(textOf(action.value, growth))
+      if (action.type === 'write' || action.type === 'swap')
+        shown.add(encodeCellValue(action.value, growth))
   }
-  return new CellSpace(kept, new Texts(shown, growth), growth, textOf(initial, growth))
+  return new CellSpace(
+    kept,
+    new CellStates(shown, growth),
+    growth,
+    encodeCellValue(initial, growth),
+  )
 }
 
 export function contradictionInCell(all: readonly CellOperation[]): Contradiction | null {
-  return contradictionOfGrowth(all, growthOf(all))
+  return contradictionOfAppends(all, growthOf(all))
 }
 
 /** Determines whether appends build a list (any list value or non-string append) or a string. */
-function growthOf(all: readonly CellOperation[]): Growth {
+function growthOf(all: readonly CellOperation[]): AppendType {
   const appended = all.filter(({ action }) => action.type === 'append')
   if (appended.length === 0) return 'none'
   const lists = all.some(({ action }) =>
@@ -41,7 +53,7 @@ function growthOf(all: readonly CellOperation[]): Growth {
 }
 
 /** Omits operations with an unknown outcome whose values no other operation has observed. */
-function relevant(all: readonly CellOperation[], growth: Growth) {
+function relevant(all: readonly CellOperation[], growth: AppendType) {
   const shown = new Set<string>()
   let differs = false
   let candidates: CellOperation[] = []
@@ -52,14 +64,15 @@ function relevant(all: readonly CellOperation[], growth: Growth) {
         candidates.push(one)
       continue
     }
-    if (action.type === 'read' || action.type === 'differs') shown.add(textOf(action.value, growth))
-    if (action.type === 'swap') shown.add(textOf(action.expected, growth))
+    if (action.type === 'read' || action.type === 'differs')
+      shown.add(encodeCellValue(action.value, growth))
+    if (action.type === 'swap') shown.add(encodeCellValue(action.expected, growth))
     differs ||= action.type === 'differs'
   }
   const kept = new Set(all.filter((one) => !one.optional && one.action.type !== 'nothing'))
   for (let before = -1; before !== kept.size; ) {
     before = kept.size
-    const texts = new Texts(shown, growth)
+    const texts = new CellStates(shown, growth)
     const left: CellOperation[] = []
     for (const one of candidates) {
       if (!differs && !mayShow(one.action, texts, growth)) {
@@ -67,7 +80,7 @@ function relevant(all: readonly CellOperation[], growth: Growth) {
         continue
       }
       kept.add(one)
-      if (one.action.type === 'swap') shown.add(textOf(one.action.expected, growth))
+      if (one.action.type === 'swap') shown.add(encodeCellValue(one.action.expected, growth))
     }
     candidates = left
   }
@@ -107,10 +120,10 @@ function uses({ action }: CellOperation, value: string): boolean {
   return action.type === 'swap' && encodeValue(action.expected) === value
 }
 
-function mayShow(action: Action, texts: Texts, growth: Growth): boolean {
+function mayShow(action: Action, texts: CellStates, growth: AppendType): boolean {
   if (action.type === 'append') {
-    const piece = pieceOf(action.value, growth)
+    const piece = encodeAppendedValue(action.value, growth)
     return piece !== null && texts.showsPiece(piece)
   }
-  return 'value' in action && texts.idOf(textOf(action.value, growth)) !== UNSEEN
+  return 'value' in action && texts.idOf(encodeCellValue(action.value, growth)) !== UNOBSERVED_STATE
 }

@@ -2,7 +2,7 @@
 import { HistoryError, type Operation } from '../history.js'
 import type { Contradiction, Model } from '../model.js'
 import { encodeValue, isList, showValue, type Value } from '../value.js'
-import { arrangeCell, contradictionInCell } from './cell.js'
+import { cellSearchSpace, contradictionInCell } from './cell.js'
 import type { Action, CellOperation } from './cell-actions.js'
 
 /** The options of the models that have `cas`. */
@@ -54,7 +54,7 @@ function cells(
     partitionOf: (operation) => encodeValue(operation.key),
     contradictionIn: (operations) => contradictionInCell(cellOperations(operations)),
     arrange: (operations, exact = false) =>
-      arrangeCell(cellOperations(operations), exact, options.initial),
+      cellSearchSpace(cellOperations(operations), exact, options.initial),
   }
 }
 
@@ -68,7 +68,7 @@ export function lock(): Model {
     partitionOf: (operation) => encodeValue(operation.key),
     contradictionIn: contradictionOfOwners,
     arrange: (operations, exact = false) =>
-      arrangeCell(
+      cellSearchSpace(
         operations.map((operation) => {
           const owner = ownerOf(operation)
           if (operation.outcome === 'fail') return cellOperation(operation, { type: 'nothing' })

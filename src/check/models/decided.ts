@@ -7,7 +7,7 @@ import { stepModel } from './steps.js'
  * Creates a model that needs no search. `contradictionIn` must find a contradiction in every
  * history that is not linearizable.
  */
-export function decidedModel(
+export function modelWithoutSearch(
   name: string,
   contradictionIn: (operations: readonly Operation[]) => Contradiction | null,
 ): Model {

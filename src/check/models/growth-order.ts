@@ -7,18 +7,20 @@ import type { Contradiction } from '../model.js'
 import { showValue } from '../value.js'
 import { findAppendPositions } from './append-positions.js'
 import type { CellOperation } from './cell-actions.js'
-import { type Growth, NIL_TEXT, pieceOf, textOf } from './cell-texts.js'
+import { type AppendType, encodeAppendedValue, encodeCellValue, NIL_TEXT } from './cell-texts.js'
 
-export function contradictionOfGrowth(
+export function contradictionOfAppends(
   all: readonly CellOperation[],
-  growth: Growth,
+  growth: AppendType,
 ): Contradiction | null {
   if (growth === 'none') return null
   const cannotBe = impossibleText(all, growth)
   if (cannotBe !== null) return cannotBe
   if (all.some(({ action }) => action.type === 'write' || action.type === 'swap')) return null
   const reads = all.flatMap(({ operation, action, optional }) =>
-    action.type === 'read' && !optional ? [{ operation, text: textOf(action.value, growth) }] : [],
+    action.type === 'read' && !optional
+      ? [{ operation, text: encodeCellValue(action.value, growth) }]
+      : [],
   )
   return branches(reads) ?? misses(all, reads, growth)
 }
@@ -27,19 +29,19 @@ export function contradictionOfGrowth(
  * Finds a value that the appends and writes cannot produce, or one append that appears in two
  * places.
  */
-function impossibleText(all: readonly CellOperation[], growth: Growth): Contradiction | null {
+function impossibleText(all: readonly CellOperation[], growth: AppendType): Contradiction | null {
   const readers = new Map<string, CellOperation['operation']>()
   const appends = new Map<string, number[]>()
   const written = new Set<string>()
   for (const [i, { operation, action, optional }] of all.entries()) {
     if (action.type === 'append') {
-      const piece = pieceOf(action.value, growth)
+      const piece = encodeAppendedValue(action.value, growth)
       if (piece !== null) appends.set(piece, [...(appends.get(piece) ?? []), i])
     }
     if (action.type === 'write' || action.type === 'swap')
-      written.add(textOf(action.value, growth).slice(1))
+      written.add(encodeCellValue(action.value, growth).slice(1))
     if (action.type !== 'read' || optional) continue
-    const text = textOf(action.value, growth)
+    const text = encodeCellValue(action.value, growth)
     if (text.startsWith(growth === 'list' ? '[' : '"')) readers.set(text.slice(1), operation)
   }
   const sorted = [...readers.keys()].sort()
@@ -85,7 +87,7 @@ function branches(reads: readonly Read[]): Contradiction | null {
 function misses(
   all: readonly CellOperation[],
   reads: readonly Read[],
-  growth: Growth,
+  growth: AppendType,
 ): Contradiction | null {
   const byCall = [...reads].sort((a, b) => a.operation.invokedAt - b.operation.invokedAt)
   const least = [...byCall]
@@ -95,7 +97,7 @@ function misses(
   }
   for (const { operation: append, action, optional } of all) {
     if (action.type !== 'append' || optional) continue
-    const piece = pieceOf(action.value, growth)
+    const piece = encodeAppendedValue(action.value, growth)
     const first = firstAfter(byCall, append.completedAt)
     const read = least[first]
     if (piece !== null && read !== undefined && !read.text.includes(piece))

@@ -1,5 +1,5 @@
 /** Gives equal values the same small integer, starting at 0. */
-export class Interned<V> {
+export class Interner<V> {
   readonly #textOf: (value: V) => string
   readonly #values: V[] = []
   readonly #ids = new Map<string, number>()

@@ -6,12 +6,12 @@
 import { HistoryError, type Operation } from '../history.js'
 import type { Contradiction, Model } from '../model.js'
 import { accessesOf, type ListAccess } from './append-transactions.js'
-import { decidedModel } from './decided.js'
+import { modelWithoutSearch } from './decided.js'
 import { PrecedenceGraph } from './precedence.js'
 
 /** Lists with the operation `txn`: `[["append", "x", 1], ["r", "y", null]]`. */
 export function listAppend(): Model {
-  return decidedModel('list-append', contradictionOfLists)
+  return modelWithoutSearch('list-append', contradictionOfLists)
 }
 
 interface Append {

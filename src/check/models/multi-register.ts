@@ -6,8 +6,8 @@ import type { Operation } from '../history.js'
 import { IMPOSSIBLE, type Model, type Space } from '../model.js'
 import { encodeValue, shorten, showValue, type Value } from '../value.js'
 import type { RegisterOptions } from './cells.js'
-import { Interned } from './interned.js'
-import { type Coded, RemainingOperations } from './remaining-operations.js'
+import { Interner } from './interned.js'
+import { type EncodedOperation, RemainingOperations } from './remaining-operations.js'
 import { type Effect, effectsOf } from './transactions.js'
 
 /** Registers with the operation `txn`: `[["read", "x", null], ["write", "y", 1]]`. */
@@ -23,7 +23,7 @@ interface Register {
   readonly index: number
   readonly name: Value
   readonly operations: Operation[]
-  readonly coded: Coded[]
+  readonly coded: EncodedOperation[]
 }
 
 /** What a transaction does to a register. Values are given as ids, or NONE. */
@@ -45,9 +45,9 @@ class TransactionSpace implements Space {
   readonly #classes: readonly number[]
   readonly #names: readonly Value[]
   readonly #remaining: readonly RemainingOperations[]
-  readonly #values = new Interned<Value>(encodeValue)
+  readonly #values = new Interner<Value>(encodeValue)
   /** For each register the id of its value, or NONE for one that no remaining transaction reads. */
-  readonly #states = new Interned<readonly number[]>((state) => state.join())
+  readonly #states = new Interner<readonly number[]>((state) => state.join())
 
   constructor(all: readonly Operation[], initial: Value) {
     const transactions = relevant(all)
@@ -64,7 +64,7 @@ class TransactionSpace implements Space {
         effects?.map((effect) => this.#touch(registerOf(effect.register), operation, effect)) ??
         null,
     )
-    const classes = new Interned(encodeValue)
+    const classes = new Interner(encodeValue)
     this.#classes = this.#touches.map((touches) =>
       classes.idOf(
         touches?.flatMap(({ register, need, brings }) => [register, need, brings]) ?? null,

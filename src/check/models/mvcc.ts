@@ -6,9 +6,16 @@
 import type { Operation } from '../history.js'
 import { IMPOSSIBLE, type Model, type Space } from '../model.js'
 import { encodeValue, isList, type Value } from '../value.js'
-import { Queue } from './queue.js'
+import { SortedOperations } from './queue.js'
 import { contradictionOfRevisions, madeRevision } from './revision-order.js'
-import { effectOf, keyText, misfit, putsOf, type Request, requestOf } from './versioned-requests.js'
+import {
+  effectOf,
+  keyText,
+  putsOf,
+  type Request,
+  requestOf,
+  responseMismatch,
+} from './versioned-requests.js'
 import { Versions } from './versions.js'
 
 /** The options of `multiVersion`. */
@@ -57,7 +64,7 @@ class VersionedSpace implements Space {
   /** The revisions that completed requests have created. */
   readonly #owned = new Set<number>()
   /** The requests whose response has a revision, sorted by it, with the write before the reads. */
-  readonly #byRevision: Queue
+  readonly #byRevision: SortedOperations
   /** For requests with an unknown outcome, the revision that reads prove they created. */
   readonly #createdRevisions: ReadonlyMap<number, number>
   readonly #steps = new Map<number, number>()
@@ -80,7 +87,7 @@ class VersionedSpace implements Space {
     const all = [...this.operations.keys()]
     for (const op of all) if (this.#changesFor(op)) this.#owned.add(this.#revision(op) ?? 0)
     this.#createdRevisions = this.#findCreatedRevisions()
-    this.#byRevision = new Queue(
+    this.#byRevision = new SortedOperations(
       all.filter((op) => this.#revision(op) !== null),
       (op) => this.#rank(op),
     )
@@ -167,7 +174,7 @@ class VersionedSpace implements Space {
     const changes = effect.changes.size > 0
     const after = changes ? revision + 1 : revision
     if (operation.outcome === 'ok') {
-      const why = misfit(operation, request, effect, after)
+      const why = responseMismatch(operation, request, effect, after)
       if (why !== null) return why
     } else if ((this.#createdRevisions.get(op) ?? after) !== after)
       return `a read shows that it created revision ${this.#createdRevisions.get(op)}`

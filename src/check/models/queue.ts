@@ -1,5 +1,5 @@
 /** A sorted list of operations that finds the first one that the search has not linearized yet. */
-export class Queue {
+export class SortedOperations {
   readonly #order: readonly number[]
   readonly #taken: Uint8Array
   readonly #placeOf = new Map<number, number>()

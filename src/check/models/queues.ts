@@ -7,7 +7,7 @@
 import { HistoryError, type Operation } from '../history.js'
 import type { Contradiction, Model } from '../model.js'
 import { encodeValue, isList, showValue, type Value } from '../value.js'
-import { decidedModel } from './decided.js'
+import { modelWithoutSearch } from './decided.js'
 import { contradictionOfEmptiness, type Message } from './empty-queue.js'
 
 /**
@@ -15,12 +15,12 @@ import { contradictionOfEmptiness, type Message } from './empty-queue.js'
  * any order.
  */
 export function queue(): Model {
-  return decidedModel('queue', (operations) => contradictionOfQueue(operations, false))
+  return modelWithoutSearch('queue', (operations) => contradictionOfQueue(operations, false))
 }
 
 /** Like `queue`, but a message comes out after all that were put in before it. */
 export function fifoQueue(): Model {
-  return decidedModel('fifo-queue', (operations) => contradictionOfQueue(operations, true))
+  return modelWithoutSearch('fifo-queue', (operations) => contradictionOfQueue(operations, true))
 }
 
 function contradictionOfQueue(

@@ -4,10 +4,10 @@
  * operation still has to see, and that no operation can restore in time.
  */
 import type { Operation } from '../history.js'
-import { Queue } from './queue.js'
+import { SortedOperations } from './queue.js'
 
 /** An operation on a register, with its values given as ids, or -1 where there is none. */
-export interface Coded {
+export interface EncodedOperation {
   readonly type: 'read' | 'differs' | 'write' | 'swap' | 'append' | 'nothing'
   /** The value that the operation requires, or that a failed comparison excludes. */
   readonly need: number
@@ -21,7 +21,7 @@ export interface Coded {
 }
 
 /** Compares the beginning and end of a required value, for cells with appends. */
-export interface Growing {
+export interface AppendMatcher {
   begins(need: number, piece: string): boolean
   ends(need: number, piece: string): boolean
 }
@@ -31,29 +31,33 @@ export class RemainingOperations {
    * Needers are the completed operations that require a value. Users also include those with an
    * unknown outcome. Bringers are the operations that produce the value.
    */
-  readonly #needersByEnd: ReadonlyMap<number, Queue>
-  readonly #usersByCall: ReadonlyMap<number, Queue>
-  readonly #bringersByCall: ReadonlyMap<number, Queue>
+  readonly #needersByEnd: ReadonlyMap<number, SortedOperations>
+  readonly #usersByCall: ReadonlyMap<number, SortedOperations>
+  readonly #bringersByCall: ReadonlyMap<number, SortedOperations>
   /**
    * For each required value: the operations that can be its first append, and those that can be its
    * last change. Used only if the history has appends.
    */
-  readonly #firstOf = new Map<number, Queue>()
-  readonly #lastOf = new Map<number, Queue>()
+  readonly #firstOf = new Map<number, SortedOperations>()
+  readonly #lastOf = new Map<number, SortedOperations>()
   /** For each append, the required values to which it can be the last change. */
   readonly #endedBy = new Map<number, number[]>()
-  readonly #queuesOf: readonly Queue[][]
+  readonly #queuesOf: readonly SortedOperations[][]
   /** Across all values: the operations that require a value, and the writes and swaps. */
-  readonly #needers: Queue
-  readonly #changersByEnd: Queue
-  readonly #changersByCall: Queue
-  readonly #coded: readonly Coded[]
+  readonly #needers: SortedOperations
+  readonly #changersByEnd: SortedOperations
+  readonly #changersByCall: SortedOperations
+  readonly #coded: readonly EncodedOperation[]
   readonly #operations: readonly Operation[]
   readonly #horizons: Float64Array
   /** Number of failed comparisons that remain. */
   differs = 0
 
-  constructor(coded: readonly Coded[], operations: readonly Operation[], growing: Growing | null) {
+  constructor(
+    coded: readonly EncodedOperation[],
+    operations: readonly Operation[],
+    growing: AppendMatcher | null,
+  ) {
     this.#coded = coded
     this.#operations = operations
     const all = [...coded.keys()]
@@ -174,11 +178,11 @@ export class RemainingOperations {
   }
 
   need(op: number): number {
-    return (this.#coded[op] as Coded).need
+    return (this.#coded[op] as EncodedOperation).need
   }
 
   brings(op: number): number {
-    return (this.#coded[op] as Coded).brings
+    return (this.#coded[op] as EncodedOperation).brings
   }
 
   call(op: number): number {
@@ -218,7 +222,7 @@ export class RemainingOperations {
     return horizons
   }
 
-  #findEnds(growing: Growing, needs: ReadonlySet<number>, changers: readonly number[]): void {
+  #findEnds(growing: AppendMatcher, needs: ReadonlySet<number>, changers: readonly number[]): void {
     const appends = [...this.#coded.keys()].filter((op) => this.#is(op, 'append'))
     for (const need of needs) {
       const first = appends.filter((op) => growing.begins(need, this.#piece(op)))
@@ -237,11 +241,11 @@ export class RemainingOperations {
   }
 
   #piece(op: number): string {
-    return (this.#coded[op] as Coded).piece ?? ''
+    return (this.#coded[op] as EncodedOperation).piece ?? ''
   }
 
-  #queue(operations: readonly number[], by: (op: number) => number): Queue {
-    const queue = new Queue(operations, by)
+  #queue(operations: readonly number[], by: (op: number) => number): SortedOperations {
+    const queue = new SortedOperations(operations, by)
     for (const op of operations) this.#queuesOf[op]?.push(queue)
     return queue
   }
@@ -250,7 +254,7 @@ export class RemainingOperations {
     operations: readonly number[],
     keyOf: (op: number) => number,
     by: (op: number) => number,
-  ): ReadonlyMap<number, Queue> {
+  ): ReadonlyMap<number, SortedOperations> {
     const byValue = new Map<number, number[]>()
     for (const op of operations) {
       const known = byValue.get(keyOf(op))
@@ -264,7 +268,7 @@ export class RemainingOperations {
     if (this.#is(op, 'differs')) this.differs += by
   }
 
-  #is(op: number, type: Coded['type']): boolean {
+  #is(op: number, type: EncodedOperation['type']): boolean {
     return this.#coded[op]?.type === type
   }
 }

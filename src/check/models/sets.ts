@@ -5,12 +5,12 @@
 import { HistoryError, type Operation } from '../history.js'
 import type { Contradiction, Model } from '../model.js'
 import { encodeValue, isList, showValue } from '../value.js'
-import { decidedModel } from './decided.js'
+import { modelWithoutSearch } from './decided.js'
 import { PrecedenceGraph } from './precedence.js'
 
 /** A set with `add` and `read`, which returns all elements in any order. */
 export function growingSet(): Model {
-  return decidedModel('set', contradictionOfSet)
+  return modelWithoutSearch('set', contradictionOfSet)
 }
 
 interface Adds {

@@ -4,7 +4,7 @@
 import type { Operation } from '../history.js'
 import { IMPOSSIBLE, type Model, type Space } from '../model.js'
 import { encodeValue, type Value } from '../value.js'
-import { Interned } from './interned.js'
+import { Interner } from './interned.js'
 
 /** The result of one operation in a model. */
 export interface Step {
@@ -51,7 +51,7 @@ function arranged(
   initial: Value,
   step: StepModelOptions['step'],
 ): Space {
-  const states = new Interned<Value>(encodeValue)
+  const states = new Interner<Value>(encodeValue)
   // Operations with the same request and response are interchangeable.
   const first = new Map<string, number>()
   const classes = operations.map(({ f, key, input, outcome, output }, op) => {

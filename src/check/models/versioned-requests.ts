@@ -115,7 +115,7 @@ export function putsOf(
 }
 
 /** Returns why the response is wrong, or null if it is correct. */
-export function misfit(
+export function responseMismatch(
   operation: Operation,
   request: Request,
   effect: Effect,

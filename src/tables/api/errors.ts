@@ -103,7 +103,7 @@ export class DuplicateError extends WithAnyKind implements QuorateError {
  * Adds the caller's async stack frames to the error. Unless `isOwn` is true, the error is copied
  * first, because all writes of one group commit may share the same error object.
  */
-export function forCaller(error: TablesError, isOwn: boolean): TablesError {
+export function withCallerStack(error: TablesError, isOwn: boolean): TablesError {
   const copy = new TablesError(error.kind, error.message, { cause: error.cause })
   if (!isOwn) return Object.assign(copy, error)
   error.stack +=

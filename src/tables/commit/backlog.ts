@@ -5,7 +5,7 @@
 import { TablesError } from '../api/errors.js'
 import { median } from '../store/waiting.js'
 import type { Call } from './call.js'
-import { type Body, OPERATIONS_MAX, type Outcome, type Run } from './run.js'
+import { OPERATIONS_MAX, type Run, type RunOutcome, type TransactionBody } from './run.js'
 
 const WAITING_MAX = 10_000
 /** How many recent commit attempts are sampled to estimate the time per attempt. */
@@ -26,9 +26,9 @@ export const OVERLOADED = 'more writes are waiting in this process than it can c
  */
 export type LaneName = 'calls' | 'jobs' | 'expiry' | 'indexes'
 
-export class Write {
+export class PendingWrite {
   readonly call: Call
-  readonly body: Body
+  readonly body: TransactionBody
   readonly lane: LaneName
   readonly addedAt = performance.now()
   /** Only writes with the same `groupKey` commit together. `Backlog.isolate` sets it. */
@@ -41,9 +41,14 @@ export class Write {
    * prefetches those reads in one batch.
    */
   last: Run | null = null
-  #resolve: ((outcome: Outcome) => void) | null
+  #resolve: ((outcome: RunOutcome) => void) | null
 
-  constructor(call: Call, body: Body, lane: LaneName, resolve: (outcome: Outcome) => void) {
+  constructor(
+    call: Call,
+    body: TransactionBody,
+    lane: LaneName,
+    resolve: (outcome: RunOutcome) => void,
+  ) {
     this.call = call
     this.body = body
     this.lane = lane
@@ -54,14 +59,14 @@ export class Write {
     return this.#resolve !== null && !this.call.isOver
   }
 
-  settle(outcome: Outcome): void {
+  settle(outcome: RunOutcome): void {
     this.#resolve?.(outcome)
     this.#resolve = null
   }
 }
 
-export class Lane {
-  writes: Write[] = []
+export class WriteLane {
+  writes: PendingWrite[] = []
   /**
    * True if the last group needed the leader to confirm its snapshot. The next group then gets that
    * confirmation before its functions run.
@@ -77,7 +82,7 @@ export class Lane {
   #takenAt: number | null = null
 
   /** Returns the writes to try next. They stay in the lane until they succeed or fail. */
-  head(): Write[] {
+  head(): PendingWrite[] {
     if (this.writes.length === 0 && this.#takenAt === null) return []
     const now = performance.now()
     this.writes = this.writes.filter(({ isWaiting }) => isWaiting)
@@ -85,7 +90,7 @@ export class Lane {
       this.#intervalsMs = [...this.#intervalsMs.slice(1 - SAMPLES), now - this.#takenAt]
       this.#paceMs = median(this.#intervalsMs)
     }
-    const head: Write[] = []
+    const head: PendingWrite[] = []
     let error: TablesError | undefined
     for (const [at, write] of this.writes.entries()) {
       if (write.isDetached || write.groupKey !== (head[0] ?? write).groupKey) continue
@@ -132,17 +137,17 @@ export class Lane {
 
 export class Backlog {
   readonly #lanes = {
-    calls: new Lane(),
-    jobs: new Lane(),
-    expiry: new Lane(),
-    indexes: new Lane(),
-    isolated: new Lane(),
+    calls: new WriteLane(),
+    jobs: new WriteLane(),
+    expiry: new WriteLane(),
+    indexes: new WriteLane(),
+    isolated: new WriteLane(),
   }
   #order = Object.values(this.#lanes)
   /** How many commit attempts in a row the application's writes have had. */
   #commits = 0
 
-  get writes(): Write[] {
+  get writes(): PendingWrite[] {
     return this.#order.flatMap(({ writes }) => writes)
   }
 
@@ -157,15 +162,15 @@ export class Backlog {
     return calls.isTooLongFor(timeoutMs) ? OVERLOADED : null
   }
 
-  add(write: Write): void {
+  add(write: PendingWrite): void {
     this.#lanes[write.lane].writes.push(write)
   }
 
-  hasOtherThan(write: Write): boolean {
+  hasOtherThan(write: PendingWrite): boolean {
     return this.#order.some(({ writes }) => writes.some((one) => one !== write && one.isWaiting))
   }
 
-  next(): { readonly lane: Lane; readonly head: readonly Write[] } | null {
+  next(): { readonly lane: WriteLane; readonly head: readonly PendingWrite[] } | null {
     for (const lane of this.#order) {
       const head = lane.head()
       if (head.length === 0) continue
@@ -183,7 +188,7 @@ export class Backlog {
    * together with writes that failed for the same cause. An empty cause means that the write itself
    * did not conflict, so it goes first.
    */
-  isolate(lane: Lane, causes: ReadonlyMap<Write, string>): void {
+  isolate(lane: WriteLane, causes: ReadonlyMap<PendingWrite, string>): void {
     const { isolated } = this.#lanes
     lane.writes = lane.writes.filter((write) => !causes.has(write))
     for (const [write, cause] of causes) write.groupKey = `${write.lane} ${cause}`

@@ -10,12 +10,12 @@ import { Slices } from '../store/slices.js'
 import { Snapshot } from '../store/snapshot.js'
 import { isFull, type Store } from '../store/store.js'
 import { nextTurn, pause } from '../store/waiting.js'
-import { Backlog, type Lane, type LaneName, Write } from './backlog.js'
+import { Backlog, type LaneName, PendingWrite, type WriteLane } from './backlog.js'
 import type { Call } from './call.js'
-import { Group, isCheckedByCommit, onlyDeletes, storesValues } from './group.js'
-import { type Body, type Outcome, Run } from './run.js'
+import { CommitGroup, commitDetectsStaleReads, onlyDeletes, storesValues } from './group.js'
+import { Run, type RunOutcome, type TransactionBody } from './run.js'
 import type { TicketQueue } from './ticket-queue.js'
-import { Writer } from './writer.js'
+import { AtMostOnceWriter } from './writer.js'
 
 /** A transaction function is slow once it exceeds both limits: sequential reads, and time. */
 const SLOW_STEPS = 8
@@ -33,9 +33,9 @@ const SLICE_MS = 20
 export const CONFLICT = 'other processes keep changing what the function reads'
 
 interface Executed {
-  readonly write: Write
+  readonly write: PendingWrite
   readonly run: Run
-  readonly outcome: Outcome
+  readonly outcome: RunOutcome
 }
 
 export class CommitQueue {
@@ -43,7 +43,7 @@ export class CommitQueue {
   readonly #store: Store
   readonly #tickets: TicketQueue | null
   readonly #slices = new Slices(SLICE_MS)
-  #writer: Writer | null = null
+  #writer: AtMostOnceWriter | null = null
   #isWorking = false
 
   /** `tickets` makes conflicting processes take turns. If it is null, this queue never waits. */
@@ -60,9 +60,9 @@ export class CommitQueue {
    * Queues a write, and resolves with its function's outcome after the commit. The promise never
    * settles if the call times out or is aborted first.
    */
-  write<R>(call: Call, body: Body<R>, lane: LaneName): Promise<Outcome<R>> {
+  write<R>(call: Call, body: TransactionBody<R>, lane: LaneName): Promise<RunOutcome<R>> {
     return new Promise((resolve) => {
-      this.backlog.add(new Write(call, body, lane, resolve as (outcome: Outcome) => void))
+      this.backlog.add(new PendingWrite(call, body, lane, resolve as (outcome: RunOutcome) => void))
       void this.#work()
     })
   }
@@ -90,14 +90,14 @@ export class CommitQueue {
   }
 
   /** Runs and commits one group of writes. Throws if the store is unavailable. */
-  async #attempt(lane: Lane, head: readonly Write[]): Promise<void> {
+  async #attempt(lane: WriteLane, head: readonly PendingWrite[]): Promise<void> {
     const snapshot = this.#snapshotFor(lane, head)
     // Start all transaction functions concurrently, so that their reads share requests.
     const firsts = head.map((write) => this.#runFirst(write, snapshot, head.length === 1))
     for (;;) {
       const { group, members, tooLarge } = await this.#buildGroup(lane, snapshot, firsts)
       const isUnchecked = ({ run }: Executed) =>
-        group.isEmpty ? run.steps > 0 : !isCheckedByCommit(run)
+        group.isEmpty ? run.steps > 0 : !commitDetectsStaleReads(run)
       lane.confirmsFirst = tooLarge.size > 0 || members.some(isUnchecked)
       if (lane.confirmsFirst && snapshot.isUnconfirmed && !(await snapshot.confirm())) return
       for (const [write, error] of tooLarge) write.settle({ type: 'Failed', error })
@@ -126,7 +126,7 @@ export class CommitQueue {
    * under contention a stale read would cost a failed commit, and without a leader the calls would
    * end as indeterminate.
    */
-  #snapshotFor(lane: Lane, head: readonly Write[]): Snapshot {
+  #snapshotFor(lane: WriteLane, head: readonly PendingWrite[]): Snapshot {
     const snapshot = new Snapshot(this.#store, this.#slices)
     snapshot.isForWrites = true
     // Background writes have no deadline. Their reads use the client's timeout and are retried.
@@ -144,7 +144,7 @@ export class CommitQueue {
    * waiting. The function then continues in the background, only to find out which keys to prefetch
    * for its next execution.
    */
-  #runFirst(write: Write, snapshot: Snapshot, isOnly: boolean): Promise<Executed | null> {
+  #runFirst(write: PendingWrite, snapshot: Snapshot, isOnly: boolean): Promise<Executed | null> {
     const isKnown = write.last?.isFunctionRunning === false
     const slowAt = isKnown ? Number.POSITIVE_INFINITY : performance.now() + SLOW_MS
     write.last?.prefetch(snapshot)
@@ -176,10 +176,14 @@ export class CommitQueue {
    * Collects the executed writes into one group commit, in call order. A function that read a key
    * that the group already writes is executed again, on top of the group's writes.
    */
-  async #buildGroup(lane: Lane, snapshot: Snapshot, firsts: readonly Promise<Executed | null>[]) {
-    const group = new Group()
+  async #buildGroup(
+    lane: WriteLane,
+    snapshot: Snapshot,
+    firsts: readonly Promise<Executed | null>[],
+  ) {
+    const group = new CommitGroup()
     const members: Executed[] = []
-    const tooLarge = new Map<Write, unknown>()
+    const tooLarge = new Map<PendingWrite, unknown>()
     let [isFull, waits] = [false, 0]
     const slowAt = performance.now() + SLOW_MS
     for (const first of firsts) {
@@ -215,7 +219,7 @@ export class CommitQueue {
 
   /** Gives up this process's turn to commit, unless a write that conflicted still needs it. */
   #releaseUnusedTicket(members: readonly Executed[]): void {
-    const needsTurn = (write: Write): boolean =>
+    const needsTurn = (write: PendingWrite): boolean =>
       write.conflicts > 0 &&
       write.isWaiting &&
       !write.isDetached &&
@@ -223,13 +227,17 @@ export class CommitQueue {
     if (!this.isContended || !this.backlog.writes.some(needsTurn)) this.#tickets?.release()
   }
 
-  async #usableWriter(): Promise<Writer> {
-    if (!this.#writer?.isUsable) this.#writer = await Writer.open(this.#store)
+  async #usableWriter(): Promise<AtMostOnceWriter> {
+    if (!this.#writer?.isUsable) this.#writer = await AtMostOnceWriter.open(this.#store)
     return this.#writer
   }
 
   /** Returns whether the group has committed. */
-  async #commit(writer: Writer, group: Group, members: readonly Executed[]): Promise<boolean> {
+  async #commit(
+    writer: AtMostOnceWriter,
+    group: CommitGroup,
+    members: readonly Executed[],
+  ): Promise<boolean> {
     const wantsTurn = members.some(({ write, run }) => !run.isRace || write.conflicts > 0)
     const { success = [], failure = [] } =
       this.#tickets?.operations(group, writer.lease, wantsTurn) ?? {}
@@ -250,19 +258,19 @@ export class CommitQueue {
     }
   }
 
-  async #conflicted(lane: Lane, members: readonly Executed[]): Promise<void> {
+  async #conflicted(lane: WriteLane, members: readonly Executed[]): Promise<void> {
     for (const { write } of members) if (write.lane === 'calls') this.#store.counters.conflicts++
     for (const { write } of members) write.call.conflicts++
     const toIsolate = members.filter(({ write }) => ++write.conflicts > SHARED_CONFLICTS_MAX)
     const isAlone = members.length === 1 && members[0]?.write.groupKey === ''
     if (toIsolate.length === 0 || isAlone) return
     const runs = toIsolate.map(({ run }) => run)
-    const causes = await Group.causesOfConflict(this.#store, runs).catch(() => null)
+    const causes = await CommitGroup.causesOfConflict(this.#store, runs).catch(() => null)
     if (causes === null) return
     this.backlog.isolate(lane, new Map(toIsolate.map(({ write }, at) => [write, causes[at] ?? ''])))
   }
 
-  #failed(lane: Lane, members: readonly Executed[], error: unknown): void {
+  #failed(lane: WriteLane, members: readonly Executed[], error: unknown): void {
     const writesOf = (some: readonly Executed[]) => some.map(({ write }) => write)
     let failing = members
     if (hasKind(error, 'Refused') && isFull(error)) failing = needingMostSpace(members)
@@ -271,7 +279,7 @@ export class CommitQueue {
     for (const write of writesOf(failing)) write.settle({ type: 'Failed', error })
   }
 
-  #isolate(lane: Lane, writes: readonly Write[]): void {
+  #isolate(lane: WriteLane, writes: readonly PendingWrite[]): void {
     this.backlog.isolate(lane, new Map(writes.map((write) => [write, crypto.randomUUID()])))
   }
 }

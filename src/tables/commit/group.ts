@@ -7,12 +7,19 @@ import {
   deletionMarkOf,
   folderOf,
   ONCE,
-  placeOf,
   type Span,
   successorOf,
+  tableAndKeyOf,
 } from '../format/paths.js'
-import { nested, type Store } from '../store/store.js'
-import { BYTES_MAX, GUARDED_MAX, KEYS_MAX, OPERATIONS_MAX, type Run, type Writes } from './run.js'
+import { nestedTxn, type Store } from '../store/store.js'
+import {
+  BYTES_MAX,
+  CONDITIONAL_OPERATIONS_MAX,
+  KEYS_MAX,
+  OPERATIONS_MAX,
+  type Run,
+  type Writes,
+} from './run.js'
 
 /**
  * The length of each nested operation list in a large commit. etcd allows 128 entries in total,
@@ -29,7 +36,7 @@ type Condition =
   | { readonly from: string; readonly to?: undefined; readonly revision: number }
   | (Span & { readonly revision?: undefined })
 
-export class Group {
+export class CommitGroup {
   readonly writes: Writes = new Map()
   readonly #conditions = new Map<string, Condition>()
   readonly #guarded: Run['guarded'] = new Map()
@@ -46,7 +53,7 @@ export class Group {
     const ofRuns = runs.map(conditionsOf)
     const all = [...new Map(ofRuns.flatMap((conditions) => [...conditions]))]
     const readAt = runs[0]?.snapshot.revision ?? 0
-    const success = all.map(([, one]) => nested({ compare: [comparisonOf(store, one, readAt)] }))
+    const success = all.map(([, one]) => nestedTxn({ compare: [comparisonOf(store, one, readAt)] }))
     const { responses } = success.length === 0 ? { responses: [] } : await store.txn({ success })
     const failed = all.filter((_, at) => {
       const response = responses[at]?.response
@@ -83,7 +90,7 @@ export class Group {
     // A transaction with many keys commits alone, so that it delays other writes only once.
     const isApart =
       (keys > OPERATIONS_MAX && !this.isEmpty) ||
-      this.#guarded.size + guarded.length > GUARDED_MAX ||
+      this.#guarded.size + guarded.length > CONDITIONAL_OPERATIONS_MAX ||
       catalog !== (this.#catalog ?? catalog)
     if (isApart) return tooLarge('does not fit into this group', run)
     if (this.#conditions.size + conditions.length > conditionsMax(keys))
@@ -123,7 +130,7 @@ const conditionsMax = (keys: number): number =>
 function inChunks(operations: readonly RequestOp[]): RequestOp[] {
   const chunks: RequestOp[] = []
   for (let at = 0; at < operations.length; at += NESTED_LENGTH)
-    chunks.push(nested({ success: operations.slice(at, at + NESTED_LENGTH) }))
+    chunks.push(nestedTxn({ success: operations.slice(at, at + NESTED_LENGTH) }))
   return chunks
 }
 
@@ -132,7 +139,7 @@ function inChunks(operations: readonly RequestOp[]): RequestOp[] {
  * after listing a non-empty range: another tool could delete keys in the range without updating the
  * table's deletion mark, the key through which commits detect deletions.
  */
-export function isCheckedByCommit(run: Run): boolean {
+export function commitDetectsStaleReads(run: Run): boolean {
   const { reads, listings, hasPeeked, acceptsOldHints } = run
   return (
     !hasPeeked &&
@@ -195,6 +202,6 @@ const only = (path: string): Span => ({ from: path, to: successorOf(path) })
 
 function tooLarge(what: string, { writes }: Run): TablesError {
   const [first] = writes.keys()
-  const place = first === undefined ? {} : placeOf(first)
+  const place = first === undefined ? {} : tableAndKeyOf(first)
   return new TablesError('TooLarge', `the transaction ${what}`, place)
 }

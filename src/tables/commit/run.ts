@@ -1,12 +1,12 @@
 /** One execution of a transaction function on a snapshot: its read set, writes and outcome. */
 import { RequestOp } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { hasKind, TablesError } from '../api/errors.js'
-import { contains, placeOf, type Span, successorOf } from '../format/paths.js'
+import { contains, type Span, successorOf, tableAndKeyOf } from '../format/paths.js'
 import type { Budget } from '../store/budget.js'
 import type { Slices } from '../store/slices.js'
 import type { Snapshot } from '../store/snapshot.js'
 import type { Entry } from '../store/store.js'
-import { afterMicrotasks, never, WatchedPromise } from '../store/waiting.js'
+import { AwaitTrackingPromise, afterMicrotasks, never } from '../store/waiting.js'
 import type { Call } from './call.js'
 
 /**
@@ -18,7 +18,7 @@ export const OPERATIONS_MAX = 120
 export const KEYS_MAX = 10_000
 export const BYTES_MAX = 1_400_000
 /** The maximum number of conditional operations (`Run.guarded`) in one commit. */
-export const GUARDED_MAX = 500
+export const CONDITIONAL_OPERATIONS_MAX = 500
 const GUARDED_BYTES_MAX = 700_000
 /** Limits a transaction's reads, to stop a loop that polls a row: its snapshot never changes. */
 const READS_MAX = 10_000
@@ -31,9 +31,9 @@ const UNAWAITED = 'the transaction returned with a pending read or `update`; awa
 /** The value to store under each key. Undefined deletes the key. */
 export type Writes = Map<string, string | undefined>
 
-export type Body<R = unknown> = (run: Run) => Promise<R>
+export type TransactionBody<R = unknown> = (run: Run) => Promise<R>
 
-export type Outcome<R = unknown> =
+export type RunOutcome<R = unknown> =
   | { readonly type: 'Returned'; readonly value: R }
   | { readonly type: 'Threw'; readonly error: unknown }
   /** The library aborted the transaction, for example at a limit. The function did not throw. */
@@ -53,7 +53,7 @@ interface Request {
   entries?: readonly Entry[]
 }
 
-export interface Page {
+export interface PageOptions {
   readonly limit: number
   readonly reverse?: boolean
   readonly isCompared?: boolean
@@ -97,12 +97,12 @@ export class Run {
   readonly #requests: Request[] = []
   /** The values that the method `before` has read from the snapshot, by path. */
   readonly #texts: Writes = new Map()
-  #end: ((outcome: Outcome<never>) => void) | null = null
+  #end: ((outcome: RunOutcome<never>) => void) | null = null
   /** The error with which the library aborted this transaction. */
   #failure: TablesError | null = null
   /** The application's function has returned, so any further call comes from unawaited code. */
   #refusesCalls = false
-  readonly #failedCalls: { call: WatchedPromise<unknown>; error: unknown }[] = []
+  readonly #failedCalls: { call: AwaitTrackingPromise<unknown>; error: unknown }[] = []
   #openReads = 0
   #readsLeft = READS_MAX
   /** The key count and total length of the puts in `writes`. */
@@ -122,16 +122,16 @@ export class Run {
     return this.#call.conflicts
   }
 
-  execute<R>(body: Body<R>): Promise<Outcome<R>> {
+  execute<R>(body: TransactionBody<R>): Promise<RunOutcome<R>> {
     return new Promise((resolve) => {
-      const end = (outcome: Outcome<R>): void => {
+      const end = (outcome: RunOutcome<R>): void => {
         if (this.#end === null) return
         this.#end = null
         if (outcome.type !== 'Returned') for (const all of [this.writes, this.guarded]) all.clear()
         resolve(outcome)
       }
       this.#end = end
-      const ended = (outcome: Outcome<R>): void => {
+      const ended = (outcome: RunOutcome<R>): void => {
         this.isFunctionRunning = false
         end(outcome)
       }
@@ -199,7 +199,7 @@ export class Run {
     })
   }
 
-  list(span: Span, page: Page): Promise<[path: string, text: string][]> {
+  list(span: Span, page: PageOptions): Promise<[path: string, text: string][]> {
     const { limit, reverse = false, isCompared = true, budget } = page
     return this.#read(span.from, async () => {
       if (limit === 0 || span.from >= span.to) return []
@@ -237,7 +237,7 @@ export class Run {
 
   /**
    * Buffers a write, or a deletion if `text` is undefined. It rejects an oversized transaction
-   * early, with approximate sizes. `Group.add` does the exact check.
+   * early, with approximate sizes. `CommitGroup.add` does the exact check.
    */
   set(path: string, text: string | undefined): void {
     if (!this.#use(path)) return
@@ -262,7 +262,10 @@ export class Run {
   /** Adds a conditional operation. Returns false if it would exceed the count or byte limit. */
   addOperation(name: string, operation: RequestOp): boolean {
     const bytes = RequestOp.encode(operation).finish().length
-    if (this.guarded.size === GUARDED_MAX || this.#guardedBytes + bytes > GUARDED_BYTES_MAX)
+    if (
+      this.guarded.size === CONDITIONAL_OPERATIONS_MAX ||
+      this.#guardedBytes + bytes > GUARDED_BYTES_MAX
+    )
       return false
     this.guarded.set(name, { operation, bytes })
     this.#guardedBytes += bytes
@@ -327,7 +330,7 @@ export class Run {
   /** Tracks an async write. If it fails and was never awaited, the transaction gets its error. */
   trackWrite<T>(work: Promise<T>): Promise<T> {
     if (this.#end === null || this.isReadOnly) return work
-    const call: WatchedPromise<T> = new WatchedPromise((resolve, reject) =>
+    const call: AwaitTrackingPromise<T> = new AwaitTrackingPromise((resolve, reject) =>
       work.then(resolve, (error) => {
         call.onRejection(() => this.#failedCalls.push({ call, error }))
         reject(error)
@@ -422,7 +425,7 @@ export class Run {
       throw new TablesError(
         'Invalid',
         `the transaction has ended: ${TRANSACTION_RULE}`,
-        placeOf(path),
+        tableAndKeyOf(path),
       )
     this.#lastPath = path
     return true
@@ -441,7 +444,7 @@ export class Run {
   }
 
   #fail(kind: 'Invalid' | 'TooLarge', message: string, path = this.#lastPath): TablesError {
-    const place = path === null ? {} : placeOf(path)
+    const place = path === null ? {} : tableAndKeyOf(path)
     this.#failure = new TablesError(kind, message, place)
     this.#end?.({ type: 'Failed', error: this.#failure })
     return this.#failure

@@ -7,12 +7,12 @@
 import crypto from 'node:crypto'
 import { compare } from '../../client/etcd/txn.js'
 import type { RequestOp, TxnRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
-import { startingWith, TURNS } from '../format/paths.js'
-import type { Feed, Listener } from '../store/feed.js'
+import { startingWith, TICKETS } from '../format/paths.js'
+import type { ChangeFeed, Listener } from '../store/feed.js'
 import type { Entry, Store } from '../store/store.js'
 import { Sleeper } from '../store/waiting.js'
-import type { Group } from './group.js'
-import type { Receipt } from './writer.js'
+import type { CommitGroup } from './group.js'
+import type { CommitResult } from './writer.js'
 
 /** A waiting process deletes the oldest ticket if its owner does not rewrite it in this time. */
 const TURN_MS = 500
@@ -27,8 +27,8 @@ const URGENT = 'urgent'
 
 export class TicketQueue {
   readonly #store: Store
-  readonly #feed: Feed
-  readonly #path = `${TURNS}/${crypto.randomUUID()}`
+  readonly #feed: ChangeFeed
+  readonly #path = `${TICKETS}/${crypto.randomUUID()}`
   readonly #sleeper = new Sleeper()
   /** The revision of this process's ticket (its place in the queue), or 0 if it has none. */
   #ticket = 0
@@ -48,10 +48,10 @@ export class TicketQueue {
   #skipsTickets = false
   readonly #listAll: RequestOp
 
-  constructor(store: Store, feed: Feed) {
+  constructor(store: Store, feed: ChangeFeed) {
     this.#store = store
     this.#feed = feed
-    this.#listAll = store.get(startingWith(`${TURNS}/`))
+    this.#listAll = store.get(startingWith(`${TICKETS}/`))
   }
 
   /** True if a recent commit conflicted, or found that another process demands taking turns. */
@@ -66,7 +66,7 @@ export class TicketQueue {
   async wait(): Promise<void> {
     let turnMs = TURN_MS
     for (let [first] = this.#ahead; first !== undefined; [first] = this.#ahead) {
-      this.#feed.listen(TURNS, this.#onChange)
+      this.#feed.listen(TICKETS, this.#onChange)
       const began = performance.now()
       const hasMoved = await this.#sleeper.sleep(turnMs)
       if (performance.now() - began > turnMs / 2) turnMs = Math.max(TURN_MS_MIN, turnMs / 2)
@@ -78,7 +78,7 @@ export class TicketQueue {
 
   /** Returns the operations that write and list tickets, for each branch of a commit's Txn. */
   operations(
-    group: Group,
+    group: CommitGroup,
     lease: string,
     wantsTurn: boolean,
   ): Pick<TxnRequest, 'success' | 'failure'> {
@@ -100,7 +100,7 @@ export class TicketQueue {
     }
   }
 
-  onResponse({ succeeded, revision, last }: Receipt): void {
+  onResponse({ succeeded, revision, last }: CommitResult): void {
     this.#ticket = !succeeded || this.#commitsLeft > 1 ? revision : 0
     const isSkipped = succeeded && this.#skipsTickets
     const tickets = isSkipped || last === undefined ? [] : this.#store.entriesOf(last)

@@ -13,7 +13,7 @@ import { COMPACTION_KEY } from '../../machine/kv/default-compaction.js'
 import { reserveLeaseId, reserveMark } from '../../machine/kv/reserve.js'
 import { hasKind, messageOf, TablesError } from '../api/errors.js'
 import { FORMAT, WRITERS } from '../format/paths.js'
-import { hasLostLease, isFull, nested, requireFormat, type Store } from '../store/store.js'
+import { hasLostLease, isFull, nestedTxn, requireFormat, type Store } from '../store/store.js'
 import { pause } from '../store/waiting.js'
 import { indeterminate } from './call.js'
 
@@ -24,14 +24,14 @@ const ATTEMPT_MS = 2_000
 /** A request's timeout is extended while its upload progresses at this rate (64 kbit/s) or more. */
 const UPLOAD_BYTES_PER_MS_MIN = 8
 
-export interface Receipt {
+export interface CommitResult {
   readonly succeeded: boolean
   readonly revision: number
   /** The response to the last operation of the executed branch. Absent if the response was lost. */
   readonly last?: ResponseOp | undefined
 }
 
-export class Writer {
+export class AtMostOnceWriter {
   readonly lease: string
   readonly #store: Store
   readonly #path: string
@@ -42,13 +42,13 @@ export class Writer {
   #latencyMs = 0
   #usableUntil = performance.now() + (LEASE_SECONDS * 1_000) / 2
 
-  static async open(store: Store): Promise<Writer> {
+  static async open(store: Store): Promise<AtMostOnceWriter> {
     try {
       await declareFormat(store)
       // Use a reserved lease id, which even a full store grants. Every commit needs the lease,
       // including a commit that frees space.
       const id = reserveLeaseId(crypto.randomInt(2 ** 40))
-      return new Writer(store, await store.grant(LEASE_SECONDS, id))
+      return new AtMostOnceWriter(store, await store.grant(LEASE_SECONDS, id))
     } catch (cause) {
       // Report a definite failure, because none of the application's writes has been sent yet.
       if (!hasKind(cause, 'Indeterminate')) throw cause
@@ -69,7 +69,11 @@ export class Writer {
   }
 
   /** Retries the Txn until its outcome is known or no caller waits. Run one commit at a time. */
-  async commit(txn: TxnRequest, usesReserve: boolean, isAwaited: () => boolean): Promise<Receipt> {
+  async commit(
+    txn: TxnRequest,
+    usesReserve: boolean,
+    isAwaited: () => boolean,
+  ): Promise<CommitResult> {
     let isInDoubt = false
     for (let attempt = 1; ; attempt++) {
       try {
@@ -89,7 +93,7 @@ export class Writer {
     }
   }
 
-  async #send(txn: TxnRequest, usesReserve: boolean, attempt: number): Promise<Receipt> {
+  async #send(txn: TxnRequest, usesReserve: boolean, attempt: number): Promise<CommitResult> {
     const store = this.#store
     const [committed, failed] = [`${this.#version + 1} committed`, `${this.#version + 1} failed`]
     const value = {
@@ -109,7 +113,7 @@ export class Writer {
     const { responses, revision } = await store.txn(
       {
         compare: [compare.version(key, '=', this.#version), ...marks],
-        success: [nested(value)],
+        success: [nestedTxn(value)],
         failure: [this.#getReceipt],
       },
       // Abort only the first attempt early if the endpoint is silent. Otherwise a very slow link

@@ -1,10 +1,10 @@
 /**
- * Splits large operations into batches, each of which is one read or write. `Batches` adapts the
+ * Splits large operations into batches, each of which is one read or write. `BatchSizer` adapts the
  * batch size, and `inBatches` uses it to iterate over a key range.
  */
 import { hasKind } from '../api/errors.js'
 import type { Run } from '../commit/run.js'
-import { beyond, type Span } from '../format/paths.js'
+import { type Span, spanAfter } from '../format/paths.js'
 import { Budget } from '../store/budget.js'
 import type { Entry } from '../store/store.js'
 import type { Change, Transaction } from './transaction.js'
@@ -60,7 +60,7 @@ export class Batch {
   }
 }
 
-export class Batches {
+export class BatchSizer {
   #limit = FIRST_LENGTH
   /** The cap on the batch length after a failure, and for how many more batches the cap applies. */
   #cap: { readonly lengthMax: number; batches: number } | null = null
@@ -136,7 +136,7 @@ interface Work<R> {
 /** Processes the key range `all` in batches, and yields the result of each batch. */
 export async function* inBatches<R>(all: Span, work: Work<R>): AsyncGenerator<R, void> {
   const { reverse = false, onRefused } = work
-  const batches = new Batches()
+  const batches = new BatchSizer()
   // These variables describe the latest attempt at a batch. Each attempt overwrites them.
   let [rows, isEnd]: [Rows, boolean] = [[], false]
   for (let span = all; !isEnd; ) {
@@ -162,6 +162,6 @@ export async function* inBatches<R>(all: Span, work: Work<R>): AsyncGenerator<R,
     )
     if (done?.last === undefined) continue
     yield done.result
-    span = beyond(span, done.last, reverse)
+    span = spanAfter(span, done.last, reverse)
   }
 }

@@ -1,19 +1,19 @@
 /** Runs reads and writes to completion, retrying after outages and after deleting expired rows. */
 import type { CallOptions, ReadOptions } from '../api/api.js'
-import { forCaller, hasKind, messageOf, TablesError } from '../api/errors.js'
+import { hasKind, messageOf, TablesError, withCallerStack } from '../api/errors.js'
 import { type LaneName, OVERLOADED } from '../commit/backlog.js'
 import { Call, TIMEOUT_MS } from '../commit/call.js'
 import { CommitQueue } from '../commit/commit-queue.js'
-import { type Body, type Outcome, Run } from '../commit/run.js'
+import { Run, type RunOutcome, type TransactionBody } from '../commit/run.js'
 import { TicketQueue } from '../commit/ticket-queue.js'
-import { placeOf } from '../format/paths.js'
+import { tableAndKeyOf } from '../format/paths.js'
 import { parseTimer } from '../format/timers.js'
-import { Feed } from '../store/feed.js'
+import { ChangeFeed } from '../store/feed.js'
 import { Slices } from '../store/slices.js'
 import { Snapshot } from '../store/snapshot.js'
 import { isFull, type Store } from '../store/store.js'
 import { nextTurn, pause, Sleeper } from '../store/waiting.js'
-import { EXPIRIES_MAX, expire } from './expiry.js'
+import { deleteExpiredRows, EXPIRIES_MAX } from './expiry.js'
 import { IndexNotReady } from './indexing.js'
 import { type Change, ExpiredRows, Transaction } from './transaction.js'
 
@@ -32,7 +32,7 @@ interface Owner {
 }
 
 export class Engine {
-  readonly feed: Feed
+  readonly feed: ChangeFeed
   readonly now: Owner['now']
   readonly onError: Owner['onError']
   readonly isAlone: boolean
@@ -53,7 +53,7 @@ export class Engine {
   #refusal: Promise<never> | null = null
 
   constructor(store: Store, { now, onError, isAlone, waitForIndex }: Owner) {
-    this.feed = new Feed(store)
+    this.feed = new ChangeFeed(store)
     this.now = now
     this.onError = onError
     this.isAlone = isAlone
@@ -127,7 +127,7 @@ export class Engine {
   read<R>(query: Change<R>, options: ReadOptions = {}): Promise<R> {
     const kind = options.consistency === 'stale' ? 'stale' : 'linearizable'
     const slices = this.#slices.calls
-    const attempt = async (call: Call, body: Body<R>) => {
+    const attempt = async (call: Call, body: TransactionBody<R>) => {
       // Yield first, so that reads that start together share a snapshot.
       await slices.next()
       const snapshot = this.#snapshotFor(kind, slices, call)
@@ -143,7 +143,7 @@ export class Engine {
    */
   readLive<R>(query: Change<R>, signal: AbortSignal, revision: number): Promise<R> {
     const slices = this.#slices.live
-    const attempt = async (call: Call, body: Body<R>) => {
+    const attempt = async (call: Call, body: TransactionBody<R>) => {
       await slices.next()
       const isFirst = this.#snapshots.live?.hasBegun !== false
       const snapshot = this.#snapshotFor('live', slices, call)
@@ -186,7 +186,7 @@ export class Engine {
   async #call<R>(
     change: Change<R>,
     options: CallOptions,
-    attempt: (call: Call, body: Body<R>) => Promise<Outcome<R>>,
+    attempt: (call: Call, body: TransactionBody<R>) => Promise<RunOutcome<R>>,
     isFromApplication = false,
   ): Promise<R> {
     if (this.closed.aborted) throw new TablesError('Closed', 'the tables are closed')
@@ -217,7 +217,7 @@ export class Engine {
       if (!(error instanceof TablesError) || error === options.signal?.reason) throw error
       // Skip the stack trace. Thousands of them would take CPU time from an overloaded process.
       if (error.message === OVERLOADED) throw error
-      throw forCaller(error, error === thrown)
+      throw withCallerStack(error, error === thrown)
     } finally {
       release?.()
       if (--this.openCalls === 0) this.#closing.wake()
@@ -229,13 +229,13 @@ export class Engine {
     call.failed(new Error('expired rows have to be deleted first'))
     for (let at = 0; at < timers.length && !call.isOver; ) {
       const change = (transaction: Transaction) =>
-        expire(transaction, timers.slice(at, at + EXPIRIES_MAX))
+        deleteExpiredRows(transaction, timers.slice(at, at + EXPIRIES_MAX))
       try {
         at += await this.#call(change, {}, (own, body) => this.#queue.write(own, body, 'expiry'))
       } catch (cause) {
         if (hasKind(cause, 'Refused')) {
           const why = isFull(cause) ? `the store is full: ${messageOf(cause)}` : messageOf(cause)
-          const about = { ...placeOf(parseTimer(timers[at] ?? '').path), cause }
+          const about = { ...tableAndKeyOf(parseTimer(timers[at] ?? '').path), cause }
           throw new TablesError(
             'Refused',
             `the row has expired, and cannot be deleted: ${why}`,

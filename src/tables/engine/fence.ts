@@ -15,9 +15,9 @@ import { reserveLeaseId } from '../../machine/kv/reserve.js'
 import type { Run } from '../commit/run.js'
 import { FENCE, startingWith, successorOf, WRITERS } from '../format/paths.js'
 import { dateOf } from '../format/timers.js'
-import { membersOf } from '../format/values.js'
+import { parseStoredValue } from '../format/values.js'
 import type { Snapshot } from '../store/snapshot.js'
-import { type Entry, nested } from '../store/store.js'
+import { type Entry, nestedTxn } from '../store/store.js'
 
 export const FENCE_CHECK_INTERVAL_MS = 60_000
 /**
@@ -35,7 +35,7 @@ const OLD_RECEIPTS = [
   { from: successorOf(ALL.from + reserveLeaseId(2 ** 40 - 1)), to: ALL.to },
 ]
 
-export interface Fence {
+export interface OldWriterCheck {
   /** The receipt keys (commit/writer.ts) of the 0.4.0 writers that can still commit. */
   readonly receipts: readonly string[]
   /** True if a 0.4.0 writer has committed, or may have done so unnoticed. */
@@ -47,10 +47,10 @@ export interface Fence {
   readonly until: string | undefined
 }
 
-export async function checkFence(run: Run, now: number): Promise<Fence> {
+export async function checkOldWriters(run: Run, now: number): Promise<OldWriterCheck> {
   const [[stored] = [], ...found] = await run.peek(FENCE, readFence)
   const receipts = found.flat().flatMap(({ path, text }) => (text === FENCED ? [] : path))
-  const { looked, until } = membersOf(stored?.text)
+  const { looked, until } = parseStoredValue(stored?.text)
   const gapMs = stored === undefined ? 0 : now - (Date.parse(String(looked)) || 0)
   return {
     receipts,
@@ -80,11 +80,11 @@ async function readFence(snapshot: Snapshot): Promise<readonly (readonly Entry[]
  * Makes the next commit of each 0.4.0 writer fail, and records the time of this check. `begins` is
  * true if this commit sets the format version, which starts the period of recorded checks.
  */
-export function updateFence(run: Run, fence: Fence, begins: boolean): void {
+export function fenceOldWriters(run: Run, fence: OldWriterCheck, begins: boolean): void {
   for (const path of fence.receipts) {
     const key = run.snapshot.store.keyOf(path)
     const success = [op.put(key, FENCED, { ignoreLease: true })]
-    run.addOperation(path, nested({ compare: [compare.version(key, '>', 0)], success }))
+    run.addOperation(path, nestedTxn({ compare: [compare.version(key, '>', 0)], success }))
   }
   const now = fence.checkedAt
   const [looked, until] = [dateOf(now), begins ? dateOf(now + RECORDING_PERIOD_MS) : fence.until]

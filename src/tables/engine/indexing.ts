@@ -3,18 +3,24 @@ import { TablesError } from '../api/errors.js'
 import type { StoredIndex } from '../api/index-api.js'
 import { KEYS_MAX, type Writes } from '../commit/run.js'
 import {
-  clashOf,
-  type Definition,
-  hasSpace,
+  canAddIndex,
+  definitionConflict,
   INDEXES_MAX,
+  type IndexDefinition,
+  type IndexId,
   indexError,
-  isNamed,
-  type Named,
+  isSameIndex,
 } from '../format/catalog.js'
-import { duplicateError, entryOf, rowPathOf, storedEntryOf, valuesOf } from '../format/entries.js'
+import {
+  duplicateError,
+  indexEntryIfValid,
+  indexEntryOf,
+  indexedValuesOf,
+  rowPathOf,
+} from '../format/entries.js'
 import { CATALOG, deletionMarkOf, folderOf, startingWith } from '../format/paths.js'
-import { membersOf } from '../format/values.js'
-import { checkFence } from './fence.js'
+import { parseStoredValue } from '../format/values.js'
+import { checkOldWriters } from './fence.js'
 import { readCatalog } from './stored-catalog.js'
 import type { Transaction } from './transaction.js'
 
@@ -22,7 +28,7 @@ const NONE: ReadonlySet<string> = new Set()
 
 /** Thrown when a transaction needs an index that is still being built. The engine retries it. */
 export class IndexNotReady extends Error {
-  constructor({ table, name }: Named) {
+  constructor({ table, name }: IndexId) {
     super(`the index ${name} of ${table} is not filled yet`)
   }
 }
@@ -31,15 +37,15 @@ export class IndexNotReady extends Error {
 interface Written {
   readonly path: string
   readonly text: string | undefined
-  readonly before: ReturnType<typeof membersOf>
-  readonly after: ReturnType<typeof membersOf>
+  readonly before: ReturnType<typeof parseStoredValue>
+  readonly after: ReturnType<typeof parseStoredValue>
 }
 
-export class Indexing {
+export class IndexUpdater {
   /** The indexes that the caller's layout declares. */
-  declared: readonly Definition[] = []
+  declared: readonly IndexDefinition[] = []
   /** The declared indexes that will not be recreated if they are dropped (indexes/keeper.ts). */
-  abandoned: ReadonlySet<Definition> | undefined
+  abandoned: ReadonlySet<IndexDefinition> | undefined
   readonly #transaction: Transaction
   readonly #now: number
   readonly #written = new Map<string, Written>()
@@ -63,7 +69,7 @@ export class Indexing {
     const last = run.snapshot.store.catalog
     if (last === null || this.#catalog !== undefined || run.reads.has(CATALOG)) return false
     const tables = new Set(paths.map(folderOf))
-    const isOfThem = ({ table }: Named) => tables.has(table)
+    const isOfThem = ({ table }: IndexId) => tables.has(table)
     if (last.indexes.some(isOfThem) || this.declared.some(isOfThem)) return false
     run.reads.set(CATALOG, last.revision)
     this.#catalog = last.indexes
@@ -76,7 +82,7 @@ export class Indexing {
     const tables = new Set(paths.map(folderOf))
     this.#tables = tables
     if (this.hasNoneFor(paths)) return []
-    const isOfThem = ({ table }: Named) => tables.has(table)
+    const isOfThem = ({ table }: IndexId) => tables.has(table)
     // Prefetch the old rows of indexed tables, in the same request as the catalog.
     const guessed = new Set(
       snapshot.store.catalog?.indexes.filter(isOfThem).map(({ table }) => table),
@@ -87,30 +93,33 @@ export class Indexing {
   }
 
   /** Aborts the transaction unless the index is fully built. The application cannot catch this. */
-  async requireReady(index: Definition): Promise<void> {
+  async requireReady(index: IndexDefinition): Promise<void> {
     const { run } = this.#transaction
-    this.#isBreached ??= checkFence(run, this.#now).then(({ isBreached }) => isBreached)
+    this.#isBreached ??= checkOldWriters(run, this.#now).then(({ isBreached }) => isBreached)
     const [all, isBreached] = await Promise.all([this.#stored(), this.#isBreached])
-    const stored = all.find((one) => isNamed(one, index))
+    const stored = all.find((one) => isSameIndex(one, index))
     if (stored === undefined && this.abandoned?.has(index))
       return run.stop(
         indexError('Invalid', index, 'was dropped, and a later openTables has replaced this one'),
       )
-    if (stored === undefined && !hasSpace(all, index.table)) {
+    if (stored === undefined && !canAddIndex(all, index.table)) {
       const what = `cannot be added: the table already has ${INDEXES_MAX} indexes, so drop one`
       return run.stop(indexError('TooLarge', index, what))
     }
-    const clash = stored === undefined ? null : clashOf(index, stored)
+    const clash = stored === undefined ? null : definitionConflict(index, stored)
     if (clash !== null) return run.stop(clash)
     if (stored?.state !== 'ready' || isBreached) return run.stop(new IndexNotReady(index))
   }
 
   /** Returns the changes to the index's entries that the transaction's writes so far imply. */
-  async pending(index: Definition): Promise<Writes> {
+  async pending(index: IndexDefinition): Promise<Writes> {
     const changes: Writes = new Map()
     if (this.#transaction.run.writes.size === 0) return changes
     for (const { path, before, after } of await this.#writtenTo(index.table)) {
-      const [old, entry] = [storedEntryOf(index, path, before), storedEntryOf(index, path, after)]
+      const [old, entry] = [
+        indexEntryIfValid(index, path, before),
+        indexEntryIfValid(index, path, after),
+      ]
       if (old !== entry && old !== undefined) changes.set(old, undefined)
       if (old !== entry && entry !== undefined) changes.set(entry, '')
     }
@@ -124,7 +133,7 @@ export class Indexing {
     const uniqueIndexes = declared.filter((index) => index.unique && !this.abandoned?.has(index))
     // Validate the rows even if the catalog does not list this instance's new index yet.
     for (const index of declared)
-      if (!indexes.some((one) => isNamed(one, index)))
+      if (!indexes.some((one) => isSameIndex(one, index)))
         for (const row of await this.#writtenTo(index.table)) requireEntry(index, row)
     if (indexes.length + uniqueIndexes.length === 0) return 0
     if (run.writes.size * (1 + 2 * indexes.length) > KEYS_MAX) await this.#requireSpace(indexes)
@@ -153,7 +162,7 @@ export class Indexing {
   }
 
   /** Requires a unique index to be fully built before adding to it, so no duplicate is missed. */
-  async #requireReadyToAdd(index: Definition): Promise<void> {
+  async #requireReadyToAdd(index: IndexDefinition): Promise<void> {
     if ([...(await this.pending(index)).values()].includes('')) await this.requireReady(index)
   }
 
@@ -180,13 +189,13 @@ export class Indexing {
       // Do not wait for an index that is still being built. A process that does not declare the
       // index then checks only the entries that exist so far.
       index.state === 'ready' && this.requireReady(index),
-      ...added.map((entry) => run.list(startingWith(valuesOf(index, entry)), { limit })),
+      ...added.map((entry) => run.list(startingWith(indexedValuesOf(index, entry)), { limit })),
     ])
     const own = new Map<string, string>()
     const pairs = added.flatMap((entry, at) => {
-      const [other = own.get(valuesOf(index, entry))] =
+      const [other = own.get(indexedValuesOf(index, entry))] =
         found[at]?.find(([one]) => !changes.has(one)) ?? []
-      own.set(valuesOf(index, entry), entry)
+      own.set(indexedValuesOf(index, entry), entry)
       return other === undefined ? [] : [{ entry, other }]
     })
     const [first] = pairs
@@ -211,8 +220,8 @@ export class Indexing {
     return writes.map(([path, text]) => {
       const known = this.#written.get(path)
       if (known !== undefined && known.text === text) return known
-      const before = known?.before ?? membersOf(texts.get(path))
-      const written = { path, text, before, after: membersOf(text) }
+      const before = known?.before ?? parseStoredValue(texts.get(path))
+      const written = { path, text, before, after: parseStoredValue(text) }
       this.#written.set(path, written)
       return written
     })
@@ -220,9 +229,12 @@ export class Indexing {
 }
 
 /** Throws if the row cannot be indexed, unless its old value could not be indexed either. */
-function requireEntry(index: Definition, { path, before, after }: Written): string | undefined {
-  const entry = entryOf(index, path, after)
+function requireEntry(
+  index: IndexDefinition,
+  { path, before, after }: Written,
+): string | undefined {
+  const entry = indexEntryOf(index, path, after)
   if (!(entry instanceof TablesError)) return entry
-  if (entryOf(index, path, before) instanceof TablesError) return undefined
+  if (indexEntryOf(index, path, before) instanceof TablesError) return undefined
   throw entry
 }

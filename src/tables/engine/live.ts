@@ -8,7 +8,7 @@ import type { WatchOptions } from '../api/api.js'
 import { TablesError } from '../api/errors.js'
 import type { Run } from '../commit/run.js'
 import { folderOf, type Span } from '../format/paths.js'
-import type { Listener, Notice } from '../store/feed.js'
+import type { ChangeNotice, Listener } from '../store/feed.js'
 import { Sleeper } from '../store/waiting.js'
 import type { Engine } from './engine.js'
 import type { Change, Transaction } from './transaction.js'
@@ -138,7 +138,7 @@ class LiveQuery {
   #failure: { readonly error: unknown } | null = null
   /** The query's last execution, with its read set. Null while it runs and buffers changes. */
   #last: Run | null = null
-  readonly #buffered: Notice[] = []
+  readonly #buffered: ChangeNotice[] = []
   /** The revision that the query must see when it runs again, or 0 if its result is up to date. */
   #outdatedAt = 0
   /** The time at which the result changes without a write, because a delayed job becomes due. */
@@ -282,6 +282,6 @@ class LiveQuery {
   }
 }
 
-function outdates({ path, revision }: Notice, run: Run): boolean {
+function outdates({ path, revision }: ChangeNotice, run: Run): boolean {
   return revision > run.snapshot.revision && (path === null || run.hasRead(path))
 }

@@ -34,21 +34,21 @@ const CLOCK_MS = 60_000
 const RETRY_MS = 1_000
 const STOP_MS = 2_000
 
-export interface TakeResult {
+export interface TimerBatchResult {
   /** The timers that sort before this path have been handled. */
   readonly rest: string
   /** The commit conflicted with another instance that took the same timers. */
   readonly lostRace: boolean
 }
 
-export interface Consumer {
+export interface TimerConsumer {
   /** The minimum delay before the next `take`, once all due timers have been handled. */
   readonly batchDelayMs: number
   /** Called with the key of the earliest timer each time the schedule reconsiders what is due. */
   onEarliest?(timer: string | undefined): void
   /** Whether `take` may be called. The consumer must wake the schedule when this becomes true. */
   isReady(): boolean
-  take(due: Span, signal: AbortSignal): Promise<TakeResult>
+  take(due: Span, signal: AbortSignal): Promise<TimerBatchResult>
 }
 
 interface Timer {
@@ -62,12 +62,12 @@ interface Timer {
   openAt: number
 }
 
-export class Schedule {
+export class TimerSchedule {
   readonly sleeper = new Sleeper()
   readonly #engine: Engine
   readonly #folder: string
   readonly #all: Span
-  readonly #consumer: Consumer
+  readonly #consumer: TimerConsumer
   readonly #stop = new AbortController()
   readonly #giveUp = new AbortController()
   /** The known timers, sorted by path and therefore by time. */
@@ -79,7 +79,7 @@ export class Schedule {
   #spreadMs = SPREAD_MS.first
   #nextBatchAt = 0
 
-  constructor(engine: Engine, folder: string, consumer: Consumer) {
+  constructor(engine: Engine, folder: string, consumer: TimerConsumer) {
     this.#engine = engine
     this.#folder = folder
     this.#all = startingWith(`${folder}/`)

@@ -3,7 +3,7 @@ import { TablesError } from '../api/errors.js'
 import type { StoredIndex } from '../api/index-api.js'
 import type { Run } from '../commit/run.js'
 import { CATALOG } from '../format/paths.js'
-import { membersOf } from '../format/values.js'
+import { parseStoredValue } from '../format/values.js'
 
 /** Returns null if the store has never had an index. */
 export async function readCatalog(run: Run): Promise<readonly StoredIndex[] | null> {
@@ -19,7 +19,7 @@ export async function readCatalog(run: Run): Promise<readonly StoredIndex[] | nu
 }
 
 function parseCatalog(text: string | undefined): readonly StoredIndex[] {
-  const { indexes = text === undefined ? [] : null } = membersOf(text)
+  const { indexes = text === undefined ? [] : null } = parseStoredValue(text)
   if (Array.isArray(indexes) && indexes.every((index) => Array.isArray(index?.on))) return indexes
   throw new TablesError('Refused', `another tool has corrupted the list of indexes in ${CATALOG}`)
 }

@@ -3,13 +3,25 @@
  * adds the bookkeeping keys that the writes require: timers, index entries and deletion marks.
  */
 import { TablesError } from '../api/errors.js'
-import { type Body, type Page, type Run, TRANSACTION_RULE, type Writes } from '../commit/run.js'
-import { replacing, runningMarkOf } from '../format/jobs.js'
-import { deletionMarkOf, folderOf, placeOf, type Span, startingWith } from '../format/paths.js'
-import { isOverdue, parseTimer, timerOf } from '../format/timers.js'
+import {
+  type PageOptions,
+  type Run,
+  TRANSACTION_RULE,
+  type TransactionBody,
+  type Writes,
+} from '../commit/run.js'
+import { delayBehindRunningJob, runningMarkOf } from '../format/jobs.js'
+import {
+  deletionMarkOf,
+  folderOf,
+  type Span,
+  startingWith,
+  tableAndKeyOf,
+} from '../format/paths.js'
+import { isExpired, parseTimer, timerOf } from '../format/timers.js'
 import { Budget } from '../store/budget.js'
-import { EXPIRIES_MAX, overdueIn } from './expiry.js'
-import { Indexing } from './indexing.js'
+import { EXPIRIES_MAX, findExpiredTimers } from './expiry.js'
+import { IndexUpdater } from './indexing.js'
 
 /** The byte budget for reading further when a page contains expired rows. */
 const AHEAD_BYTES = 1_000_000
@@ -30,7 +42,7 @@ export type Change<R = unknown> = (transaction: Transaction) => R | Promise<R>
 
 export class Transaction {
   readonly run: Run
-  readonly indexing: Indexing
+  readonly indexing: IndexUpdater
   /** The added jobs that may replace a running job with the same id. */
   readonly replaced = new Set<string>()
   /** The position of each imported job among the jobs due in the same millisecond. */
@@ -53,13 +65,13 @@ export class Transaction {
    * Wraps a transaction function. Every retry judges expiry as of `calledAt`. Otherwise, in a table
    * whose rows keep expiring, the function could be retried forever.
    */
-  static body<R>(change: Change<R>, calledAt: number): Body<R> {
+  static body<R>(change: Change<R>, calledAt: number): TransactionBody<R> {
     return (run) => new Transaction(run, calledAt).#execute(change)
   }
 
   private constructor(run: Run, calledAt: number) {
     this.run = run
-    this.indexing = new Indexing(this, calledAt)
+    this.indexing = new IndexUpdater(this, calledAt)
     this.#calledAt = calledAt
   }
 
@@ -79,7 +91,7 @@ export class Transaction {
     })
   }
 
-  async list(span: Span, page: Page): Promise<[path: string, text: string][]> {
+  async list(span: Span, page: PageOptions): Promise<[path: string, text: string][]> {
     const rows = await this.run.list(span, page)
     const overdue = await this.run.convert(rows, ([path, text]) => this.#isOverdue(path, text))
     if (rows.length === page.limit && overdue.includes(true))
@@ -101,7 +113,7 @@ export class Transaction {
       throw new TablesError(
         'Invalid',
         `the transaction has ended: ${TRANSACTION_RULE}`,
-        placeOf(path),
+        tableAndKeyOf(path),
       )
     this.run.set(path, text)
   }
@@ -166,13 +178,17 @@ export class Transaction {
 
   #isOverdue(path: string, text: string | undefined): boolean {
     if (this.showsOverdue) return false
-    const timer = isOverdue(text, this.#calledAt) ? timerOf(path, text) : undefined
+    const timer = isExpired(text, this.#calledAt) ? timerOf(path, text) : undefined
     if (timer !== undefined) this.#overdue.add(timer)
     return timer !== undefined
   }
 
   /** Finds the expired rows that would move up into a page, so that one commit deletes all. */
-  async #lookAhead(span: Span, page: Page, rows: readonly [string, string][]): Promise<void> {
+  async #lookAhead(
+    span: Span,
+    page: PageOptions,
+    rows: readonly [string, string][],
+  ): Promise<void> {
     const rowBytes = rows.reduce((sum, [, text]) => sum + text.length, 0) / rows.length
     const limit = Math.min(EXPIRIES_MAX, Math.floor(AHEAD_BYTES / rowBytes))
     if (limit <= page.limit) return
@@ -185,7 +201,8 @@ export class Transaction {
   /** Searches a key range for expired rows. A count needs this, because it reads no values. */
   async #findOverdue(rows: Span): Promise<void> {
     if (this.showsOverdue || rows.from >= rows.to) return
-    for (const timer of await overdueIn(this.run, rows, this.#calledAt)) this.#overdue.add(timer)
+    for (const timer of await findExpiredTimers(this.run, rows, this.#calledAt))
+      this.#overdue.add(timer)
   }
 
   /** Whether the commit must first read the old value that this write replaces. */
@@ -199,7 +216,8 @@ export class Transaction {
     const { run } = this
     const { text: checked, check } = this.#checks.get(path) ?? {}
     if (before !== undefined && written === checked) check?.(before)
-    const text = written && this.replaced.has(path) ? replacing(before, written) : written
+    const text =
+      written && this.replaced.has(path) ? delayBehindRunningJob(before, written) : written
     if (text !== written) run.set(path, text)
     for (const keyOf of [timerOf, runningMarkOf]) {
       const [old, key] = [keyOf(path, before), keyOf(path, text)]

@@ -3,7 +3,7 @@ import type { CallOptions, EachOptions, Key, KeyRange, Schema } from '../api/api
 import { TablesError } from '../api/errors.js'
 import { isPlainObject } from '../format/json.js'
 import { keyOf, spanOf } from '../format/paths.js'
-import { isOverdue } from '../format/timers.js'
+import { isExpired } from '../format/timers.js'
 import { decode } from '../format/values.js'
 import { inBatches } from './batches.js'
 import type { Engine } from './engine.js'
@@ -41,7 +41,7 @@ export async function clear(
     call: (change) => engine.write(change, options),
     step({ run }, rows) {
       for (const [path] of rows) run.set(path, undefined)
-      return rows.filter(([, text]) => !isOverdue(text, engine.now())).length
+      return rows.filter(([, text]) => !isExpired(text, engine.now())).length
     },
   })
   let count = 0

@@ -14,17 +14,18 @@ export const INDEXES_MAX = 16
 const FIELDS_MAX = 8
 const NONE: Readonly<Record<string, unknown>> = {}
 
-export type Definition = Omit<StoredIndex, 'state'>
-export type Named = Pick<StoredIndex, 'table' | 'name'>
+export type IndexDefinition = Omit<StoredIndex, 'state'>
+export type IndexId = Pick<StoredIndex, 'table' | 'name'>
 
-export const isNamed = (a: Named, b: Named): boolean => a.table === b.table && a.name === b.name
+export const isSameIndex = (a: IndexId, b: IndexId): boolean =>
+  a.table === b.table && a.name === b.name
 
-export const describe = ({ on, unique }: Definition): string =>
+export const describeIndex = ({ on, unique }: IndexDefinition): string =>
   `${unique ? 'unique ' : ''}on ${JSON.stringify(on)}`
 
 export function indexError(
   kind: TablesError['kind'],
-  { table, name }: Named,
+  { table, name }: IndexId,
   what: string,
   key?: TablesError['key'],
 ): TablesError {
@@ -32,19 +33,22 @@ export function indexError(
 }
 
 /** Returns an error if the store has a different index with the same name. */
-export function clashOf(declared: Definition, stored: StoredIndex): TablesError | null {
-  if (stored.state === 'dropping' || describe(declared) === describe(stored)) return null
+export function definitionConflict(
+  declared: IndexDefinition,
+  stored: StoredIndex,
+): TablesError | null {
+  if (stored.state === 'dropping' || describeIndex(declared) === describeIndex(stored)) return null
   const what =
-    `is declared ${describe(declared)}, and the store has it ${describe(stored)}: ` +
+    `is declared ${describeIndex(declared)}, and the store has it ${describeIndex(stored)}: ` +
     'give it another name, or drop the stored one'
   return indexError('Invalid', declared, what)
 }
 
-export const hasSpace = (indexes: readonly Named[], table: string): boolean =>
+export const canAddIndex = (indexes: readonly IndexId[], table: string): boolean =>
   indexes.filter((index) => index.table === table).length < INDEXES_MAX
 
 /** Returns the indexes that a layout declares. Throws if a declaration is invalid. */
-export function declaredIn(layout: Layout): Definition[] {
+export function declaredIndexes(layout: Layout): IndexDefinition[] {
   return Object.entries(layout).flatMap(([table, part]) => {
     const indexes = 'indexes' in part ? (part.indexes ?? {}) : {}
     const invalid = (message: string) => new TablesError('Invalid', message, { table })
@@ -56,7 +60,7 @@ export function declaredIn(layout: Layout): Definition[] {
   })
 }
 
-export function definitionOf(named: Named, options: unknown): Definition {
+export function definitionOf(named: IndexId, options: unknown): IndexDefinition {
   const invalid = (what: string) => indexError('Invalid', named, what)
   if (!NAME.test(named.name)) throw invalid('needs a name of 1 to 64 letters, digits, _ and -')
   const { on, unique = false, ...others } = isPlainObject(options) ? options : NONE

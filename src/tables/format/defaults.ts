@@ -6,9 +6,16 @@
  */
 import { types } from 'node:util'
 import { TablesError } from '../api/errors.js'
-import { agrees, isAlike, isEqual } from './equality.js'
-import { edited, missingNames, nameOf, type Path, valueAt, wrapped } from './fields.js'
-import { copyOf, fieldOf, isPlainObject, type Serialized, serialize } from './json.js'
+import { hasSameShape, isEqual, isEqualIgnoringUnstable } from './equality.js'
+import {
+  applyEdits,
+  fieldNameOf,
+  type Path,
+  removedFieldNames,
+  valueAt,
+  wrapInOtherType,
+} from './fields.js'
+import { deserialize, fieldOf, isPlainObject, type Serialized, serialize } from './json.js'
 
 /** The maximum number of output fields to try storing, since each try runs the schema. */
 const GROUPS_MAX = 100
@@ -22,7 +29,7 @@ interface Part {
   readonly isOfInstance?: true
 }
 
-export interface Settled extends Serialized {
+export interface InputWithDefaults extends Serialized {
   /** The fields that the schema regenerates on each read, such as `value.items.id`. */
   readonly unstored: readonly string[]
 }
@@ -31,25 +38,29 @@ export interface Settled extends Serialized {
  * Returns `input` with the defaults from the schema's `output` filled in. `read` runs the schema,
  * and returns undefined if the schema rejects the value.
  */
-export function settled(
+export function withStoredDefaults(
   input: Serialized,
   output: unknown,
   read: (value: unknown) => unknown,
   allowsDates: boolean,
-): Settled {
+): InputWithDefaults {
   const { kept, refused } = sorted(input, output, read, allowsDates)
   // Storing one field, such as a version number, may change how others are read. Then store fewer.
   for (const parts of [kept, kept.filter(({ isAbsent }) => isAbsent), []]) {
     const stored = serialize(withParts(input, parts), allowsDates, {})
     if (stored instanceof TablesError) continue
-    const again = read(copyOf(stored))
+    const again = read(deserialize(stored))
     const changing = partsOf(again, output, [])
     // Ignore time-based and random values, which also differ between reads of the bare input.
-    if (parts.length > 0 && !isEqual(output, again) && !agrees(output, again, read(copyOf(input))))
+    if (
+      parts.length > 0 &&
+      !isEqual(output, again) &&
+      !isEqualIgnoringUnstable(output, again, read(deserialize(input)))
+    )
       continue
     return {
       ...stored,
-      unstored: [...new Set([...refused, ...changing].map(({ path }) => nameOf(path)))],
+      unstored: [...new Set([...refused, ...changing].map(({ path }) => fieldNameOf(path)))],
     }
   }
   return { ...input, unstored: [] }
@@ -72,11 +83,13 @@ function sorted(
   const isDerived = (group: readonly Part[]) =>
     readsRight(
       group,
-      group.map((part) => ({ ...part, value: wrapped(part.value) })),
+      group.map((part) => ({ ...part, value: wrapInOtherType(part.value) })),
     )
   const isStorable = ({ value }: Part) =>
     !(serialize(value, allowsDates, {}) instanceof TablesError)
-  const groups = groupsOf(partsOf(copyOf(input), output, []).filter(({ path }) => path.length > 0))
+  const groups = groupsOf(
+    partsOf(deserialize(input), output, []).filter(({ path }) => path.length > 0),
+  )
   for (const [tries, group] of groups.entries()) {
     if (tries === GROUPS_MAX) break
     if (group.every(isStorable) && readsRight(group, group)) {
@@ -98,7 +111,7 @@ function partsOf(input: unknown, output: unknown, path: Path): Part[] {
   if (output === undefined || isEqual(input, output)) return []
   if (isPlainObject(input) && isObject(output) && !isPlainObject(output))
     return partsOf(input, { ...output }, path).map((part) => ({ ...part, isOfInstance: true }))
-  if (!isAlike(input, output)) return [{ path, value: output, isAbsent: input === undefined }]
+  if (!hasSameShape(input, output)) return [{ path, value: output, isAbsent: input === undefined }]
   const members = Array.isArray(output) ? [...output.entries()] : Object.entries(Object(output))
   const parts = members.flatMap(([step, value]) =>
     partsOf(fieldOf(Object(input), step), value, [...path, step]),
@@ -106,24 +119,24 @@ function partsOf(input: unknown, output: unknown, path: Path): Part[] {
   // The schema may have sorted the array. Replacing values by position would then attach fields
   // that the schema omits to the wrong elements, so only add the absent values.
   const mayMix =
-    Array.isArray(output) && output.length > 1 && missingNames(input, output).length > 0
+    Array.isArray(output) && output.length > 1 && removedFieldNames(input, output).length > 0
   return mayMix ? parts.filter(({ isAbsent }) => isAbsent) : parts
 }
 
 /** Groups the same field across the elements of an array or large record. Defaults come first. */
 function groupsOf(parts: readonly Part[]): Part[][] {
-  const areMany = new Set(parts.map(({ path }) => nameOf(path))).size > GROUPS_MAX
+  const areMany = new Set(parts.map(({ path }) => fieldNameOf(path))).size > GROUPS_MAX
   const groups = new Map<string, Part[]>()
   for (const part of parts.toSorted((a, b) => Number(b.isAbsent) - Number(a.isAbsent))) {
     const { path, isAbsent } = part
-    const name = `${isAbsent} ${areMany ? `${path.length} ${path.at(-1)}` : nameOf(path)}`
+    const name = `${isAbsent} ${areMany ? `${path.length} ${path.at(-1)}` : fieldNameOf(path)}`
     if (groups.get(name)?.push(part) === undefined) groups.set(name, [part])
   }
   return [...groups.values()]
 }
 
 const withParts = (input: Serialized, parts: readonly Part[]): unknown =>
-  edited(copyOf(input), parts)
+  applyEdits(deserialize(input), parts)
 
 const isObject = (value: unknown): value is object =>
   Object.prototype.toString.call(value) === '[object Object]'

@@ -6,9 +6,9 @@
 import { inspect, types } from 'node:util'
 import type { Key, Range } from '../api/api.js'
 import { DuplicateError, TablesError } from '../api/errors.js'
-import { type Definition, indexError, type Named } from './catalog.js'
+import { type IndexDefinition, type IndexId, indexError } from './catalog.js'
 import { fieldOf, isPlainObject } from './json.js'
-import { bounded, encodePart, placeOf, type Span, startingWith } from './paths.js'
+import { encodePart, narrowSpan, type Span, startingWith, tableAndKeyOf } from './paths.js'
 
 const VALUES_BYTES_MAX = 2_048
 const SHOWN = { depth: 0, maxArrayLength: 8, maxStringLength: 100, breakLength: 1_000 }
@@ -17,11 +17,11 @@ const FAR_DATE = 'a Date outside the years 0 to 9999'
 
 type Members = Readonly<Record<string, unknown>>
 
-export const entriesOf = ({ table, name }: Named): string => `${table}~by~${name}`
+export const indexFolderOf = ({ table, name }: IndexId): string => `${table}~by~${name}`
 
 /** Returns the row's index entry, undefined if it has none, or an error if it cannot be indexed. */
-export function entryOf(
-  index: Definition,
+export function indexEntryOf(
+  index: IndexDefinition,
   path: string,
   { row, dates }: Members,
 ): string | undefined | TablesError {
@@ -29,7 +29,7 @@ export function entryOf(
   const values = index.on.map((field) => fieldOf(row, field) ?? null)
   if (values.includes(null)) return undefined
   const refusal = (kind: TablesError['kind'], what: string) =>
-    indexError(kind, index, `cannot have ${what}`, placeOf(path).key)
+    indexError(kind, index, `cannot have ${what}`, tableAndKeyOf(path).key)
   let encoded = ''
   for (const [at, value] of values.entries()) {
     const [field, part] = [index.on[at], partOf(value)]
@@ -42,28 +42,36 @@ export function entryOf(
     if (encoded.length > VALUES_BYTES_MAX)
       return refusal('TooLarge', `value.${field}: the values are over ${VALUES_BYTES_MAX} bytes`)
   }
-  return `${entriesOf(index)}/${encoded}${path.slice(index.table.length + 1)}`
+  return `${indexFolderOf(index)}/${encoded}${path.slice(index.table.length + 1)}`
 }
 
-/** Like `entryOf`, but also returns undefined for a row that cannot be indexed. */
-export function storedEntryOf(index: Definition, path: string, row: Members): string | undefined {
-  const entry = entryOf(index, path, row)
+/** Like `indexEntryOf`, but also returns undefined for a row that cannot be indexed. */
+export function indexEntryIfValid(
+  index: IndexDefinition,
+  path: string,
+  row: Members,
+): string | undefined {
+  const entry = indexEntryOf(index, path, row)
   return entry instanceof TablesError ? undefined : entry
 }
 
 /** Returns the start of an index entry: the indexed values, without the row's key. */
-export function valuesOf({ on }: Definition, entry: string): string {
+export function indexedValuesOf({ on }: IndexDefinition, entry: string): string {
   return `${entry.split('#', on.length).join('#')}#`
 }
 
-export function rowPathOf(index: Definition, entry: string): string {
-  return `${index.table}/${entry.slice(valuesOf(index, entry).length)}`
+export function rowPathOf(index: IndexDefinition, entry: string): string {
+  return `${index.table}/${entry.slice(indexedValuesOf(index, entry).length)}`
 }
 
-export const rowKeyOf = (index: Definition, entry: string): Key =>
-  placeOf(rowPathOf(index, entry)).key
+export const rowKeyOf = (index: IndexDefinition, entry: string): Key =>
+  tableAndKeyOf(rowPathOf(index, entry)).key
 
-export function duplicateError(index: Definition, entry: string, other: string): DuplicateError {
+export function duplicateError(
+  index: IndexDefinition,
+  entry: string,
+  other: string,
+): DuplicateError {
   const [key, otherKey] = [rowKeyOf(index, entry), rowKeyOf(index, other)]
   const message =
     `the index ${index.name} is unique, and the row ${JSON.stringify(otherKey)} ` +
@@ -71,16 +79,16 @@ export function duplicateError(index: Definition, entry: string, other: string):
   return new DuplicateError(message, { table: index.table, key, index: index.name, otherKey })
 }
 
-export function spanOfIndex(index: Definition, range: Range<unknown>): Span {
+export function spanOfIndex(index: IndexDefinition, range: Range<unknown>): Span {
   const { prefix = [] } = range
-  const of = (bound: unknown) => startingWith(startOf(index, bound))
+  const of = (bound: unknown) => startingWith(entryPrefixOf(index, bound))
   // A string prefix may match just the beginning of the first value, so drop the separator.
   const all = typeof prefix === 'string' ? startingWith(of(prefix).from.slice(0, -1)) : of(prefix)
-  return bounded(all, range, of)
+  return narrowSpan(all, range, of)
 }
 
 /** Returns the common prefix of the entries that start with these values. */
-export function startOf(index: Definition, given: unknown): string {
+export function entryPrefixOf(index: IndexDefinition, given: unknown): string {
   const values: readonly unknown[] = Array.isArray(given) ? given : [given]
   const invalid = (what: string) =>
     indexError('Invalid', index, `is on ${index.on.join(', ')}, and cannot look for ${what}`)
@@ -92,7 +100,7 @@ export function startOf(index: Definition, given: unknown): string {
     // Truncating the value is safe, because no index entry has a longer value.
     return `${part.slice(0, VALUES_BYTES_MAX)}#`
   })
-  return `${entriesOf(index)}/${parts.join('')}`
+  return `${indexFolderOf(index)}/${parts.join('')}`
 }
 
 function partOf(value: unknown): string | null {

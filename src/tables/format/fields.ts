@@ -1,5 +1,5 @@
 /** Paths into a row: looking up, comparing and editing nested fields. */
-import { isAlike, isEqual } from './equality.js'
+import { hasSameShape, isEqual } from './equality.js'
 import { cloneOf, fieldOf, isPlainObject } from './json.js'
 
 export type Fields = Readonly<Record<string, unknown>>
@@ -15,7 +15,7 @@ export const valueAt = (value: unknown, path: Path): unknown =>
   path.reduce((holder, step) => fieldOf(Object(holder), step), value)
 
 /** Returns a field name like `value.items.id`. Array indexes are left out of the name. */
-export const nameOf = (path: Path): string =>
+export const fieldNameOf = (path: Path): string =>
   ['value', ...path.filter((step) => typeof step === 'string')].join('.')
 
 /** Lists the fields and array elements at every depth, parents first. */
@@ -37,19 +37,19 @@ export function fieldsOf(
 }
 
 /** Returns the names of the fields that occur less often in `after` than in `before`. */
-export function missingNames(before: unknown, after: unknown): string[] {
+export function removedFieldNames(before: unknown, after: unknown): string[] {
   const counts = new Map<string, number>()
   for (const [side, row] of [before, after].entries())
     for (const { path, value } of fieldsOf(row))
       if (value !== undefined && typeof path.at(-1) === 'string')
-        counts.set(nameOf(path), (counts.get(nameOf(path)) ?? 0) + (side === 0 ? 1 : -1))
+        counts.set(fieldNameOf(path), (counts.get(fieldNameOf(path)) ?? 0) + (side === 0 ? 1 : -1))
   return [...counts].filter(([, count]) => count > 0).map(([name]) => name)
 }
 
 /** Returns the deepest paths at which two values differ. */
 export function differences(a: unknown, b: unknown, path: Path = []): Path[] {
   if (isEqual(a, b)) return []
-  if (!isAlike(a, b)) return [path]
+  if (!hasSameShape(a, b)) return [path]
   const steps = Array.isArray(a) ? [...a.keys()] : Object.keys({ ...Object(a), ...Object(b) })
   return steps.flatMap((step) =>
     differences(fieldOf(Object(a), step), fieldOf(Object(b), step), [...path, step]),
@@ -57,17 +57,17 @@ export function differences(a: unknown, b: unknown, path: Path = []): Path[] {
 }
 
 /** Returns the row with these fields, and without those that are undefined. */
-export function merged(row: unknown, fields: Fields): Fields {
+export function mergeFields(row: unknown, fields: Fields): Fields {
   const result = { ...Object(row), ...fields }
   for (const name of Object.keys(fields)) if (fields[name] === undefined) delete result[name]
   return result
 }
 
-export const picked = (row: unknown, names: readonly string[]): Fields =>
+export const pickFields = (row: unknown, names: readonly string[]): Fields =>
   Object.fromEntries(names.map((name) => [name, fieldOf(Object(row), name)]))
 
 /** Returns a deep copy with the edits. It creates missing parents. */
-export function edited<T>(row: T, edits: readonly Field[]): T {
+export function applyEdits<T>(row: T, edits: readonly Field[]): T {
   const result = cloneOf(row)
   for (const { path, value } of edits) {
     let holder = Object(result)
@@ -87,4 +87,5 @@ export function edited<T>(row: T, edits: readonly Field[]): T {
  * Wraps a value in a container of another type, to test whether a schema's output depends on that
  * value. This tells a default from a derived field. Never use the test to remove a stored field.
  */
-export const wrapped = (value: unknown): unknown => (isPlainObject(value) ? [value] : { value })
+export const wrapInOtherType = (value: unknown): unknown =>
+  isPlainObject(value) ? [value] : { value }

@@ -1,6 +1,6 @@
 /** The job states, and the key range that holds the jobs of each state. */
 import type { JobState } from '../api/job-api.js'
-import { deadOf, dueOf, runningOf, type Span, startingWith } from './paths.js'
+import { deadFolderOf, dueFolderOf, runningFolderOf, type Span, startingWith } from './paths.js'
 import { dueTimers, laterTimers } from './timers.js'
 
 export const JOB_STATES: readonly JobState[] = ['waiting', 'delayed', 'running', 'dead']
@@ -11,9 +11,9 @@ export const JOB_STATES: readonly JobState[] = ['waiting', 'delayed', 'running',
  */
 export function spansOfQueue(queue: string, now: number): Record<JobState, Span> {
   return {
-    waiting: dueTimers(dueOf(queue), now),
-    delayed: laterTimers(dueOf(queue), now),
-    running: laterTimers(runningOf(queue), now),
-    dead: startingWith(`${deadOf(queue)}/`),
+    waiting: dueTimers(dueFolderOf(queue), now),
+    delayed: laterTimers(dueFolderOf(queue), now),
+    running: laterTimers(runningFolderOf(queue), now),
+    dead: startingWith(`${deadFolderOf(queue)}/`),
   }
 }

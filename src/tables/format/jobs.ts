@@ -1,10 +1,10 @@
 /** The stored value of a job (docs/internals/tables-format.md). */
 import type { Schema } from '../api/api.js'
 import type { Place } from '../api/errors.js'
-import { cloneOf, copyOf, withDates } from './json.js'
-import { queueOf, runningOf } from './paths.js'
+import { cloneOf, deserialize, withDates } from './json.js'
+import { queueOf, runningFolderOf } from './paths.js'
 import { dateOf } from './timers.js'
-import { membersOf, type Storable, storableOf } from './values.js'
+import { parseStoredValue, type StorableValue, toStorableValue } from './values.js'
 
 /** The size limit for storing both `data` and `dated`. Two larger copies would not fit a commit. */
 const DATED_BYTES_MAX = 500_000
@@ -31,7 +31,7 @@ export interface StoredJob {
   readonly behind?: { readonly claim: string; readonly until: string; readonly at: string }
 }
 
-export const jobOf = (text: string | undefined): StoredJob => membersOf(text) as StoredJob
+export const parseJob = (text: string | undefined): StoredJob => parseStoredValue(text) as StoredJob
 
 /** Returns the properties that hold a job's data, which it keeps in every state. */
 export const payloadOf = ({ data, dated, dates }: StoredJob): StoredJob => ({ data, dated, dates })
@@ -44,44 +44,46 @@ export const dataOf = ({ data, dated, dates }: StoredJob): unknown =>
  * `data`, and does not turn strings back into Dates. `data` therefore omits Date defaults, which
  * that worker's `z.date()` would reject.
  */
-export function encode(
+export function encodeJobData(
   value: unknown,
   schema: Schema<unknown> | undefined,
   place: Place,
-): { readonly members: string; readonly unstored: Storable['unstored'] } {
-  const withItsDates = (start: string, { json, dates, unstored }: Storable) => ({
+): { readonly members: string; readonly unstored: StorableValue['unstored'] } {
+  const withItsDates = (start: string, { json, dates, unstored }: StorableValue) => ({
     members: `${start}:${json},"dates":${JSON.stringify(dates)}`,
     unstored,
   })
-  let plain: Storable
+  let plain: StorableValue
   try {
-    plain = storableOf(value, schema, false, place)
+    plain = toStorableValue(value, schema, false, place)
   } catch {
-    return withItsDates('"data"', storableOf(value, schema, true, place))
+    return withItsDates('"data"', toStorableValue(value, schema, true, place))
   }
   const { json, unstored } = plain
   if (unstored?.length && Buffer.byteLength(json) <= DATED_BYTES_MAX) {
-    const dated = storableOf(copyOf(plain), schema, true, place)
+    const dated = toStorableValue(deserialize(plain), schema, true, place)
     if (dated.dates.length > 0) return withItsDates(`"data":${json},"dated"`, dated)
   }
   return { members: `"data":${json}`, unstored }
 }
 
 /** Serializes a job. `due` must be the first property (timers.ts). */
-export const textOf = ({ due, ...rest }: StoredJob): string => JSON.stringify({ due, ...rest })
+export const serializeJob = ({ due, ...rest }: StoredJob): string =>
+  JSON.stringify({ due, ...rest })
 
 /** Returns the job's claim token, or that of the running job that it replaced. */
-export const holderOf = ({ claim, behind }: StoredJob): string | undefined => claim ?? behind?.claim
+export const claimTokenOf = ({ claim, behind }: StoredJob): string | undefined =>
+  claim ?? behind?.claim
 
 /** Returns the key that marks a claimed job as running. Running jobs are counted by these keys. */
 export function runningMarkOf(path: string, text: string | undefined): string | undefined {
   if (!text?.startsWith('{"due":') || !text.includes('"claim":')) return undefined
-  const { claim, due } = jobOf(text)
-  return claim === undefined ? undefined : `${runningOf(queueOf(path))}/${due}/${path}`
+  const { claim, due } = parseJob(text)
+  return claim === undefined ? undefined : `${runningFolderOf(queueOf(path))}/${due}/${path}`
 }
 
 /** Returns the job with its claim extended until this time. */
-export function renewed(job: StoredJob, time: number): StoredJob {
+export function extendClaim(job: StoredJob, time: number): StoredJob {
   const until = dateOf(time)
   if (job.behind === undefined) return { ...job, due: until }
   return { ...job, due: later(until, job.behind.at), behind: { ...job.behind, until } }
@@ -91,12 +93,12 @@ export function renewed(job: StoredJob, time: number): StoredJob {
  * Returns a new job's value. If it replaces a running job, it is delayed until the old job's
  * handler ends or loses its claim.
  */
-export function replacing(before: string | undefined, text: string): string {
+export function delayBehindRunningJob(before: string | undefined, text: string): string {
   if (!before?.includes('"claim":')) return text
-  const [old, job] = [jobOf(before), jobOf(text)]
-  const [claim, until, at] = [holderOf(old), old.behind?.until ?? old.due, job.due]
+  const [old, job] = [parseJob(before), parseJob(text)]
+  const [claim, until, at] = [claimTokenOf(old), old.behind?.until ?? old.due, job.due]
   if (claim === undefined || until === undefined || at === undefined) return text
-  return textOf({ ...job, due: later(until, at), behind: { claim, until, at } })
+  return serializeJob({ ...job, due: later(until, at), behind: { claim, until, at } })
 }
 
 const later = (a: string, b: string): string => (a > b ? a : b)

@@ -44,13 +44,14 @@ export function serialize(
 }
 
 /** Returns the path to the first field that JSON would change, or [] if the value is too large. */
-export function pathOfFlaw(value: unknown): readonly Step[] {
+export function pathOfNonJsonValue(value: unknown): readonly Step[] {
   const walk: Walk = { bytesLeft: ROW_BYTES_MAX, steps: [], dates: [] }
   flawOf(value, walk)
   return walk.bytesLeft < 0 ? [] : walk.steps
 }
 
-export const copyOf = ({ json, dates }: Serialized): unknown => withDates(JSON.parse(json), dates)
+export const deserialize = ({ json, dates }: Serialized): unknown =>
+  withDates(JSON.parse(json), dates)
 
 /**
  * Turns the strings at the paths in `dates` back into Dates, in place. It skips a path that holds

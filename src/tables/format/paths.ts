@@ -14,14 +14,14 @@ export const CATALOG = `${INDEXES}/all`
 export const FENCE = `${INDEXES}/fence`
 export const EXPIRY = '~expiry'
 export const ONCE = '~once'
-export const TURNS = '~turns'
+export const TICKETS = '~turns'
 export const WRITERS = '~writers'
 export const CRONS = '~crons'
 /** A valid name of a table, queue or cron job. */
 export const NAME = /^[\w-]{1,64}$/
-export const dueOf = (queue: string): string => `${queue}~due`
-export const runningOf = (queue: string): string => `${queue}~running`
-export const deadOf = (queue: string): string => `${queue}~dead`
+export const dueFolderOf = (queue: string): string => `${queue}~due`
+export const runningFolderOf = (queue: string): string => `${queue}~running`
+export const deadFolderOf = (queue: string): string => `${queue}~dead`
 /** The key that each deletion in a table rewrites, as range comparisons cannot see deleted keys. */
 export const deletionMarkOf = (folder: string): string => `${folder}~deleted`
 export const folderOf = (path: string): string => path.slice(0, path.indexOf('/'))
@@ -29,7 +29,7 @@ export const folderOf = (path: string): string => path.slice(0, path.indexOf('/'
 export const queueOf = (path: string): string =>
   folderOf(path) === CRONS ? `${path.slice(CRONS.length + 1)}~cron` : folderOf(path)
 export const deadPathOf = (path: string): string =>
-  deadOf(folderOf(path)) + path.slice(path.indexOf('/'))
+  deadFolderOf(folderOf(path)) + path.slice(path.indexOf('/'))
 
 const KEY_BYTES_MAX = 2_048
 const PLAIN = /^[&-~]*$/
@@ -72,7 +72,7 @@ export function pathOf(table: string, key: Key): string {
 }
 
 /** Decodes a path into its table and key, even if `pathOf` could not have produced it. */
-export function placeOf(path: string): Place & { readonly key: Key } {
+export function tableAndKeyOf(path: string): Place & { readonly key: Key } {
   const table = folderOf(path)
   const text = Buffer.from(path.slice(table.length + 1), 'latin1').toString()
   const isTuple = /#|!$/.test(text)
@@ -84,24 +84,26 @@ export function placeOf(path: string): Place & { readonly key: Key } {
 export function keyOf(path: string): Key {
   const text = path.slice(path.indexOf('/') + 1)
   if (isPlain(text)) return text
-  const { key } = placeOf(path)
+  const { key } = tableAndKeyOf(path)
   if (pathOf(folderOf(path), key) === path) return key
   throw new TablesError('Invalid', 'another tool has stored this key unescaped', {
-    ...placeOf(path),
+    ...tableAndKeyOf(path),
     isStored: true,
   })
 }
 
 export function spanOf(table: string, options: ListOptions<Key>): Span {
   const { prefix = '', after, reverse } = options
-  const span = bounded(spanOfPrefix(table, prefix), options, (bound) =>
+  const span = narrowSpan(spanOfPrefix(table, prefix), options, (bound) =>
     spanOfPrefix(table, Array.isArray(bound) ? bound : [bound as string | number]),
   )
-  return after === undefined || after === null ? span : beyond(span, pathOf(table, after), reverse)
+  return after === undefined || after === null
+    ? span
+    : spanAfter(span, pathOf(table, after), reverse)
 }
 
 /** Narrows a key range by a query's bounds. `of` returns the keys that one bound covers. */
-export function bounded<B>(span: Span, range: Range<B>, of: (bound: B) => Span) {
+export function narrowSpan<B>(span: Span, range: Range<B>, of: (bound: B) => Span) {
   const { equals, gt, gte, lt, lte } = range
   let { from, to } = span
   if (equals !== undefined) [from, to] = [later(from, of(equals).from), earlier(to, of(equals).to)]
@@ -113,7 +115,7 @@ export function bounded<B>(span: Span, range: Range<B>, of: (bound: B) => Span) 
 }
 
 /** Returns the rest of a key range after a page whose last key is `last`. */
-export function beyond({ from, to }: Span, last: string, reverse = false): Span {
+export function spanAfter({ from, to }: Span, last: string, reverse = false): Span {
   return reverse ? { from, to: earlier(to, last) } : { from: later(from, successorOf(last)), to }
 }
 

@@ -11,21 +11,21 @@ import { dateOf } from './timers.js'
 
 const YEAR_MS = 365 * 86_400_000
 
-export interface Pattern {
+export interface CronPatternInZone {
   readonly pattern: string
   readonly timezone: string
 }
 
-export interface Plan extends Pattern {
+export interface CronSchedule extends CronPatternInZone {
   /** The scheduled time of the last run that started. */
   readonly last?: string | undefined
   /** The next scheduled time after `last`, if there is one. */
   readonly next?: string | undefined
 }
 
-export const planOf = ({ data }: StoredJob): Plan => Object(data)
+export const cronScheduleOf = ({ data }: StoredJob): CronSchedule => Object(data)
 
-export function checkPattern(name: string, { pattern, timezone }: Pattern): void {
+export function checkPattern(name: string, { pattern, timezone }: CronPatternInZone): void {
   const invalid = (message: string) =>
     new TablesError('Invalid', message, { table: CRONS, key: name })
   try {
@@ -40,16 +40,21 @@ export function checkPattern(name: string, { pattern, timezone }: Pattern): void
   } catch {
     throw invalid(`the time zone ${inspect(timezone)} is unknown: use a name like Europe/Paris`)
   }
-  if (firstAfter({ pattern, timezone }, 0) === undefined)
+  if (nextCronTime({ pattern, timezone }, 0) === undefined)
     throw invalid(`the pattern ${inspect(pattern)} matches no date`)
 }
 
 /** Returns the cron job with a new pattern from `time` on. A run that is due or started is kept. */
-export function replanned(job: StoredJob, pattern: Pattern, time: number, now: number): StoredJob {
-  const { last, next: before } = planOf(job)
+export function withCronPattern(
+  job: StoredJob,
+  pattern: CronPatternInZone,
+  time: number,
+  now: number,
+): StoredJob {
+  const { last, next: before } = cronScheduleOf(job)
   // Never schedule before the last run, which an instance with a faster clock may have started.
   const from = Math.max(time, Date.parse(last ?? '') || 0)
-  const next = before !== undefined && before <= dateOf(now) ? before : firstAfter(pattern, from)
+  const next = before !== undefined && before <= dateOf(now) ? before : nextCronTime(pattern, from)
   const data = { ...pattern, last, next }
   if (job.attempts === undefined) return { due: next, data }
   const isInTheWay = job.claim === undefined && next !== undefined && next < (job.due ?? '')
@@ -57,24 +62,27 @@ export function replanned(job: StoredJob, pattern: Pattern, time: number, now: n
 }
 
 /** Advances a cron job's schedule when a run starts. One run covers all missed times. */
-export function begun(path: string, job: StoredJob, now: number): StoredJob {
+export function advanceCronSchedule(path: string, job: StoredJob, now: number): StoredJob {
   if (!isCron(path) || job.attempts !== undefined) return job
-  const { pattern, timezone, next: first = '' } = planOf(job)
+  const { pattern, timezone, next: first = '' } = cronScheduleOf(job)
   // Croner searches backwards from one second before the given time.
   const [latest] = new Cron(pattern, { timezone }).previousRuns(1, new Date(now + 1_000))
   const time = Math.max(Date.parse(first), latest?.getTime() ?? 0)
-  const next = firstAfter({ pattern, timezone }, time)
+  const next = nextCronTime({ pattern, timezone }, time)
   return { ...job, data: { pattern, timezone, last: dateOf(time), next } }
 }
 
 /** Returns the successor of a completed job: the next run for a cron job, otherwise undefined. */
 export function nextRunOf(path: string, job: StoredJob): StoredJob | undefined {
-  return isCron(path) ? { due: planOf(job).next, data: job.data } : undefined
+  return isCron(path) ? { due: cronScheduleOf(job).next, data: job.data } : undefined
 }
 
 const isCron = (path: string): boolean => folderOf(path) === CRONS
 
-export function firstAfter({ pattern, timezone }: Pattern, time: number): string | undefined {
+export function nextCronTime(
+  { pattern, timezone }: CronPatternInZone,
+  time: number,
+): string | undefined {
   const cron = new Cron(pattern, { timezone })
   const found = cron.nextRun(new Date(time))
   if (found === null) return undefined

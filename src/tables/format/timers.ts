@@ -2,7 +2,7 @@
  * Times in the stored format. The value of a job or an expiring row begins with its time. A timer
  * is a key `FOLDER/TIME/PATH`, so that a range read finds everything that is due.
  */
-import { dueOf, EXPIRY, queueOf, type Span, startingWith } from './paths.js'
+import { dueFolderOf, EXPIRY, queueOf, type Span, startingWith } from './paths.js'
 
 /** The end of the year 9999. Later ISO dates begin with `+`, and would sort first. */
 const TIME_MAX = 253_402_300_799_999
@@ -17,7 +17,7 @@ export function expiryOf(text: string | undefined): string | undefined {
   return text?.startsWith('{"expires"') ? TIMED.exec(text)?.[2] : undefined
 }
 
-export function isOverdue(text: string | undefined, now: number): boolean {
+export function isExpired(text: string | undefined, now: number): boolean {
   const date = expiryOf(text)
   return date !== undefined && Date.parse(date) <= now
 }
@@ -26,7 +26,7 @@ export function isOverdue(text: string | undefined, now: number): boolean {
 export function timerOf(path: string, text: string | undefined): string | undefined {
   const [, field, date] = TIMED.exec(text ?? '') ?? []
   if (field === undefined) return undefined
-  return `${field === 'due' ? dueOf(queueOf(path)) : EXPIRY}/${date}/${path}`
+  return `${field === 'due' ? dueFolderOf(queueOf(path)) : EXPIRY}/${date}/${path}`
 }
 
 export function dueTimers(folder: string, now: number): Span {

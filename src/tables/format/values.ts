@@ -2,16 +2,23 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Schema } from '../api/api.js'
 import { messageOf, type Place, TablesError } from '../api/errors.js'
-import { type Settled, settled } from './defaults.js'
-import { copyOf, fieldOf, isPlainObject, type Serialized, serialize, withDates } from './json.js'
+import { type InputWithDefaults, withStoredDefaults } from './defaults.js'
+import {
+  deserialize,
+  fieldOf,
+  isPlainObject,
+  type Serialized,
+  serialize,
+  withDates,
+} from './json.js'
 
 /** A validated value in the form in which it is stored. */
-export interface Storable extends Serialized {
+export interface StorableValue extends Serialized {
   /** The schema's input is stored, because its output would not read back unchanged. */
   readonly isInput?: true
   /** The top-level fields of a stored input that have a different value when read. */
   readonly changed?: readonly string[]
-  readonly unstored?: Settled['unstored']
+  readonly unstored?: InputWithDefaults['unstored']
   /** The schema's output equals its input. */
   readonly isAsGiven?: true
 }
@@ -20,19 +27,19 @@ export interface Storable extends Serialized {
  * Validates a value, and returns what to store. It prefers the schema's output to its input,
  * because the output has fixed values for random defaults and omits unknown fields.
  */
-export function storableOf(
+export function toStorableValue(
   value: unknown,
   schema: Schema<unknown> | undefined,
   allowsDates: boolean,
   place: Place,
-): Storable {
+): StorableValue {
   const input = serialize(value, allowsDates, place)
   const isStorable = !(input instanceof TablesError)
   if (schema === undefined) {
     if (!isStorable) throw input
     return input
   }
-  const result = validate(isStorable ? copyOf(input) : value, schema, place)
+  const result = validate(isStorable ? deserialize(input) : value, schema, place)
   const output = serialize(result, allowsDates, place)
   if (!(output instanceof TablesError)) {
     if (isStorable && isSame(input, output))
@@ -40,8 +47,13 @@ export function storableOf(
     if (readsAs(output, output, schema)) return output
   }
   if (!isStorable) throw input
-  const stored = settled(input, result, (one) => outputOf(one, schema), allowsDates)
-  const changed = isPlainObject(result) ? changedFields(Object(copyOf(stored)), result) : []
+  const stored = withStoredDefaults(
+    input,
+    result,
+    (one) => schemaOutputOf(one, schema),
+    allowsDates,
+  )
+  const changed = isPlainObject(result) ? changedFields(Object(deserialize(stored)), result) : []
   return { ...stored, isInput: true, changed }
 }
 
@@ -53,11 +65,11 @@ function changedFields(row: object, read: object): string[] {
 
 /** True if reading `stored` through the schema returns `wanted`. */
 function readsAs(stored: Serialized, wanted: Serialized, schema: Schema<unknown>): boolean {
-  const read = serialize(outputOf(copyOf(stored), schema), true, {})
+  const read = serialize(schemaOutputOf(deserialize(stored), schema), true, {})
   return !(read instanceof TablesError) && isSame(read, wanted)
 }
 
-export interface Outcome {
+export interface SchemaResult {
   /** Undefined if the schema rejects the value. */
   readonly output: unknown
   /** The path of each issue. It is empty if the issue concerns the whole value. */
@@ -65,7 +77,7 @@ export interface Outcome {
 }
 
 /** Runs the schema. Unlike `validate`, it creates no costly Error if the value is rejected. */
-export function outcomeOf(value: unknown, schema: Schema<unknown>): Outcome {
+export function runSchema(value: unknown, schema: Schema<unknown>): SchemaResult {
   try {
     const result = schema['~standard'].validate(value)
     if ('then' in result) result.catch(() => {})
@@ -81,16 +93,16 @@ export function outcomeOf(value: unknown, schema: Schema<unknown>): Outcome {
 }
 
 /** Returns undefined if the schema rejects the value. */
-export const outputOf = (value: unknown, schema: Schema<unknown>): unknown =>
-  outcomeOf(value, schema).output
+export const schemaOutputOf = (value: unknown, schema: Schema<unknown>): unknown =>
+  runSchema(value, schema).output
 
 function isSame(a: Serialized, b: Serialized): boolean {
   if (a.json === b.json && a.dates.length + b.dates.length === 0) return true
-  return a.json.length === b.json.length && isDeepStrictEqual(copyOf(a), copyOf(b))
+  return a.json.length === b.json.length && isDeepStrictEqual(deserialize(a), deserialize(b))
 }
 
 /** Parses a stored value into its properties. Invalid JSON from another tool has none. */
-export function membersOf(text: string | undefined): Readonly<Record<string, unknown>> {
+export function parseStoredValue(text: string | undefined): Readonly<Record<string, unknown>> {
   try {
     return Object(JSON.parse(text ?? '{}'))
   } catch {
@@ -104,7 +116,7 @@ export function decode(
   schema: Schema<unknown> | undefined,
   place: Place,
 ): unknown {
-  const members = membersOf(text)
+  const members = parseStoredValue(text)
   const value = withDates(members.dated ?? members[member], members.dates)
   if (value === undefined)
     throw new TablesError('Invalid', `the stored value is not JSON like {"${member}":...}`, {

@@ -5,19 +5,19 @@
  */
 import { createHash } from 'node:crypto'
 import type { RewriteReport } from '../api/rewrite-api.js'
-import type { Definition } from '../format/catalog.js'
-import { storedEntryOf, valuesOf } from '../format/entries.js'
-import { placeOf } from '../format/paths.js'
-import { membersOf } from '../format/values.js'
+import type { IndexDefinition } from '../format/catalog.js'
+import { indexEntryIfValid, indexedValuesOf } from '../format/entries.js'
+import { tableAndKeyOf } from '../format/paths.js'
+import { parseStoredValue } from '../format/values.js'
 
 type Pairs = RewriteReport['first']['duplicates']
 
 export class DuplicateSearch {
-  readonly #indexes: readonly Definition[]
+  readonly #indexes: readonly IndexDefinition[]
   #hashes = new BigUint64Array(64)
   #length = 0
 
-  constructor(indexes: readonly Definition[]) {
+  constructor(indexes: readonly IndexDefinition[]) {
     this.#indexes = indexes.filter(({ unique }) => unique)
   }
 
@@ -50,7 +50,8 @@ export class DuplicateSearch {
         for (const { hash, index } of this.#hashesOf(path, text)) {
           const other = holders.get(hash)
           if (other === null) holders.set(hash, path)
-          if (other) pairs.push({ key: placeOf(path).key, otherKey: placeOf(other).key, index })
+          if (other)
+            pairs.push({ key: tableAndKeyOf(path).key, otherKey: tableAndKeyOf(other).key, index })
           if (pairs.length === Math.min(count, pairsMax)) return { count, pairs }
         }
     return { count, pairs }
@@ -58,9 +59,9 @@ export class DuplicateSearch {
 
   #hashesOf(path: string, text: string | undefined): { hash: bigint; index: string }[] {
     return this.#indexes.flatMap((index) => {
-      const entry = storedEntryOf(index, path, membersOf(text))
+      const entry = indexEntryIfValid(index, path, parseStoredValue(text))
       if (entry === undefined) return []
-      const digest = createHash('sha256').update(valuesOf(index, entry)).digest()
+      const digest = createHash('sha256').update(indexedValuesOf(index, entry)).digest()
       return { hash: digest.readBigUInt64BE(), index: index.name }
     })
   }

@@ -8,26 +8,26 @@ import type { StoredIndex } from '../api/index-api.js'
 import type { Run } from '../commit/run.js'
 import type { Batch } from '../engine/batches.js'
 import { writeCatalog } from '../engine/stored-catalog.js'
-import { type Definition, isNamed, type Named } from '../format/catalog.js'
+import { type IndexDefinition, type IndexId, isSameIndex } from '../format/catalog.js'
 import {
   duplicateError,
-  entriesOf,
-  entryOf,
+  indexEntryIfValid,
+  indexEntryOf,
+  indexedValuesOf,
+  indexFolderOf,
   rowPathOf,
-  storedEntryOf,
-  valuesOf,
 } from '../format/entries.js'
 import { deletionMarkOf, folderOf, INDEXES, startingWith, successorOf } from '../format/paths.js'
-import { membersOf } from '../format/values.js'
+import { parseStoredValue } from '../format/values.js'
 import type { Budget } from '../store/budget.js'
-import { type Entry, nested } from '../store/store.js'
+import { type Entry, nestedTxn } from '../store/store.js'
 
 /** Index entries have no value, so a batch of entries is this many times as long as one of rows. */
 const ENTRIES_PER_ROW = 4
 
-export const progressOf = ({ table, name }: Named): string => `${INDEXES}/${table}/${name}`
+export const progressPathOf = ({ table, name }: IndexId): string => `${INDEXES}/${table}/${name}`
 
-export interface Advance {
+export interface IndexBuildStep {
   /** The new stored cursor, or undefined if the work is complete. */
   readonly progress: string | undefined
   /** Rows that cannot be indexed, and duplicates. */
@@ -40,26 +40,26 @@ interface Step {
   readonly findings: Error[]
 }
 
-export async function advance(
+export async function advanceIndexBuild(
   run: Run,
   all: readonly StoredIndex[],
   index: StoredIndex,
   text: string | undefined,
   batch: Batch,
-): Promise<Advance> {
+): Promise<IndexBuildStep> {
   const isDropped = index.state === 'dropping'
-  const first = `${isDropped ? entriesOf(index) : index.table}/`
-  const { from = first } = membersOf(text) as { from?: string }
+  const first = `${isDropped ? indexFolderOf(index) : index.table}/`
+  const { from = first } = parseStoredValue(text) as { from?: string }
   const findings: Error[] = []
   const step = isDropped ? remove : folderOf(from) === index.table ? fill : check
   const next = await step(run, index, { from, batch, findings })
   const progress = next === null ? undefined : JSON.stringify(next)
-  run.set(progressOf(index), progress)
+  run.set(progressPathOf(index), progress)
   if (next === null) {
     const done: StoredIndex[] = isDropped ? [] : [{ ...index, state: 'ready' }]
     writeCatalog(
       run,
-      all.flatMap((one) => (isNamed(one, index) ? done : one)),
+      all.flatMap((one) => (isSameIndex(one, index) ? done : one)),
     )
   }
   return { progress, findings }
@@ -71,18 +71,18 @@ async function fill(run: Run, index: StoredIndex, { from, batch, findings }: Ste
   const rows = await listFrom(run, from, batch.limit, batch.budget)
   batch.take(rows.map(({ path, text }) => [path, text]))
   for (const { path, text, revision } of rows) {
-    const entry = entryOf(index, path, membersOf(text))
+    const entry = indexEntryOf(index, path, parseStoredValue(text))
     if (entry instanceof TablesError) findings.push(entry)
     if (typeof entry !== 'string') continue
     const isUnchanged = compare.modRevision(store.keyOf(path), '=', revision)
-    const put = nested({ compare: [isUnchanged], success: [store.set(entry, '')] })
+    const put = nestedTxn({ compare: [isUnchanged], success: [store.set(entry, '')] })
     if (!run.addOperation(entry, put)) return { from: path }
     run.needsSpace = true
   }
   const last = batch.isLast(rows.length) ? undefined : rows.at(-1)
   if (last !== undefined) return { from: successorOf(last.path) }
   const isChecked = index.unique || index.state === 'mending'
-  return isChecked ? { from: `${entriesOf(index)}/` } : null
+  return isChecked ? { from: `${indexFolderOf(index)}/` } : null
 }
 
 async function check(run: Run, index: StoredIndex, { from, batch, findings }: Step) {
@@ -105,7 +105,7 @@ async function check(run: Run, index: StoredIndex, { from, batch, findings }: St
 
 async function remove(run: Run, index: StoredIndex, { from, batch }: Step) {
   const { store } = run.snapshot
-  const [folder, limit] = [entriesOf(index), batch.limit * ENTRIES_PER_ROW]
+  const [folder, limit] = [indexFolderOf(index), batch.limit * ENTRIES_PER_ROW]
   const listed = await listFrom(run, from, limit, batch.budget)
   const last = batch.budget.isSpent ? listed.at(-1) : listed[limit - 1]
   const to = last === undefined ? startingWith(`${folder}/`).to : successorOf(last.path)
@@ -132,7 +132,7 @@ function listFrom(
  */
 export async function compareWithRows(
   run: Run,
-  index: Definition,
+  index: IndexDefinition,
   batch: Batch,
   repeated: readonly string[],
   further: readonly string[],
@@ -143,17 +143,22 @@ export async function compareWithRows(
     batch.fetch(run, pathsOf(further)),
   ])
   const right = new Set(
-    [...first, ...found].map((row) => row && storedEntryOf(index, row.path, membersOf(row.text))),
+    [...first, ...found].map(
+      (row) => row && indexEntryIfValid(index, row.path, parseStoredValue(row.text)),
+    ),
   )
   const entries = [...repeated, ...further.slice(0, found.length)]
   return { entries, stale: new Set(entries.filter((entry) => !right.has(entry))) }
 }
 
 /** Returns the pairs of adjacent entries that have the same values. */
-export function duplicatesAmong(index: Definition, entries: readonly string[]): [string, string][] {
+export function duplicatesAmong(
+  index: IndexDefinition,
+  entries: readonly string[],
+): [string, string][] {
   if (!index.unique) return []
   return entries.flatMap((entry, at): [string, string][] => {
     const next = entries[at + 1]
-    return next?.startsWith(valuesOf(index, entry)) ? [[entry, next]] : []
+    return next?.startsWith(indexedValuesOf(index, entry)) ? [[entry, next]] : []
   })
 }

@@ -7,12 +7,12 @@ import { type Batch, inBatches, type Rows } from '../engine/batches.js'
 import type { Engine } from '../engine/engine.js'
 import { readCatalog, writeCatalog } from '../engine/stored-catalog.js'
 import type { Transaction } from '../engine/transaction.js'
-import { indexError, isNamed, type Named } from '../format/catalog.js'
-import { entriesOf, entryOf, rowKeyOf } from '../format/entries.js'
-import { placeOf, startingWith } from '../format/paths.js'
-import { membersOf } from '../format/values.js'
+import { type IndexId, indexError, isSameIndex } from '../format/catalog.js'
+import { indexEntryOf, indexFolderOf, rowKeyOf } from '../format/entries.js'
+import { startingWith, tableAndKeyOf } from '../format/paths.js'
+import { parseStoredValue } from '../format/values.js'
 import { compareWithRows, duplicatesAmong } from './filling.js'
-import { restart } from './keeper.js'
+import { restartIndexBuild } from './keeper.js'
 import { isOutdated } from './outdated.js'
 
 const FINDINGS_MAX = 100
@@ -26,21 +26,21 @@ export async function listIndexes(engine: Engine, options?: CallOptions) {
  * Sets an index's state, and waits until the resulting work is done. Returns false if the index
  * does not exist.
  */
-export async function goThrough(
+export async function setIndexStateAndWait(
   engine: Engine,
-  named: Named,
+  named: IndexId,
   state: 'dropping' | 'mending',
   options: CallOptions = {},
 ): Promise<boolean> {
   const begin = async (run: Run): Promise<boolean> => {
     const all = (await readCatalog(run)) ?? []
-    const index = all.find((one) => isNamed(one, named))
+    const index = all.find((one) => isSameIndex(one, named))
     if (index === undefined || index.state === 'dropping') return index !== undefined
-    writeCatalog(run, all.with(all.indexOf(index), restart(run, index, state)))
+    writeCatalog(run, all.with(all.indexOf(index), restartIndexBuild(run, index, state)))
     return true
   }
   if (!(await engine.write(({ run }) => begin(run), options, 'indexes'))) return false
-  const isInState = (one: StoredIndex) => isNamed(one, named) && one.state === state
+  const isInState = (one: StoredIndex) => isSameIndex(one, named) && one.state === state
   for (let waits = 0; (await listIndexes(engine, options)).some(isInState); waits++)
     await engine.waitForIndex(waits)
   return true
@@ -49,13 +49,13 @@ export async function goThrough(
 /** Checks rows against index entries and vice versa. Each batch is read at its own revision. */
 export async function verifyIndex(
   engine: Engine,
-  { schema, ...named }: Named & { readonly schema?: Schema<unknown> | undefined },
+  { schema, ...named }: IndexId & { readonly schema?: Schema<unknown> | undefined },
   options: VerifyOptions = {},
   onProgress?: (rowsAndEntries: number) => void,
 ): Promise<IndexReport> {
   const { signal, timeoutMs } = options
   const require = (all: readonly StoredIndex[] | null): StoredIndex => {
-    const index = all?.find((one) => isNamed(one, named) && one.state !== 'dropping')
+    const index = all?.find((one) => isSameIndex(one, named) && one.state !== 'dropping')
     if (index === undefined) throw indexError('Invalid', named, 'is not in the store')
     return index
   }
@@ -89,7 +89,7 @@ export async function verifyIndex(
   }
 
   await scan(named.table, async (run, index, rows) => {
-    const entries = rows.map(([path, text]) => entryOf(index, path, membersOf(text)))
+    const entries = rows.map(([path, text]) => indexEntryOf(index, path, parseStoredValue(text)))
     const wanted = entries.filter((entry) => typeof entry === 'string')
     const stored = await run.allBefore(wanted)
     const missing = wanted.filter((_, at) => stored[at] === undefined)
@@ -98,7 +98,7 @@ export async function verifyIndex(
     for (const [path, text] of rows) {
       if (schema === undefined || !isOutdated(index, text, schema)) continue
       report.outdated ??= []
-      note(report.outdated, [placeOf(path).key])
+      note(report.outdated, [tableAndKeyOf(path).key])
     }
     note(
       report.missing,
@@ -106,11 +106,11 @@ export async function verifyIndex(
     )
     note(
       report.unindexable,
-      refused.map(([path]) => placeOf(path).key),
+      refused.map(([path]) => tableAndKeyOf(path).key),
     )
   })
   let last: string[] = []
-  await scan(entriesOf(named), async (run, index, listed, batch) => {
+  await scan(indexFolderOf(named), async (run, index, listed, batch) => {
     // The previous batch's last entry counts only if it still matches its row.
     const further = listed.map(([entry]) => entry)
     const { entries, stale } = await compareWithRows(run, index, batch, last, further)
@@ -122,6 +122,6 @@ export async function verifyIndex(
     last = kept.slice(-1)
   })
   if (options.repair && report.missing.length + report.stale.length > 0)
-    await goThrough(engine, named, 'mending', options)
+    await setIndexStateAndWait(engine, named, 'mending', options)
   return report
 }

@@ -6,15 +6,20 @@
 import { hasKind, TablesError } from '../api/errors.js'
 import type { StoredIndex } from '../api/index-api.js'
 import type { Run } from '../commit/run.js'
-import { type Batch, Batches } from '../engine/batches.js'
+import { type Batch, BatchSizer } from '../engine/batches.js'
 import type { Engine } from '../engine/engine.js'
-import { checkFence, FENCE_CHECK_INTERVAL_MS, updateFence } from '../engine/fence.js'
+import { checkOldWriters, FENCE_CHECK_INTERVAL_MS, fenceOldWriters } from '../engine/fence.js'
 import { readCatalog, writeCatalog } from '../engine/stored-catalog.js'
-import { clashOf, type Definition, hasSpace, isNamed } from '../format/catalog.js'
+import {
+  canAddIndex,
+  definitionConflict,
+  type IndexDefinition,
+  isSameIndex,
+} from '../format/catalog.js'
 import { FORMAT } from '../format/paths.js'
 import type { Store } from '../store/store.js'
 import { pause, Sleeper } from '../store/waiting.js'
-import { type Advance, advance, progressOf } from './filling.js'
+import { advanceIndexBuild, type IndexBuildStep, progressPathOf } from './filling.js'
 
 /** The retry delay, and the minimum delay before rechecking another instance's progress. */
 const RETRY_MS = 1_000
@@ -26,24 +31,24 @@ const PROMPT_WAITS = 8
 /** The maximum number of problems reported per index. */
 const FINDINGS_MAX = 20
 
-export class Keeper {
+export class IndexMaintainer {
   /** Called once for each declared index that is found not to be ready. */
-  onUnready: (index: Definition) => void = () => {}
-  readonly #unready = new Set<Definition>()
+  onUnready: (index: IndexDefinition) => void = () => {}
+  readonly #unready = new Set<IndexDefinition>()
   /** True while the layout only serves a dry run, which adds no indexes. Undefined at first. */
   #isTrial: boolean | undefined
   /** True if a hot reload has opened the same tables from a newer copy of the module. */
   isReplaced = false
   /** The declared indexes that were dropped after a hot reload had replaced this instance. */
-  readonly abandoned = new Set<Definition>()
+  readonly abandoned = new Set<IndexDefinition>()
   readonly #engine: Engine
   readonly #sleeper = new Sleeper()
   /** The calls that wait for an index. */
   readonly #waiting = new Set<() => void>()
   readonly #reported = new Set<string>()
-  #declared: readonly Definition[] = []
+  #declared: readonly IndexDefinition[] = []
   /** The declared indexes that have been seen in the store. */
-  readonly #seen = new WeakSet<Definition>()
+  readonly #seen = new WeakSet<IndexDefinition>()
   /** The error of the last step, if it failed. */
   #failure: unknown
   /** The progress of the current index build, as this instance last wrote or read it. */
@@ -60,12 +65,12 @@ export class Keeper {
   }
 
   /** The indexes to add if the store lacks them. */
-  get wanted(): readonly Definition[] {
+  get wanted(): readonly IndexDefinition[] {
     return this.#isTrial ? [] : this.#declared.filter((index) => !this.abandoned.has(index))
   }
 
   /** Maintains the indexes in the background. Resolves when the tables are closed. */
-  async follow(declared: readonly Definition[]): Promise<void> {
+  async follow(declared: readonly IndexDefinition[]): Promise<void> {
     const engine = this.#engine
     const { closed } = engine
     this.#declared = declared
@@ -130,7 +135,7 @@ export class Keeper {
 
   async #work(): Promise<void> {
     const engine = this.#engine
-    for (const batches = new Batches(); ; ) {
+    for (const batches = new BatchSizer(); ; ) {
       const done = await batches.next((begin) =>
         engine.background('indexes', engine.closed, ({ run }) => this.#step(run, begin)),
       )
@@ -149,40 +154,41 @@ export class Keeper {
   async #step(
     run: Run,
     begin: (run: Run) => Batch,
-  ): Promise<Advance | { progress: string; findings: null } | null> {
+  ): Promise<IndexBuildStep | { progress: string; findings: null } | null> {
     const { stored, all, added, fence, isBreached, isDue, open } = await this.#look(run)
     run.isRace = true
     if (isDue) {
-      updateFence(run, fence, stored === null && !this.#wereEmpty)
+      fenceOldWriters(run, fence, stored === null && !this.#wereEmpty)
       if (stored === null) run.set(FORMAT.path, FORMAT.indexed)
       const kept = all.map((index) =>
-        isBreached && index.state !== 'dropping' ? restart(run, index, 'mending') : index,
+        isBreached && index.state !== 'dropping' ? restartIndexBuild(run, index, 'mending') : index,
       )
       if (isBreached || added.length > 0) writeCatalog(run, [...kept, ...added])
       return null
     }
     if (open === undefined) return null
-    const progress = await run.get(progressOf(open))
+    const progress = await run.get(progressPathOf(open))
     if (progress !== undefined && progress !== this.#progress) return { progress, findings: null }
-    return advance(run, all, open, progress, begin(run))
+    return advanceIndexBuild(run, all, open, progress, begin(run))
   }
 
   async #look(run: Run) {
     const [stored, fence] = await Promise.all([
       readCatalog(run),
-      checkFence(run, this.#engine.now()),
+      checkOldWriters(run, this.#engine.now()),
     ])
     const all = stored ?? []
     this.#abandonDropped(all)
     const added: StoredIndex[] = []
     for (const index of this.wanted) {
-      const same = all.find((one) => isNamed(one, index))
+      const same = all.find((one) => isSameIndex(one, index))
       if (same?.state !== 'ready' && !this.#unready.has(index)) {
         this.#unready.add(index)
         this.onUnready(index)
       }
-      if (same !== undefined) this.#reportOnce(clashOf(index, same))
-      else if (hasSpace([...all, ...added], index.table)) added.push({ ...index, state: 'filling' })
+      if (same !== undefined) this.#reportOnce(definitionConflict(index, same))
+      else if (canAddIndex([...all, ...added], index.table))
+        added.push({ ...index, state: 'filling' })
     }
     // 0.4.0 writers are harmless until the first index exists.
     const isBreached = stored !== null && fence.isBreached
@@ -200,8 +206,8 @@ export class Keeper {
    */
   #abandonDropped(all: readonly StoredIndex[]): void {
     for (const index of this.#declared) {
-      const same = all.find((one) => isNamed(one, index) && one.state !== 'dropping')
-      if (same !== undefined && clashOf(index, same) === null) this.#seen.add(index)
+      const same = all.find((one) => isSameIndex(one, index) && one.state !== 'dropping')
+      if (same !== undefined && definitionConflict(index, same) === null) this.#seen.add(index)
       else if (this.isReplaced && this.#seen.has(index)) this.abandoned.add(index)
     }
   }
@@ -216,7 +222,11 @@ export class Keeper {
 }
 
 /** Resets the index's stored progress, and returns the index with the new state. */
-export function restart(run: Run, index: StoredIndex, state: StoredIndex['state']): StoredIndex {
-  run.set(progressOf(index), undefined)
+export function restartIndexBuild(
+  run: Run,
+  index: StoredIndex,
+  state: StoredIndex['state'],
+): StoredIndex {
+  run.set(progressPathOf(index), undefined)
   return { ...index, state }
 }

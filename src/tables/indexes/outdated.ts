@@ -7,13 +7,13 @@ import { types } from 'node:util'
 import type { Schema } from '../api/api.js'
 import { inBatches } from '../engine/batches.js'
 import type { Engine } from '../engine/engine.js'
-import type { Definition } from '../format/catalog.js'
+import type { IndexDefinition } from '../format/catalog.js'
 import { fieldOf, isPlainObject, withDates } from '../format/json.js'
 import { startingWith } from '../format/paths.js'
-import { membersOf, outputOf } from '../format/values.js'
+import { parseStoredValue, schemaOutputOf } from '../format/values.js'
 
 /** Returns a string that is equal for two rows if they have the same indexed values. */
-export function placeIn({ on }: Definition, row: unknown): string {
+export function indexedValuesText({ on }: IndexDefinition, row: unknown): string {
   let place = ''
   for (const field of on) {
     const value = isPlainObject(row) ? fieldOf(row, field) : undefined
@@ -25,21 +25,21 @@ export function placeIn({ on }: Definition, row: unknown): string {
 }
 
 /** A row that the schema rejects does not count as outdated, because every read of it fails. */
-export function isOutdated(index: Definition, text: string, schema: Schema<unknown>): boolean {
-  const { row, dates } = membersOf(text)
-  const stored = placeIn(index, row)
-  const read = outputOf(withDates(row, dates), schema)
-  return isPlainObject(read) && placeIn(index, read) !== stored
+export function isOutdated(index: IndexDefinition, text: string, schema: Schema<unknown>): boolean {
+  const { row, dates } = parseStoredValue(text)
+  const stored = indexedValuesText(index, row)
+  const read = schemaOutputOf(withDates(row, dates), schema)
+  return isPlainObject(read) && indexedValuesText(index, read) !== stored
 }
 
-export const outdatedWarning = ({ table, name, on }: Definition): string =>
+export const outdatedWarning = ({ table, name, on }: IndexDefinition): string =>
   `the index ${name} of ${table} misses rows whose ${on.join(' or ')} the schema reads differently from how ` +
   `it is stored. Run db.rewrite('${table}') when all instances have this schema`
 
 /** Scans the table in the background until it finds an outdated row. */
 export async function hasOutdated(
   engine: Engine,
-  index: Definition,
+  index: IndexDefinition,
   schema: Schema<unknown>,
 ): Promise<boolean> {
   const batches = inBatches(startingWith(`${index.table}/`), {

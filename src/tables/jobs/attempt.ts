@@ -8,18 +8,25 @@ import { hasKind, TablesError } from '../api/errors.js'
 import { CONFLICT } from '../commit/commit-queue.js'
 import type { Engine } from '../engine/engine.js'
 import type { Change, Transaction } from '../engine/transaction.js'
-import { holderOf, jobOf, payloadOf, renewed, type StoredJob, textOf } from '../format/jobs.js'
-import { deadPathOf, placeOf } from '../format/paths.js'
+import {
+  claimTokenOf,
+  extendClaim,
+  parseJob,
+  payloadOf,
+  type StoredJob,
+  serializeJob,
+} from '../format/jobs.js'
+import { deadPathOf, tableAndKeyOf } from '../format/paths.js'
 import { nextRunOf } from '../format/plan.js'
 import { dateOf } from '../format/timers.js'
 import { isFull } from '../store/store.js'
 import { pause } from '../store/waiting.js'
 import {
-  end,
-  errorOf,
+  completeJob,
   isPermanent,
   markDead,
   retryDelayMs,
+  shortMessageOf,
   stackOf,
   type WorkerConfig,
 } from './failures.js'
@@ -27,13 +34,13 @@ import {
 /** How often `finish` may rerun its function after conflicts. It has no deadline to stop it. */
 const FINISH_RUNS_MAX = 100
 
-export type Handler = (
+export type JobHandler = (
   text: string,
   job: Omit<Job<unknown>, 'finish'>,
   finish: (change: Change) => Promise<void>,
 ) => unknown
 
-export interface Claim {
+export interface JobClaim {
   readonly path: string
   /** The job's stored value after it was claimed. */
   readonly text: string
@@ -46,9 +53,9 @@ export interface Claim {
   readonly lost: number
 }
 
-export class Attempt {
+export class JobAttempt {
   readonly #engine: Engine
-  readonly #claim: Claim
+  readonly #claim: JobClaim
   readonly #config: WorkerConfig
   readonly #abort = new AbortController()
   #until: number
@@ -67,7 +74,7 @@ export class Attempt {
   /** The job was completed, or the loss of its claim was already handled. */
   #isAccountedFor = false
 
-  constructor(engine: Engine, claim: Claim, config: WorkerConfig) {
+  constructor(engine: Engine, claim: JobClaim, config: WorkerConfig) {
     this.#engine = engine
     this.#claim = claim
     this.#config = config
@@ -78,7 +85,7 @@ export class Attempt {
    * Runs the handler, then records the outcome. `claimsNext` returns whether to commit the job's
    * completion together with the claims of the worker's next jobs.
    */
-  async run(handler: Handler, claimsNext: () => boolean): Promise<void> {
+  async run(handler: JobHandler, claimsNext: () => boolean): Promise<void> {
     const { signal } = this.#abort
     try {
       // Renew the claim first if it is half expired: its response may have been delayed.
@@ -109,9 +116,9 @@ export class Attempt {
     if (!this.#isHandling || this.#config.attempts === 1) return
     const { path, token, attempt } = this.#claim
     this.#write(async (transaction) => {
-      const job = jobOf(await transaction.get(path))
+      const job = parseJob(await transaction.get(path))
       if (job.claim === token)
-        transaction.set(path, textOf({ ...job, attempts: attempt - 1, cutOff: true }))
+        transaction.set(path, serializeJob({ ...job, attempts: attempt - 1, cutOff: true }))
     }).catch(this.#engine.report)
   }
 
@@ -119,14 +126,14 @@ export class Attempt {
     return this.#until - this.#engine.now()
   }
 
-  async #handle(handler: Handler): Promise<void> {
+  async #handle(handler: JobHandler): Promise<void> {
     const { path, text, attempt } = this.#claim
     const reveal = (): AbortSignal => {
       this.#hasUsedSignal = true
       return this.#abort.signal
     }
     const job = {
-      id: String(placeOf(path).key),
+      id: String(tableAndKeyOf(path).key),
       attempt,
       get signal() {
         return reveal()
@@ -172,12 +179,13 @@ export class Attempt {
     this.#isRenewing = true
     try {
       const { job, until } = await this.#write(async (transaction) => {
-        const job = jobOf(await transaction.get(path))
+        const job = parseJob(await transaction.get(path))
         const until = this.#engine.now() + this.#config.claimMs
-        if (holderOf(job) === token) transaction.set(path, textOf(renewed(job, until)))
+        if (claimTokenOf(job) === token)
+          transaction.set(path, serializeJob(extendClaim(job, until)))
         return { job, until }
       })
-      if (holderOf(job) === token) this.#until = until
+      if (claimTokenOf(job) === token) this.#until = until
       else this.#stopRenewing()
       if (job.claim === token) this.#watchDeadline()
       // The claim is gone. During `finish` that may mean success, so let `finish` report any loss.
@@ -213,7 +221,7 @@ export class Attempt {
       ? `the claim of attempt ${this.#claim.attempt} expired, so the job may run again: the store ` +
         'was unreachable, the event loop was blocked, or the clocks differ'
       : 'this worker no longer has the job'
-    const error = new TablesError('ClaimLost', message, placeOf(this.#claim.path))
+    const error = new TablesError('ClaimLost', message, tableAndKeyOf(this.#claim.path))
     if (this.#isAccountedFor) return error
     this.#isAccountedFor = true
     this.#abort.abort(error)
@@ -247,15 +255,16 @@ export class Attempt {
     const { path, token } = this.#claim
     let runs = 0
     const ending = async (transaction: Transaction): Promise<StoredJob | null> => {
-      const job = jobOf(await transaction.get(path))
+      const job = parseJob(await transaction.get(path))
       const isOwn = job.claim === token
       // A lost claim may still finish if the job was only marked as dead, as nobody has rerun it.
-      if (!isOwn && jobOf(await transaction.get(deadPathOf(path))).claim !== token) return job
+      if (!isOwn && parseJob(await transaction.get(deadPathOf(path))).claim !== token) return job
       // Complete the job first, so that `change` can add a successor with the same id.
-      if (isOwn) end(transaction, path, job)
+      if (isOwn) completeJob(transaction, path, job)
       else transaction.set(deadPathOf(path), undefined)
       if (change === null) return null
-      if (++runs > FINISH_RUNS_MAX) throw new TablesError('Unavailable', CONFLICT, placeOf(path))
+      if (++runs > FINISH_RUNS_MAX)
+        throw new TablesError('Unavailable', CONFLICT, tableAndKeyOf(path))
       await change(transaction)
       if (isOwn) transaction.replaced.delete(path)
       return null
@@ -278,12 +287,13 @@ export class Attempt {
     const pauseMs =
       isFree || isLast ? 0 : retryDelayMs(this.#claim, cause, this.#config, this.#engine.report)
     const { report, instead } = await this.#write(async (transaction) => {
-      const job = jobOf(await transaction.get(path))
+      const job = parseJob(await transaction.get(path))
       const [{ behind }, payload] = [job, payloadOf(job)]
-      if (behind?.claim === token) transaction.set(path, textOf({ due: behind.at, ...payload }))
+      if (behind?.claim === token)
+        transaction.set(path, serializeJob({ due: behind.at, ...payload }))
       if (job.claim !== token) return { report: cause, instead: job }
       if (isFree) {
-        transaction.set(path, textOf({ due, ...payload, attempts: attempt - 1 }))
+        transaction.set(path, serializeJob({ due, ...payload, attempts: attempt - 1 }))
         return { report: null }
       }
       const at = this.#engine.now()
@@ -293,10 +303,10 @@ export class Attempt {
         const failure = { cause, at, ttlMs, stack: this.#isStoreFull ? undefined : stackOf(cause) }
         return { report: markDead(transaction, path, { ...payload, attempts: attempt }, failure) }
       }
-      const error = errorOf(cause)
-      transaction.set(path, textOf({ due: next, ...payload, attempts: attempt, error }))
+      const error = shortMessageOf(cause)
+      transaction.set(path, serializeJob({ due: next, ...payload, attempts: attempt, error }))
       const message = `attempt ${attempt} failed: ${error}`
-      return { report: new TablesError('JobFailed', message, { ...placeOf(path), cause }) }
+      return { report: new TablesError('JobFailed', message, { ...tableAndKeyOf(path), cause }) }
     })
     if (instead !== undefined) this.#lose(instead)
     this.#isReleased = true

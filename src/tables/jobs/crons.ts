@@ -3,9 +3,16 @@ import { hasKind, TablesError } from '../api/errors.js'
 import type { ListedCron } from '../api/job-api.js'
 import type { Engine } from '../engine/engine.js'
 import type { Change, Transaction } from '../engine/transaction.js'
-import { jobOf, textOf } from '../format/jobs.js'
-import { CRONS, deadOf, deadPathOf, NAME, placeOf, startingWith } from '../format/paths.js'
-import { type Pattern, planOf, replanned } from '../format/plan.js'
+import { parseJob, serializeJob } from '../format/jobs.js'
+import {
+  CRONS,
+  deadFolderOf,
+  deadPathOf,
+  NAME,
+  startingWith,
+  tableAndKeyOf,
+} from '../format/paths.js'
+import { type CronPatternInZone, cronScheduleOf, withCronPattern } from '../format/plan.js'
 import { pause } from '../store/waiting.js'
 import { failureOf } from './failures.js'
 
@@ -16,13 +23,17 @@ export function cronPathOf(name: string): string {
 }
 
 /** Stores the cron job's pattern if it has changed. Retries until the tables are closed. */
-export async function storeCron(engine: Engine, path: string, pattern: Pattern): Promise<void> {
+export async function storeCron(
+  engine: Engine,
+  path: string,
+  pattern: CronPatternInZone,
+): Promise<void> {
   const calledAt = engine.now()
   const change: Change = async (transaction) => {
-    const job = jobOf(await transaction.get(path))
-    const stored = planOf(job)
+    const job = parseJob(await transaction.get(path))
+    const stored = cronScheduleOf(job)
     if (stored.pattern === pattern.pattern && stored.timezone === pattern.timezone) return
-    transaction.set(path, textOf(replanned(job, pattern, calledAt, engine.now())))
+    transaction.set(path, serializeJob(withCronPattern(job, pattern, calledAt, engine.now())))
     // Allow this write in a full store, since the cron job may be what frees space.
     transaction.run.freesSpace = true
   }
@@ -48,18 +59,18 @@ export async function removeCron(transaction: Transaction, path: string): Promis
 export async function listCrons(transaction: Transaction, now: number): Promise<ListedCron[]> {
   const all = (folder: string) =>
     transaction.list(startingWith(`${folder}/`), { limit: Number.POSITIVE_INFINITY })
-  const [crons, failures] = await Promise.all([all(CRONS), all(deadOf(CRONS))])
+  const [crons, failures] = await Promise.all([all(CRONS), all(deadFolderOf(CRONS))])
   const dead = new Map(failures)
   return crons.map(([path, text]) => {
-    const job = jobOf(text)
-    const { pattern, timezone, next, last } = planOf(job)
+    const job = parseJob(text)
+    const { pattern, timezone, next, last } = cronScheduleOf(job)
     const failure = dead.get(deadPathOf(path))
     return {
-      ...{ name: String(placeOf(path).key), pattern, timezone },
+      ...{ name: String(tableAndKeyOf(path).key), pattern, timezone },
       ...(next && { nextAt: new Date(next) }),
       ...(last && { lastAt: new Date(last) }),
       isRunning: job.claim !== undefined && Date.parse(job.due ?? '') > now,
-      ...(failure && { failure: failureOf(jobOf(failure)) }),
+      ...(failure && { failure: failureOf(parseJob(failure)) }),
     }
   })
 }

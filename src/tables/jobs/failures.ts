@@ -5,8 +5,8 @@ import { backoffMs as doubling } from '../../consensus/client/retry.js'
 import type { DeadJob, WorkOptions } from '../api/api.js'
 import { messageOf, type Place, requireCount, requirePositive, TablesError } from '../api/errors.js'
 import type { Transaction } from '../engine/transaction.js'
-import { payloadOf, type StoredJob, textOf } from '../format/jobs.js'
-import { deadPathOf, placeOf } from '../format/paths.js'
+import { payloadOf, type StoredJob, serializeJob } from '../format/jobs.js'
+import { deadPathOf, tableAndKeyOf } from '../format/paths.js'
 import { nextRunOf } from '../format/plan.js'
 import { dateOf } from '../format/timers.js'
 
@@ -69,7 +69,7 @@ export function retryDelayMs(
     ms = own
   } catch (cause) {
     const message = `backoffMs failed: ${messageOf(cause)}`
-    report(new TablesError('Invalid', message, { ...placeOf(path), cause }))
+    report(new TablesError('Invalid', message, { ...tableAndKeyOf(path), cause }))
   }
   return jitter === 0 ? ms : ms * (1 + jitter * Math.random())
 }
@@ -93,20 +93,20 @@ export function markDead(
 ) {
   const { attempts = 0, claim } = job
   const { cause, at, ttlMs, stack } = failure
-  const error = errorOf(cause)
+  const error = shortMessageOf(cause)
   const expires = Number.isFinite(ttlMs) ? dateOf(at + ttlMs) : undefined
   const dead = { expires, ...payloadOf(job), attempts, error, failed: dateOf(at), stack, claim }
-  end(transaction, path, job)
-  transaction.set(deadPathOf(path), textOf(dead))
+  completeJob(transaction, path, job)
+  transaction.set(deadPathOf(path), serializeJob(dead))
   // A stack trace is optional, so it must not use the space that a full store keeps in reserve.
   if (stack !== undefined) transaction.run.needsSpace = true
   const message = `the job is dead after attempt ${attempts}: ${error}`
-  return new TablesError('JobDead', message, { ...placeOf(path), cause })
+  return new TablesError('JobDead', message, { ...tableAndKeyOf(path), cause })
 }
 
-export function end(transaction: Transaction, path: string, job: StoredJob): void {
+export function completeJob(transaction: Transaction, path: string, job: StoredJob): void {
   const next = nextRunOf(path, job)
-  transaction.set(path, next && textOf(next))
+  transaction.set(path, next && serializeJob(next))
 }
 
 /** Returns the failure details of a dead job. 0.4.0 stored neither the time nor the stack. */
@@ -119,7 +119,7 @@ export function failureOf(job: StoredJob): Omit<DeadJob, 'id' | 'data'> {
   }
 }
 
-export const errorOf = (cause: unknown): string =>
+export const shortMessageOf = (cause: unknown): string =>
   (messageOf(cause) || String(cause)).slice(0, ERROR_LENGTH_MAX)
 
 /**

@@ -4,15 +4,15 @@ import { types } from 'node:util'
 import type { Schema, WritableJobs } from '../api/api.js'
 import { TablesError } from '../api/errors.js'
 import type { Transaction } from '../engine/transaction.js'
-import { encode, jobOf, payloadOf } from '../format/jobs.js'
-import { deadOf, deadPathOf, pathOf } from '../format/paths.js'
+import { encodeJobData, parseJob, payloadOf } from '../format/jobs.js'
+import { deadFolderOf, deadPathOf, pathOf } from '../format/paths.js'
 import { dateOf } from '../format/timers.js'
-import { refuseConditions } from '../rows/query.js'
-import { type Scope, warnOfUnstored } from '../rows/rows.js'
+import { rejectJobFilters } from '../rows/query.js'
+import { type TransactionScope, warnOfUnstoredDefaults } from '../rows/rows.js'
 import { countJobs, listDead, listJobs } from './states.js'
 
 export function jobsOf(
-  scope: Scope,
+  scope: TransactionScope,
   queue: string,
   schema?: Schema<unknown>,
 ): WritableJobs<unknown> {
@@ -27,8 +27,8 @@ export function jobsOf(
       const place = { table: queue, key: id }
       if (!types.isDate(at) || Number.isNaN(at.getTime()))
         throw new TablesError('Invalid', '`at` must be a valid Date', place)
-      const { members, unstored } = encode(data, schema, place)
-      warnOfUnstored(scope, queue, unstored)
+      const { members, unstored } = encodeJobData(data, schema, place)
+      warnOfUnstoredDefaults(scope, queue, unstored)
       const text = `{"due":"${dateOf(at.getTime())}",${members}}`
       transaction.add(pathOf(queue, key), text, key !== id)
       return key
@@ -36,7 +36,7 @@ export function jobsOf(
     cancel(id, options?: unknown) {
       checkOptions('cancel', options)
       transaction.set(pathOf(queue, id), undefined)
-      transaction.set(pathOf(deadOf(queue), id), undefined)
+      transaction.set(pathOf(deadFolderOf(queue), id), undefined)
     },
     async has(id, options?: unknown) {
       checkOptions('has', options)
@@ -47,7 +47,7 @@ export function jobsOf(
       return countJobs(scope, queue)
     },
     async list(options) {
-      refuseConditions(queue, options)
+      rejectJobFilters(queue, options)
       return listJobs(scope, queue, options)
     },
     dead: (options) => listDead(scope, queue, options),
@@ -64,6 +64,6 @@ export async function retryJob(transaction: Transaction, path: string, now: numb
   const [text, newer] = await Promise.all([transaction.get(dead), transaction.get(path)])
   if (text === undefined || newer !== undefined) return false
   transaction.set(dead, undefined)
-  transaction.add(path, JSON.stringify({ due: dateOf(now), ...payloadOf(jobOf(text)) }), false)
+  transaction.add(path, JSON.stringify({ due: dateOf(now), ...payloadOf(parseJob(text)) }), false)
   return true
 }

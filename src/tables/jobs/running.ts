@@ -5,7 +5,7 @@
  */
 import { TIMER_MS_MAX } from '../../base/timers.js'
 
-export interface Started {
+export interface RunningJob {
   readonly worker: Wake
   readonly isAlone: boolean
   /** The `performance.now` time at which other jobs stop waiting for this job, in case it hangs. */
@@ -17,10 +17,10 @@ type Wake = () => void
 
 export class RunningJobs {
   /** The running jobs, by claim token. */
-  readonly jobs = new Map<string, Started>()
+  readonly jobs = new Map<string, RunningJob>()
   readonly workers = new Set<Wake>()
   #claims = 0
-  #alone: Started | null = null
+  #alone: RunningJob | null = null
   /** The worker whose next job must run alone. No other worker claims until that job starts. */
   #waiting: Wake | null = null
   #aloneSince = 0
@@ -75,7 +75,7 @@ export class RunningJobs {
     this.#wakeAll()
   }
 
-  started(token: string, job: Started): void {
+  started(token: string, job: RunningJob): void {
     this.jobs.set(token, job)
     if (job.isAlone) this.#alone = job
     if (job.isAlone) this.#aloneSince = performance.now()

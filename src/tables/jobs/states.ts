@@ -8,13 +8,21 @@ import { requireCount, TablesError } from '../api/errors.js'
 import type { JobCounts, JobListOptions, ListedJob } from '../api/job-api.js'
 import type { Run } from '../commit/run.js'
 import { spansOfQueue } from '../format/job-states.js'
-import { dataOf, jobOf } from '../format/jobs.js'
-import { beyond, deadOf, dueOf, pathOf, placeOf, runningOf, type Span } from '../format/paths.js'
+import { dataOf, parseJob } from '../format/jobs.js'
+import {
+  deadFolderOf,
+  dueFolderOf,
+  pathOf,
+  runningFolderOf,
+  type Span,
+  spanAfter,
+  tableAndKeyOf,
+} from '../format/paths.js'
 import { dateOf, parseTimer } from '../format/timers.js'
-import { list, type Scope } from '../rows/rows.js'
+import { list, type TransactionScope } from '../rows/rows.js'
 import { failureOf } from './failures.js'
 
-export async function countJobs(scope: Scope, queue: string): Promise<JobCounts> {
+export async function countJobs(scope: TransactionScope, queue: string): Promise<JobCounts> {
   const { transaction } = scope
   const spans = spansOf(scope, queue)
   const [waiting, later, { length: running }, dead] = await Promise.all([
@@ -28,7 +36,7 @@ export async function countJobs(scope: Scope, queue: string): Promise<JobCounts>
 }
 
 export async function listJobs(
-  scope: Scope,
+  scope: TransactionScope,
   queue: string,
   options: JobListOptions,
 ): Promise<ListedJob[]> {
@@ -46,11 +54,13 @@ export async function listJobs(
   requireCount('limit', limit, 0, { table: queue })
   const { run } = scope.transaction
   await followTime(scope, spans.delayed)
-  const last = after ? `${dueOf(queue)}/${dateOf(dueAt)}/${pathOf(queue, after.id)}` : undefined
+  const last = after
+    ? `${dueFolderOf(queue)}/${dateOf(dueAt)}/${pathOf(queue, after.id)}`
+    : undefined
   const claims = state === 'waiting' ? [] : await claimsOf(run, queue, spans.running)
   let timers = claims.filter((timer) => timer > (last ?? ''))
   if (state !== 'running') {
-    const span = last === undefined ? spans[state] : beyond(spans[state], last)
+    const span = last === undefined ? spans[state] : spanAfter(spans[state], last)
     const [page, claimed] = [
       await run.list(span, { limit: limit + timers.length }),
       new Set(timers),
@@ -60,10 +70,14 @@ export async function listJobs(
   const paths = timers.slice(0, limit).map((timer) => parseTimer(timer).path)
   const texts = await run.allBefore(paths)
   return run.convert([...paths.entries()], ([at, path]) => {
-    const job = jobOf(texts[at])
+    const job = parseJob(texts[at])
     const { attempts, error } = job
     return {
-      ...{ id: String(placeOf(path).key), data: dataOf(job), attempts: Number(attempts) || 0 },
+      ...{
+        id: String(tableAndKeyOf(path).key),
+        data: dataOf(job),
+        attempts: Number(attempts) || 0,
+      },
       dueAt: new Date(parseTimer(timers[at] ?? '').date),
       ...(error && { error }),
     }
@@ -71,17 +85,17 @@ export async function listJobs(
 }
 
 export function listDead(
-  scope: Scope,
+  scope: TransactionScope,
   queue: string,
   options?: ListOptions<Key>,
 ): Promise<DeadJob[]> {
-  return list(scope, deadOf(queue), options, (id, text) => {
-    const job = jobOf(text)
+  return list(scope, deadFolderOf(queue), options, (id, text) => {
+    const job = parseJob(text)
     return { id: String(id), data: dataOf(job), ...failureOf(job) }
   })
 }
 
-function spansOf({ transaction, now }: Scope, queue: string) {
+function spansOf({ transaction, now }: TransactionScope, queue: string) {
   // Reject this in a write, whose commit could not validate the reads: deletions of timer keys are
   // not detected, and jobs change state as time passes.
   if (!transaction.run.isReadOnly) {
@@ -92,7 +106,7 @@ function spansOf({ transaction, now }: Scope, queue: string) {
 }
 
 /** Makes a live query run again when the next delayed job is due, or an earlier one is added. */
-async function followTime({ transaction }: Scope, later: Span): Promise<void> {
+async function followTime({ transaction }: TransactionScope, later: Span): Promise<void> {
   if (transaction.validUntil === null) return
   const { run } = transaction
   // Read with `peek`, which is not tracked. Otherwise each change of this timer key would make the
@@ -106,7 +120,9 @@ async function followTime({ transaction }: Scope, later: Span): Promise<void> {
 /** Returns the timer keys of running jobs. Skips stale markers, left when 0.4.0 cancels a job. */
 async function claimsOf(run: Run, queue: string, span: Span): Promise<string[]> {
   const marks = await run.list(span, { limit: Number.POSITIVE_INFINITY })
-  const timers = marks.map(([mark]) => dueOf(queue) + mark.slice(runningOf(queue).length))
+  const timers = marks.map(
+    ([mark]) => dueFolderOf(queue) + mark.slice(runningFolderOf(queue).length),
+  )
   const found = await run.allBefore(timers)
   return timers.filter((_, at) => found[at] !== undefined)
 }

@@ -8,24 +8,24 @@ import { TIMER_MS_MAX } from '../../base/timers.js'
 import { TablesError } from '../api/errors.js'
 import type { Run } from '../commit/run.js'
 import type { Engine } from '../engine/engine.js'
-import { Schedule, type TakeResult } from '../engine/schedule.js'
+import { type TimerBatchResult, TimerSchedule } from '../engine/schedule.js'
 import type { Transaction } from '../engine/transaction.js'
-import { holderOf, jobOf, payloadOf, renewed, textOf } from '../format/jobs.js'
+import { claimTokenOf, extendClaim, parseJob, payloadOf, serializeJob } from '../format/jobs.js'
 import {
-  deadOf,
+  deadFolderOf,
   deletionMarkOf,
-  dueOf,
+  dueFolderOf,
   folderOf,
   NAME,
-  placeOf,
-  runningOf,
+  runningFolderOf,
   type Span,
   startingWith,
+  tableAndKeyOf,
 } from '../format/paths.js'
-import { begun } from '../format/plan.js'
+import { advanceCronSchedule } from '../format/plan.js'
 import { dateOf, parseTimer, timerOf } from '../format/timers.js'
 import { Sleeper } from '../store/waiting.js'
-import { Attempt, type Claim, type Handler } from './attempt.js'
+import { JobAttempt, type JobClaim, type JobHandler } from './attempt.js'
 import { markDead, type WorkerConfig } from './failures.js'
 import type { RunningJobs } from './running.js'
 
@@ -45,7 +45,7 @@ const CLAIM_EXPIRED = 'its claim ran out'
 
 /** The result of one transaction that claims due jobs. */
 interface Batch {
-  readonly claims: Claim[]
+  readonly claims: JobClaim[]
   /** An error to report for each expired claim that was found. */
   readonly reports: TablesError[]
   /** The timer keys of the due jobs that the transaction has handled. */
@@ -56,19 +56,19 @@ interface Batch {
 }
 
 export class QueueWorker {
-  readonly schedule: Schedule
+  readonly schedule: TimerSchedule
   /** The running attempts, by claim token. */
-  readonly attempts = new Map<string, Attempt>()
+  readonly attempts = new Map<string, JobAttempt>()
   readonly #engine: Engine
   readonly #queue: string
   readonly #running: RunningJobs
-  readonly #handler: Handler
+  readonly #handler: JobHandler
   readonly #config: WorkerConfig
   readonly #followed: Promise<void>
   readonly #release: () => void
   readonly #closing = new Sleeper()
   /** Finished jobs whose completions wait in the commit queue, to commit with the next claims. */
-  readonly #ending = new Set<Claim>()
+  readonly #ending = new Set<JobClaim>()
   #graceEndsAt = Number.POSITIVE_INFINITY
   #closed: Promise<void> | null = null
   /** The number of jobs to read per batch. It adapts to their size, to waste few reads. */
@@ -82,7 +82,7 @@ export class QueueWorker {
     running: RunningJobs,
     queue: string,
     config: WorkerConfig,
-    handler: Handler,
+    handler: JobHandler,
   ) {
     this.#release = engine.hold()
     this.#engine = engine
@@ -90,8 +90,8 @@ export class QueueWorker {
     this.#handler = handler
     this.#config = config
     this.#queue = queue
-    this.#uncleared = runningOf(queue)
-    this.schedule = new Schedule(engine, dueOf(queue), {
+    this.#uncleared = runningFolderOf(queue)
+    this.schedule = new TimerSchedule(engine, dueFolderOf(queue), {
       batchDelayMs: 0,
       onEarliest: (timer) => {
         // Stop waiting to run a job alone once it is no longer first: another instance took it.
@@ -138,7 +138,7 @@ export class QueueWorker {
 
   readonly #wake = (): void => this.schedule.sleeper.wake()
 
-  async #take(due: Span, signal: AbortSignal, mayRunAlone: boolean): Promise<TakeResult> {
+  async #take(due: Span, signal: AbortSignal, mayRunAlone: boolean): Promise<TimerBatchResult> {
     let runs = 0
     const ending = [...this.#ending]
     this.#ending.clear()
@@ -163,17 +163,17 @@ export class QueueWorker {
    * the job's completion, committed or in the same group commit. A crash therefore leaves at most
    * `concurrency` claimed jobs.
    */
-  async #freeSlots(run: Run, ending: readonly Claim[]): Promise<number> {
+  async #freeSlots(run: Run, ending: readonly JobClaim[]): Promise<number> {
     const texts = await run.allBefore(ending.map(({ path }) => path))
     const ended = ending.filter(
-      ({ token }, at) => this.attempts.has(token) && holderOf(jobOf(texts[at])) !== token,
+      ({ token }, at) => this.attempts.has(token) && claimTokenOf(parseJob(texts[at])) !== token,
     )
     const free = this.#config.concurrency - this.attempts.size
     return Math.max(0, free + (this.#closed === null ? ended.length : 0))
   }
 
   /** Returns true if this job's completion should commit together with the next claims. */
-  #claimsAfter(claim: Claim): boolean {
+  #claimsAfter(claim: JobClaim): boolean {
     const isWorth =
       this.#config.concurrency <= ENDING_MAX &&
       this.schedule.isDue &&
@@ -208,7 +208,7 @@ export class QueueWorker {
     }
     // Write a key that only queues have, so that tools can tell an empty queue from an empty table.
     if (this.#uncleared !== null && batch.claims.length > 0 && NAME.test(this.#queue))
-      run.set(deletionMarkOf(deadOf(this.#queue)), '')
+      run.set(deletionMarkOf(deadFolderOf(this.#queue)), '')
     if (bytes > 0)
       this.#batchLength = Math.min(BATCH_MAX, Math.ceil((BATCH_BYTES * batch.taken.size) / bytes))
     batch.rest = listed.find((timer) => !batch.taken.has(timer)) ?? due.to
@@ -231,13 +231,13 @@ export class QueueWorker {
    */
   #claim(transaction: Transaction, path: string, text: string, batch: Batch, mayRunAlone: boolean) {
     const now = this.#engine.now()
-    const job = begun(path, jobOf(text), now)
+    const job = advanceCronSchedule(path, parseJob(text), now)
     const until = now + this.#config.claimMs
     const made = Number(job.attempts) || 0
     const hasExpired = job.claim !== undefined && !job.cutOff
     // If the job's handler is still running in this process, as after an outage, renew its claim.
-    if (this.#running.jobs.has(holderOf(job) ?? ''))
-      transaction.set(path, textOf(renewed(job, until)))
+    if (this.#running.jobs.has(claimTokenOf(job) ?? ''))
+      transaction.set(path, serializeJob(extendClaim(job, until)))
     else if (made >= this.#config.attempts) {
       const failure = { cause: new Error(CLAIM_EXPIRED), at: now, ttlMs: this.#config.deadTtlMs }
       batch.reports.push(markDead(transaction, path, { ...job, attempts: made }, failure))
@@ -245,7 +245,7 @@ export class QueueWorker {
     else {
       const [token, attempt] = [crypto.randomUUID(), made + 1]
       const lost = hasExpired ? (Number(job.lost) || 0) + 1 : undefined
-      const claimed = textOf({
+      const claimed = serializeJob({
         due: dateOf(until),
         ...payloadOf(job),
         attempts: attempt,
@@ -263,13 +263,13 @@ export class QueueWorker {
         lost: lost ?? 0,
       })
       const message = `attempt ${made} failed: ${CLAIM_EXPIRED}`
-      if (hasExpired) batch.reports.push(new TablesError('JobFailed', message, placeOf(path)))
+      if (hasExpired) batch.reports.push(new TablesError('JobFailed', message, tableAndKeyOf(path)))
     }
     return true
   }
 
-  async #run(claim: Claim): Promise<void> {
-    const attempt = new Attempt(this.#engine, claim, this.#config)
+  async #run(claim: JobClaim): Promise<void> {
+    const attempt = new JobAttempt(this.#engine, claim, this.#config)
     const blockingMs = Math.min(this.#config.claimMs * 2 ** claim.lost, ALONE_MS_MAX)
     this.attempts.set(claim.token, attempt)
     this.#running.started(claim.token, {

@@ -12,7 +12,7 @@ import { dueTimers, parseTimer } from '../format/timers.js'
 export const QUEUES_MAX = 100
 const CRON = '~cron'
 
-export interface Paths {
+export interface KeyRangeReader {
   count(span: Span): number | Promise<number>
   first(span: Span): string | undefined | Promise<string | undefined>
 }
@@ -33,7 +33,7 @@ interface QueueGauges {
 }
 
 export async function readGauges(
-  paths: Paths,
+  paths: KeyRangeReader,
   prefix: string,
   queues: readonly string[],
   now: number,
@@ -69,19 +69,19 @@ export function gaugesText(all: readonly Gauges[]): string {
   const queues = every.filter(({ queue }) => !queue.endsWith(CRON))
   const crons = every.filter(({ queue }) => queue.endsWith(CRON))
   return [
-    family(
+    formatMetricFamily(
       'jobs',
       'Jobs by state.',
       queues.flatMap(({ prefix, queue, jobs }) =>
         Object.entries(jobs).map(([state, count]) => [{ prefix, queue, state }, count] as const),
       ),
     ),
-    family(
+    formatMetricFamily(
       'oldest_job_age_seconds',
       'How long the oldest waiting job has been due.',
       queues.map(({ prefix, queue, waitedMs }) => [{ prefix, queue }, waitedMs / 1_000]),
     ),
-    family(
+    formatMetricFamily(
       'late_cron_age_seconds',
       'How long a run has been due without starting.',
       crons.map(({ prefix, queue, waitedMs }) => [
@@ -89,12 +89,12 @@ export function gaugesText(all: readonly Gauges[]): string {
         waitedMs / 1_000,
       ]),
     ),
-    family(
+    formatMetricFamily(
       'overdue_rows',
       'Rows that have expired, and are not deleted yet.',
       all.map(({ prefix, overdueRows }) => [{ prefix }, overdueRows]),
     ),
-    family(
+    formatMetricFamily(
       'overdue_row_age_seconds',
       'How long the oldest expired row has been waiting for deletion.',
       all.map(({ prefix, overdueMs }) => [{ prefix }, overdueMs / 1_000]),
@@ -105,7 +105,11 @@ export function gaugesText(all: readonly Gauges[]): string {
 type Series = readonly [labels: Readonly<Record<string, string>>, value: number]
 
 /** Formats one metric for Prometheus, so that the tables need not load prom-client. */
-export function family(suffix: string, help: string, series: readonly Series[]): string {
+export function formatMetricFamily(
+  suffix: string,
+  help: string,
+  series: readonly Series[],
+): string {
   if (series.length === 0) return ''
   const name = `quorate_tables_${suffix}`
   const lines = series.map(([labels, value]) => {

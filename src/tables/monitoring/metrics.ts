@@ -4,7 +4,7 @@ import { hasKind } from '../api/errors.js'
 import type { Engine } from '../engine/engine.js'
 import type { Transaction } from '../engine/transaction.js'
 import { CRONS, NAME, queueOf, startingWith } from '../format/paths.js'
-import { family, type Gauges, gaugesText, QUEUES_MAX, readGauges } from './gauges.js'
+import { formatMetricFamily, type Gauges, gaugesText, QUEUES_MAX, readGauges } from './gauges.js'
 
 /** Half of Prometheus's default scrape timeout. */
 const TIMEOUT_MS = 5_000
@@ -38,14 +38,14 @@ export async function metricsOf(
   const worked = [...engine.counters.queues].slice(0, QUEUES_MAX)
   return [
     gaugesText(gauges),
-    family('store_up', 'Whether this instance could read its store.', [
+    formatMetricFamily('store_up', 'Whether this instance could read its store.', [
       [{ prefix }, gauges.length],
     ]),
-    family('writes_total', 'Calls of write.', [[{ prefix }, writes]]),
-    family('conflicts_total', 'Writes retried after a conflict with another process.', [
+    formatMetricFamily('writes_total', 'Calls of write.', [[{ prefix }, writes]]),
+    formatMetricFamily('conflicts_total', 'Writes retried after a conflict with another process.', [
       [{ prefix }, conflicts],
     ]),
-    family(
+    formatMetricFamily(
       'attempts_total',
       'Job handlers that have finished.',
       worked.flatMap(([queue, counts]) =>
@@ -54,7 +54,7 @@ export async function metricsOf(
         ),
       ),
     ),
-    family(
+    formatMetricFamily(
       'lost_claims_total',
       'Jobs that this instance took over because their claim had expired.',
       worked.map(([queue, { lostClaims }]) => [{ prefix, queue }, lostClaims]),

@@ -2,8 +2,8 @@
 import { type TracingChannel, tracingChannel } from 'node:diagnostics_channel'
 import type { Job } from '../api/api.js'
 import type { JobTrace, WriteTrace } from '../api/trace-api.js'
-import { dataOf, jobOf } from '../format/jobs.js'
-import { planOf } from '../format/plan.js'
+import { dataOf, parseJob } from '../format/jobs.js'
+import { cronScheduleOf } from '../format/plan.js'
 
 const WRITES: TracingChannel<unknown, WriteTrace> = tracingChannel('quorate.tables.write')
 const JOBS: TracingChannel<unknown, JobTrace> = tracingChannel('quorate.tables.job')
@@ -32,8 +32,8 @@ export function traceJob(
   handle: () => unknown,
 ): unknown {
   if (!JOBS.hasSubscribers) return handle()
-  const data = dataOf(jobOf(text))
-  const run = queue.endsWith('~cron') ? `${id}@${planOf({ data }).last}` : id
+  const data = dataOf(parseJob(text))
+  const run = queue.endsWith('~cron') ? `${id}@${cronScheduleOf({ data }).last}` : id
   const message = { prefix, queue, id: run, attempt, data }
   // The async wrapper makes subscribers get `asyncEnd` even if the handler throws synchronously.
   return JOBS.tracePromise(async () => handle(), message)

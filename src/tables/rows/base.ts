@@ -3,20 +3,21 @@
  * parses to the same output as the stored row.
  */
 import { TablesError } from '../api/errors.js'
-import { isAlike, isEqual } from '../format/equality.js'
-import { type Fields, merged, type Path, picked } from '../format/fields.js'
+import { hasSameShape, isEqual } from '../format/equality.js'
+import { type Fields, mergeFields, type Path, pickFields } from '../format/fields.js'
 import { fieldOf, isPlainObject, serialize } from '../format/json.js'
-import { CONFIRMATIONS, type Reading, TRIES_MAX } from './reading.js'
+import { PROBE_REPETITIONS, PROBED_FIELDS_MAX, type SchemaProbe } from './reading.js'
 
 /**
  * Returns the row into which an update is merged. It starts from the schema's output, and uses the
  * stored value of each field whose output the schema would reject or transform again.
  */
-export function baseOf(old: Reading): Fields | undefined {
+export function updateBaseOf(old: SchemaProbe): Fields | undefined {
   const { input: stored, output: read } = old
   if (!isPlainObject(stored) || !isPlainObject(read)) return undefined
   if (isEqual(stored, read)) return stored
-  const asStored = (row: Fields, names: readonly string[]) => merged(row, picked(stored, names))
+  const asStored = (row: Fields, names: readonly string[]) =>
+    mergeFields(row, pickFields(stored, names))
   const differing = Object.keys(read).filter(
     (name) => read[name] !== undefined && !isEqual(fieldOf(stored, name), read[name]),
   )
@@ -31,36 +32,40 @@ export function baseOf(old: Reading): Fields | undefined {
   if (!isAccepted(base)) {
     // A union schema does not report which field it rejects, so try several candidates. Try the
     // stored values last, because they may be outdated.
-    const changed = differing.filter((name) => Object.hasOwn(stored, name)).slice(0, TRIES_MAX)
+    const changed = differing
+      .filter((name) => Object.hasOwn(stored, name))
+      .slice(0, PROBED_FIELDS_MAX)
     const retyped = asStored(
       start,
       changed.filter((name) => !hasTypesOf(stored[name], read[name])),
     )
     const singles = [...differing.filter((name) => !changed.includes(name)), ...changed]
-      .slice(0, TRIES_MAX)
+      .slice(0, PROBED_FIELDS_MAX)
       .flatMap((name) => [start, retyped].flatMap((row) => withSourcesOf(name, row, old)))
-    base = [retyped, ...singles.slice(0, 2 * TRIES_MAX), asStored(start, changed)].find(isAccepted)
+    base = [retyped, ...singles.slice(0, 2 * PROBED_FIELDS_MAX), asStored(start, changed)].find(
+      isAccepted,
+    )
     if (base === undefined) return undefined
     for (const name of changed) {
-      const nearer = merged(base, picked(start, [name]))
+      const nearer = mergeFields(base, pickFields(start, [name]))
       if (base[name] !== start[name] && isAccepted(nearer)) base = nearer
     }
   }
   base = corrected(old, base, (row) => old.changesWith(row))
-  return old.isSameWith(base, CONFIRMATIONS) ? base : undefined
+  return old.isSameWith(base, PROBE_REPETITIONS) ? base : undefined
 }
 
-/** The fallback for `baseOf`: the stored row, plus the fields that the schema adds or renames. */
-export function storedBaseOf(old: Reading): Fields {
+/** The fallback merge base: the stored row, plus the fields that the schema adds or renames. */
+export function fallbackUpdateBaseOf(old: SchemaProbe): Fields {
   const stored: Fields = Object(old.input)
   if (!isPlainObject(old.output)) return stored
   const added = Object.keys(old.output).filter((name) => !Object.hasOwn(stored, name))
   const steps = [
-    ...added.slice(0, TRIES_MAX).map((name) => picked(old.output, [name])),
-    ...old.omitted.slice(0, TRIES_MAX).map((name) => ({ [name]: undefined })),
+    ...added.slice(0, PROBED_FIELDS_MAX).map((name) => pickFields(old.output, [name])),
+    ...old.omitted.slice(0, PROBED_FIELDS_MAX).map((name) => ({ [name]: undefined })),
   ].filter((step) => !(serialize(step, true, {}) instanceof TablesError))
   return steps.reduce(
-    (row, step) => (old.isSameWith(merged(row, step)) ? merged(row, step) : row),
+    (row, step) => (old.isSameWith(mergeFields(row, step)) ? mergeFields(row, step) : row),
     stored,
   )
 }
@@ -70,7 +75,7 @@ export function storedBaseOf(old: Reading): Fields {
  * returns null if it cannot tell which fields are wrong.
  */
 function corrected(
-  old: Reading,
+  old: SchemaProbe,
   start: Fields,
   wrongIn: (row: Fields) => readonly Path[] | null,
 ): Fields {
@@ -79,7 +84,7 @@ function corrected(
   const wrong = [...new Set(wrongIn(start)?.flatMap((path) => path.slice(0, 1).map(String)))]
     .filter((name) => old.field(name) !== undefined)
     .sort((a, b) => rankOf(a) - rankOf(b))
-  return wrong.slice(0, TRIES_MAX).reduce((row, name) => {
+  return wrong.slice(0, PROBED_FIELDS_MAX).reduce((row, name) => {
     const tries = [...(row === start ? [] : [row]), ...withSourcesOf(name, row, old)]
     const isRight = (tried: Fields) => wrongIn(tried)?.every(([first]) => first !== name)
     return tries.find((tried) => old.budget.allowsSearch && isRight(tried)) ?? row
@@ -90,14 +95,14 @@ function corrected(
  * Returns variants of `row`, one for each stored value from which the field `name` may derive. A
  * field that is not stored comes from a default, or from a stored field that the schema omits.
  */
-function withSourcesOf(name: string, row: Fields, old: Reading): Fields[] {
+function withSourcesOf(name: string, row: Fields, old: SchemaProbe): Fields[] {
   const stored = Object(old.input)
-  const others = Object.hasOwn(stored, name) ? [] : old.omitted.slice(0, TRIES_MAX)
-  return [name, ...others].map((source) => merged(row, { [name]: fieldOf(stored, source) }))
+  const others = Object.hasOwn(stored, name) ? [] : old.omitted.slice(0, PROBED_FIELDS_MAX)
+  return [name, ...others].map((source) => mergeFields(row, { [name]: fieldOf(stored, source) }))
 }
 
 function hasTypesOf(a: unknown, b: unknown): boolean {
-  if (!isAlike(a, b)) return a === undefined || b === undefined || tagOf(a) === tagOf(b)
+  if (!hasSameShape(a, b)) return a === undefined || b === undefined || tagOf(a) === tagOf(b)
   return Object.entries(Object(a)).every(([name, one]) => hasTypesOf(one, fieldOf(Object(b), name)))
 }
 

@@ -2,19 +2,19 @@
 import type { Key, Range, Schema } from '../api/api.js'
 import { requireCount } from '../api/errors.js'
 import type { Writes } from '../commit/run.js'
-import { type Definition, indexError, isNamed } from '../format/catalog.js'
+import { type IndexDefinition, indexError, isSameIndex } from '../format/catalog.js'
 import {
   duplicateError,
-  entriesOf,
+  entryPrefixOf,
+  indexEntryIfValid,
+  indexFolderOf,
   rowPathOf,
   spanOfIndex,
-  startOf,
-  storedEntryOf,
 } from '../format/entries.js'
-import { beyond, keyOf, type Span, startingWith } from '../format/paths.js'
-import { membersOf } from '../format/values.js'
-import { checkQuery, refuseFields } from './query.js'
-import type { Scope } from './rows.js'
+import { keyOf, type Span, spanAfter, startingWith } from '../format/paths.js'
+import { parseStoredValue } from '../format/values.js'
+import { checkQuery, rejectFieldFilters } from './query.js'
+import type { TransactionScope } from './rows.js'
 
 /** The number of rows that are fetched in one step. */
 const ROWS_PER_READ = 2_000
@@ -32,19 +32,19 @@ interface Found {
 }
 
 export function queriesOf(
-  { transaction, checkOptions }: Scope,
-  index: Definition,
+  { transaction, checkOptions }: TransactionScope,
+  index: IndexDefinition,
   rowOf: (key: Key, text: string) => unknown,
   schema?: Schema<unknown>,
 ) {
   const { run, indexing } = transaction
   const { table } = index
-  const folder = `${entriesOf(index)}/`
+  const folder = `${indexFolderOf(index)}/`
 
   /** Runs `read` once the index is built. If it was already built, rechecks that in parallel. */
   async function whenReady<T>(read: (pending: Writes) => Promise<T>): Promise<T> {
     const ready = indexing.requireReady(index)
-    const last = run.snapshot.store.catalog?.indexes.find((one) => isNamed(one, index))
+    const last = run.snapshot.store.catalog?.indexes.find((one) => isSameIndex(one, index))
     if (last?.state !== 'ready') await ready
     const [result] = await Promise.all([indexing.pending(index).then(read), ready])
     return result
@@ -59,7 +59,7 @@ export function queriesOf(
       for (const [nth, entry] of entries.entries()) {
         const [path, text] = [rowPathOf(index, entry), texts[nth]]
         // Skip a stale entry: another tool may have changed the row without updating the index.
-        if (text !== undefined && storedEntryOf(index, path, membersOf(text)) === entry)
+        if (text !== undefined && indexEntryIfValid(index, path, parseStoredValue(text)) === entry)
           found.push({ entry, key: keyOf(path), text })
       }
     }
@@ -69,13 +69,14 @@ export function queriesOf(
   /** Returns one page of rows. It reads `ahead` extra index entries to find out if more follow. */
   async function page(options: Options, ahead: 0 | 1) {
     const unknown = checkQuery(table, options)
-    if (unknown.length > 0) await refuseFields(transaction, table, schema, unknown)
+    if (unknown.length > 0) await rejectFieldFilters(transaction, table, schema, unknown)
     checkOptions('list', options)
     const { after, limit = Number.POSITIVE_INFINITY } = options
     requireCount('limit', limit, ahead, { table })
     const reverse = Boolean(options.reverse)
     const all = spanOfIndex(index, options)
-    const span = after === undefined || after === null ? all : beyond(all, entryAt(after), reverse)
+    const span =
+      after === undefined || after === null ? all : spanAfter(all, entryAt(after), reverse)
     const { listed, found } = await find(span, limit + ahead, reverse)
     const shown = found.filter(({ entry }) => entry !== listed[limit])
     const rows = await run.convert(shown, ({ key, text }) => [key, rowOf(key, text)])
@@ -95,7 +96,7 @@ export function queriesOf(
     if (!index.unique) throw indexError('Invalid', index, 'is not unique, so use `list`')
     if ((Array.isArray(values) ? values.length : 1) < index.on.length)
       throw indexError('Invalid', index, `needs a tuple of ${index.on.join(', ')}`)
-    const [first, second] = (await find(startingWith(startOf(index, values)), 2)).found
+    const [first, second] = (await find(startingWith(entryPrefixOf(index, values)), 2)).found
     // A unique index has duplicates only if both rows predate it.
     if (first && second) throw duplicateError(index, second.entry, first.entry)
     return first
@@ -106,7 +107,7 @@ export function queriesOf(
     page: (options: Options = {}) => page(options, 1),
     async count(range: Range<unknown> = {}) {
       const unknown = checkQuery(table, range)
-      if (unknown.length > 0) await refuseFields(transaction, table, schema, unknown)
+      if (unknown.length > 0) await rejectFieldFilters(transaction, table, schema, unknown)
       checkOptions('count', range)
       const span = spanOfIndex(index, range)
       return whenReady((pending) => transaction.count(span, table, pending))

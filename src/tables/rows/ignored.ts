@@ -3,47 +3,52 @@ import type { Schema } from '../api/api.js'
 import { type Place, TablesError } from '../api/errors.js'
 import { isEqual } from '../format/equality.js'
 import {
-  edited,
+  applyEdits,
   type Field,
   type Fields,
+  fieldNameOf,
   fieldsOf,
-  merged,
-  nameOf,
+  mergeFields,
   type Path,
-  picked,
+  pickFields,
   valueAt,
-  wrapped,
+  wrapInOtherType,
 } from '../format/fields.js'
 import { isPlainObject } from '../format/json.js'
-import { CONFIRMATIONS, type Reading, readingOf, TRIES_MAX } from './reading.js'
+import { PROBE_REPETITIONS, PROBED_FIELDS_MAX, probeSchema, type SchemaProbe } from './reading.js'
 
 const lost = (path: Path, why: string, place: Place): TablesError =>
-  new TablesError('Invalid', `${nameOf(path)} would be lost, because ${why}`, place)
+  new TablesError('Invalid', `${fieldNameOf(path)} would be lost, because ${why}`, place)
 
 const isBlank = (value: unknown): boolean => value === undefined || value === null || value === ''
 
 /** Unlike `valueAt`, it also calls the getters of a class instance. */
-const readAt = ({ output }: Reading, path: Path): unknown =>
+const readAt = ({ output }: SchemaProbe, path: Path): unknown =>
   path.reduce((holder, step) => Object(holder)[step], output)
 
 /** Throws if the schema ignores a value that the update sets, so that the field reads as before. */
-export function refuseIgnored(old: Reading, next: Reading, fields: Fields, place: Place): void {
+export function rejectIgnoredFields(
+  old: SchemaProbe,
+  next: SchemaProbe,
+  fields: Fields,
+  place: Place,
+): void {
   const isUnchanged = ({ path, value }: Field) =>
     path.every((step) => typeof step === 'string') &&
     String(path.at(-1)) in Object(readAt(next, path.slice(0, -1))) &&
     isEqual(readAt(next, path), readAt(old, path)) &&
     !isEquivalent(value, readAt(next, path))
-  for (const { path, value } of fieldsOf(fields).filter(isUnchanged).slice(0, TRIES_MAX)) {
+  for (const { path, value } of fieldsOf(fields).filter(isUnchanged).slice(0, PROBED_FIELDS_MAX)) {
     const read = readAt(next, path)
     const readWith = (at: Path, other: unknown) =>
-      next.of(edited(next.input, [{ path: at, value: other }]))
-    const isSame = (other: Reading) =>
+      next.of(applyEdits(next.input, [{ path: at, value: other }]))
+    const isSame = (other: SchemaProbe) =>
       other.output !== undefined && isEqual(readAt(other, path), read)
     if (!isSame(readWith(path, undefined))) continue
     // A blank value just resets the field to its default. That is an error only if a stored field
     // that the schema omits, such as an old name, still supplies the old value.
     const others = isBlank(value) ? next.omitted : Object.keys(Object(next.input))
-    const source = others.slice(0, TRIES_MAX).find((name) => {
+    const source = others.slice(0, PROBED_FIELDS_MAX).find((name) => {
       if (Object.hasOwn(fields, name)) return false
       const without = readWith([name], undefined)
       if (without.output !== undefined) return !isSame(without)
@@ -52,7 +57,7 @@ export function refuseIgnored(old: Reading, next: Reading, fields: Fields, place
     if (source !== undefined)
       throw lost(path, `the schema takes it from value.${source}: update that field`, place)
     // Rule out that the schema converts the value into the default, such as 'no' into false.
-    if (!isBlank(value) && isSame(readWith(path, wrapped(value))))
+    if (!isBlank(value) && isSame(readWith(path, wrapInOtherType(value))))
       throw lost(
         path,
         'the schema ignores this value: pass the field that it takes as input',
@@ -79,7 +84,7 @@ function isEquivalent(given: unknown, read: unknown): boolean {
  * 1. `{ v: 1, price: 10 }` is read as `{ v: 2, price: 1000 }`.
  * 2. The update sets the price to 300, which would be read as 30000.
  */
-export function refuseOldUnit(next: Reading, fields: Fields, place: Place): void {
+export function rejectRepeatedMigration(next: SchemaProbe, fields: Fields, place: Place): void {
   const { input, output } = next
   if (!isPlainObject(input) || !isPlainObject(output)) return
   const converted = Object.keys(output).filter(
@@ -87,13 +92,13 @@ export function refuseOldUnit(next: Reading, fields: Fields, place: Place): void
   )
   const named = converted.filter((name) => Object.hasOwn(fields, name))
   const versions = named.length === 0 ? [] : converted.filter((name) => !named.includes(name))
-  for (const version of versions.slice(0, TRIES_MAX)) {
-    const upgraded = merged(input, picked(output, [version]))
-    const whole = merged(output, upgraded)
-    for (const row of [upgraded, whole, merged(whole, picked({}, next.omitted))]) {
+  for (const version of versions.slice(0, PROBED_FIELDS_MAX)) {
+    const upgraded = mergeFields(input, pickFields(output, [version]))
+    const whole = mergeFields(output, upgraded)
+    for (const row of [upgraded, whole, mergeFields(whole, pickFields({}, next.omitted))]) {
       if (!next.isAt([version], next.of(row).output)) continue
       const [path] =
-        next.changesWith(row, CONFIRMATIONS, ([name]) => named.includes(`${name}`)) ?? []
+        next.changesWith(row, PROBE_REPETITIONS, ([name]) => named.includes(`${name}`)) ?? []
       if (path !== undefined)
         throw lost(
           path,
@@ -105,7 +110,7 @@ export function refuseOldUnit(next: Reading, fields: Fields, place: Place): void
 }
 
 /** Rejects a field name like `'address.city'`, which other databases would treat as a path. */
-export function refusePaths(
+export function rejectDottedNames(
   stored: Fields,
   fields: Fields,
   schema: Schema<unknown> | undefined,
@@ -115,16 +120,16 @@ export function refusePaths(
     (one) => one.includes('.') && !Object.hasOwn(stored, one),
   )
   if (dotted.length === 0) return
-  const next = schema && readingOf(merged(stored, fields), schema, place)
+  const next = schema && probeSchema(mergeFields(stored, fields), schema, place)
   const isStripped = (name: string) =>
     !isBlank(fields[name]) &&
     isPlainObject(next?.output) &&
     next.field(name) === undefined &&
-    [undefined, wrapped(fields[name])].every((value) =>
-      next.isSameWith(merged(next.input, { [name]: value })),
+    [undefined, wrapInOtherType(fields[name])].every((value) =>
+      next.isSameWith(mergeFields(next.input, { [name]: value })),
     )
   const name = dotted
-    .slice(0, TRIES_MAX)
+    .slice(0, PROBED_FIELDS_MAX)
     .find((one) => valueAt(stored, one.split('.')) !== undefined || isStripped(one))
   if (name === undefined) return
   const message = `\`update\` takes top-level fields, not paths like "${name}": pass the whole value of "${name.split('.')[0]}"`

@@ -1,25 +1,33 @@
 /** Finds where a stored value ends up in the schema's output, which may rename or reorder it. */
-import { isAlike, isEqual } from '../format/equality.js'
-import { fieldsOf, merged, nameOf, type Path, picked, valueAt } from '../format/fields.js'
-import { CONFIRMATIONS, type Reading } from './reading.js'
+import { hasSameShape, isEqual } from '../format/equality.js'
+import {
+  fieldNameOf,
+  fieldsOf,
+  mergeFields,
+  type Path,
+  pickFields,
+  valueAt,
+} from '../format/fields.js'
+import { PROBE_REPETITIONS, type SchemaProbe } from './reading.js'
 
 /** JSON values that a schema often supplies as constants. */
 const COMMON = /^(true|false|null|-?\d|""|\[\]|\{\})$/
 
 /** Detects a rename: returns the output field that gets its value from the stored field `name`. */
-export function newNameOf(name: string, old: Reading, next: Reading): string | undefined {
+export function newNameOf(name: string, old: SchemaProbe, next: SchemaProbe): string | undefined {
   if (!old.budget.allowsSearch) return undefined
   const [value, targets] = [valueAt(old.input, [name]), Object.keys(Object(old.output))]
   old.budget.spend(targets.length)
   return targets.find((target) => {
     const [read, updated] = [old.field(target), next.field(target)]
-    if (!old.budget.allowsSearch || !(isEqual(value, read) || isAlike(value, read))) return false
+    if (!old.budget.allowsSearch || !(isEqual(value, read) || hasSameShape(value, read)))
+      return false
     const readWith = (one: unknown) =>
-      old.of(merged(old.input, { [target]: undefined, [name]: one }))
+      old.of(mergeFields(old.input, { [target]: undefined, [name]: one }))
     const yields = (one: unknown, wanted: unknown) => isEqual(readWith(one).field(target), wanted)
     // Each test runs twice in a row, so that a default that alternates cannot pass.
     const isConfirmed = (contrast: () => boolean) =>
-      Array.from({ length: 2 * CONFIRMATIONS }).every((_, at) =>
+      Array.from({ length: 2 * PROBE_REPETITIONS }).every((_, at) =>
         at % 4 < 2 ? yields(value, read) : contrast(),
       )
     if (!yields(value, read)) return false
@@ -36,7 +44,7 @@ export function newNameOf(name: string, old: Reading, next: Reading): string | u
     const isDistinctive = () =>
       isEqual(value, read) &&
       !COMMON.test(JSON.stringify(value)) &&
-      Object.values(merged(old.input, { [target]: undefined })).filter((other) =>
+      Object.values(mergeFields(old.input, { [target]: undefined })).filter((other) =>
         isEqual(other, value),
       ).length === 1
     const isLikely = (!selectsShape && output !== undefined) || isDistinctive()
@@ -48,9 +56,9 @@ export function newNameOf(name: string, old: Reading, next: Reading): string | u
  * True if the schema derives another required field from `name`, and an earlier write has stored
  * that field along with `target`.
  */
-function suppliesStored(name: string, target: string, old: Reading): boolean {
+function suppliesStored(name: string, target: string, old: SchemaProbe): boolean {
   if (!old.isAt([target], old.input)) return false
-  const without = (...names: string[]) => old.of(merged(old.input, picked({}, names)))
+  const without = (...names: string[]) => old.of(mergeFields(old.input, pickFields({}, names)))
   const isSupplied = (other: string) =>
     without(other).output !== undefined &&
     without(other, name).rejected.some((path) => path.at(-1) === other)
@@ -60,42 +68,42 @@ function suppliesStored(name: string, target: string, old: Reading): boolean {
 }
 
 /** For each element of the output array, returns its index in the input array if that is certain. */
-export function originsOf(array: Reading): (number | undefined)[] {
+export function inputIndexesOf(array: SchemaProbe): (number | undefined)[] {
   const [input, output] = [elementsOf(array.input), elementsOf(array.output)]
   if (isEqual(input, output)) return [...input.keys()]
-  const [stored, read] = [namesOf(input), namesOf(output)]
+  const [stored, read] = [fieldNamesOf(input), fieldNamesOf(output)]
   const isShared = (name: string) => stored.has(name) && read.has(name)
   // Elements that differ only in a renamed field must not count as equal.
   const needsUnique = ![...read].every(isShared)
-  const direct = matches(input, output, isShared, needsUnique)
+  const direct = matchElements(input, output, isShared, needsUnique)
   if (input.length === output.length && !direct.includes(undefined)) return direct
   const alone = input.map((element, at) =>
     array.budget.allowsSearch ? array.part(at).of(element).output : undefined,
   )
   // The elements of a tuple cannot be parsed one by one, so also try matching by field names.
-  const shapeOf = (element: unknown) => [...namesOf(element)].filter(isShared).sort().join()
+  const shapeOf = (element: unknown) => [...fieldNamesOf(element)].filter(isShared).sort().join()
   const found = [
-    matches(alone, output, stableNames(array)),
-    matches(alone, output, isShared, true),
-    matches(input, output, isShared, true),
-    matches(input.map(shapeOf), output.map(shapeOf), () => true, true),
+    matchElements(alone, output, stableFieldFilter(array)),
+    matchElements(alone, output, isShared, true),
+    matchElements(input, output, isShared, true),
+    matchElements(input.map(shapeOf), output.map(shapeOf), () => true, true),
   ]
   const gapsOf = (origins: unknown[]) => origins.filter((at) => at === undefined).length
   return found.reduce((best, other) => (gapsOf(other) < gapsOf(best) ? other : best))
 }
 
 /** Returns a filter on field names that excludes the random defaults of an array's elements. */
-export function stableNames(array: Reading): (name: string) => boolean {
-  const stored = namesOf(array.input)
-  const hasDefaults = [...namesOf(array.output)].some((name) => !stored.has(name))
+export function stableFieldFilter(array: SchemaProbe): (name: string) => boolean {
+  const stored = fieldNamesOf(array.input)
+  const hasDefaults = [...fieldNamesOf(array.output)].some((name) => !stored.has(name))
   const unstable = new Set(
-    hasDefaults && array.budget.allowsSearch ? array.unstable.map(nameOf) : [],
+    hasDefaults && array.budget.allowsSearch ? array.unstable.map(fieldNameOf) : [],
   )
   return (name) => stored.has(name) || !unstable.has(name)
 }
 
 /** For each element of `to`, returns the index of an equal one in `from`. Equal elements match in order. */
-export function matches(
+export function matchElements(
   from: unknown,
   to: unknown,
   isCompared: (name: string) => boolean,
@@ -103,8 +111,8 @@ export function matches(
 ): (number | undefined)[] {
   const keyOf = (element: unknown) =>
     fieldsOf([element])
-      .filter(({ path, value }) => value !== undefined && isCompared(nameOf(path)))
-      .map(({ path, value }) => textOf(path, isAlike(value, value) ? {} : value))
+      .filter(({ path, value }) => value !== undefined && isCompared(fieldNameOf(path)))
+      .map(({ path, value }) => textOf(path, hasSameShape(value, value) ? {} : value))
       .sort()
       .join()
   const indexesOf = (keys: readonly string[]) => {
@@ -121,8 +129,10 @@ export function matches(
 
 const elementsOf = (value: unknown): unknown[] => (Array.isArray(value) ? value : [])
 
-export const namesOf = (array: unknown): Set<string> =>
-  new Set(fieldsOf(array).flatMap(({ path, value }) => (value === undefined ? [] : nameOf(path))))
+export const fieldNamesOf = (array: unknown): Set<string> =>
+  new Set(
+    fieldsOf(array).flatMap(({ path, value }) => (value === undefined ? [] : fieldNameOf(path))),
+  )
 
 const textOf = (path: Path, value: unknown): string =>
   JSON.stringify([path, value], (_, one) => (typeof one === 'bigint' ? `${one}n` : one))

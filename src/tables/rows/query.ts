@@ -5,8 +5,8 @@ import { TablesError } from '../api/errors.js'
 import type { Transaction } from '../engine/transaction.js'
 import { isPlainObject } from '../format/json.js'
 import { startingWith } from '../format/paths.js'
-import { membersOf } from '../format/values.js'
-import { readingOf, TRIES_MAX } from './reading.js'
+import { parseStoredValue } from '../format/values.js'
+import { PROBED_FIELDS_MAX, probeSchema } from './reading.js'
 
 const RANGE = ['equals', 'prefix', 'gt', 'gte', 'lt', 'lte']
 const OPTIONS = [...RANGE, 'after', 'limit', 'reverse', 'raw', 'signal', 'timeoutMs']
@@ -15,7 +15,7 @@ const CONDITION =
   /^(\$.*|where|filters?|query|selector|match|eq|equal(To)?|is|in|only|keys?|values?|neq?|not|like|contains|(starts|begins)With|range|between|above|below|before|from|to|(start|end)(At|After|Before|Key)?)$/i
 const SHOWN = { depth: 0, maxArrayLength: 8, maxStringLength: 100, breakLength: 1_000 }
 
-/** Validates a query, and returns its unknown options for `refuseFields` to check. */
+/** Validates a query, and returns its unknown options for `rejectFieldFilters` to check. */
 export function checkQuery(table: string, query: unknown): string[] {
   const invalid = (message: string) => new TablesError('Invalid', message, { table })
   if (!isQuery(query))
@@ -44,18 +44,18 @@ function isQuery(query: unknown): query is object {
 }
 
 /** Throws if an option is named after a field of an index, the schema or the first row. */
-export async function refuseFields(
+export async function rejectFieldFilters(
   { run, indexing }: Transaction,
   table: string,
   schema: Schema<unknown> | undefined,
   names: readonly string[],
 ): Promise<void> {
   const [first] = await run.list(startingWith(`${table}/`), { limit: 1, isCompared: false })
-  const { row } = membersOf(first?.[1])
+  const { row } = parseStoredValue(first?.[1])
   const sample = isPlainObject(row) ? row : {}
   const isChecked = (name: string) =>
     schema !== undefined &&
-    readingOf({ ...sample, [name]: Symbol() }, schema, { table }).rejected.some(
+    probeSchema({ ...sample, [name]: Symbol() }, schema, { table }).rejected.some(
       ([first]) => first === name,
     )
   const isField = (name: string) =>
@@ -63,14 +63,14 @@ export async function refuseFields(
     Object.hasOwn(sample, name) ||
     // Also try a made-up name, because a strict schema rejects every unknown field.
     (isChecked(name) && !isChecked(`no ${name}`))
-  const field = names.slice(0, TRIES_MAX).find(isField)
+  const field = names.slice(0, PROBED_FIELDS_MAX).find(isField)
   if (field === undefined) return
   const message = `a query cannot name the field "${field}": ask an index on it for { equals: value }`
   throw new TablesError('Invalid', message, { table })
 }
 
 /** Rejects conditions in a listing of jobs, which supports no ranges. */
-export function refuseConditions(queue: string, options: unknown): void {
+export function rejectJobFilters(queue: string, options: unknown): void {
   const word = Object.keys(Object(options)).find(
     (one) => one === 'equals' || isCondition(options, one),
   )

@@ -1,32 +1,32 @@
 /**
- * Runs a schema on variants of a row, to find out how its output depends on its input. A `Reading`
- * is one input together with the schema's output for it.
+ * Runs a schema on variants of a row, to find out how its output depends on its input. A
+ * `SchemaProbe` is one input together with the schema's output for it.
  */
 import type { Schema } from '../api/api.js'
 import { type Place, TablesError } from '../api/errors.js'
 import { isEqual } from '../format/equality.js'
-import { differences, merged, type Path, valueAt } from '../format/fields.js'
+import { differences, mergeFields, type Path, valueAt } from '../format/fields.js'
 import { cloneOf, fieldOf, isPlainObject } from '../format/json.js'
-import { type Outcome, outcomeOf } from '../format/values.js'
+import { runSchema, type SchemaResult } from '../format/values.js'
 
 /** The maximum number of fields to probe in one search, since each probe runs the schema. */
-export const TRIES_MAX = 32
+export const PROBED_FIELDS_MAX = 32
 /** How many times a probe is repeated. A random default passes all with probability below 4^-16. */
-export const CONFIRMATIONS = 16
+export const PROBE_REPETITIONS = 16
 /**
  * In one write, probes may pass the schema `values` values, plus `rows` times the row's size. The
  * write fails at three times that total.
  */
 const BUDGET = { values: 200_000, rows: 200 }
 
-type Read = (input: unknown) => Outcome
+type Read = (input: unknown) => SchemaResult
 
-export class Reading {
+export class SchemaProbe {
   readonly input: unknown
   /** Undefined if the schema rejects the input. */
   readonly output: unknown
   /** The paths that the schema reports when it rejects the input. */
-  readonly rejected: Outcome['rejected']
+  readonly rejected: SchemaResult['rejected']
   readonly budget: WorkBudget
   readonly #read: Read
   #unstable: Path[] | undefined
@@ -46,14 +46,14 @@ export class Reading {
 
   /** The paths whose values vary between reads, such as random defaults. */
   get unstable(): Path[] {
-    this.#unstable ??= Array.from({ length: CONFIRMATIONS }, () =>
+    this.#unstable ??= Array.from({ length: PROBE_REPETITIONS }, () =>
       differences(this.output, this.of(this.input).output),
     ).flat()
     return this.#unstable
   }
 
-  of(input: unknown): Reading {
-    return new Reading(input, this.#read, this.budget)
+  of(input: unknown): SchemaProbe {
+    return new SchemaProbe(input, this.#read, this.budget)
   }
 
   field(name: string): unknown {
@@ -61,14 +61,16 @@ export class Reading {
   }
 
   /** Narrows this to one field or element: `from` in the input, and `to` in the output. */
-  part(from: Path[0], to = from): Reading {
+  part(from: Path[0], to = from): SchemaProbe {
     const { input } = this
     const isElement = Array.isArray(input)
     let length: number | undefined
     const holderOf = (value: unknown): unknown => {
-      if (!isElement) return merged(input, { [from]: value })
+      if (!isElement) return mergeFields(input, { [from]: value })
       // If the schema rejects a single element, repeat it: the array may have a minimum length.
-      length ??= this.#read([valueAt(input, [from])]).output ? 1 : Math.min(input.length, TRIES_MAX)
+      length ??= this.#read([valueAt(input, [from])]).output
+        ? 1
+        : Math.min(input.length, PROBED_FIELDS_MAX)
       return Array(length).fill(value)
     }
     const read: Read = (value) => {
@@ -76,7 +78,7 @@ export class Reading {
       return { ...outcome, output: valueAt(outcome.output, [isElement ? 0 : to]) }
     }
     const outcome = { output: valueAt(this.output, [to]), rejected: [] }
-    return new Reading(valueAt(input, [from]), read, this.budget, outcome)
+    return new SchemaProbe(valueAt(input, [from]), read, this.budget, outcome)
   }
 
   /**
@@ -106,13 +108,13 @@ export class Reading {
   }
 }
 
-export function readingOf(row: unknown, schema: Schema<unknown>, place: Place): Reading {
+export function probeSchema(row: unknown, schema: Schema<unknown>, place: Place): SchemaProbe {
   const budget = new WorkBudget(place)
   const read: Read = (input) => {
     budget.spend(sizeOf(input))
-    return outcomeOf(cloneOf(input), schema)
+    return runSchema(cloneOf(input), schema)
   }
-  return new Reading(row, read, budget)
+  return new SchemaProbe(row, read, budget)
 }
 
 /**

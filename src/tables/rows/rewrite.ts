@@ -4,15 +4,15 @@ import { DuplicateError, messageOf, TablesError } from '../api/errors.js'
 import type { RewriteOptions, RewriteReport } from '../api/rewrite-api.js'
 import { inBatches } from '../engine/batches.js'
 import type { Engine } from '../engine/engine.js'
-import { clashOf, isNamed } from '../format/catalog.js'
-import { missingNames } from '../format/fields.js'
+import { definitionConflict, isSameIndex } from '../format/catalog.js'
+import { removedFieldNames } from '../format/fields.js'
 import { isPlainObject } from '../format/json.js'
-import { placeOf, startingWith } from '../format/paths.js'
-import { isOverdue } from '../format/timers.js'
-import { membersOf } from '../format/values.js'
+import { startingWith, tableAndKeyOf } from '../format/paths.js'
+import { isExpired } from '../format/timers.js'
+import { parseStoredValue } from '../format/values.js'
 import { DuplicateSearch } from '../indexes/duplicate-search.js'
 import { listIndexes } from '../indexes/index-calls.js'
-import { BadChange, type Rule, rewritten } from './rewritten.js'
+import { InvalidChangeFunction, type RewriteRule, rewriteRow } from './rewritten.js'
 
 const FINDINGS_MAX = 100
 const MESSAGE_LENGTH_MAX = 1_000
@@ -37,7 +37,7 @@ interface Result {
 
 export async function rewrite(
   engine: Engine,
-  given: Omit<Rule, 'indexes' | 'change'>,
+  given: Omit<RewriteRule, 'indexes' | 'change'>,
   options: RewriteOptions<Key, unknown>,
 ): Promise<RewriteReport> {
   const { dryRun = false, change, onProgress, signal, timeoutMs } = options
@@ -65,12 +65,13 @@ export async function rewrite(
       if (error instanceof DuplicateError) {
         const { otherKey, index = '' } = error
         if (counts.duplicates++ < FINDINGS_MAX)
-          first.duplicates.push({ key: placeOf(path).key, otherKey, index })
+          first.duplicates.push({ key: tableAndKeyOf(path).key, otherKey, index })
       } else if (error !== undefined) {
         const message = messageOf(error).slice(0, MESSAGE_LENGTH_MAX)
         if (counts.rejected++ < FINDINGS_MAX)
-          first.rejected.push({ key: placeOf(path).key, message })
-      } else if (isChanged && counts.changed++ < FINDINGS_MAX) first.changed.push(placeOf(path).key)
+          first.rejected.push({ key: tableAndKeyOf(path).key, message })
+      } else if (isChanged && counts.changed++ < FINDINGS_MAX)
+        first.changed.push(tableAndKeyOf(path).key)
     }
     onProgress?.({ ...counts })
   }
@@ -99,13 +100,13 @@ export function checkRewrite(table: string, options: unknown): void {
 
 async function indexesOf(
   engine: Engine,
-  { table, declared }: Pick<Rule, 'table' | 'declared'>,
+  { table, declared }: Pick<RewriteRule, 'table' | 'declared'>,
   call: CallOptions,
-): Promise<Rule['indexes']> {
+): Promise<RewriteRule['indexes']> {
   const all = [...declared]
   for (const stored of await listIndexes(engine, call)) {
-    const same = declared.find((one) => isNamed(one, stored))
-    const clash = same && clashOf(same, stored)
+    const same = declared.find((one) => isSameIndex(one, stored))
+    const clash = same && definitionConflict(same, stored)
     if (clash) throw clash
     if (!same && stored.table === table && stored.state !== 'dropping') all.push(stored)
   }
@@ -114,7 +115,7 @@ async function indexesOf(
 
 async function* resultsOf(
   engine: Engine,
-  rule: Rule,
+  rule: RewriteRule,
   dryRun: boolean,
   call: CallOptions,
 ): AsyncGenerator<Result[], void> {
@@ -123,7 +124,7 @@ async function* resultsOf(
       call: (change) => (dryRun ? engine.read(change, call) : engine.write(change, call)),
       async step(transaction, rows) {
         const results = rows
-          .filter(([, text]) => !isOverdue(text, engine.now()))
+          .filter(([, text]) => !isExpired(text, engine.now()))
           .map(([path, text]) => resultOf(path, text, rule))
         const changed = dryRun ? [] : results.filter(({ isChanged }) => isChanged)
         // Add these rows to the read set, so that the commit overwrites no concurrent change.
@@ -134,21 +135,23 @@ async function* resultsOf(
       onRefused: (path, error) => [{ path, error }],
     })
   } catch (error) {
-    throw error instanceof BadChange ? error.refusal : error
+    throw error instanceof InvalidChangeFunction ? error.refusal : error
   }
 }
 
 /** Lists the removed fields. A removed object is listed once, without its nested fields. */
 function removedFields(before: string, after: string): string[] {
-  const names = new Set(missingNames(membersOf(before).row, membersOf(after).row))
+  const names = new Set(
+    removedFieldNames(parseStoredValue(before).row, parseStoredValue(after).row),
+  )
   return [...names]
     .filter((name) => !names.has(name.slice(0, name.lastIndexOf('.'))))
     .map((name) => name.slice('value.'.length, MESSAGE_LENGTH_MAX))
 }
 
-function resultOf(path: string, before: string, rule: Rule): Result {
+function resultOf(path: string, before: string, rule: RewriteRule): Result {
   try {
-    const text = rewritten(path, before, rule)
+    const text = rewriteRow(path, before, rule)
     if (text === before) return { path, text }
     return { path, text, isChanged: true, removed: removedFields(before, text) }
   } catch (error) {

@@ -3,22 +3,22 @@ import type { Key, ListOptions, Rows, Schema, WritableRows } from '../api/api.js
 import { requireCount, requirePositive } from '../api/errors.js'
 import type { CheckOptions } from '../api/options.js'
 import type { Transaction } from '../engine/transaction.js'
-import { type Definition, indexError } from '../format/catalog.js'
+import { type IndexDefinition, indexError } from '../format/catalog.js'
 import { isPlainObject } from '../format/json.js'
 import { keyOf, pathOf, spanOf } from '../format/paths.js'
 import { dateOf, expiryOf } from '../format/timers.js'
-import { decode, type Storable, storableOf, validate } from '../format/values.js'
-import { outdatedWarning, placeIn } from '../indexes/outdated.js'
+import { decode, type StorableValue, toStorableValue, validate } from '../format/values.js'
+import { indexedValuesText, outdatedWarning } from '../indexes/outdated.js'
 import { never } from '../store/waiting.js'
 import { queriesOf } from './by.js'
-import { checkQuery, refuseFields } from './query.js'
-import { updated } from './update.js'
-import { lostSourceCheck, refuseWriteBack } from './write-back.js'
+import { checkQuery, rejectFieldFilters } from './query.js'
+import { applyUpdate } from './update.js'
+import { lostSourceFieldCheck, rejectRepeatedTransform } from './write-back.js'
 
 /** The maximum number of fields per value that get a warning. */
 const UNSTORED_MAX = 8
 
-export interface Scope {
+export interface TransactionScope {
   readonly transaction: Transaction
   readonly now: () => number
   readonly checkOptions: CheckOptions
@@ -27,7 +27,7 @@ export interface Scope {
 }
 
 export function rowsOf(
-  scope: Scope,
+  scope: TransactionScope,
   table: string,
   schema?: Schema<unknown>,
 ): WritableRows<unknown, Key> & { readonly by: object } {
@@ -39,10 +39,10 @@ export function rowsOf(
       return decode(text, 'row', schema, { table, key })
     const stored = rawOf(key, text)
     // Compute the indexed values first, because a schema may mutate its input.
-    const places = indexes.map((index) => placeIn(index, stored))
+    const places = indexes.map((index) => indexedValuesText(index, stored))
     const row = validate(stored, schema, { table, key }, true)
     for (const [at, index] of indexes.entries())
-      if (isPlainObject(row) && placeIn(index, row) !== places[at])
+      if (isPlainObject(row) && indexedValuesText(index, row) !== places[at])
         scope.warn(outdatedWarning(index))
     return row
   }
@@ -54,11 +54,11 @@ export function rowsOf(
   const put = (
     path: string,
     key: Key,
-    row: Storable,
+    row: StorableValue,
     expires: string | undefined,
     { names, check }: { names?: readonly string[]; check?: ((before: string) => void) | undefined },
   ): string => {
-    const text = textOf(row, expires)
+    const text = serializeRow(row, expires)
     requireIndexable(indexes, row, key)
     if (schema === undefined || !row.isInput) {
       if (check === undefined) transaction.set(path, text)
@@ -68,10 +68,10 @@ export function rowsOf(
         `${table} stores the input of its schema, as the output cannot be stored or would change ` +
           'again. So the fields that it strips are stored',
       )
-      warnOfUnstored(scope, table, row.unstored)
+      warnOfUnstoredDefaults(scope, table, row.unstored)
       transaction.replace(path, text, (old) => {
         check?.(old)
-        refuseWriteBack(old, row, schema, { table, key }, names)
+        rejectRepeatedTransform(old, row, schema, { table, key }, names)
       })
     }
     return text
@@ -85,7 +85,12 @@ export function rowsOf(
     // A concurrent `update` in this transaction may have written the row during the read.
     const old = writes.has(path) ? writes.get(path) : read
     if (old === undefined) return undefined
-    const row = updated(old, fields, { schema, indexed: indexes.flatMap(({ on }) => on) }, place)
+    const row = applyUpdate(
+      old,
+      fields,
+      { schema, indexed: indexes.flatMap(({ on }) => on) },
+      place,
+    )
     return rowOf(key, put(path, key, row, expires ?? expiryOf(old), { names: Object.keys(fields) }))
   }
   // Avoid object spreads here, because this code runs for each table in each transaction.
@@ -98,19 +103,19 @@ export function rowsOf(
     by: queries.length === 0 ? {} : Object.fromEntries(queries),
     async count(range = {}) {
       const unknown = checkQuery(table, range)
-      if (unknown.length > 0) await refuseFields(transaction, table, schema, unknown)
+      if (unknown.length > 0) await rejectFieldFilters(transaction, table, schema, unknown)
       checkOptions('count', range)
       return transaction.count(spanOf(table, range))
     },
     set(key, row, options = {}) {
       checkOptions('set', options)
       const [path, expires] = [pathOf(table, key), expiryIn(key, options.ttlMs)]
-      const stored = storableOf(row, schema, true, { table, key })
+      const stored = toStorableValue(row, schema, true, { table, key })
       const { reads, writes } = transaction.run
       const check =
         schema === undefined || stored.isAsGiven
           ? undefined
-          : lostSourceCheck(row, schema, { table, key }, reads.has(path) || writes.has(path))
+          : lostSourceFieldCheck(row, schema, { table, key }, reads.has(path) || writes.has(path))
       put(path, key, stored, expires, { check })
     },
     update: (key, fields, options) => transaction.run.trackWrite(update(key, fields, options)),
@@ -121,7 +126,11 @@ export function rowsOf(
   }
 }
 
-export function requireIndexable(indexes: readonly Definition[], row: Storable, key: Key): void {
+export function requireIndexable(
+  indexes: readonly IndexDefinition[],
+  row: StorableValue,
+  key: Key,
+): void {
   for (const index of indexes)
     for (const field of index.on.filter((one) => row.changed?.includes(one))) {
       const what = `cannot have value.${field}, which the schema changes at each read`
@@ -129,8 +138,8 @@ export function requireIndexable(indexes: readonly Definition[], row: Storable, 
     }
 }
 
-export function warnOfUnstored(
-  { warn }: Pick<Scope, 'warn'>,
+export function warnOfUnstoredDefaults(
+  { warn }: Pick<TransactionScope, 'warn'>,
   table: string,
   fields: readonly string[] = [],
 ): void {
@@ -141,7 +150,7 @@ export function warnOfUnstored(
 }
 
 function readersOf(
-  scope: Scope,
+  scope: TransactionScope,
   table: string,
   schema: Schema<unknown> | undefined,
   rowOf: (key: Key, text: string) => unknown,
@@ -156,20 +165,20 @@ function readersOf(
   }
 }
 
-export function textOf({ json, dates }: Storable, expires: string | undefined): string {
+export function serializeRow({ json, dates }: StorableValue, expires: string | undefined): string {
   const first = expires === undefined ? '' : `"expires":"${expires}",`
   return `{${first}"row":${json}${dates.length === 0 ? '' : `,"dates":${JSON.stringify(dates)}`}}`
 }
 
 export async function list<T>(
-  { transaction, checkOptions }: Scope,
+  { transaction, checkOptions }: TransactionScope,
   table: string,
   options: ListOptions<Key> = {},
   convert: (key: Key, text: string) => T,
   schema?: Schema<unknown>,
 ): Promise<T[]> {
   const unknown = checkQuery(table, options)
-  if (unknown.length > 0) await refuseFields(transaction, table, schema, unknown)
+  if (unknown.length > 0) await rejectFieldFilters(transaction, table, schema, unknown)
   checkOptions('list', options)
   const { limit = Number.POSITIVE_INFINITY, reverse } = options
   requireCount('limit', limit, 0, { table })

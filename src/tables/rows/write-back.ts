@@ -1,39 +1,39 @@
 /** Detects values that were read through a schema and would be lost or changed if written back. */
 import type { Schema } from '../api/api.js'
 import { type Place, TablesError } from '../api/errors.js'
-import { isAlike, isEqual } from '../format/equality.js'
+import { hasSameShape, isEqual } from '../format/equality.js'
 import {
+  applyEdits,
   differences,
-  edited,
+  fieldNameOf,
   fieldsOf,
-  missingNames,
-  nameOf,
   type Path,
+  removedFieldNames,
   valueAt,
 } from '../format/fields.js'
-import { cloneOf, copyOf, isPlainObject } from '../format/json.js'
-import { decode, membersOf, outputOf, type Storable } from '../format/values.js'
-import { baseOf } from './base.js'
-import { CONFIRMATIONS, type Reading, readingOf, TRIES_MAX } from './reading.js'
+import { cloneOf, deserialize, isPlainObject } from '../format/json.js'
+import { decode, parseStoredValue, type StorableValue, schemaOutputOf } from '../format/values.js'
+import { updateBaseOf } from './base.js'
+import { PROBE_REPETITIONS, PROBED_FIELDS_MAX, probeSchema, type SchemaProbe } from './reading.js'
 
 /**
- * Returns a check that `set` runs on the row that it replaces (`refuseLostSource`), or undefined if
- * none is needed. A check costs a read of that row. So a field that the schema merely strips is
- * checked only if `isRead` says that the transaction has already read the row.
+ * Returns a check that `set` runs on the row that it replaces (`rejectLostSourceField`), or
+ * undefined if none is needed. A check costs a read of that row. So a field that the schema merely
+ * strips is checked only if `isRead` says that the transaction has already read the row.
  */
-export function lostSourceCheck(
+export function lostSourceFieldCheck(
   given: unknown,
   schema: Schema<unknown>,
   place: Place,
   isRead: boolean,
 ): ((before: string) => void) | undefined {
-  const next = readingOf(cloneOf(given), schema, place)
+  const next = probeSchema(cloneOf(given), schema, place)
   const isReturned = (path: Path) =>
     Object.hasOwn(Object(valueAt(next.output, path.slice(0, -1))), String(path.at(-1)))
   if (!isRead && !overwrittenIn(next).some(isReturned)) return undefined
   return (before) => {
-    if (membersOf(before).row === undefined) return
-    refuseLostSource(next.of(decode(before, 'row', undefined, place)), next, next.input, place)
+    if (parseStoredValue(before).row === undefined) return
+    rejectLostSourceField(next.of(decode(before, 'row', undefined, place)), next, next.input, place)
   }
 }
 
@@ -46,18 +46,18 @@ export function lostSourceCheck(
  *
  * `names` are the fields of an update. Its other fields do not come from the application.
  */
-export function refuseWriteBack(
+export function rejectRepeatedTransform(
   before: string,
-  row: Storable,
+  row: StorableValue,
   schema: Schema<unknown>,
   place: Place,
   names?: readonly string[],
 ): void {
-  if (membersOf(before).row === undefined) return
+  if (parseStoredValue(before).row === undefined) return
   const stored = () => decode(before, 'row', undefined, place)
-  const [old, read] = [leavesOf(stored()), leavesOf(outputOf(stored(), schema))]
-  const kept = leavesOf(outputOf(copyOf(row), schema))
-  const input = copyOf(row)
+  const [old, read] = [leavesOf(stored()), leavesOf(schemaOutputOf(stored(), schema))]
+  const kept = leavesOf(schemaOutputOf(deserialize(row), schema))
+  const input = deserialize(row)
   const given =
     names &&
     Object.fromEntries(Object.entries(Object(input)).filter(([name]) => names.includes(name)))
@@ -81,14 +81,14 @@ function leavesOf(value: unknown, name = 'value', leaves = new Map<string, strin
 const textOf = (leaf: unknown): string => String(leaf instanceof Date ? leaf.getTime() : leaf)
 
 /** Returns the paths of input values that the schema ignores and overwrites, one per field name. */
-function overwrittenIn(next: Reading): Path[] {
+function overwrittenIn(next: SchemaProbe): Path[] {
   const paths = differences(next.input, next.output).filter(
     (path) => typeof path.at(-1) === 'string' && valueAt(next.input, path) !== undefined,
   )
-  return [...new Map(paths.map((path) => [nameOf(path), path])).values()]
-    .slice(0, TRIES_MAX)
+  return [...new Map(paths.map((path) => [fieldNameOf(path), path])).values()]
+    .slice(0, PROBED_FIELDS_MAX)
     .filter((path) => {
-      const { output } = next.of(edited(next.input, [{ path, value: undefined }]))
+      const { output } = next.of(applyEdits(next.input, [{ path, value: undefined }]))
       return output !== undefined && next.isAt(path, output)
     })
 }
@@ -101,21 +101,21 @@ function overwrittenIn(next: Reading): Path[] {
  *
  * `given` is the input of `next`, including the fields that the application removes with `undefined`.
  */
-export function refuseLostSource(
-  old: Reading,
-  next: Reading,
+export function rejectLostSourceField(
+  old: SchemaProbe,
+  next: SchemaProbe,
   given: unknown,
   place: Place,
   names?: readonly string[],
 ): void {
-  if (!isAlike(old.output, old.output) || isEqual(old.input, old.output)) return
-  const omitted = new Set(missingNames(old.input, old.output))
+  if (!hasSameShape(old.output, old.output) || isEqual(old.input, old.output)) return
+  const omitted = new Set(removedFieldNames(old.input, old.output))
   if (omitted.size === 0) return
   const read = fieldsOf(old.output)
   for (const path of overwrittenIn(next)) {
-    const [name, value] = [nameOf(path), valueAt(next.input, path)]
+    const [name, value] = [fieldNameOf(path), valueAt(next.input, path)]
     if (names?.includes(String(path[0])) === false) continue
-    if (!read.some((one) => nameOf(one.path) === name && isEqual(one.value, value))) continue
+    if (!read.some((one) => fieldNameOf(one.path) === name && isEqual(one.value, value))) continue
     const lost = new Set(omitted)
     // Ignore fields of other array elements: they cannot supply this element's value.
     for (const one of fieldsOf(given))
@@ -125,14 +125,14 @@ export function refuseLostSource(
             typeof step === 'string' || typeof path[at] !== 'number' || step === path[at],
         )
       )
-        lost.delete(nameOf(one.path))
-    const base = baseOf(old) ?? old.input
+        lost.delete(fieldNameOf(one.path))
+    const base = updateBaseOf(old) ?? old.input
     const removals = fieldsOf(base)
-      .filter((one) => lost.has(nameOf(one.path)))
+      .filter((one) => lost.has(fieldNameOf(one.path)))
       .map((one) => ({ path: one.path, value: undefined }))
-    const isAffected = (one: Path) => `${name}.`.startsWith(`${nameOf(one)}.`)
-    const without = edited(base, removals.reverse())
-    if (!old.changesWith(without, CONFIRMATIONS, isAffected)?.length) continue
+    const isAffected = (one: Path) => `${name}.`.startsWith(`${fieldNameOf(one)}.`)
+    const without = applyEdits(base, removals.reverse())
+    if (!old.changesWith(without, PROBE_REPETITIONS, isAffected)?.length) continue
     const message =
       `${name} would be lost, because the schema takes it from a stored field that reads omit: ` +
       'pass that field too, or use `update` for the other fields'

@@ -1,9 +1,9 @@
 /** One simulated user. Its calls go to a random instance, as through a load balancer. */
 import { pick, type RandomState } from '../../base/random.js'
 import { TablesError } from '../api/errors.js'
-import type { Instance, Life } from './instance.js'
-import type { Seed } from './seed.js'
-import { errorOf, shown } from './words.js'
+import type { Incarnation, Instance } from './instance.js'
+import type { SeedRun } from './seed.js'
+import { formatError, formatValue } from './words.js'
 
 /** How long a client waits for an unresponsive instance, which may still run the call later. */
 const TIMEOUT_MS = 5_000
@@ -14,11 +14,11 @@ export class Client {
   readonly name: string
   /** Describes the client's pending call, or null if there is none. */
   waitsFor: string | null = null
-  readonly #seed: Seed
+  readonly #seed: SeedRun
   readonly #routes: RandomState
   #calls = 0
 
-  constructor(seed: Seed, number: number) {
+  constructor(seed: SeedRun, number: number) {
     this.name = `client ${number}`
     this.#seed = seed
     this.#routes = seed.runtime.randomOf(`routes of ${this.name}`)
@@ -47,7 +47,7 @@ export class Client {
 
   async #call(method: string, values: unknown[]): Promise<unknown> {
     const { runtime, instances, plan } = this.#seed
-    const call = `${method}(${values.map(shown).join(', ')})`
+    const call = `${method}(${values.map(formatValue).join(', ')})`
     const id = `${this.name} call ${++this.#calls}`
     // Choose the order once, so that a down instance does not change later random choices.
     const first = instances.indexOf(pick(this.#routes, instances))
@@ -61,10 +61,12 @@ export class Client {
       this.waitsFor = `${call} on ${instance.name}`
       try {
         const result = await this.#exchange(instance, instance.life, id, method, values)
-        runtime.tell(`${this.name} gets ${result === undefined ? 'its answer' : shown(result)}`)
+        runtime.tell(
+          `${this.name} gets ${result === undefined ? 'its answer' : formatValue(result)}`,
+        )
         return result
       } catch (error) {
-        runtime.tell(`${this.name} gets ${errorOf(error)}`)
+        runtime.tell(`${this.name} gets ${formatError(error)}`)
         throw error
       } finally {
         this.waitsFor = null
@@ -72,7 +74,7 @@ export class Client {
     }
   }
 
-  #exchange(instance: Instance, life: Life, id: string, method: string, values: unknown[]) {
+  #exchange(instance: Instance, life: Incarnation, id: string, method: string, values: unknown[]) {
     const seed = this.#seed
     const { runtime, faults, plan } = seed
     const { process, calls } = life

@@ -7,7 +7,7 @@ import type { Runtime } from './runtime.js'
 
 type Callback<T> = (error: null, result: T) => void
 
-export function drawOf(runtime: Runtime): Draw {
+export function seededChoicesOf(runtime: Runtime): Draw {
   return {
     int: (min, max) => nextInt(runtime.actor.random, min, max),
     chance: (probability) => chance(runtime.actor.random, probability),

@@ -9,12 +9,18 @@ import { performance } from 'node:perf_hooks'
 import { format } from 'node:util'
 import { promiseHooks } from 'node:v8'
 import { createContext, runInThisContext, Script } from 'node:vm'
-import { isFake } from '../store/waiting.js'
+import { isFakeTimer } from '../store/waiting.js'
 import { replaceEntropy } from './entropy.js'
-import { REAL_RESOURCES, refuse, refuseRealIo } from './real-io.js'
+import { blockRealIo, failOnRealIo, REAL_RESOURCES } from './real-io.js'
 import { Replacements } from './replace.js'
 import type { Process, Runtime } from './runtime.js'
-import { adopt, importedTimers, type RealTimer, replaceClocks, replaceTimers } from './timers.js'
+import {
+  importedTimers,
+  type RealTimer,
+  replaceClocks,
+  replaceTimers,
+  simulateRealTimer,
+} from './timers.js'
 
 /** The watchdog that detects endless loops is reset after this much real time. */
 const SLICE_MS = 200
@@ -121,10 +127,10 @@ class Stretch implements Execution {
     }
     if (type === 'PROMISE') return
     const what = REAL_RESOURCES.get(type)
-    if (what !== undefined) refuse(this.#runtime, what)
+    if (what !== undefined) failOnRealIo(this.#runtime, what)
     if (type !== 'Timeout' && type !== 'Immediate') return
     this.#adopted.push(resource as RealTimer)
-    adopt(this.#runtime, resource as RealTimer)
+    simulateRealTimer(this.#runtime, resource as RealTimer)
   }
 
   #endChain(): void {
@@ -147,7 +153,7 @@ class Stretch implements Execution {
     replaceTimers(runtime, replacements)
     replaceClocks(runtime, replacements)
     replaceEntropy(runtime, replacements)
-    refuseRealIo(runtime, replacements)
+    blockRealIo(runtime, replacements)
     const guarded = (task: (...values: unknown[]) => void, values: unknown[]) => () => {
       try {
         if (this.#late !== null && !runtime.isOver) block()
@@ -157,9 +163,9 @@ class Stretch implements Execution {
       }
     }
     const soon = (task: () => void) => void Promise.resolve().then(task)
-    const tick = isFake(realProcess.nextTick) ? soon : realProcess.nextTick
+    const tick = isFakeTimer(realProcess.nextTick) ? soon : realProcess.nextTick
     const nextTick = (task: () => void, ...values: unknown[]) => tick(guarded(task, values))
-    // Mark `nextTick` as a fake (`isFake`), or the tables would rely on the order of real ticks.
+    // Mark `nextTick` as a fake timer, or the tables would rely on the order of real ticks.
     if (tick === soon) Object.assign(nextTick, { clock: null })
     const emitWarning = (...values: unknown[]) => this.warnings.set(String(values[0]), values)
     const exit = (code: unknown = 0): never => {

@@ -1,6 +1,6 @@
 /** Matches planned faults to events such as commits, and records those that were injected. */
 import type { World } from '../../sim/world.js'
-import type { Fault, Plan, Site } from './plan.js'
+import type { Fault, FaultTrigger, Plan } from './plan.js'
 
 export const isJob = (name: string): boolean => /^(job|cron) /.test(name)
 
@@ -22,7 +22,7 @@ export class Faults {
   }
 
   /** Returns the fault to inject at this event, if any. `names` are the actors involved. */
-  take(site: Site, names: readonly string[]): Fault | undefined {
+  take(site: FaultTrigger, names: readonly string[]): Fault | undefined {
     const { now } = this.#world
     // Count only successful commits, since a minimized run has fewer conflicts.
     const counted = site === 'before commit' ? 'after commit' : site

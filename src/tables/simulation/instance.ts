@@ -1,12 +1,12 @@
 /** One simulated instance of the application: its successive processes, and faults on them. */
 import { setMaxListeners } from 'node:events'
-import { Link } from './link.js'
+import { SimulatedConnection } from './link.js'
 import { ObservedTables } from './observed.js'
 import type { Fault } from './plan.js'
 import { Process } from './runtime.js'
-import type { Seed } from './seed.js'
-import type { Version } from './settings.js'
-import { seconds } from './words.js'
+import type { SeedRun } from './seed.js'
+import type { AppVersion } from './settings.js'
+import { formatSeconds } from './words.js'
 
 const TURN_MS = 0.01
 /** The downtime after a crash, and during a deploy. */
@@ -15,9 +15,9 @@ const RESTART_MS = 500
 const STOP_MS = 30_000
 
 /** One incarnation of an instance, from its start until it exits. */
-export interface Life {
+export interface Incarnation {
   readonly process: Process
-  readonly link: Link
+  readonly link: SimulatedConnection
   db: ObservedTables | null
   /** The result of the `instance` option, or null until it has returned. */
   started: { readonly service: unknown } | null
@@ -30,14 +30,14 @@ export interface Life {
 
 export class Instance {
   readonly name: string
-  life: Life | null = null
+  life: Incarnation | null = null
   /** The instance cannot reach the store until this time. */
   cutUntil = 0
-  readonly #seed: Seed
+  readonly #seed: SeedRun
   readonly #clock = { offsetMs: 0 }
-  #version: Version
+  #version: AppVersion
 
-  constructor(seed: Seed, number: number) {
+  constructor(seed: SeedRun, number: number) {
     this.name = `instance ${number}`
     this.#seed = seed
     this.#version = seed.settings.first
@@ -46,8 +46,8 @@ export class Instance {
   start(): void {
     const seed = this.#seed
     const process = new Process(seed.runtime, this.name, this.#clock, TURN_MS)
-    const link = new Link(seed, process, this)
-    const life: Life = {
+    const link = new SimulatedConnection(seed, process, this)
+    const life: Incarnation = {
       process,
       link,
       db: null,
@@ -84,11 +84,11 @@ export class Instance {
     if (kind === 'outages') this.cut(ms, '')
     else if (kind === 'clocks') {
       tell(
-        `has a clock that is ${seconds(Math.abs(ms))} ${ms > 0 ? 'ahead' : 'behind'} from now on`,
+        `has a clock that is ${formatSeconds(Math.abs(ms))} ${ms > 0 ? 'ahead' : 'behind'} from now on`,
       )
       this.#clock.offsetMs = ms
     } else if (kind === 'pauses') {
-      tell(`is paused for ${seconds(ms)}`)
+      tell(`is paused for ${formatSeconds(ms)}`)
       this.life?.process.pause(ms)
     } else {
       tell('is killed')
@@ -108,7 +108,7 @@ export class Instance {
   cut(ms: number, more: string | null): void {
     const { runtime } = this.#seed
     if (more !== null)
-      runtime.tellFault(`${this.name} cannot reach the store for ${seconds(ms)}${more}`)
+      runtime.tellFault(`${this.name} cannot reach the store for ${formatSeconds(ms)}${more}`)
     this.cutUntil = Math.max(this.cutUntil, runtime.world.now + ms)
     this.life?.link.disconnect()
   }
@@ -121,7 +121,7 @@ export class Instance {
   }
 
   /** Stops like a server on SIGTERM: finishes the pending calls, then closes the tables. */
-  deploy(version: Version): void {
+  deploy(version: AppVersion): void {
     const { runtime, faults } = this.#seed
     const { life } = this
     runtime.tellFault(`${this.name} is stopped, and gets the new version`)

@@ -8,9 +8,9 @@ import type { Source } from '../store/store.js'
 import { Sleeper } from '../store/waiting.js'
 import type { Instance } from './instance.js'
 import type { Process } from './runtime.js'
-import type { Seed } from './seed.js'
+import type { SeedRun } from './seed.js'
 import type { Changes, Watcher } from './store.js'
-import { jobName, seconds } from './words.js'
+import { formatSeconds, jobName } from './words.js'
 
 /** The default timeout of an EtcdClient. */
 const TIMEOUT_MS = 5_000
@@ -23,10 +23,10 @@ interface Exchange<T> {
   lose(): void
 }
 
-export class Link implements Source {
+export class SimulatedConnection implements Source {
   /** The client, job or instance that last wrote each path, for attribution in the trace. */
   readonly authors = new Map<string, string>()
-  readonly #seed: Seed
+  readonly #seed: SeedRun
   readonly #process: Process
   /** Null for the connection of the test's checks, whose requests take no time and never fail. */
   readonly #instance: Instance | null
@@ -34,7 +34,7 @@ export class Link implements Source {
   /** Maps each watcher to a function that notifies it of a broken connection. */
   readonly #watchers = new Map<Watcher, () => void>()
 
-  constructor(seed: Seed, process: Process, instance: Instance | null) {
+  constructor(seed: SeedRun, process: Process, instance: Instance | null) {
     this.#seed = seed
     this.#process = process
     this.#instance = instance
@@ -191,7 +191,7 @@ export class Link implements Source {
     if (fault?.kind !== 'lostAnswers') exchange?.answer(response)
     if (instance === null || fault === undefined) return
     if (fault.kind !== 'lostAnswers') return instance.strikeSoon(fault, 'before it has the answer')
-    const text = `the answer is lost, and ${instance.name} cannot reach the store for ${seconds(fault.ms)}`
+    const text = `the answer is lost, and ${instance.name} cannot reach the store for ${formatSeconds(fault.ms)}`
     seed.runtime.tellFault(text)
     instance.cut(fault.ms, null)
     exchange?.lose()

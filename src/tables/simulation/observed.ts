@@ -7,10 +7,10 @@ import { Database } from '../database.js'
 import type { Change } from '../engine/transaction.js'
 import { folderOf, pathOf } from '../format/paths.js'
 import { cronPathOf } from '../jobs/crons.js'
-import type { Link } from './link.js'
+import type { SimulatedConnection } from './link.js'
 import type { Process } from './runtime.js'
-import type { Seed } from './seed.js'
-import { errorOf, isVisible, jobName, rowName, shown } from './words.js'
+import type { SeedRun } from './seed.js'
+import { formatError, formatValue, isApplicationKey, jobName, rowName } from './words.js'
 
 type Layout = api.Layout
 type Function<T, R> = (tables: T) => R | Promise<R>
@@ -25,21 +25,22 @@ export interface Attempt {
 export class ObservedTables extends Database<Layout> {
   /** The job attempts whose handlers are still running. */
   readonly attempts = new Set<Attempt>()
-  readonly #seed: Seed
+  readonly #seed: SeedRun
   readonly #process: Process
-  readonly #link: Link
+  readonly #link: SimulatedConnection
   readonly #onAttempt: (name: string) => void
   /** The current execution of the application's transaction function. */
   #run: Run | null = null
 
   constructor(
-    seed: Seed,
+    seed: SeedRun,
     process: Process,
-    link: Link,
+    link: SimulatedConnection,
     layout: Layout,
     onAttempt: (name: string) => void,
   ) {
-    const onError = (error: Error) => seed.runtime.tell(`${process.name} reports ${errorOf(error)}`)
+    const onError = (error: Error) =>
+      seed.runtime.tell(`${process.name} reports ${formatError(error)}`)
     super(link, layout, { onError }, () => process.wall)
     this.#seed = seed
     this.#process = process
@@ -57,7 +58,7 @@ export class ObservedTables extends Database<Layout> {
         if (runs > 1 && whose !== '') return `has run the function of a write ${runs} times${whose}`
         return runs > 0
           ? null
-          : `finds the result of once ${shown(options?.once)}${whose}: ${shown(result)}`
+          : `finds the result of once ${formatValue(options?.once)}${whose}: ${formatValue(result)}`
       },
     )
   }
@@ -69,9 +70,9 @@ export class ObservedTables extends Database<Layout> {
       'db.read',
       () => super.read(observed, options),
       (whose, result) => {
-        const rows = [...(last?.reads.keys() ?? [])].filter(isVisible).map(rowName)
+        const rows = [...(last?.reads.keys() ?? [])].filter(isApplicationKey).map(rowName)
         const tables = (last?.listings ?? []).map(({ from }) => folderOf(from).replace(/~.*/, ''))
-        return `reads ${[...new Set([...tables, ...rows])].join(', ')}${whose}: ${shown(result)}`
+        return `reads ${[...new Set([...tables, ...rows])].join(', ')}${whose}: ${formatValue(result)}`
       },
     )
   }
@@ -128,7 +129,7 @@ export class ObservedTables extends Database<Layout> {
         return result
       },
       (error) => {
-        const why = hasKind(error, 'Unavailable', 'Indeterminate') ? error.kind : errorOf(error)
+        const why = hasKind(error, 'Unavailable', 'Indeterminate') ? error.kind : formatError(error)
         runtime.tell(`${who}: ${name}${whose} rejects with ${why}`)
         throw error
       },
@@ -143,7 +144,7 @@ export class ObservedTables extends Database<Layout> {
       if (run !== null) onRun?.(run)
       const result = await runtime.as(actor, () => change(tables))
       for (const path of run?.writes.keys() ?? [])
-        if (isVisible(path)) this.#link.authors.set(path, actor.name)
+        if (isApplicationKey(path)) this.#link.authors.set(path, actor.name)
       return result
     }
   }
@@ -189,7 +190,7 @@ export class ObservedTables extends Database<Layout> {
 
 /** The tables that the `always` check reads. They delete an expired row only when it is read. */
 export class CheckTables extends Database<Layout> {
-  constructor(link: Link, layout: Layout, now: () => number) {
+  constructor(link: SimulatedConnection, layout: Layout, now: () => number) {
     super(link, layout, { onError() {} }, now)
     this.expiry.stop()
   }

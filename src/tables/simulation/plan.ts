@@ -6,7 +6,7 @@ import type { FaultKind, Settings } from './settings.js'
 const LONG_MS = [16_000, 25_000] as const
 
 /** Where a fault is injected. A random time rarely hits a commit, so most wait for an event. */
-export type Site =
+export type FaultTrigger =
   | 'time'
   | 'before commit'
   | 'after commit'
@@ -17,7 +17,7 @@ export type Site =
 
 export interface Fault {
   readonly kind: FaultKind
-  readonly site: Site
+  readonly site: FaultTrigger
   /** The fault is injected at the first matching event from this time on. */
   readonly atMs: number
   /** Whether the fault targets a job's commit or any other commit. Null matches both. */
@@ -42,7 +42,7 @@ export interface Plan {
   readonly deploys: readonly { readonly instance: number; readonly atMs: number }[]
 }
 
-const SITES: Readonly<Record<FaultKind, readonly Site[]>> = {
+const SITES: Readonly<Record<FaultKind, readonly FaultTrigger[]>> = {
   kills: ['before commit', 'after commit', 'after commit', 'handler', 'time'],
   pauses: ['before commit', 'after commit', 'after commit', 'handler', 'time'],
   lostAnswers: ['after commit', 'after commit', 'answer'],

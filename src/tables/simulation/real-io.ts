@@ -23,20 +23,20 @@ export const REAL_RESOURCES: ReadonlyMap<string, string> = new Map([
 ])
 
 /** Fails the seed. The returned error has the stack of the offending call. */
-export function refuse(runtime: Runtime, what: string, advice = FAKE): Error {
+export function failOnRealIo(runtime: Runtime, what: string, advice = FAKE): Error {
   const cause = new Error(`the program ${what}`)
   const text = `${runtime.actor.process.name} ${what}, which cannot happen in simulated time. ${advice}`
   runtime.fail({ reason: 'RealIO', text, cause })
   return cause
 }
 
-export function refuseRealIo(runtime: Runtime, replacements: Replacements): void {
+export function blockRealIo(runtime: Runtime, replacements: Replacements): void {
   const throwing = (what: string, advice?: string) => (): never => {
-    throw refuse(runtime, what, advice)
+    throw failOnRealIo(runtime, what, advice)
   }
   // Hang instead of rejecting, because a loop that catches the rejection would retry forever.
   const hanging = (what: string, advice?: string) => (): Promise<never> => {
-    refuse(runtime, what, advice)
+    failOnRealIo(runtime, what, advice)
     return new Promise(() => {})
   }
   const each = (target: object, names: string[], make: (name: string) => unknown) =>
@@ -49,7 +49,7 @@ export function refuseRealIo(runtime: Runtime, replacements: Replacements): void
     connect: throwing('opens a connection'),
     write(this: net.Socket, ...values: Parameters<typeof write>) {
       if (terminals.includes(this)) return write.apply(this, values)
-      throw refuse(runtime, 'writes to a connection')
+      throw failOnRealIo(runtime, 'writes to a connection')
     },
   })
   replacements.set(net.Server.prototype, {

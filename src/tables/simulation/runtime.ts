@@ -3,7 +3,7 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import { type RandomState, seededRandom } from '../../base/random.js'
 import { World } from '../../sim/world.js'
 import type { SimulationFailure } from './api.js'
-import { type Details, Story } from './story.js'
+import { SimulationTrace, type TraceLineDetails } from './story.js'
 
 /** More events than this in one simulated second indicate a loop that never waits. */
 const EVENTS_PER_SECOND_MAX = 200_000
@@ -27,7 +27,7 @@ export interface Failure {
 
 export class Runtime {
   readonly world: World
-  readonly story = new Story()
+  readonly story = new SimulationTrace()
   /** The actor that runs the clients, the store, the faults and the checks. It never fails. */
   readonly outside: Actor
   /** The first failure, which ends the run. */
@@ -77,7 +77,7 @@ export class Runtime {
     return this.#actors.run(actor, task)
   }
 
-  tell(text: string, details?: Details): void {
+  tell(text: string, details?: TraceLineDetails): void {
     if (!this.isOver) this.story.lines.push({ atMs: this.world.now, text, ...details })
   }
 

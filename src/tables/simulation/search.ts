@@ -5,9 +5,9 @@ import type { SimulationError, SimulationReport } from './api.js'
 import { execute } from './execute.js'
 import { type Plan, planOf } from './plan.js'
 import type { Failure } from './runtime.js'
-import { Seed } from './seed.js'
+import { SeedRun } from './seed.js'
 import { type Settings, settingsOf } from './settings.js'
-import { shorten } from './shorten.js'
+import { minimizeFailure } from './shorten.js'
 
 /**
  * Timeouts for detecting an endless loop. The first is below Vitest's and Jest's 5 s test timeout.
@@ -53,10 +53,10 @@ export async function search(layout: Layout, simulation: unknown): Promise<Simul
   return report
 }
 
-function runnerOf(settings: Settings): (plan: Plan) => Promise<Seed> {
+function runnerOf(settings: Settings): (plan: Plan) => Promise<SeedRun> {
   const warned = new Set<string>()
-  const run = async (plan: Plan, nth = 0): Promise<Seed> => {
-    const seed = new Seed(settings, plan)
+  const run = async (plan: Plan, nth = 0): Promise<SeedRun> => {
+    const seed = new SeedRun(settings, plan)
     const { warnings, wasStarved } = await execute(
       seed.runtime,
       isDebugged() ? undefined : WATCHDOGS_MS[nth],
@@ -85,7 +85,7 @@ function gapOf({ commits, faults, seeds }: SimulationReport, settings: Settings)
   return null
 }
 
-async function explain(failed: Seed, failure: Failure, run: (plan: Plan) => Promise<Seed>) {
+async function explain(failed: SeedRun, failure: Failure, run: (plan: Plan) => Promise<SeedRun>) {
   const { story } = failed.runtime
   const repeat = `To repeat it, add the option \`seed: ${failed.plan.seed}\`.`
   if (failure.reason !== 'Failed')
@@ -97,7 +97,7 @@ async function explain(failed: Seed, failure: Failure, run: (plan: Plan) => Prom
     const text = `${difference.text}\n\nIn the first run, ${failure.text}`
     return errorOf(failed, { ...failure, reason: difference.reason, text }, whole)
   }
-  const short = await shorten(failed, run)
+  const short = await minimizeFailure(failed, run)
   const found = short.runtime.failure ?? failure
   const hasFault = short.runtime.story.lines.some(({ isFault }) => isFault)
   const heading = `What led to it (${hasFault ? '! marks a fault' : 'it needs no fault'}):`
@@ -112,11 +112,11 @@ const headed = (heading: string, lines: readonly string[]): string[] =>
 
 /** Runs the seed again, and returns the first difference between the two runs, if any. */
 async function differenceOf(
-  seed: Seed,
-  run: (plan: Plan) => Promise<Seed>,
+  seed: SeedRun,
+  run: (plan: Plan) => Promise<SeedRun>,
 ): Promise<Failure | null> {
   if (!seed.settings.isDeterministic) return null
-  const linesOf = ({ runtime: { story, failure } }: Seed) => [
+  const linesOf = ({ runtime: { story, failure } }: SeedRun) => [
     ...story.texts,
     failure?.text ?? 'the seed passes',
   ]
@@ -132,7 +132,11 @@ async function differenceOf(
   return { reason: 'NotDeterministic', text }
 }
 
-function errorOf({ plan, runtime }: Seed, failure: Failure, paragraphs: string[]): SimulationError {
+function errorOf(
+  { plan, runtime }: SeedRun,
+  failure: Failure,
+  paragraphs: string[],
+): SimulationError {
   const { reason, text, cause } = failure
   const where = reason === 'NothingTested' ? 'simulateTables' : `seed ${plan.seed}`
   const message = [`${where}: ${text}`, ...paragraphs].join('\n\n')

@@ -6,16 +6,16 @@ import type { StoredJob } from '../format/jobs.js'
 import { CRONS, folderOf } from '../format/paths.js'
 import type { SimulationContext } from './api.js'
 import { Client } from './client.js'
-import { drawOf } from './entropy.js'
+import { seededChoicesOf } from './entropy.js'
 import { Faults } from './faults.js'
 import { Instance } from './instance.js'
-import { Link } from './link.js'
+import { SimulatedConnection } from './link.js'
 import { CheckTables, ObservedTables } from './observed.js'
 import type { Fault, Plan } from './plan.js'
 import { type Actor, Runtime } from './runtime.js'
 import type { Settings } from './settings.js'
 import { SimulatedStore } from './store.js'
-import { errorOf, jobName, seconds } from './words.js'
+import { formatError, formatSeconds, jobName } from './words.js'
 
 /** How long the application may take to finish something, once the faults have ended. */
 const WAIT_MS_MAX = 600_000
@@ -31,7 +31,7 @@ const UNSETTLED =
   'All instances share module state, so a kill can leave a module-level queue or lock blocked. ' +
   'Real asynchronous work, such as import(), zlib or an addon, never ends in simulated time'
 
-export class Seed {
+export class SeedRun {
   readonly settings: Settings
   readonly plan: Plan
   readonly runtime: Runtime
@@ -69,7 +69,13 @@ export class Seed {
 
   contextOf(name: string, signal = this.#load.signal): SimulationContext<unknown> {
     const { runtime } = this
-    return { name, outside: this.#outside, signal, draw: drawOf(runtime), trueNow: runtime.trueNow }
+    return {
+      name,
+      outside: this.#outside,
+      signal,
+      draw: seededChoicesOf(runtime),
+      trueNow: runtime.trueNow,
+    }
   }
 
   /** Counts a start of this job, and returns the total. `job.attempt` omits aborted starts. */
@@ -93,7 +99,7 @@ export class Seed {
     const isStopping = kind === 'Closed' && instance?.life?.isStopping
     if (isStopping || (signal.aborted && (error === signal.reason || code === 'ABORT_ERR'))) {
       if (instance?.life) instance.life.started ??= { service: undefined }
-    } else if (isOutage) instance?.exit(`crashes, since nothing catches ${errorOf(error)}`)
+    } else if (isOutage) instance?.exit(`crashes, since nothing catches ${formatError(error)}`)
     else if (process.isAlive) this.#fail(`${instance?.name ?? name} has thrown`, error)
   }
 
@@ -123,7 +129,7 @@ export class Seed {
       })
     if (program.always)
       this.#checks = new CheckTables(
-        new Link(this, runtime.outside.process, null),
+        new SimulatedConnection(this, runtime.outside.process, null),
         bothLayouts(settings),
         runtime.trueNow,
       )
@@ -217,7 +223,7 @@ export class Seed {
     if (instance?.life === null && fault.kind !== 'clocks') return
     this.faults.note(fault)
     if (instance !== undefined) return instance.strike(fault, '')
-    this.runtime.tellFault(`no instance can reach the store for ${seconds(fault.ms)}`)
+    this.runtime.tellFault(`no instance can reach the store for ${formatSeconds(fault.ms)}`)
     for (const one of this.instances) one.cut(fault.ms, null)
   }
 
@@ -270,7 +276,13 @@ export class Seed {
   #withTables(name: string, layout: Layout, call: (db: ObservedTables) => unknown): Promise<void> {
     const process = this.runtime.processOf(name)
     const open = () =>
-      new ObservedTables(this, process, new Link(this, process, null), layout, () => {})
+      new ObservedTables(
+        this,
+        process,
+        new SimulatedConnection(this, process, null),
+        layout,
+        () => {},
+      )
     return this.#step(name, () => this.runtime.as(process.main, () => call(open())))
   }
 
@@ -285,7 +297,7 @@ export class Seed {
   }
 
   #neverEnds(what: string, ms: number, advice = ''): void {
-    const text = `${what} within ${seconds(ms)} of simulated time. ${UNSETTLED}.${advice}`
+    const text = `${what} within ${formatSeconds(ms)} of simulated time. ${UNSETTLED}.${advice}`
     this.runtime.fail({ reason: 'NeverEnds', text })
   }
 }

@@ -30,12 +30,12 @@ const OPTIONS = [
 ]
 const START_AT = Date.UTC(2030, 0, 1)
 
-export interface Version {
+export interface AppVersion {
   readonly layout: Layout
   instance(db: Tables<Layout>, context: SimulationContext<unknown>): unknown
 }
 
-export interface Program {
+export interface SimulationCallbacks {
   outside?(): unknown
   setup?(db: Tables<Layout>, outside: unknown): unknown
   client?(service: object, context: SimulationContext<unknown>): unknown
@@ -44,9 +44,9 @@ export interface Program {
 }
 
 export interface Settings extends Readonly<Record<Exclude<keyof typeof NUMBERS, 'seed'>, number>> {
-  readonly program: Program
-  readonly first: Version
-  readonly next: Version | null
+  readonly program: SimulationCallbacks
+  readonly first: AppVersion
+  readonly next: AppVersion | null
   readonly startAt: number
   readonly faults: readonly FaultKind[]
   readonly isDeterministic: boolean
@@ -90,11 +90,11 @@ export function settingsOf(layout: Layout, simulation: unknown): Settings {
   }
 }
 
-function versionOf(name: string, layout: unknown, instance: unknown): Version {
+function versionOf(name: string, layout: unknown, instance: unknown): AppVersion {
   if (typeof layout !== 'object' || layout === null) throw invalid('a layout', 'an object', layout)
   checkLayout(layout as Layout)
   if (typeof instance !== 'function') throw invalid(name, 'a function', instance)
-  return { layout, instance } as Version
+  return { layout, instance } as AppVersion
 }
 
 /** Rejects unknown options, because a misspelt check would silently never run. */

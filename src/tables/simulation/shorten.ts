@@ -1,13 +1,16 @@
 /** Minimizes a failing run: removes clients and faults as long as it fails in the same way. */
 import type { Plan } from './plan.js'
 import type { Failure } from './runtime.js'
-import type { Seed } from './seed.js'
+import type { SeedRun } from './seed.js'
 
 /** Limits minimization by events, not by time, so that a seed always produces the same trace. */
 const EVENTS_MAX = 150_000
 const RUNS_MAX = 100
 
-export async function shorten(failed: Seed, run: (plan: Plan) => Promise<Seed>): Promise<Seed> {
+export async function minimizeFailure(
+  failed: SeedRun,
+  run: (plan: Plan) => Promise<SeedRun>,
+): Promise<SeedRun> {
   const sought = signOf(failed.runtime.failure)
   let [best, events, runs] = [failed, 0, 0]
   const fails = async (change: Partial<Plan>): Promise<boolean> => {

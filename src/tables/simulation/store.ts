@@ -2,10 +2,10 @@
 import type { WatchBatch } from '../../client/etcd/watch.js'
 import type { RequestOp, TxnRequest, TxnResponse } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import type { Version } from '../../machine/kv/version.js'
-import { jobOf, type StoredJob } from '../format/jobs.js'
+import { parseJob, type StoredJob } from '../format/jobs.js'
 import { CRONS, folderOf } from '../format/paths.js'
 import { eventOf, MemorySource } from '../store/memory-source.js'
-import { type Change, changeOf, isJobText, isVisible } from './words.js'
+import { type Change, changeOf, isApplicationKey, isJobText } from './words.js'
 
 const PREFIX = '/tables/'
 
@@ -62,20 +62,20 @@ export class SimulatedStore extends MemorySource {
   }
 
   job(path: string): StoredJob {
-    return jobOf(this.#texts.get(path))
+    return parseJob(this.#texts.get(path))
   }
 
   /** Returns the jobs that are due, running or awaiting a retry. Idle cron jobs do not count. */
   jobsLeft(now: number): [path: string, job: StoredJob][] {
     return [...this.#texts].flatMap(([path, text]): [string, StoredJob][] => {
-      const job = isJobText(text) ? jobOf(text) : {}
+      const job = isJobText(text) ? parseJob(text) : {}
       const isDue = folderOf(path) !== CRONS && Date.parse(job.due ?? '') <= now
       return isDue || job.attempts !== undefined ? [[path, job]] : []
     })
   }
 
   #note(changes: Changes, path: string, value: Uint8Array | null, now: number): string | undefined {
-    if (!path.includes('/') || !isVisible(path)) return undefined
+    if (!path.includes('/') || !isApplicationKey(path)) return undefined
     const [before, after] = [
       this.#texts.get(path),
       value ? Buffer.from(value).toString() : undefined,

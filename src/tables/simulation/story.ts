@@ -12,7 +12,7 @@ const UUID = /\b([\da-f]{8})-[\da-f]{4}-[\da-f]{4}-[\da-f]{4}-[\da-f]{12}\b/g
 /** Matches the names that two lines may share: clients, jobs, keys and values. */
 const NAMES = /client \d+|[\w@.:-]*\w/g
 
-export interface Details {
+export interface TraceLineDetails {
   readonly isFault?: boolean
   /** The changes, if the line describes a commit. */
   readonly changes?: readonly string[]
@@ -20,13 +20,13 @@ export interface Details {
   readonly plainJobs?: readonly string[]
 }
 
-export interface Line extends Details {
+export interface TraceLine extends TraceLineDetails {
   readonly atMs: number
   readonly text: string
 }
 
-export class Story {
-  readonly lines: Line[] = []
+export class SimulationTrace {
+  readonly lines: TraceLine[] = []
 
   get texts(): string[] {
     return this.lines.map((line) => headOf(line) + wholeOf(line))
@@ -42,7 +42,7 @@ export class Story {
     return this.#show(this.lines.slice(-SHORT))
   }
 
-  #show(lines: readonly Line[]): string[] {
+  #show(lines: readonly TraceLine[]): string[] {
     const left = this.lines.length - lines.length
     const more = `${left} more ${left === 1 ? 'line is' : 'lines are'} in the \`story\` of this error.`
     return [...lines.map(shown), ...(left > 0 ? [more] : [])]
@@ -50,7 +50,7 @@ export class Story {
 }
 
 /** Omits the jobs that ran once, wrote nothing, and were not hit by a fault. */
-function withoutPlainJobs(lines: readonly Line[]): Line[] {
+function withoutPlainJobs(lines: readonly TraceLine[]): TraceLine[] {
   const others = lines.flatMap(({ text, plainJobs }) => (plainJobs ? [] : text)).join('\n')
   const struck = lines.flatMap(({ isFault }, at) => (isFault && lines[at - 1]?.plainJobs) || [])
   const isEventful = (job: string) => struck.includes(job) || others.includes(job)
@@ -63,7 +63,7 @@ function withoutPlainJobs(lines: readonly Line[]): Line[] {
  * Selects the trace lines to show: the faults, and the lines that share the rarest words (such as
  * keys and client names) with the faults or the failure message.
  */
-function closest(lines: readonly Line[], failure: string): Line[] {
+function closest(lines: readonly TraceLine[], failure: string): TraceLine[] {
   const names = lines.map((line) => new Set(wholeOf(line).match(NAMES)))
   const counts = new Map<string, number>()
   for (const some of names) for (const name of some) counts.set(name, (counts.get(name) ?? 0) + 1)
@@ -85,13 +85,13 @@ function closest(lines: readonly Line[], failure: string): Line[] {
   return lines.filter((_, at) => kept.has(at))
 }
 
-const headOf = ({ atMs, isFault }: Line): string =>
+const headOf = ({ atMs, isFault }: TraceLine): string =>
   `${(atMs / 1_000).toFixed(3).padStart(7)} s ${isFault ? '!' : ' '} `
 
-const wholeOf = ({ text, changes }: Line): string =>
+const wholeOf = ({ text, changes }: TraceLine): string =>
   changes ? `${text} ${changes.join(', ')}` : text
 
-function shown(line: Line): string {
+function shown(line: TraceLine): string {
   const { text, changes = [] } = line
   const whole = headOf(line) + shortened(wholeOf(line))
   if (whole.length <= COLUMNS.wrap || changes.length < 2) return whole

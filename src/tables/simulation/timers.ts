@@ -189,7 +189,7 @@ export interface RealTimer {
  * a real timer if it saved Node's function earlier, as `const { setTimeout } =
  * require('node:timers/promises')` does.
  */
-export function adopt({ actor: { process } }: TimerRuntime, timer: RealTimer): void {
+export function simulateRealTimer({ actor: { process } }: TimerRuntime, timer: RealTimer): void {
   const scope = new AsyncResource('quorate.timer')
   const ms = timer._idleTimeout === undefined ? process.turnMs : delayOf(timer._idleTimeout)
   const isDue = () => !timer._destroyed

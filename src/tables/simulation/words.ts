@@ -1,10 +1,10 @@
 /** Formats rows, jobs and values for a simulation's trace. */
 import { inspect } from 'node:util'
 import { messageOf } from '../api/errors.js'
-import { jobOf } from '../format/jobs.js'
-import { CRONS, deadOf, folderOf, placeOf } from '../format/paths.js'
-import { isOverdue } from '../format/timers.js'
-import { membersOf } from '../format/values.js'
+import { parseJob } from '../format/jobs.js'
+import { CRONS, deadFolderOf, folderOf, tableAndKeyOf } from '../format/paths.js'
+import { isExpired } from '../format/timers.js'
+import { parseStoredValue } from '../format/values.js'
 
 const SHOWN = {
   depth: 3,
@@ -13,30 +13,32 @@ const SHOWN = {
   breakLength: Infinity,
   compact: true,
 }
-const DEAD = deadOf('')
+const DEAD = deadFolderOf('')
 
-export const shown = (value: unknown): string =>
-  value instanceof Error ? errorOf(value) : inspect(value, SHOWN)
+export const formatValue = (value: unknown): string =>
+  value instanceof Error ? formatError(value) : inspect(value, SHOWN)
 
-export function errorOf(error: unknown): string {
+export function formatError(error: unknown): string {
   const { kind, name, message } = Object(error)
   return typeof message === 'string' ? `${kind ?? name}: ${message}` : messageOf(error)
 }
 
 /** True for a row, job or cron job, and false for a bookkeeping key such as an index entry. */
-export function isVisible(path: string): boolean {
+export function isApplicationKey(path: string): boolean {
   const folder = folderOf(path)
   return !folder.includes('~') || folder === CRONS || folder.endsWith(DEAD)
 }
 
 export function rowName(path: string): string {
-  const { table, key } = placeOf(path)
-  return `${table} ${shown(key)}`
+  const { table, key } = tableAndKeyOf(path)
+  return `${table} ${formatValue(key)}`
 }
 
 export function jobName(path: string): string {
-  const { table = '', key } = placeOf(path)
-  return table.startsWith(CRONS) ? `cron ${key}` : `job ${table.replace(DEAD, '')} ${shown(key)}`
+  const { table = '', key } = tableAndKeyOf(path)
+  return table.startsWith(CRONS)
+    ? `cron ${key}`
+    : `job ${table.replace(DEAD, '')} ${formatValue(key)}`
 }
 
 export const isJobText = (text: string | undefined): boolean => text?.startsWith('{"due":') === true
@@ -58,21 +60,22 @@ export function changeOf(
   if (folderOf(path).endsWith(DEAD))
     return after === undefined ? null : change(`${jobName(path)} is dead`, true)
   if (isJobText(before) || isJobText(after)) {
-    const [old, job] = [jobOf(before), jobOf(after)]
+    const [old, job] = [parseJob(before), parseJob(after)]
     if (job.claim !== undefined || job.attempts !== undefined) return null
     const isCron = folderOf(path) === CRONS
     if (after === undefined || (isCron && old.claim !== undefined))
       return change(`${jobName(path)} ${old.claim === undefined ? 'is removed' : 'ends'}`)
-    return isCron ? null : change(`${jobName(path)} is added with ${shown(job.data)}`)
+    return isCron ? null : change(`${jobName(path)} is added with ${formatValue(job.data)}`)
   }
   if (after === undefined)
-    return isOverdue(before, now)
+    return isExpired(before, now)
       ? change(`${rowName(path)} expires`, true)
       : change(`${rowName(path)} is deleted`)
-  const { row, expires } = membersOf(after)
-  const life = expires === undefined ? '' : ` for ${seconds(Date.parse(String(expires)) - now)}`
-  return change(`${rowName(path)} = ${shown(row)}${life}`)
+  const { row, expires } = parseStoredValue(after)
+  const life =
+    expires === undefined ? '' : ` for ${formatSeconds(Date.parse(String(expires)) - now)}`
+  return change(`${rowName(path)} = ${formatValue(row)}${life}`)
 }
 
-export const seconds = (ms: number): string =>
+export const formatSeconds = (ms: number): string =>
   ms < 1_000 ? `${Math.round(ms)} ms` : `${Number((ms / 1_000).toFixed(1))} s`

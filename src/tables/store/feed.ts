@@ -1,18 +1,18 @@
 /** Notifies listeners of changed keys. All listeners of a key prefix (folder) share one watch. */
-import { type Interest, Listeners } from './listeners.js'
+import { Listeners, type WatchedKeys } from './listeners.js'
 import type { Store } from './store.js'
 import { nextTurn, pause } from './waiting.js'
 
 const NOTICES_PER_TURN = 20_000
 
-export interface Notice {
+export interface ChangeNotice {
   /** The changed key. Null if any key may have changed, as in each listener's first notice. */
   readonly path: string | null
   readonly revision: number
   readonly isDeletion?: boolean
 }
 
-export type Listener = (notice: Notice) => void
+export type Listener = (notice: ChangeNotice) => void
 
 interface Watched {
   readonly listeners: Listeners<Listener>
@@ -22,7 +22,7 @@ interface Watched {
   revision: number
 }
 
-export class Feed {
+export class ChangeFeed {
   readonly #store: Store
   readonly #folders = new Map<string, Watched>()
   #isClosed = false
@@ -36,7 +36,7 @@ export class Feed {
   }
 
   /** Registers a listener for a key prefix, or replaces the keys and ranges that it follows. */
-  listen(folder: string, listener: Listener, interest: Interest = null): void {
+  listen(folder: string, listener: Listener, interest: WatchedKeys = null): void {
     if (this.#isClosed) return
     const known = this.#folders.get(folder)
     const watched = known ?? { listeners: new Listeners<Listener>(), revision: 0 }
@@ -63,7 +63,7 @@ export class Feed {
 
   async #watch(folder: string, watched: Watched): Promise<void> {
     const store = this.#store
-    const notify = (notice: Notice): number => {
+    const notify = (notice: ChangeNotice): number => {
       const listeners = watched.listeners.of(notice.path)
       for (const listener of listeners) listener(notice)
       return listeners.length

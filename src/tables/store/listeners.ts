@@ -10,10 +10,10 @@ import {
 import type { Span } from '../format/paths.js'
 
 /** The keys and key ranges that a listener follows. Null means the whole watched prefix. */
-export type Interest = readonly (string | Span)[] | null
+export type WatchedKeys = readonly (string | Span)[] | null
 
 export class Listeners<L> {
-  readonly #interests = new Map<L, Interest>()
+  readonly #interests = new Map<L, WatchedKeys>()
   readonly #ofFolder = new Set<L>()
   readonly #byPath = new Map<string, Set<L>>()
   #bySpan: RangeTree<Ranged & { readonly listeners: Set<L> }> = null
@@ -26,7 +26,7 @@ export class Listeners<L> {
     return this.#interests.has(listener)
   }
 
-  set(listener: L, interest: Interest): void {
+  set(listener: L, interest: WatchedKeys): void {
     this.delete(listener)
     this.#interests.set(listener, interest)
     if (interest === null) this.#ofFolder.add(listener)

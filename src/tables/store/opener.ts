@@ -19,7 +19,7 @@ import { messageOf, TablesError } from '../api/errors.js'
 import type { HolderStore } from './holder-store.js'
 import { OWN_STORE, type OwnStore } from './own-store.js'
 import type { Source } from './store.js'
-import { isFake, Sleeper } from './waiting.js'
+import { isFakeTimer, Sleeper } from './waiting.js'
 
 /** A request waits this long for a connection. It then fails, so a timeout can report the cause. */
 const WAIT_MS_MAX = 1_000
@@ -121,7 +121,7 @@ export class Opener implements Source {
 
   hold(): () => void {
     if (this.#isClosed) return () => {}
-    if (isFake(setTimeout))
+    if (isFakeTimer(setTimeout))
       throw new TablesError(
         'Invalid',
         'a real store needs real timers; with fake timers, use testTables',

@@ -8,7 +8,7 @@ import { TIMER_MS_MAX } from '../../base/timers.js'
 import type { RequestOp, ResponseOp } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import type { RevisionReader } from '../../machine/kv/revision-reader.js'
 import { hasKind } from '../api/errors.js'
-import { beyond, CATALOG, FORMAT, type Span } from '../format/paths.js'
+import { CATALOG, FORMAT, type Span, spanAfter } from '../format/paths.js'
 import { Budget, RESPONSE_LIMIT } from './budget.js'
 import { DirectReader, type Query } from './direct.js'
 import type { BatchResponse } from './holder-store.js'
@@ -194,7 +194,7 @@ export class Snapshot {
     for (let left = limit - PAGE_LENGTH; left > 0; left -= PAGE_LENGTH) {
       const last = page[PAGE_LENGTH - 1]?.path
       if (last === undefined) break
-      const rest = beyond(span, last, reverse)
+      const rest = spanAfter(span, last, reverse)
       if (rest.from >= rest.to) break
       page = await this.#page(rest, Math.min(left, PAGE_LENGTH), reverse)
       pages.push(page)

@@ -177,7 +177,7 @@ function put(key: Uint8Array, value: Uint8Array, lease: string): RequestOp {
   return { request: { $case: 'requestPut', value: request } }
 }
 
-export function nested({
+export function nestedTxn({
   compare = [],
   success = [],
   failure = [],

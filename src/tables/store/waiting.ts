@@ -6,7 +6,7 @@ const PAUSE_MS_MIN = 10
 const PAUSE_MS_MAX = 500
 
 /** True if Jest or Vitest has replaced this timer function with a fake one. */
-export function isFake(timer: object): boolean {
+export function isFakeTimer(timer: object): boolean {
   return 'clock' in timer
 }
 
@@ -17,7 +17,7 @@ export function nextTurn(): Promise<void> {
 
 /** Calls back once the microtask queue is empty, before any timer or I/O callback runs. */
 export function afterMicrotasks(callback: () => void): void {
-  if (isFake(nextTick)) void nextTurn().then(callback)
+  if (isFakeTimer(nextTick)) void nextTurn().then(callback)
   else void Promise.resolve().then(() => nextTick(callback))
 }
 
@@ -27,7 +27,7 @@ export function never(): Promise<never> {
 }
 
 /** A promise that records whether it was awaited. `await` skips `then` on a plain Promise. */
-export class WatchedPromise<T> extends Promise<T> {
+export class AwaitTrackingPromise<T> extends Promise<T> {
   static override readonly [Symbol.species] = Promise
   isAwaited = false
 

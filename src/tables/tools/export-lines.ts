@@ -2,11 +2,11 @@
 import { inspect } from 'node:util'
 import type { Key } from '../api/api.js'
 import { type Place, TablesError } from '../api/errors.js'
-import { type Definition, definitionOf } from '../format/catalog.js'
+import { definitionOf, type IndexDefinition } from '../format/catalog.js'
 import { fieldOf, isPlainObject, serialize } from '../format/json.js'
-import { CRONS, deadOf, deadPathOf, folderOf, keyOf, ONCE, pathOf } from '../format/paths.js'
-import { checkPattern, type Pattern } from '../format/plan.js'
-import { membersOf } from '../format/values.js'
+import { CRONS, deadFolderOf, deadPathOf, folderOf, keyOf, ONCE, pathOf } from '../format/paths.js'
+import { type CronPatternInZone, checkPattern } from '../format/plan.js'
+import { parseStoredValue } from '../format/values.js'
 import { cronPathOf } from '../jobs/crons.js'
 import { requireName } from './inspector.js'
 import type { RowEdit } from './inspector-api.js'
@@ -30,7 +30,7 @@ export type Line =
   | Stored
   | { readonly type: 'start' }
   | { readonly type: 'end' }
-  | { readonly type: 'index'; readonly index: Definition }
+  | { readonly type: 'index'; readonly index: IndexDefinition }
 
 const OF_ROW = ['row', 'dates', 'expires']
 const OF_JOB = ['due', 'data', 'attempts', 'error', 'claim', 'lost', 'cutOff', 'behind', 'order']
@@ -38,7 +38,7 @@ const OF_DEAD = ['dead', 'expires', 'data', 'attempts', 'error', 'failed', 'stac
 
 /** Returns a stored key's export line, or null if another tool wrote it in a foreign format. */
 export function lineOf({ type, name, path, text, order }: Stored): Members | null {
-  const members = membersOf(text)
+  const members = parseStoredValue(text)
   const dead = folderOf(path) !== (name ?? CRONS) && { dead: true }
   try {
     const key = keyOf(path)
@@ -79,14 +79,14 @@ export function parseLine(value: unknown): Line {
     if (typeof id !== 'string') throw invalid('the id of a job must be a string', { table: name })
     if (!isDead && line.due === undefined)
       throw invalid('"due" is missing', { table: name, key: id })
-    const path = pathOf(isDead ? deadOf(name) : name, id)
+    const path = pathOf(isDead ? deadFolderOf(name) : name, id)
     return { type: 'jobs', name, path, ...jobOf(line, { table: name, key: id }) }
   }
   if ('cron' in line) {
     const [name, path] = [String(line.cron), cronPathOf(line.cron as string)]
     const place = { table: CRONS, key: name }
     const isDead = requireJob(line, ['cron'], place)
-    const { pattern = '', timezone = '' }: Partial<Pattern> = Object(line.data)
+    const { pattern = '', timezone = '' }: Partial<CronPatternInZone> = Object(line.data)
     if (!isDead) checkPattern(name, { pattern, timezone })
     return { type: 'crons', path: isDead ? deadPathOf(path) : path, ...jobOf(line, place) }
   }

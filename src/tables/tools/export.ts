@@ -1,11 +1,11 @@
 /** Exports a consistent snapshot of the tables as JSON lines, holding one page in memory. */
 import type { EtcdClient } from '../../client/etcd/client.js'
-import { CRONS, deadOf, dueOf, ONCE } from '../format/paths.js'
-import { isOverdue, timerOf } from '../format/timers.js'
+import { CRONS, deadFolderOf, dueFolderOf, ONCE } from '../format/paths.js'
+import { isExpired, timerOf } from '../format/timers.js'
 import { EXPORT, lineOf, type Stored } from './export-lines.js'
 import type { Inspector } from './inspector.js'
 import type { Overview } from './inspector-api.js'
-import { Past } from './past.js'
+import { FixedRevisionReader } from './past.js'
 
 export interface Totals extends Record<Stored['type'], number> {
   indexes: number
@@ -46,14 +46,19 @@ export async function* exportTables(
   for (const { name } of overview.tables)
     if (isWanted(name)) parts.set(name, { type: 'rows', name })
   for (const name of queues)
-    for (const folder of [name, deadOf(name)]) parts.set(folder, { type: 'jobs', name })
+    for (const folder of [name, deadFolderOf(name)]) parts.set(folder, { type: 'jobs', name })
   if (only === undefined) {
-    for (const folder of [CRONS, deadOf(CRONS)]) parts.set(folder, { type: 'crons' })
+    for (const folder of [CRONS, deadFolderOf(CRONS)]) parts.set(folder, { type: 'crons' })
     parts.set(ONCE, { type: 'once' })
   }
   const [now, past] = [
     Date.now(),
-    new Past(store, revision, [...parts.keys(), ...queues.map(dueOf)], timeoutMs),
+    new FixedRevisionReader(
+      store,
+      revision,
+      [...parts.keys(), ...queues.map(dueFolderOf)],
+      timeoutMs,
+    ),
   ]
   try {
     await past.open(client)
@@ -69,7 +74,7 @@ export async function* exportTables(
         const lines = page.flatMap(([path, text], at) => {
           const order = Number(orders.get(timers[at] ?? '')) || 0
           const line = lineOf({ ...part, path, text, order })
-          const isLeftOut = line === null || isOverdue(text, now)
+          const isLeftOut = line === null || isExpired(text, now)
           if (line === null) onForeign(path)
           else totals[isLeftOut ? 'expired' : part.type]++
           return isLeftOut ? [] : [line]

@@ -5,19 +5,19 @@
 import type { CallOptions } from '../api/api.js'
 import { messageOf, TablesError } from '../api/errors.js'
 import type { Run } from '../commit/run.js'
-import { BATCH_BYTES, BATCH_LENGTH_MAX, type Batch, Batches } from '../engine/batches.js'
+import { BATCH_BYTES, BATCH_LENGTH_MAX, type Batch, BatchSizer } from '../engine/batches.js'
 import type { Transaction } from '../engine/transaction.js'
-import type { Definition } from '../format/catalog.js'
-import { jobOf } from '../format/jobs.js'
-import { planOf } from '../format/plan.js'
-import { isOverdue } from '../format/timers.js'
-import { membersOf } from '../format/values.js'
+import type { IndexDefinition } from '../format/catalog.js'
+import { parseJob } from '../format/jobs.js'
+import { cronScheduleOf } from '../format/plan.js'
+import { isExpired } from '../format/timers.js'
+import { parseStoredValue } from '../format/values.js'
 import { noTotals } from './export.js'
 import type { Line, Stored } from './export-lines.js'
 import type { ObjectPosition } from './import-keys.js'
-import { type Inspector, refuseKind, requireAddable } from './inspector.js'
+import { type Inspector, rejectWrongKind, requireAddable } from './inspector.js'
 import type { Overview } from './inspector-api.js'
-import { keptDates } from './shown-rows.js'
+import { datePathsAfterEdit } from './shown-rows.js'
 
 /** A line number, or the position of a plain object in the input. */
 export type Position = number | ObjectPosition
@@ -45,7 +45,7 @@ export class LineError extends Error {
 
 /** Validates an import as a whole: each export is complete, and names and indexes fit the store. */
 export class Structure {
-  readonly indexes: Definition[] = []
+  readonly indexes: IndexDefinition[] = []
   /** The tables and queues that the store lacks. */
   readonly added: string[] = []
   readonly #store: Present
@@ -107,7 +107,7 @@ export class Importer {
   line: Position = 0
   readonly #tables: Inspector
   readonly #options: CallOptions
-  readonly #batches = new Batches()
+  readonly #batches = new BatchSizer()
   readonly #waiting: Numbered[] = []
   #bytes = 0
 
@@ -162,11 +162,11 @@ async function store(transaction: Transaction, lines: readonly Numbered[], batch
       offered.map(({ path }) => path),
     ),
     ...Array.from(names, ([name, type]) =>
-      refuseKind(transaction, name, type === 'rows' ? 'queue' : 'table'),
+      rejectWrongKind(transaction, name, type === 'rows' ? 'queue' : 'table'),
     ),
   ])
   const now = Date.now()
-  const live = offered.slice(0, length).filter(({ text }) => !isOverdue(text, now))
+  const live = offered.slice(0, length).filter(({ text }) => !isExpired(text, now))
   const befores = await run.allBefore(live.map(({ path }) => path))
   let [unchanged, newer, undated] = [0, 0, 0]
   for (const [at, { type, path, text, order }] of live.entries()) {
@@ -185,14 +185,14 @@ async function store(transaction: Transaction, lines: readonly Numbered[], batch
 /** True if importing this cron job would make it repeat a run that has already started. */
 function setsBack(before: string | undefined, text: string): boolean {
   const [stored, imported = ''] = [before, text]
-    .map(jobOf)
-    .map((job) => job.failed ?? planOf(job).last)
+    .map(parseJob)
+    .map((job) => job.failed ?? cronScheduleOf(job).last)
   return stored !== undefined && stored >= imported
 }
 
 function losesDate(before: string | undefined, text: string): boolean {
   if (before === text || !before?.includes('"dates":')) return false
-  const { row } = membersOf(text)
-  const dates = new Set(keptDates(row, text).map(String))
-  return keptDates(row, before).some((steps) => !dates.has(String(steps)))
+  const { row } = parseStoredValue(text)
+  const dates = new Set(datePathsAfterEdit(row, text).map(String))
+  return datePathsAfterEdit(row, before).some((steps) => !dates.has(String(steps)))
 }

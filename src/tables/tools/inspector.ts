@@ -11,23 +11,30 @@ import { inBatches } from '../engine/batches.js'
 import { Engine } from '../engine/engine.js'
 import type { Change, Transaction } from '../engine/transaction.js'
 import {
-  clashOf,
-  type Definition,
-  hasSpace,
+  canAddIndex,
+  definitionConflict,
   INDEXES_MAX,
+  type IndexDefinition,
   indexError,
-  isNamed,
+  isSameIndex,
 } from '../format/catalog.js'
 import { spansOfQueue } from '../format/job-states.js'
-import { jobOf } from '../format/jobs.js'
-import { deadOf, dueOf, NAME, pathOf, type Span, startingWith } from '../format/paths.js'
-import { isOverdue, parseTimer, timerOf } from '../format/timers.js'
-import { goThrough, listIndexes, verifyIndex } from '../indexes/index-calls.js'
-import { Keeper } from '../indexes/keeper.js'
+import { parseJob } from '../format/jobs.js'
+import {
+  deadFolderOf,
+  dueFolderOf,
+  NAME,
+  pathOf,
+  type Span,
+  startingWith,
+} from '../format/paths.js'
+import { isExpired, parseTimer, timerOf } from '../format/timers.js'
+import { listIndexes, setIndexStateAndWait, verifyIndex } from '../indexes/index-calls.js'
+import { IndexMaintainer } from '../indexes/keeper.js'
 import { cronPathOf, listCrons, removeCron } from '../jobs/crons.js'
 import { retryJob } from '../jobs/queue.js'
 import { listJobs } from '../jobs/states.js'
-import type { Scope } from '../rows/rows.js'
+import type { TransactionScope } from '../rows/rows.js'
 import { requirePrefix, type Source, Store } from '../store/store.js'
 import type {
   BatchOptions,
@@ -39,7 +46,7 @@ import type {
   ShownRow,
 } from './inspector-api.js'
 import { type Kind, kindOf, overviewOf } from './overview.js'
-import { PAGE_LENGTH, pageOf, shownRowOf, textOfEdit } from './shown-rows.js'
+import { PAGE_LENGTH, pageOf, rawRowOf, textOfEdit } from './shown-rows.js'
 
 /** The row's revision differs from `ifRevision`. */
 export class RowChanged extends TablesError {
@@ -51,10 +58,10 @@ export class RowChanged extends TablesError {
 export class Inspector {
   readonly store: Store
   readonly #engine: Engine
-  readonly #keeper: Keeper
+  readonly #keeper: IndexMaintainer
   readonly #kinds = new Map<string, Kind>()
   /** The indexes that `addIndexes` has asked background index maintenance to add. */
-  readonly #declared: Definition[] = []
+  readonly #declared: IndexDefinition[] = []
   #isKeeping = false
 
   constructor(source: Source, options: TablesOptions & { readonly now?: () => number } = {}) {
@@ -63,7 +70,7 @@ export class Inspector {
     this.store = new Store(source, prefix)
     const waitForIndex = (waits: number): Promise<void> => this.#keeper.hurry(waits)
     this.#engine = new Engine(this.store, { now, onError, isAlone: false, waitForIndex })
-    this.#keeper = new Keeper(this.#engine, this.store)
+    this.#keeper = new IndexMaintainer(this.#engine, this.store)
   }
 
   overview(options?: ReadOptions): Promise<Overview> {
@@ -79,7 +86,7 @@ export class Inspector {
     const path = pathOf(requireName(table), key)
     return this.#read(async ({ transaction, now }) => {
       const [entry] = await transaction.run.peek(path, (snapshot) => snapshot.get(path))
-      return entry === undefined || isOverdue(entry.text, now()) ? undefined : shownRowOf(entry)
+      return entry === undefined || isExpired(entry.text, now()) ? undefined : rawRowOf(entry)
     }, options)
   }
 
@@ -107,7 +114,7 @@ export class Inspector {
 
   /** Retries all dead jobs in batches, and returns how many it retried. */
   async retryAll(queue: string, options: BatchOptions = {}): Promise<number> {
-    const dead = deadOf(requireName(queue))
+    const dead = deadFolderOf(requireName(queue))
     return this.#forAll(
       startingWith(`${dead}/`),
       options,
@@ -127,13 +134,13 @@ export class Inspector {
     options: CallOptions & { readonly state?: JobState | undefined } = {},
   ): Promise<boolean> {
     const { state } = options
-    const folders = [state !== 'dead' && queue, (state ?? 'dead') === 'dead' && deadOf(queue)]
+    const folders = [state !== 'dead' && queue, (state ?? 'dead') === 'dead' && deadFolderOf(queue)]
     const paths = folders.flatMap((folder) => (folder === false ? [] : pathOf(folder, id)))
     requireName(queue)
     return this.write(async (transaction) => {
       const [texts] = await Promise.all([
         transaction.run.allBefore(paths),
-        refuseKind(transaction, queue, 'table'),
+        rejectWrongKind(transaction, queue, 'table'),
       ])
       for (const path of paths) transaction.set(path, undefined)
       return texts.some((text) => text !== undefined)
@@ -151,11 +158,11 @@ export class Inspector {
     return this.#forAll(spans[state], options, jobPathOf, async (transaction, listed) => {
       const { path, date } = state === 'dead' ? { path: listed, date: '' } : parseTimer(listed)
       const text = await transaction.run.get(path)
-      const isClaimed = jobOf(text).claim !== undefined
+      const isClaimed = parseJob(text).claim !== undefined
       // Check the job itself: its timer key may be stale, and running jobs are listed as delayed.
       const isInState =
         state === 'dead' ||
-        (timerOf(path, text) === `${dueOf(queue)}/${date}/${path}` &&
+        (timerOf(path, text) === `${dueFolderOf(queue)}/${date}/${path}` &&
           (state === 'waiting' || isClaimed === (state === 'running')))
       if (isInState) transaction.set(path, undefined)
       return isInState
@@ -175,14 +182,14 @@ export class Inspector {
   }
 
   /** Resolves when the indexes are filled. `onError` receives duplicates and unindexable rows. */
-  async addIndexes(indexes: readonly Definition[], options?: CallOptions): Promise<void> {
+  async addIndexes(indexes: readonly IndexDefinition[], options?: CallOptions): Promise<void> {
     this.#declared.push(...indexes)
     try {
       for (let waits = 0; ; await this.#keeping().waitForIndex(waits++)) {
         const stored = await this.indexes(options)
         requireAddable(indexes, stored)
         const ready = stored.filter(({ state }) => state === 'ready')
-        if (indexes.every((index) => ready.some((one) => isNamed(one, index)))) return
+        if (indexes.every((index) => ready.some((one) => isSameIndex(one, index)))) return
       }
     } finally {
       this.#declared.length = 0
@@ -190,7 +197,7 @@ export class Inspector {
   }
 
   dropIndex(table: string, name: string, options?: CallOptions): Promise<boolean> {
-    return goThrough(this.#keeping(), { table, name }, 'dropping', options)
+    return setIndexStateAndWait(this.#keeping(), { table, name }, 'dropping', options)
   }
 
   verifyIndex(
@@ -218,7 +225,7 @@ export class Inspector {
     return this.#engine
   }
 
-  #read<R>(query: (scope: Scope) => Promise<R>, options?: ReadOptions): Promise<R> {
+  #read<R>(query: (scope: TransactionScope) => Promise<R>, options?: ReadOptions): Promise<R> {
     return this.#engine.read((transaction) => {
       transaction.run.isReadOnly = true
       transaction.showsOverdue = true
@@ -237,7 +244,7 @@ export class Inspector {
     return this.write(async (transaction) => {
       const [before] = await Promise.all([
         transaction.get(path),
-        refuseKind(transaction, table, 'queue'),
+        rejectWrongKind(transaction, table, 'queue'),
       ])
       // This also fails if an earlier write in the same commit set the row: it has no revision.
       if (ifRevision !== undefined && ifRevision !== transaction.run.reads.get(path)) {
@@ -288,16 +295,16 @@ export function requireName(name: string): string {
 }
 
 export function requireAddable(
-  indexes: readonly Definition[],
+  indexes: readonly IndexDefinition[],
   stored: readonly StoredIndex[],
 ): void {
   const all = [...stored]
   for (const index of indexes) {
-    const same = all.find((one) => isNamed(one, index))
-    const clash = same === undefined ? null : clashOf(index, same)
+    const same = all.find((one) => isSameIndex(one, index))
+    const clash = same === undefined ? null : definitionConflict(index, same)
     if (clash !== null) throw clash
     if (same !== undefined) continue
-    if (!hasSpace(all, index.table))
+    if (!canAddIndex(all, index.table))
       throw indexError('TooLarge', index, `cannot be added: the limit is ${INDEXES_MAX} per table`)
     all.push({ ...index, state: 'filling' })
   }
@@ -307,7 +314,11 @@ export function requireAddable(
  * Throws if `name` is a table where a queue is expected, or vice versa. A row in a queue would
  * never run, and a job in a table would be unreadable.
  */
-export async function refuseKind({ run }: Transaction, name: string, wrong: Kind): Promise<void> {
+export async function rejectWrongKind(
+  { run }: Transaction,
+  name: string,
+  wrong: Kind,
+): Promise<void> {
   if ((await kindOf(run, name)) !== wrong) return
   const right = wrong === 'queue' ? 'table' : 'queue'
   throw new TablesError('Invalid', `this is a ${wrong}, not a ${right}`, { table: name })

@@ -2,9 +2,9 @@
 import type { Run } from '../commit/run.js'
 import { readCatalog } from '../engine/stored-catalog.js'
 import {
-  deadOf,
+  deadFolderOf,
   deletionMarkOf,
-  dueOf,
+  dueFolderOf,
   EXPIRY,
   NAME,
   type Span,
@@ -13,13 +13,16 @@ import {
 import { dateOf, parseTimer } from '../format/timers.js'
 import { listCrons } from '../jobs/crons.js'
 import { countJobs } from '../jobs/states.js'
-import type { Scope } from '../rows/rows.js'
+import type { TransactionScope } from '../rows/rows.js'
 import type { Overview, QueueSummary } from './inspector-api.js'
 
 export type Kind = 'table' | 'queue' | 'empty'
 
 /** Summarizes the store. `known` remembers whether an emptied name was a table or a queue. */
-export async function overviewOf(scope: Scope, known: Map<string, Kind>): Promise<Overview> {
+export async function overviewOf(
+  scope: TransactionScope,
+  known: Map<string, Kind>,
+): Promise<Overview> {
   const { transaction, now } = scope
   const { run } = transaction
   const due = { from: `${EXPIRY}/`, to: `${EXPIRY}/${dateOf(now() + 1)}` }
@@ -58,8 +61,8 @@ export async function overviewOf(scope: Scope, known: Map<string, Kind>): Promis
 export async function kindOf(run: Run, name: string): Promise<Kind> {
   const [rows = 0, ...ofQueue] = await run.peek(`${name}/`, async (snapshot) => {
     const count = async (folder: string) => Number((await snapshot.count(rowsIn(folder)))[0]?.text)
-    const hadDead = snapshot.get(deletionMarkOf(deadOf(name))).then(({ length }) => length)
-    return Promise.all([count(name), count(dueOf(name)), count(deadOf(name)), hadDead])
+    const hadDead = snapshot.get(deletionMarkOf(deadFolderOf(name))).then(({ length }) => length)
+    return Promise.all([count(name), count(dueFolderOf(name)), count(deadFolderOf(name)), hadDead])
   })
   if (ofQueue.some((count) => count > 0)) return 'queue'
   return rows > 0 ? 'table' : 'empty'
@@ -80,10 +83,10 @@ async function namesIn(run: Run): Promise<string[]> {
   }
 }
 
-async function summaryOf(scope: Scope, name: string): Promise<QueueSummary> {
+async function summaryOf(scope: TransactionScope, name: string): Promise<QueueSummary> {
   const [counts, first] = await Promise.all([
     countJobs(scope, name),
-    firstTimeIn(scope.transaction.run, rowsIn(dueOf(name))),
+    firstTimeIn(scope.transaction.run, rowsIn(dueFolderOf(name))),
   ])
   return { name, ...counts, ...(counts.waiting > 0 && first && { oldestDueAt: first }) }
 }

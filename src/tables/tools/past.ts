@@ -8,7 +8,7 @@ import { compare } from '../../client/etcd/txn.js'
 import type { WatchEvent } from '../../client/etcd/watch.js'
 import type { RequestOp, ResponseOp } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { hasKind, messageOf, TablesError } from '../api/errors.js'
-import { type Batch, Batches } from '../engine/batches.js'
+import { type Batch, BatchSizer } from '../engine/batches.js'
 import { contains, folderOf, type Span, startingWith, successorOf } from '../format/paths.js'
 import { RESPONSE_LIMIT } from '../store/budget.js'
 import { countOf, type Store } from '../store/store.js'
@@ -21,7 +21,7 @@ const READS_PER_REQUEST = 120
 
 type Pair = readonly [path: string, text: string]
 
-export class Past {
+export class FixedRevisionReader {
   readonly #store: Store
   readonly #revision: number
   readonly #folders: ReadonlySet<string>
@@ -66,7 +66,7 @@ export class Past {
   async *pagesOf(folder: string): AsyncGenerator<readonly Pair[], void> {
     const { from, to } = startingWith(`${folder}/`)
     this.#cursor = from
-    for (const batches = new Batches(); this.#cursor < to; )
+    for (const batches = new BatchSizer(); this.#cursor < to; )
       yield await batches.next((begin) => this.#nextPage(to, begin()))
   }
 

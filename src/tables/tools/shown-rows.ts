@@ -5,17 +5,17 @@ import type { Key, ListOptions } from '../api/api.js'
 import { type Place, requireCount, TablesError } from '../api/errors.js'
 import type { StoredIndex } from '../api/index-api.js'
 import type { Run } from '../commit/run.js'
-import { type Batch, Batches } from '../engine/batches.js'
+import { type Batch, BatchSizer } from '../engine/batches.js'
 import { readCatalog } from '../engine/stored-catalog.js'
-import { indexError, isNamed } from '../format/catalog.js'
-import { rowPathOf, spanOfIndex, storedEntryOf } from '../format/entries.js'
-import { type Field, fieldsOf, nameOf, valueAt } from '../format/fields.js'
+import { indexError, isSameIndex } from '../format/catalog.js'
+import { indexEntryIfValid, rowPathOf, spanOfIndex } from '../format/entries.js'
+import { type Field, fieldNameOf, fieldsOf, valueAt } from '../format/fields.js'
 import { type Serialized, serialize } from '../format/json.js'
-import { beyond, folderOf, placeOf, spanOf } from '../format/paths.js'
-import { dateOf, expiryOf, isOverdue } from '../format/timers.js'
-import { membersOf } from '../format/values.js'
+import { folderOf, spanAfter, spanOf, tableAndKeyOf } from '../format/paths.js'
+import { dateOf, expiryOf, isExpired } from '../format/timers.js'
+import { parseStoredValue } from '../format/values.js'
 import { parseTime } from '../format/written-time.js'
-import { textOf } from '../rows/rows.js'
+import { serializeRow } from '../rows/rows.js'
 import type { Entry } from '../store/store.js'
 import type { DatePlaces, RowEdit, RowPage, RowQuery, ShownRow } from './inspector-api.js'
 import { withStoredTimes } from './time-bounds.js'
@@ -23,8 +23,12 @@ import { withStoredTimes } from './time-bounds.js'
 export const PAGE_LENGTH = { usual: 100, max: 1_000 }
 const PAGE_BYTES = 4_000_000
 
-export function shownRowOf({ path, text, revision }: Entry): ShownRow {
-  const [{ key }, { row, dates }, expires] = [placeOf(path), membersOf(text), expiryOf(text)]
+export function rawRowOf({ path, text, revision }: Entry): ShownRow {
+  const [{ key }, { row, dates }, expires] = [
+    tableAndKeyOf(path),
+    parseStoredValue(text),
+    expiryOf(text),
+  ]
   if (row === undefined) return { key, text, revision }
   return {
     key,
@@ -56,7 +60,7 @@ export async function pageOf(
   let [left, bytes] = [Math.min(limit, PAGE_LENGTH.max), 0]
   /** Adds one batch of rows to the page. Returns whether more rows follow. */
   const addRows = async (batch: Batch): Promise<boolean> => {
-    const [span, wanted] = [last ? beyond(all, last, reverse) : all, Math.min(left, batch.limit)]
+    const [span, wanted] = [last ? spanAfter(all, last, reverse) : all, Math.min(left, batch.limit)]
     if (span.from >= span.to) return false
     // Read one extra row to find out whether more follow.
     const listed = await run.peek(folder, (snapshot) =>
@@ -65,13 +69,13 @@ export async function pageOf(
     const taken = listed.slice(0, wanted)
     batch.take(taken.map(({ path, text }) => [path, text]))
     const found = index ? await rowsBehind(run, index, taken, batch) : taken
-    rows.push(...found.filter(({ text }) => !isOverdue(text, now)).map(shownRowOf))
+    rows.push(...found.filter(({ text }) => !isExpired(text, now)).map(rawRowOf))
     last = taken[batch.length - 1]?.path ?? last
     left -= batch.length
     bytes += batch.length * batch.rowBytes
     return listed.length > batch.length || batch.budget.isSpent
   }
-  for (const batches = new Batches(); left > 0 && bytes < PAGE_BYTES; )
+  for (const batches = new BatchSizer(); left > 0 && bytes < PAGE_BYTES; )
     if (!(await batches.next((begin) => addRows(begin())))) return { rows, count: await counted }
   const next = Buffer.from(last?.slice(folder.length) ?? '', 'latin1').toString('base64url')
   // Use a placeholder for the empty key, whose empty cursor would look like the end.
@@ -80,7 +84,7 @@ export async function pageOf(
 
 async function readyIndex(run: Run, table: string, name: string): Promise<StoredIndex> {
   const all = (await readCatalog(run)) ?? []
-  const index = all.find((one) => isNamed(one, { table, name }))
+  const index = all.find((one) => isSameIndex(one, { table, name }))
   if (index?.state === 'ready') return index
   if (index !== undefined) throw indexError('Invalid', index, `is not ready: it is ${index.state}`)
   const others = all.flatMap((one) => (one.table === table ? one.name : [])).join(', ')
@@ -96,7 +100,7 @@ async function endsOf(run: Run, index: StoredIndex): Promise<ShownRow[]> {
   const rows = await run.peek(`${index.table}/`, (snapshot) =>
     Promise.all(ends.flat().map(({ path }) => snapshot.get(rowPathOf(index, path)))),
   )
-  return rows.flat().map(shownRowOf)
+  return rows.flat().map(rawRowOf)
 }
 
 async function rowsBehind(run: Run, index: StoredIndex, entries: readonly Entry[], batch: Batch) {
@@ -104,7 +108,9 @@ async function rowsBehind(run: Run, index: StoredIndex, entries: readonly Entry[
   const rows = await batch.fetch(run, paths)
   // Skip stale index entries: another tool may have changed a row without updating the index.
   return rows.flatMap((row, at) =>
-    row && storedEntryOf(index, row.path, membersOf(row.text)) === entries[at]?.path ? row : [],
+    row && indexEntryIfValid(index, row.path, parseStoredValue(row.text)) === entries[at]?.path
+      ? row
+      : [],
   )
 }
 
@@ -112,7 +118,7 @@ async function rowsBehind(run: Run, index: StoredIndex, entries: readonly Entry[
 export function textOfEdit(edit: RowEdit, before: string | undefined, place: Place): string {
   const { row, expires = expiryOf(before), addedDates } = edit
   const plain = storable(row, false, place)
-  const { dates: listed = keptDates(row, before) } = edit
+  const { dates: listed = datePathsAfterEdit(row, before) } = edit
   if (!Array.isArray(listed) || !listed.every(Array.isArray))
     throw new TablesError('Invalid', 'dates must be a list like [["createdAt"]]', place)
   const dates = addedDates === undefined ? listed : distinct([...listed, ...addedDates])
@@ -125,7 +131,7 @@ export function textOfEdit(edit: RowEdit, before: string | undefined, place: Pla
     inexact.length === 0
       ? { ...plain, dates }
       : storable(withDates(plain, dates, place), true, place)
-  return textOf(
+  return serializeRow(
     stored,
     expires === null || expires === undefined ? undefined : timeOf('expires', expires, place),
   )
@@ -159,20 +165,20 @@ function storable(row: unknown, allowsDates: boolean, place: Place): Serialized 
  * Date if its field held a Date before. Array elements may have moved, so they are matched by their
  * previous value first, and only then by position.
  */
-export function keptDates(row: unknown, before: string | undefined): DatePlaces {
-  const { row: old, dates } = membersOf(before)
+export function datePathsAfterEdit(row: unknown, before: string | undefined): DatePlaces {
+  const { row: old, dates } = parseStoredValue(before)
   if (!Array.isArray(dates)) return []
   const placeText = (path: readonly unknown[]) => JSON.stringify(path.map(String))
   const listed = new Set(dates.filter(Array.isArray).map(placeText))
   const [ofDates, ofStrings] = [new Set<string>(), new Set<string>()]
   for (const { path, value } of stringsOf(old)) {
     const seen = listed.has(placeText(path)) ? ofDates : ofStrings
-    seen.add(nameOf(path)).add(`${nameOf(path)} ${value}`)
+    seen.add(fieldNameOf(path)).add(`${fieldNameOf(path)} ${value}`)
   }
   return stringsOf(row)
     .filter(({ path, value }) => {
       if (!/^[+-]?\d{4,6}-\d/.test(String(value))) return false
-      const clue = [`${nameOf(path)} ${value}`, nameOf(path)].find(
+      const clue = [`${fieldNameOf(path)} ${value}`, fieldNameOf(path)].find(
         (one) => ofDates.has(one) !== ofStrings.has(one),
       )
       return clue === undefined ? listed.has(placeText(path)) : ofDates.has(clue)

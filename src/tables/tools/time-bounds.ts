@@ -1,7 +1,7 @@
 /** Converts the times that a user types as query bounds to ISO strings, as indexes store Dates. */
 import { inspect } from 'node:util'
 import type { Range } from '../api/api.js'
-import { type Definition, indexError } from '../format/catalog.js'
+import { type IndexDefinition, indexError } from '../format/catalog.js'
 import { parseTime } from '../format/written-time.js'
 import type { ShownRow } from './inspector-api.js'
 
@@ -15,7 +15,7 @@ const PARTS_MAX = [9999, 12, 31, 24, 59, 59]
  * Throws a TablesError if a bound on a Date field is not a time.
  */
 export async function withStoredTimes(
-  index: Definition,
+  index: IndexDefinition,
   range: Range<unknown>,
   now: number,
   samples: () => Promise<readonly ShownRow[]>,

@@ -1,12 +1,12 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { ENCLOSED_BYTES_MIN, enclose, writerAround } from '../../../src/base/margins.js'
+import { IN_PLACE_BYTES_MIN, wrapInPlace, writerAround } from '../../../src/base/margins.js'
 import { Writer } from '../../../src/base/varint.js'
 import { decodeMessage, encodeMessage } from '../../../src/consensus/raft/codec.js'
 import { ExchangeRequest } from '../../../src/gen/quorate/peer/v1/peer.js'
 import { exchangeRequestCodec } from '../../../src/rpc/frame-codec.js'
 
-const LONG = Uint8Array.from({ length: ENCLOSED_BYTES_MIN }, (_, i) => i % 251)
+const LONG = Uint8Array.from({ length: IN_PLACE_BYTES_MIN }, (_, i) => i % 251)
 const areSame = (a: Uint8Array, b: Uint8Array) => Buffer.compare(a, b) === 0
 
 it('nothing that was returned changes, whatever is enclosed again', () => {
@@ -20,7 +20,7 @@ it('nothing that was returned changes, whatever is enclosed again', () => {
       for (const [which, before, after] of all) {
         const inner = made[which % made.length]!
         wanted.push(Buffer.concat([before, inner, after]))
-        made.push(enclose(before, inner, after))
+        made.push(wrapInPlace(before, inner, after))
       }
       return made.every((bytes, i) => areSame(bytes, wanted[i]!))
     }),

@@ -8,16 +8,16 @@ import { nextInt, nextUint32, seededRandom } from '../../../src/base/random.js'
 import { KeyError, type Suite } from '../../../src/consensus/authentication/suite.js'
 import { browserSuite } from '../../../src/crypto/browser.js'
 import { libsodium, openSsl } from '../../../src/crypto/ed25519.js'
-import { nodeSuite, suiteBy } from '../../../src/crypto/node.js'
+import { createNodeSuite, nodeSuite } from '../../../src/crypto/node.js'
 import { fakeSuite } from '../../../src/sim/fake-suite.js'
 import { RFC_8032 } from './vectors.js'
 
 const h = (hex: string): Uint8Array => fromHex(hex)!
 const text = (s: string): Uint8Array => new TextEncoder().encode(s)
 const REAL: [string, Suite][] = [
-  ['OpenSSL', suiteBy(openSsl)],
+  ['OpenSSL', createNodeSuite(openSsl)],
   // An optional dependency: npm omits it on platforms without a build.
-  ...(libsodium === null ? [] : [['libsodium', suiteBy(libsodium)] as [string, Suite]]),
+  ...(libsodium === null ? [] : [['libsodium', createNodeSuite(libsodium)] as [string, Suite]]),
   ['browser', browserSuite],
 ]
 const { n: ORDER } = ed25519.Point.CURVE()

@@ -1,11 +1,17 @@
 /** The lessons of the playground run as their texts describe. */
 import { describe, expect, it } from 'vitest'
 import { parseLink, printLink } from '../../../src/sim/play/story.js'
-import { DownLogs } from '../../../web/playground/down-logs.js'
+import { StoppedNodeLogs } from '../../../web/playground/down-logs.js'
 import { LessonRun, openLesson } from '../../../web/playground/lesson-run.js'
 import { LESSONS } from '../../../web/playground/lessons.js'
-import { lessonIn, linkAt, momentIn, momentOf, playerAt } from '../../../web/playground/link.js'
-import { plainEvents } from '../../../web/playground/plain-events.js'
+import {
+  linkAt,
+  parseLessonStep,
+  parsePosition,
+  playerAt,
+  positionOf,
+} from '../../../web/playground/link.js'
+import { simplifyEvents } from '../../../web/playground/plain-events.js'
 
 const lessonNamed = (name: string) => LESSONS.find(({ id }) => id === name)!
 
@@ -17,8 +23,8 @@ function endOf(id: string, step: number) {
   const { happenings, scene: before } = player
   run.playToEnd(step)
   const { scene } = player
-  const all = plainEvents(player.happeningsFrom(happenings))
-  const down = new DownLogs().of(player, scene)
+  const all = simplifyEvents(player.happeningsFrom(happenings))
+  const down = new StoppedNodeLogs().of(player, scene)
   return {
     all,
     ms: scene.atMs - before.atMs,
@@ -34,9 +40,9 @@ function endOf(id: string, step: number) {
 }
 
 function reopened({ player, view }: LessonRun): LessonRun {
-  const link = linkAt(printLink(player.story), momentOf(player), view)
-  const step = lessonIn(link)!
-  return new LessonRun(lessonNamed(step.id), playerAt(parseLink(link), momentIn(link)!), step)
+  const link = linkAt(printLink(player.story), positionOf(player), view)
+  const step = parseLessonStep(link)!
+  return new LessonRun(lessonNamed(step.id), playerAt(parseLink(link), parsePosition(link)!), step)
 }
 
 describe('the lesson', { tags: 'slow' }, () => {

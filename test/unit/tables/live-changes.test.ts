@@ -4,7 +4,7 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { Run } from '../../../src/tables/commit/run.js'
 import { contains } from '../../../src/tables/format/paths.js'
 import { indexed, table, type View } from '../../../src/tables/index.js'
-import { type Interest, Listeners } from '../../../src/tables/store/listeners.js'
+import { Listeners, type WatchedKeys } from '../../../src/tables/store/listeners.js'
 import { SharedStore, settle, stopTime } from './support.js'
 
 type Row = { n: number }
@@ -116,11 +116,11 @@ it('finds the listeners that a search of all would find', () => {
   const path = fc.constantFrom(...paths)
   const parts = fc.array(fc.oneof(path, fc.record({ from: path, to: path })), { maxLength: 4 })
   const step = fc.tuple(fc.nat(5), fc.option(fc.option(parts), { nil: undefined }))
-  const has = (interest: Interest, one: string) =>
+  const has = (interest: WatchedKeys, one: string) =>
     interest?.some((part) => (typeof part === 'string' ? part === one : contains(part, one))) ??
     true
   const property = fc.property(fc.array(step, { minLength: 20 }), (steps) => {
-    const [listeners, model] = [new Listeners<number>(), new Map<number, Interest>()]
+    const [listeners, model] = [new Listeners<number>(), new Map<number, WatchedKeys>()]
     for (const [id, interest] of steps)
       for (const all of [listeners, model]) {
         if (interest === undefined) all.delete(id)

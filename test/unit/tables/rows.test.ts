@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { z } from 'zod'
-import { folderOf, pathOf, placeOf } from '../../../src/tables/format/paths.js'
+import { folderOf, pathOf, tableAndKeyOf } from '../../../src/tables/format/paths.js'
 import { type Key, queue, type Tx, table, testTables } from '../../../src/tables/index.js'
 import { upTo } from '../../support/tables-contract.js'
 import { SharedStore } from './support.js'
@@ -22,7 +22,7 @@ describe('keys', () => {
     const odd = fc.string({ unit: fc.constantFrom(...units, '\ud800', '\udc00', '%25') })
     const part = fc.oneof(odd, fc.maxSafeInteger())
     const property = fc.property(fc.oneof(part, fc.array(part, { minLength: 1 })), (key) => {
-      expect(placeOf(pathOf('t', key)).key).toEqual(key)
+      expect(tableAndKeyOf(pathOf('t', key)).key).toEqual(key)
       expect(folderOf(pathOf('t', key))).toBe('t')
     })
     fc.assert(property, { numRuns: 500 })

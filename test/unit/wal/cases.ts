@@ -3,7 +3,7 @@ import { EMPTY, equalBytes } from '../../../src/base/bytes.js'
 import { nextInt, seededRandom } from '../../../src/base/random.js'
 import { readRecordHeader, recordBytes } from '../../../src/wal/record.js'
 import {
-  type Lost,
+  type LostRecord,
   type Recovered,
   type RecoveredRecord,
   recover,
@@ -140,7 +140,7 @@ export function judge(
 function judgeItems(original: Original, recovered: Recovered, vouched: number): Verdict {
   const { records } = original
   let next = 0
-  let lost: Lost | null = null
+  let lost: LostRecord | null = null
   let healed = false
   for (const [i, item] of recovered.items.entries()) {
     if (item.kind === 'lost') {
@@ -174,7 +174,7 @@ function isSame(a: RecoveredRecord, b: RecoveredRecord): boolean {
 
 /** The shape belongs to the number of a batch, so it is known whatever is on the disk. */
 function checkShape(
-  lost: Lost,
+  lost: LostRecord,
   missing: readonly RecoveredRecord[],
   behind: readonly Item[],
 ): void {

@@ -8,7 +8,7 @@ import {
   type MemoryFileSystemOptions,
 } from '../../../src/wal/memory-file-system.js'
 import { type Opened, openWal } from '../../../src/wal/open.js'
-import type { Lost, RecoveredRecord } from '../../../src/wal/recovery.js'
+import type { LostRecord, RecoveredRecord } from '../../../src/wal/recovery.js'
 import { WalError } from '../../../src/wal/refusal.js'
 import type { Wal, WalOptions } from '../../../src/wal/wal.js'
 
@@ -111,7 +111,7 @@ export function fillSegment(disk: { readonly turns: Turns }, wal: Wal): number {
   }
 }
 
-export type Item = RecoveredRecord | Lost
+export type Item = RecoveredRecord | LostRecord
 
 export function batchRecords(items: readonly Item[]): RecoveredRecord[] {
   return items.flatMap((item) => (item.kind === 'batch' ? [item] : []))

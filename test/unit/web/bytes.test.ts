@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { editable, encode, jsonOf, nameOf } from '../../../web/dashboard/bytes.js'
+import { encode, formatBytes, jsonOf, toEditableText } from '../../../web/dashboard/bytes.js'
 
 it('indents JSON without changing its numbers, names or escapes', () => {
   const text = String.raw`{"id":7234567890123456789,"id":1.0,"2":[1e999,-0,{}],"1":"\u0041\",:{"}`
@@ -14,7 +14,7 @@ it('an edit keeps all bytes that it does not touch', () => {
   const piece = fc.constantFrom('\r\n', '\n', '\r', '\\', 'x41', 'é', '\u202e', '\ufeff', '\0')
   const texts = fc.array(piece).map((pieces) => encode(pieces.join('')))
   const isKept = (value: Uint8Array) => {
-    const { text, bytesOf } = editable(value)
+    const { text, bytesOf } = toEditableText(value)
     expect(text).not.toMatch(/[\r\u202e]/)
     expect([...bytesOf(`${text}!`)]).toEqual([...value, 0x21])
   }
@@ -22,5 +22,5 @@ it('an edit keeps all bytes that it does not touch', () => {
 })
 
 it('a name shows the characters that a browser would hide or obey', () => {
-  expect(nameOf(encode('é\u202e\u200b\r\n'))).toBe(`é${String.raw`\u202e\u200b\r\n`}`)
+  expect(formatBytes(encode('é\u202e\u200b\r\n'))).toBe(`é${String.raw`\u202e\u200b\r\n`}`)
 })

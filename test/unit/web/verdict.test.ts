@@ -6,7 +6,7 @@ import type {
   NodeStatus,
 } from '../../../src/replica/dashboard-answers.js'
 import { problem } from '../../../src/replica/problems.js'
-import { judge } from '../../../web/dashboard/verdict.js'
+import { assessHealth } from '../../../web/dashboard/verdict.js'
 
 interface Given {
   readonly down?: readonly string[]
@@ -54,25 +54,25 @@ const FOUR = ['n1', 'n2', 'n3', 'n4']
 
 describe('the verdict on a cluster', () => {
   it('counts how many more nodes may fail', () => {
-    expect(judge(clusterOf(THREE))).toMatchObject({
+    expect(assessHealth(clusterOf(THREE))).toMatchObject({
       ...{ tone: 'good', title: 'Healthy', problems: [] },
       text: 'n1 is leader in term 3. 3 of 3 nodes are participating. 1 more may fail without an interruption.',
     })
-    expect(judge(clusterOf(THREE, { down: ['n3'] }))).toMatchObject({ title: 'Degraded' })
-    expect(judge(clusterOf(THREE, { down: ['n3'] })).text).toContain('No more may fail')
-    expect(judge(clusterOf(['n1'])).title).toBe('Healthy')
+    expect(assessHealth(clusterOf(THREE, { down: ['n3'] }))).toMatchObject({ title: 'Degraded' })
+    expect(assessHealth(clusterOf(THREE, { down: ['n3'] })).text).toContain('No more may fail')
+    expect(assessHealth(clusterOf(['n1'])).title).toBe('Healthy')
   })
 
   it('reports a missing quorum, whether nodes are down, frozen or cut off', () => {
-    expect(judge(clusterOf(THREE, { down: ['n2', 'n3'] })).title).toBe('No quorum')
-    expect(judge(clusterOf(THREE, { late: ['n2', 'n3'] })).title).toBe('No quorum')
+    expect(assessHealth(clusterOf(THREE, { down: ['n2', 'n3'] })).title).toBe('No quorum')
+    expect(assessHealth(clusterOf(THREE, { late: ['n2', 'n3'] })).title).toBe('No quorum')
     const cut = ['n1 n2', 'n2 n1', 'n1 n3', 'n3 n1']
-    expect(judge(clusterOf(THREE, { cut })).title).toBe('No quorum')
-    expect(judge(clusterOf(THREE, { down: ['n1'] })).title).toBe('No leader')
+    expect(assessHealth(clusterOf(THREE, { cut })).title).toBe('No quorum')
+    expect(assessHealth(clusterOf(THREE, { down: ['n1'] })).title).toBe('No leader')
   })
 
   it('reports running nodes without a connection, which the next failure may divide', () => {
-    const { title, text, problems } = judge(clusterOf(THREE, { cut: ['n2 n3', 'n3 n2'] }))
+    const { title, text, problems } = assessHealth(clusterOf(THREE, { cut: ['n2 n3', 'n3 n2'] }))
     expect(title).toBe('Degraded')
     expect(text).toContain('3 of 3 nodes are participating. The next failure may interrupt it')
     expect(problems).toMatchObject([{ text: 'No connection between n2 and n3.' }])
@@ -81,7 +81,7 @@ describe('the verdict on a cluster', () => {
   it('advises checking firewalls only for a gap that was not injected', () => {
     const cluster = clusterOf(THREE, { cut: ['n3 n2'] })
     Object.assign(cluster.nodes[0]!.status!.peers[1]!, { connected: false })
-    expect(judge(cluster).problems).toMatchObject([
+    expect(assessHealth(cluster).problems).toMatchObject([
       { text: 'No connection between n2 and n3.', command: 'quorate heal' },
       { text: 'No connection between n1 and n3.', advice: expect.stringContaining('firewalls') },
     ])
@@ -89,9 +89,9 @@ describe('the verdict on a cluster', () => {
 
   it('needs 2f+1 replicas over PBFT', () => {
     const protocol = 'pbft'
-    expect(judge(clusterOf(FOUR, { protocol })).title).toBe('Healthy')
-    expect(judge(clusterOf(FOUR, { protocol, down: ['n4'] })).title).toBe('Degraded')
-    expect(judge(clusterOf(FOUR, { protocol, down: ['n3', 'n4'] })).title).toBe('No quorum')
+    expect(assessHealth(clusterOf(FOUR, { protocol })).title).toBe('Healthy')
+    expect(assessHealth(clusterOf(FOUR, { protocol, down: ['n4'] })).title).toBe('Degraded')
+    expect(assessHealth(clusterOf(FOUR, { protocol, down: ['n3', 'n4'] })).title).toBe('No quorum')
   })
 
   it.each([
@@ -101,7 +101,9 @@ describe('the verdict on a cluster', () => {
   ])('names the primary and the voters beside a replica that %s', (_, fields, voting) => {
     const cluster = clusterOf(FOUR, { protocol: 'pbft' })
     Object.assign(cluster.nodes[3]!.status!, fields)
-    expect(judge(cluster).text).toContain(`n1 is primary in view 3. ${voting} of 4 replicas are`)
+    expect(assessHealth(cluster).text).toContain(
+      `n1 is primary in view 3. ${voting} of 4 replicas are`,
+    )
   })
 
   it('counts a replica that contradicted itself as one of those that may fail', () => {
@@ -116,7 +118,7 @@ describe('the verdict on a cluster', () => {
       what: 'n4 is faulty',
       next: 'stop it',
     })
-    const { title, text, problems } = judge(reporting({ ...cluster, nodes }, faulty))
+    const { title, text, problems } = assessHealth(reporting({ ...cluster, nodes }, faulty))
     expect(title).toBe('Degraded')
     expect(text).toContain('No more may fail')
     expect(problems[0]?.text).toBe('n4 is faulty.')
@@ -128,7 +130,7 @@ describe('the verdict on a cluster', () => {
       cause: 'quota',
       next: 'compact',
     })
-    expect(judge(reporting(clusterOf(THREE), full))).toMatchObject({
+    expect(assessHealth(reporting(clusterOf(THREE), full))).toMatchObject({
       ...{ tone: 'bad', title: 'Store full' },
       problems: [{ cause: 'Cause: quota.', advice: 'Next: compact. Seen by n1, n2, n3.' }],
     })
@@ -140,7 +142,7 @@ describe('the verdict on a cluster', () => {
       clusterOf(THREE, { down: ['n3'] }),
       problem('peer-unreachable', found),
     )
-    expect(judge(cluster)).toMatchObject({
+    expect(assessHealth(cluster)).toMatchObject({
       title: 'Degraded',
       problems: [{ cause: 'Cause: DNS.' }],
     })
@@ -151,7 +153,7 @@ describe('the verdict on a cluster', () => {
     const nodes = cluster.nodes.map((node) =>
       node.id === 'n2' ? { ...node, status: null, problem: 'permission denied' } : node,
     )
-    const { title, problems } = judge({ ...cluster, nodes })
+    const { title, problems } = assessHealth({ ...cluster, nodes })
     expect(title).toBe('Degraded')
     expect(problems).toMatchObject([
       { tone: 'warn', text: 'n2 is running, but does not report its status: permission denied.' },
@@ -165,6 +167,6 @@ describe('the verdict on a cluster', () => {
         ? { ...node, status: { ...node.status, stateHash: 'b' } }
         : node,
     )
-    expect(judge({ ...cluster, nodes }).problems[0]?.text).toContain('hold different data')
+    expect(assessHealth({ ...cluster, nodes }).problems[0]?.text).toContain('hold different data')
   })
 })

@@ -3,7 +3,7 @@ import { timeOfDay } from '../../../src/replica/incident/words.js'
 import type { EpisodeSummary, Summary } from '../../../src/sim/play/incident/summary.js'
 import { Panel } from '../../shared/components.js'
 
-export function Account(props: {
+export function IncidentSummary(props: {
   readonly summary: Summary
   readonly episode: EpisodeSummary | null
   onChoose(episode: EpisodeSummary): void

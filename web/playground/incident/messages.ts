@@ -3,13 +3,13 @@ import type { IncidentFile } from '../../../src/replica/incident/incident.js'
 import type { Moment } from '../../../src/sim/play/incident/player.js'
 import type { Summary } from '../../../src/sim/play/incident/summary.js'
 
-export type Order =
+export type WorkerCommand =
   | { readonly type: 'open'; readonly files: readonly IncidentFile[]; readonly replaysAll: boolean }
   | { readonly type: 'seek'; readonly atMs: number }
   | { readonly type: 'step' }
   | { readonly type: 'back' }
 
-export type Report =
+export type WorkerReply =
   | { readonly type: 'opened'; readonly summary: Summary }
   | { readonly type: 'moment'; readonly moment: Moment }
   | { readonly type: 'refused'; readonly why: string }

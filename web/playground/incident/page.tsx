@@ -3,10 +3,10 @@ import { useEffect, useState } from 'preact/hooks'
 import type { IncidentFile } from '../../../src/replica/incident/incident.js'
 import type { EpisodeSummary } from '../../../src/sim/play/incident/summary.js'
 import { ThemeButton } from '../../shared/theme.js'
-import { Account } from './account.js'
+import { IncidentSummary } from './account.js'
 import './incident.css'
-import { chosen, filesFrom } from './sources.js'
-import { Stage } from './stage.js'
+import { filesFrom, readChosenFiles } from './sources.js'
+import { ReplayView } from './stage.js'
 import { useReplay } from './use-replay.js'
 
 export function IncidentPage({ link }: { link: URLSearchParams }) {
@@ -49,7 +49,7 @@ export function IncidentPage({ link }: { link: URLSearchParams }) {
             type="file"
             multiple
             aria-label="Open recordings"
-            onChange={({ currentTarget }) => open(chosen(currentTarget.files), false)}
+            onChange={({ currentTarget }) => open(readChosenFiles(currentTarget.files), false)}
           />
           <ThemeButton />
         </div>
@@ -67,13 +67,15 @@ export function IncidentPage({ link }: { link: URLSearchParams }) {
         </p>
       )}
       {summary !== null && (
-        <Account
+        <IncidentSummary
           {...{ summary, episode }}
           onChoose={show}
           onReplayAll={() => open(Promise.resolve(files ?? []), true)}
         />
       )}
-      {summary !== null && moment !== null && <Stage {...{ summary, moment, episode, send }} />}
+      {summary !== null && moment !== null && (
+        <ReplayView {...{ summary, moment, episode, send }} />
+      )}
       <footer class="muted">
         {summary?.recordings.map(({ file, replay }, i) => (
           <p key={i}>

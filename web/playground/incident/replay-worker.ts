@@ -1,11 +1,11 @@
 /** The web worker that replays the recordings, so that the page stays responsive. */
 import { openIncident } from '../../../src/replica/incident/incident.js'
 import { IncidentPlayer } from '../../../src/sim/play/incident/player.js'
-import type { Order, Report } from './messages.js'
+import type { WorkerCommand, WorkerReply } from './messages.js'
 
 let player: IncidentPlayer | null = null
 
-self.addEventListener('message', ({ data }: MessageEvent<Order>) => {
+self.addEventListener('message', ({ data }: MessageEvent<WorkerCommand>) => {
   try {
     self.postMessage(answered(data))
   } catch (error) {
@@ -13,7 +13,7 @@ self.addEventListener('message', ({ data }: MessageEvent<Order>) => {
   }
 })
 
-function answered(order: Order): Report {
+function answered(order: WorkerCommand): WorkerReply {
   if (order.type === 'open') {
     player = new IncidentPlayer(openIncident(order.files, order))
     return { type: 'opened', summary: player.summary }

@@ -8,7 +8,7 @@ export function filesFrom(source: string): Promise<readonly IncidentFile[]> {
   return source === 'dashboard' && window.opener !== null ? handedOver() : Promise.resolve([])
 }
 
-export function chosen(list: FileList | null): Promise<IncidentFile[]> {
+export function readChosenFiles(list: FileList | null): Promise<IncidentFile[]> {
   const read = async (file: File) => ({
     name: file.name,
     bytes: new Uint8Array(await file.arrayBuffer()),

@@ -9,20 +9,20 @@ import { Badge, Panel } from '../../shared/components.js'
 import { Events } from '../events.js'
 import { Logs } from '../logs.js'
 import { Ring } from '../ring.js'
-import { FRAME_MS_MAX, SPEEDS, type Speed, Time, useKeys } from '../time.js'
-import { roleWords } from '../words.js'
-import type { Order } from './messages.js'
+import { FRAME_MS_MAX, PlaybackControls, SPEEDS, type Speed, useKeys } from '../time.js'
+import { roleLabel } from '../words.js'
+import type { WorkerCommand } from './messages.js'
 import { Timeline } from './timeline.js'
 
 /** The minimum time shown before and after an episode. */
 const MARGIN_MS = 1_000
 const TONES = { holds: 'good', broken: 'bad', unknown: 'plain' } as const
 
-export function Stage(props: {
+export function ReplayView(props: {
   readonly summary: Summary
   readonly moment: Moment
   readonly episode: Span | null
-  send(order: Order): void
+  send(order: WorkerCommand): void
 }) {
   const { summary, moment, episode, send } = props
   const { scene } = moment
@@ -30,7 +30,7 @@ export function Stage(props: {
   const [speed, setSpeed] = useState<Speed>('Normal')
   const [selected, setSelected] = useState<string | null>(null)
   const [isWhole, setWhole] = useState(false)
-  const still = (order: Order) => {
+  const still = (order: WorkerCommand) => {
     setPlaying(false)
     send(order)
   }
@@ -67,7 +67,7 @@ export function Stage(props: {
             />
           </div>
           <div class="side">
-            <Time
+            <PlaybackControls
               {...{ speed, setSpeed, isPlaying: isPlaying && !scene.hasEnded }}
               clock={`${timeOfDay(scene.atMs, 3)} UTC`}
               isAtStart={scene.atMs <= summary.fromMs}
@@ -134,10 +134,10 @@ function happeningsAt({ happenings }: Summary, { scene, details }: Moment) {
 
 function nodeWords(node: NodeScene): string {
   const { id, core } = node
-  if (core === null) return `${id}: ${roleWords(node)}.`
+  if (core === null) return `${id}: ${roleLabel(node)}.`
   const { timer, leader, votedFor, commitIndex } = core
   return [
-    `${id}: ${roleWords(node)}`,
+    `${id}: ${roleLabel(node)}`,
     leader === null ? 'no known leader' : `led by ${leader}`,
     ...(votedFor === null ? [] : [`voted for ${votedFor}`]),
     `committed up to ${commitIndex}`,
@@ -146,7 +146,7 @@ function nodeWords(node: NodeScene): string {
 }
 
 /** Advances the cursor by `rate` recorded ms per real ms. */
-function usePlay(rate: number, atMs: number, send: (order: Order) => void): void {
+function usePlay(rate: number, atMs: number, send: (order: WorkerCommand) => void): void {
   const from = useRef(atMs)
   from.current = atMs
   useEffect(() => {
