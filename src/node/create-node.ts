@@ -145,7 +145,8 @@ function statusOf({ replica, protocol, members, status, data }: Node): QuorateNo
   const archive = data.archiver?.status()
   const { core, leader, term } = replica
   const appliedIndex = replica.appliedIndex()
-  // The store keeps its hash up to date. Another machine may have to read all of its state.
+  // Hash a custom state machine only on access, as it may have to read all of its state. The
+  // key-value store keeps its hash up to date.
   let stateHash = replica.kv === null ? undefined : (replica.stateHash() ?? '')
   const result = {
     role: core?.role ?? protocol.firstRole,
@@ -164,7 +165,7 @@ function statusOf({ replica, protocol, members, status, data }: Node): QuorateNo
     warnings: status.problems.list().map(warningOf),
     ...(archive?.isSending === true && { archiveBehindMs: archive.behindMs }),
   }
-  // Otherwise `console.log` prints "[Getter]" in place of the hash.
+  // Make `console.log` print the hash instead of "[Getter]".
   return Object.defineProperty(result, inspect.custom, { value: () => ({ ...result }) })
 }
 
@@ -174,9 +175,8 @@ const taken = new WeakSet<StateMachine>()
 const METHODS = ['apply', 'query', 'snapshot', 'restore', 'hash'] as const
 
 /**
- * Refuses a machine that another node has already used. Otherwise a program that restarts a node
- * with the same machine would have the log applied a second time to a state that already contains
- * it.
+ * Validates a state machine, and marks it as used. Rejects a machine that another node has used: a
+ * restarted node would apply the log a second time to a state that already contains it.
  */
 function take(machine: StateMachine): void {
   const missing = METHODS.filter((name) => typeof machine[name] !== 'function')

@@ -9,13 +9,13 @@ export const CLOSE_GRACE_MS = 300
 
 /** The stages of a shutdown, in order. The tasks of one stage run concurrently. */
 type Stage =
-  /** Skipped after a failure. Transfers leadership, and lets calls in flight finish. */
+  /** Transfers leadership, and lets calls in flight finish. Skipped after a failure. */
   | 'leave'
-  /** Runs immediately. Afterwards nothing is sent or served. */
+  /** Stops the replica, immediately after a failure. Afterwards nothing is sent or served. */
   | 'replica'
   | 'ports'
   | 'files'
-  /** Another process may use the directory afterwards. */
+  /** Unlocks the data directory, which another process may then use. */
   | 'lock'
 
 export class Life {
@@ -44,9 +44,9 @@ export class Life {
     this.closed = new Promise((resolve) => {
       this.#settle = resolve
     })
-    // A failure is logged as well, so a caller need not wait for `closed`.
+    // Avoid an unhandled rejection. A failure is also logged, so callers need not await `closed`.
     this.closed.catch(() => {})
-    // Capture these, because an application's tests may install fake timers while the node runs.
+    // Capture the real timers: an application's tests may install fake ones while the node runs.
     const { performance, setTimeout, setImmediate, queueMicrotask } = globalThis
     this.clock = {
       now: () => performance.now(),
@@ -73,7 +73,7 @@ export class Life {
     return this.#hasEnded
   }
 
-  /** Yields to the event loop. Startup does this between its parts, as cold code is slow. */
+  /** Yields to the event loop. Startup does this between steps, as its unoptimized code is slow. */
   nextTurn(): Promise<void> {
     return new Promise((resolve) => this.clock.soon(resolve))
   }
@@ -82,7 +82,10 @@ export class Life {
     this.#tasks.push({ stage, task })
   }
 
-  /** Makes a shutdown wait for `opening`, or files opened later, like the lock, would leak. */
+  /**
+   * Makes a shutdown wait for `opening`. Otherwise files that it opens later, such as the
+   * directory's lock, would never be closed.
+   */
   opens<T>(opening: Promise<T>): Promise<T> {
     this.#opening = opening.catch(() => {})
     return opening
@@ -117,8 +120,9 @@ export class Life {
   }
 
   /**
-   * Resolves after a limited time even if the disk is slow. The directory then stays locked until the
-   * last write has ended, because it could otherwise overwrite what the next process writes.
+   * Runs the shutdown stages, and resolves after a limited time even if the disk is slow. The
+   * directory stays locked until the last write has finished, because that write could otherwise
+   * overwrite the next process's data.
    */
   async #end(): Promise<void> {
     this.#hasEnded = true
@@ -130,7 +134,7 @@ export class Life {
     for (const timer of this.#timers) clearTimeout(timer)
   }
 
-  /** Runs each task once. */
+  /** Runs the tasks of one shutdown stage that have not run yet. */
   #run(stage: Stage): Promise<unknown> {
     const due = this.#tasks.filter((one) => one.stage === stage)
     for (const one of due) this.#tasks.splice(this.#tasks.indexOf(one), 1)

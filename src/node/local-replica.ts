@@ -20,9 +20,9 @@ export type Running = Omit<Replica<never, never>, 'driver' | 'recorder'> & {
 
 export class LocalReplica {
   readonly machine: SessionMachine
-  /** Null for a custom state machine. */
+  /** The key-value store. Null for a custom state machine. */
   readonly kv: KvMachine | null
-  /** Null while the node starts or stops. */
+  /** The running replica. Null while the node starts or stops. */
   running: Running | null = null
   hasRun = false
   /** True once the node is stopping or has failed. */
@@ -83,7 +83,7 @@ export class LocalReplica {
     return this.running === null ? 0 : this.machine.appliedIndex
   }
 
-  /** Hash of the state after the last applied entry, or null in the middle of the next one. */
+  /** The state's hash after the last applied entry, or null while an entry is being applied. */
   stateHash(): string | null {
     return this.running !== null && this.machine.isBetweenEntries ? this.machine.hash() : null
   }

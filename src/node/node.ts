@@ -45,7 +45,10 @@ export class Node implements ServedNode {
   readonly status: Status
   readonly data: Data
 
-  /** The parts refer to each other. During construction, each may use only those before it. */
+  /**
+   * Creates the node's parts. They refer to each other, so each constructor may use only the parts
+   * that were created before it.
+   */
   constructor(given: Surroundings, machine: StateMachine) {
     this.name = given.config.name
     this.config = given.config

@@ -32,12 +32,12 @@ export interface Opened<M extends Typed, R extends Typed> {
   readonly node: Node
   readonly consensus: NodeProtocol<M, R>
   readonly storage: Storage<R>
-  /** Null if the node has no client port. */
+  /** The open client port. Null if the node has none. */
   readonly clients: Listening | null
   readonly peerEndpoint: string
 }
 
-/** Throws NodeError. In that case `life` closes whatever is already open. */
+/** Opens the node's files and ports. Throws NodeError, and `life` then closes whatever is open. */
 export async function open<M extends Typed, R extends Typed>(
   given: NodeConfig,
   consensus: NodeProtocol<M, R>,
@@ -54,7 +54,8 @@ export async function open<M extends Typed, R extends Typed>(
   const { newCluster, restoredFrom, formed: hasFormed } = dataDir.identity
   if (newCluster?.isComplete === false)
     throw dataRefused('--force-new-cluster was interrupted: start this node with it once more')
-  // An added or replaced PBFT replica cannot be told from an initial one by its name.
+  // This PBFT replica may have been added later, which its name does not reveal. So do not assume
+  // that its release bootstrapped the cluster.
   if (!hasFormed && (given.pbft?.changes ?? []).length > 0) await dataDir.clearFormedBy()
   const config = { ...given, restoredFrom, hasFormed }
   await life.nextTurn()
@@ -67,7 +68,7 @@ export async function open<M extends Typed, R extends Typed>(
     forming.stop()
     communicator.close()
   })
-  // If a port or file cannot be opened, no peer has seen this start, so it is not counted.
+  // If a port or file cannot be opened, no peer has seen this startup, so revert the startup count.
   const uncount = async (error: unknown): Promise<never> => {
     await dataDir.uncount().catch(() => {})
     throw error

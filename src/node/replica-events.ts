@@ -44,9 +44,9 @@ export function replicaEvents(node: Node): ReplicaEvents {
 }
 
 /**
- * The core's notes that are logged in production. For PBFT none is included that messages of a
- * single faulty replica can trigger, because it could fill the disk that way. Contradictory
- * statements are reported by consensus/authentication/evidence.ts, which limits their number.
+ * The core's events that are logged in production. PBFT events that a single faulty replica can
+ * trigger are omitted, because it could fill the disk with them. Contradictory messages are
+ * reported by consensus/authentication/evidence.ts, which limits their number.
  */
 const LOGGED_NOTES: ReadonlySet<string> = new Set([
   'became-leader',

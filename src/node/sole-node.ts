@@ -7,7 +7,7 @@ import { type NodeOptions, toConfig } from './node-options.js'
  * with its `name`, a `listenPeer`, and itself in `peers`.
  */
 export interface SoleNodeOptions extends Omit<NodeOptions, 'name' | 'listenPeer' | 'peers'> {
-  /** Default: n1. */
+  /** The node's name. Default: `n1`. */
   readonly name?: string
   /** Leave it out: the node has no peer port. */
   readonly listenPeer?: undefined
@@ -15,7 +15,7 @@ export interface SoleNodeOptions extends Omit<NodeOptions, 'name' | 'listenPeer'
   readonly peers?: undefined
 }
 
-/** A placeholder, because every member needs an address even if nothing connects to it. */
+/** A placeholder peer address: every member needs one, even if nothing connects to it. */
 const ADDRESS = '127.0.0.1:2380'
 
 export function isSole(options: NodeOptions | SoleNodeOptions): options is SoleNodeOptions {

@@ -1,6 +1,6 @@
 /**
- * Decides which lineage in the archive a leader continues, and creates its branch. Does no I/O on
- * the archive.
+ * Decides which of the archive's histories (lineages) a leader continues, and creates the branch to
+ * which that leader writes. Does no I/O on the archive.
  */
 import { createHash, randomBytes } from 'node:crypto'
 import { assert, present } from '../../base/assert.js'
@@ -18,15 +18,15 @@ interface Source {
 }
 
 export class Ancestry {
-  /** All lineages in the archive, as of the last survey. */
+  /** All store histories (lineages) in the archive, as of its last listing. */
   lineages: readonly Lineage[] = []
-  /** The lineage that this store writes. Null if no lineage in the archive is its own. */
+  /** The archived history that this store continues, or null if all belong to other stores. */
   ownLineage: Lineage | null = null
-  /** True if this leader started a new root because it could continue no existing lineage. */
+  /** True if this leader could continue none of the archive's histories, and began a new one. */
   isFork = false
-  /** True if this leader continues from a point that its cluster was restored from. */
+  /** True if this leader continues an archived history from which its cluster was restored. */
   #isRestored = false
-  /** For each ancestor branch, the last sequence number that belongs to this lineage. */
+  /** For each ancestor branch, the sequence number of its last restore point in this history. */
   #ancestors = new Map<string, number>()
   #since = { since: 0, sinceRevision: 0 }
   #parent: Branch['parent'] = null
@@ -37,38 +37,44 @@ export class Ancestry {
     this.#context = source
   }
 
-  /** The point from which this leader's branch continues. */
+  /** The restore point from which this leader's branch continues, or null for a new history. */
   get parent(): Branch['parent'] {
     return this.#parent
   }
 
-  /** Null until `openBranch`. */
+  /** The archive branch that this leader writes to. Null until `openBranch`. */
   get branch(): Branch | null {
     return this.#branch
   }
 
-  /** True if the archive has lineages, but all of them end in another store's writes. */
+  /** True if the archive has histories, but each of them ends in another store's writes. */
   get isOvertaken(): boolean {
     return this.lineages.length > 0 && this.ownLineage === null
   }
 
-  /** True if this leader continues a restored lineage, and its peers may not know which. */
+  /**
+   * True if the cluster was restored from the archive and has other members, which may not know
+   * from which restore point.
+   */
   get isRestoredWithPeers(): boolean {
     return this.#isRestored && membersOf(this.#context.node).length > 1
   }
 
-  /** Call this once a quorum has confirmed this leader. Later calls have no effect. */
+  /**
+   * Records the log index and revision at which this leader took over. Call this once a quorum has
+   * confirmed the leader. Later calls have no effect.
+   */
   noteElected(): void {
     if (this.#since.since === 0) this.#markSince()
   }
 
-  /** True if a member of this cluster wrote the last branch of one of these lineages. */
+  /** True if a member of this cluster wrote the last branch of any of these archived histories. */
   sharesMemberWith(lineages: readonly Lineage[]): boolean {
     const own = { members: membersOf(this.#context.node) }
     return lineages.some(({ branch }) => sharesMember(branch, own))
   }
 
-  /** Continues the lineage at `position`. If that is null, starts a new root. */
+  /** Continues the archived history at `position`. If that is null, starts a new history. */
   begin(found: Survey, position: ResumePosition | null): void {
     assert(this.#branch === null && this.#parent === null, 'a leader chooses its parent once')
     this.observe(found, position?.lineage)
@@ -92,26 +98,27 @@ export class Ancestry {
     this.ownLineage = ownLineage ?? null
   }
 
-  /** Returns the branch for the next point, and creates one if none is open. */
+  /** Returns the branch for the next upload, and creates a branch if none is open. */
   openBranch(): Branch {
     this.#branch ??= this.#newBranch()
     return this.#branch
   }
 
-  /** Makes the next point start a new branch. */
+  /** Makes the next upload start a new branch. */
   closeBranch(): void {
     this.#markSince()
     this.#branch = null
   }
 
-  /** Makes this point of the current branch the parent of the next branch. */
+  /** Makes this restore point of the current branch the parent of the next branch. */
   follow(point: Point): void {
     this.#parent = { id: present(this.#branch, 'the branch of a point').id, ...point }
   }
 
   /**
-   * Starts a new root if a copy of this cluster has overtaken this store. If the copy's log is
-   * ahead, this store's points would otherwise look like late uploads of a deposed leader.
+   * Starts a new history in the archive if a copy of this cluster has continued this store's
+   * history. Otherwise, if the copy's log is ahead, this store's uploads would be mistaken for a
+   * deposed leader's late uploads.
    */
   forkFromCopy(head: Point | null): void {
     assert(this.isOvertaken, 'only an overtaken store leaves its line')
@@ -126,7 +133,7 @@ export class Ancestry {
     return (
       found.lineages.find(({ branch }) => branch.id === this.#branch?.id) ??
       this.resumePositionIn(found)?.lineage ??
-      // This leader's own points were deleted, so look for an ancestor branch.
+      // The restore points that this leader wrote were deleted, so look for an ancestor branch.
       found.lineages.find(
         ({ branch, head }) => head.sequence <= (this.#ancestors.get(branch.id) ?? 0),
       )
@@ -145,9 +152,9 @@ export class Ancestry {
   }
 
   /**
-   * A single-node cluster claims every log index since its last branch, including those from runs
-   * that uploaded nothing. A copy's index range then always overlaps its original's, which reveals
-   * the fork.
+   * In a single-node cluster, extends the new branch's range of log indices back to the end of the
+   * node's last branch, across runs that uploaded nothing. The ranges of a copied store and its
+   * original then always overlap, which reveals the fork.
    */
   #claimSince({ branches }: Survey, { isOwn, lineage }: ResumePosition): void {
     const { node } = this.#context
@@ -173,7 +180,10 @@ export class Ancestry {
   }
 }
 
-/** Hashes the members' random directory uids. Cluster ids repeat if member names do. */
+/**
+ * Identifies the members by hashes of their random directory uids. The cluster id would not do,
+ * because clusters with the same member names share it.
+ */
 function membersOf({ replica }: Node): string[] {
   const members = replica.core?.configuration.members ?? []
   return members.flatMap(({ uid }) => (uid === '' ? [] : digestOf(uid, 8))).slice(0, MEMBERS_MAX)

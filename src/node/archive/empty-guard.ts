@@ -11,7 +11,10 @@ import type { Node } from '../node.js'
 import { BACKUPS, BRANCHES } from './names.js'
 import { ObjectError, type ObjectStore } from './objects.js'
 
-/** Poll interval for the first backup, which another member may save. Doubles up to `max`. */
+/**
+ * How often to check whether any member has saved the archive's first backup. The interval doubles
+ * from `min` to `max`.
+ */
 const POLL_INTERVAL_MS = { min: 1_000, max: 60_000 }
 const REPORTED_MS = 3_600_000
 
@@ -41,7 +44,7 @@ export function withEmptyGuard(objects: ObjectStore, node: Node): ObjectStore {
 class EmptyArchiveGuard {
   readonly #objects: ObjectStore
   readonly #node: Node
-  /** The volume that last passed the check. For a bucket this is always ''. */
+  /** The id of the file system on which the archive last passed `check`, or '' for a bucket. */
   #volume: string | null = null
   #pollAt: number
   #pauseMs = POLL_INTERVAL_MS.min

@@ -22,7 +22,7 @@ const ABANDONED_MS = 3_600_000
 
 export class Folder implements ObjectStore {
   readonly url: string
-  /** The directories whose names were synced since this object last created one. */
+  /** The directories whose entries in their parents were fsynced. Cleared after each mkdir. */
   readonly #synced = new Set<string>()
   #hasCleanedUp = false
   #isClosed = false
@@ -104,7 +104,7 @@ export class Folder implements ObjectStore {
   volume(): Promise<string> {
     return this.#io(async () => {
       const above = await stat(dirname(this.url))
-      // The archive's directory may itself be the mount point.
+      // Include the device of the archive's directory, which may itself be the mount point.
       const { dev } = (await unlessAbsent(stat(this.url))) ?? above
       return `${above.dev} ${above.ino} ${dev}`
     })
@@ -117,7 +117,8 @@ export class Folder implements ObjectStore {
   #namesIn(folder: string): Promise<string[]> {
     return this.#io(async () => {
       const names = await unlessAbsent(readdir(this.pathOf(folder)))
-      // A missing directory counts as empty. A missing parent suggests an unmounted volume: throw.
+      // A missing directory counts as empty. If the archive's parent is missing too, its volume is
+      // probably not mounted, and `stat` throws.
       if (names === null) await stat(dirname(this.url))
       return names ?? []
     })
@@ -138,8 +139,9 @@ export class Folder implements ObjectStore {
   }
 
   /**
-   * Syncs the names of a directory and of its parents, up to the archive's own. One that exists may be
-   * unsynced: an operator, a failed `put` or a concurrent one may just have created it.
+   * Fsyncs the directory entries of `folder` and its parents, up to the archive's root. An existing
+   * directory may be unsynced: an operator, or a failed or concurrent `put`, may just have created
+   * it.
    */
   async #syncNames(folder: string): Promise<void> {
     if (this.#synced.has(folder)) return

@@ -11,11 +11,17 @@ import type { Clock } from '../../replica/surroundings.js'
 import { type MetadataChange, StoreMetadata } from './metadata.js'
 import type { Point } from './names.js'
 
-/** The time span of a batch. A point-in-time restore is exact at multiples of this. */
+/** The duration of one batch of changes, and thus the resolution of a point-in-time restore. */
 const BATCH_MS = 100
-/** A batch applied with more lag than this is late. Exceeds a usual commit plus heartbeat. */
+/**
+ * A batch of changes that is applied with more lag than this has an unreliable timestamp. The value
+ * exceeds the usual time of a commit plus a heartbeat.
+ */
 const LATE_MS = 1_000
-/** Limit on batches plus metadata changes (over an hour of writes). The oldest are dropped. */
+/**
+ * The most records (change batches plus lease and user changes) that the journal keeps, enough for
+ * over an hour of writes. The oldest are dropped.
+ */
 const RECORDS_MAX = 50_000
 
 interface State {
@@ -23,7 +29,7 @@ interface State {
   readonly metadataHash: number
 }
 
-/** A metadata change, with the revision that it followed and the hash that it produced. */
+/** A change of leases or users, with the revision before it and the metadata hash after it. */
 interface RecordedChange extends State {
   readonly change: MetadataChange
 }
@@ -31,12 +37,12 @@ interface RecordedChange extends State {
 /** Entries applied consecutively within about 100 ms, and the state after the last one. */
 export interface ChangeBatch {
   /**
-   * `Late`: applied during log replay or after a lag, so the changes happened before `time`.
-   * `Bridge`: the order of key and metadata changes is also unknown, so only the final state can be
-   * restored.
+   * How far the batch's timestamp and order can be trusted. `Late`: it was applied during log
+   * replay or after a lag, so the changes happened before `time`. `Bridge`: the order of key and
+   * metadata changes is also unknown, so only the final state can be restored.
    */
   type: 'Exact' | 'Late' | 'Bridge'
-  /** On the monotonic clock. */
+  /** When the batch's first entry was applied (monotonic ms). */
   readonly beganAt: number
   time: number
   agreedTime: number
@@ -55,13 +61,13 @@ export function hashOf(store: Store, { revision, metadataHash }: State): string 
 export class Journal implements StoreFollower {
   store!: Store
   #metadata!: StoreMetadata
-  /** The state before the first batch. */
+  /** The store's revision and metadata hash before the journal's first batch of changes. */
   #base!: State
   #batches: ChangeBatch[] = []
-  /** The last batch, as long as it still accepts entries. */
+  /** The newest batch of changes, or null once it no longer accepts entries. */
   #open: ChangeBatch | null = null
   #records = 0
-  /** The metadata changes of the entry that is being applied. */
+  /** The lease and user changes made by the log entry that is being applied. */
   #noted: RecordedChange[] = []
   #pinned = 0
   readonly #clock: Pick<Clock, 'now' | 'wall'>
@@ -74,12 +80,11 @@ export class Journal implements StoreFollower {
     kv.follow(this)
   }
 
-  /** The oldest batch in the journal. */
   get first(): ChangeBatch | undefined {
     return this.#batches[0]
   }
 
-  /** The store's current revision and hash. Valid only between two entries. */
+  /** The store's current revision and hash. Not valid while a log entry is being applied. */
   get state(): Pick<Point, 'revision' | 'hash'> {
     const { revision } = this.store
     return { revision, hash: hashOf(this.store, { revision, metadataHash: this.#metadata.hash }) }
@@ -130,7 +135,7 @@ export class Journal implements StoreFollower {
     if (this.#records > RECORDS_MAX) this.#drop(Math.ceil(this.#batches.length / 8))
   }
 
-  /** Drops all batches. The store must be between two entries. */
+  /** Drops all recorded changes. Must not be called while a log entry is being applied. */
   clear(): void {
     this.#base = { revision: this.store.revision, metadataHash: this.#metadata.hash }
     this.#batches = []
@@ -139,18 +144,21 @@ export class Journal implements StoreFollower {
     this.#records = 0
   }
 
-  /** Whether the store's keys once matched this point. Null if that revision is collected. */
+  /** Whether the store once had this restore point's keys. Null if that history was compacted. */
   hasHad({ revision, hash }: Point): boolean | null {
     if (revision > this.store.revision) return false
     if (revision < this.store.oldestKept) return null
     return hashOf(this.store, { revision, metadataHash: 0 }).slice(0, 8) === hash.slice(0, 8)
   }
 
-  /** Drops everything up to this point. Returns false if the journal lacks what followed. */
+  /**
+   * Drops the recorded changes up to this restore point. Returns false if the journal does not have
+   * the changes that follow the point.
+   */
   seek({ revision, hash }: Point): boolean {
     const metadataHash = Number.parseInt(hash.slice(8), 16)
     const isIt = (one: State) => one.revision <= revision && one.metadataHash === metadataHash
-    // The number of metadata changes before the point, or -1 if it has not been found.
+    // How many recorded lease and user changes precede the restore point, or -1 until it is found.
     let found = isIt(this.#base) ? 0 : -1
     let count = 0
     let last = this.#base
@@ -178,14 +186,20 @@ export class Journal implements StoreFollower {
     return true
   }
 
-  /** Closes and returns the oldest batches. `isAll` is true if no others remain. */
+  /**
+   * Returns the oldest batches of changes, which accept no more entries. `isAll` is true if the
+   * journal has no other batches.
+   */
   take(batchesMax: number): { batches: ChangeBatch[]; isAll: boolean } {
     const isAll = this.#batches.length <= batchesMax
     if (isAll) this.#open = null
     return { batches: this.#batches.slice(0, batchesMax), isAll }
   }
 
-  /** Returns a batch that leads from any earlier state to this one. Call between entries. */
+  /**
+   * Clears the journal, and returns one batch with all leases and users, which can follow any
+   * earlier state. Must not be called while a log entry is being applied.
+   */
   bridge(index: number): ChangeBatch {
     this.clear()
     const metadataChanges = this.#metadata.whole().map((change) => ({ ...this.#base, change }))
@@ -193,9 +207,10 @@ export class Journal implements StoreFollower {
   }
 
   /**
-   * Marks batches that this member applied long after the leader did, as after a partition. Cluster
-   * time never runs faster than wall clocks, so comparing the offset between the two with that of
-   * later batches reveals the lag. It does not reveal when an entry was committed.
+   * Marks as `Late` the batches that this member applied long after the leader, as after a network
+   * partition. The cluster's agreed time never runs faster than wall clocks. A batch therefore
+   * lagged if its wall time is further ahead of its agreed time than a later batch's. This does not
+   * reveal when an entry was committed.
    */
   markLate(agreedNow: number): void {
     let offset = this.#clock.wall() - agreedNow
@@ -206,7 +221,7 @@ export class Journal implements StoreFollower {
     }
   }
 
-  /** Protects changes after `since` (monotonic ms) from collection, even if compacted. */
+  /** Protects changes after `since` (monotonic ms) from garbage collection, even if compacted. */
   holdSince(since: number): void {
     const { revision } = this.#batches.findLast(({ beganAt }) => beganAt <= since) ?? this.#base
     if (revision <= this.#pinned) return

@@ -8,7 +8,7 @@ interface Granted {
   readonly ttl: number
 }
 
-/** `users` and `roles` list only new and modified records. */
+/** A change of the authentication state. `users` and `roles` list only new and modified records. */
 interface UsersChange extends AuthState {
   readonly type: 'Users'
   readonly deletedUsers: readonly string[]
@@ -20,7 +20,7 @@ export type MetadataChange =
   | ({ readonly type: 'Grant' } & Granted)
   | { readonly type: 'End'; readonly id: string }
   | UsersChange
-  /** Removes all metadata. The changes that follow add the current metadata back. */
+  /** Removes all leases, users and roles. The changes that follow add the current ones back. */
   | { readonly type: 'Clear' }
 
 const SEED = 0x61
@@ -40,7 +40,7 @@ export class StoreMetadata {
     this.apply({ type: 'Users', ...auth, deletedUsers: [], deletedRoles: [] })
   }
 
-  /** A 32-bit hash of the current state, independent of the order of the changes. */
+  /** A 32-bit hash of the leases, users and roles, independent of the order of their changes. */
   get hash(): number {
     return (this.#sum + 2 * this.#revision + Number(this.#enabled)) >>> 0
   }
@@ -70,12 +70,15 @@ export class StoreMetadata {
     }
   }
 
-  /** True if the store's authentication state has changed since the last applied change. */
+  /** True if the store's authentication state differs from the state tracked here. */
   differs({ enabled, revision }: Pick<AuthState, 'enabled' | 'revision'>): boolean {
     return enabled !== this.#enabled || revision !== this.#revision
   }
 
-  /** Returns the diff to this state. Compares by identity, as stored records are immutable. */
+  /**
+   * Returns the change that turns the tracked users and roles into the given ones. Compares records
+   * by identity, as stored records are immutable.
+   */
   changeTo({ enabled, revision, users, roles }: AuthState): UsersChange {
     const deleted = (before: Map<string, unknown>, now: readonly { name: string }[]) => {
       const names = new Set(now.map(({ name }) => name))
@@ -90,7 +93,7 @@ export class StoreMetadata {
     }
   }
 
-  /** Returns changes that rebuild the current state from any other state. */
+  /** Returns changes that rebuild the current leases, users and roles from any other state. */
   whole(): MetadataChange[] {
     return [
       { type: 'Clear' },

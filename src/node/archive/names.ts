@@ -9,60 +9,72 @@ export const BRANCHES = 'branches'
 export const CHANGES = 'changes'
 export const BACKUPS = 'backups'
 export const UNDOS = 'undos'
-/** With a branch id, names an empty marker that exists until the archive's first backup. */
+/** The name prefix of an empty object that marks the archive as having no backup yet. */
 export const FIRST_BRANCH_PREFIX: string = `${BRANCHES}/first_`
-/** After a backup's name, names an empty marker that asks the leader for a new backup. */
+/** An empty object with a backup's name plus this suffix asks the leader for a new backup. */
 export const RENEW_SUFFIX = '.renew'
 
-/** An archived state of the store. */
+/** A restore point: one archived state of the store. */
 export interface Point {
-  /** The point's number in its lineage. It continues from one branch to the next. */
+  /** The restore point's number in the store's history. Numbering continues across leaders. */
   readonly sequence: number
   /** When the store reached this state, in ms since 1970. */
   readonly time: number
-  /** The log index. */
+  /** The index of the last log entry that this state includes. */
   readonly index: number
-  /** 0 for a custom state machine. */
+  /** The store's revision, or 0 for a custom state machine. */
   readonly revision: number
-  /** 8 hex digits for the keys, and 8 for leases and users. */
+  /** A hash of the state: 8 hex digits for the keys, and 8 for leases and users. */
   readonly hash: string
 }
 
-/** A point's object: a full backup, or a piece with the changes since the previous point. */
+/**
+ * The object that holds a restore point: a full backup, or an incremental upload ("piece") with the
+ * changes since the previous point.
+ */
 export interface StoredPoint extends Point, ListedObject {
   readonly branch: string
 }
 
-/** The sequence of points that one leader has written. */
+/** The part of an archive that one leader has written: a sequence of restore points. */
 export interface Branch {
   readonly id: string
   readonly time: number
   /** True if the branch has only full backups. */
   readonly isWhole: boolean
-  /** A log index that this leader applied before its first write, and no earlier leader had. */
+  /**
+   * A log index that the branch's leader had applied before its first upload, and that no earlier
+   * leader had applied.
+   */
   readonly since: number
-  /** The revision that this leader had reached before its first write. */
+  /** The revision that the branch's leader had reached before its first upload. */
   readonly sinceRevision: number
-  /** True if the branch is a new root in an archive that already had other lineages. */
+  /** True if the branch starts a new history in an archive that already had other histories. */
   readonly isFork: boolean
-  /** The point from which the branch continues, or null for a root. */
+  /** The restore point that this branch continues from, or null if it starts a new history. */
   readonly parent: Parent | null
-  /** Identifies each member's data directory by 8 hex digits. */
+  /** The members of the cluster that wrote the branch, as 8 hex digits per data directory. */
   readonly members: readonly string[]
-  /** True if a single node wrote the branch, and recorded it (data/own-branches.ts). */
+  /**
+   * True if a single-node cluster wrote the branch, and recorded that in its data directory
+   * (data/own-branches.ts).
+   */
   readonly isRecorded?: boolean
 }
 
 export interface Parent extends Pick<Point, 'sequence' | 'index'> {
   readonly id: string
-  /** The earlier state that a restore rolled back to. All points after it are undone. */
+  /** The earlier state that a restore rolled back to, which undid all later restore points. */
   readonly restored?: RestoredState | undefined
 }
 
 /** A restored state: the sequence number of the object that contains it, and its revision. */
 export type RestoredState = Pick<Point, 'sequence' | 'revision'>
 
-/** Piece names start with this minus the sequence, so that listings return the newest first. */
+/**
+ * An incremental upload's name starts with this number minus its sequence number, so that listings
+ * return the newest upload first.
+ */
 const SEQUENCE_MAX = 999_999_999_999
 const TIME = String.raw`(\d{4}-\d\d-\d\dT\d{6}\.\d{3}Z)`
 const ID = '([0-9a-f]{12})'
@@ -80,7 +92,8 @@ export function branchName(branch: Branch): string {
   const back = parent?.restored ? `-${parent.restored.sequence}-${parent.restored.revision}` : ''
   const follows = parent === null ? root : `${parent.id}-${parent.sequence}-${parent.index}${back}`
   const begins = `${timeName(time)}_${id}_${isWhole ? 'whole' : 'changes'}_${since}-${sinceRevision}`
-  // Version 0.5.0 parses this mark as an additional member, which matches no real one.
+  // Encode `isRecorded` as 8 more hex digits after the members. Version 0.5.0 parses them as an
+  // additional member, which matches no real member.
   const mark = branch.isRecorded ? id.slice(0, 8) : ''
   return `${BRANCHES}/v${FORMAT}_${begins}_${follows}_${members.join('')}${mark}`
 }
@@ -93,7 +106,10 @@ export function pieceName(branch: string, point: Point): string {
   return `${piecesFolder(branch)}/${reversed(point.sequence)}_${stateName(point)}`
 }
 
-/** Returns the name after which a listing yields the pieces from `sequence` downwards. */
+/**
+ * Returns the name after which to list a branch, to get its incremental uploads from `sequence`
+ * downwards.
+ */
 export function beforePiece(sequence: number): string {
   return reversed(sequence)
 }
@@ -102,7 +118,7 @@ export function backupName(branch: string, point: Point): string {
   return `${BACKUPS}/${stateName(point)}_${branch}_${point.sequence}.db`
 }
 
-/** Like the other parsers, returns null if the name has a different format. */
+/** Parses the name of an object in `branches/`. Returns null if it has a different format. */
 export function parseBranch(name: string): Branch | null {
   const [, time, id, mode, since, revision, follows, parent, ...rest] = BRANCH.exec(name) ?? []
   if (id === undefined) return null
@@ -142,7 +158,10 @@ export function parseBackup({ name, bytes }: ListedObject): StoredPoint | null {
   }
 }
 
-/** Encodes a restored state for the data directory. `id` is its lineage's last branch. */
+/**
+ * Encodes the state that a data directory was restored from, for its identity file. `id` is the
+ * last branch of the restored history.
+ */
 export function originName(id: string, { sequence, revision }: RestoredState): string {
   return `${id}-${sequence}-${revision}`
 }
@@ -152,12 +171,12 @@ export function parseOrigin(text = ''): (RestoredState & { readonly id: string }
   return id === undefined ? null : { id, sequence: Number(sequence), revision: Number(revision) }
 }
 
-/** Records a startup whose settings restored the archive to a given time or revision. */
+/** Records that a node's settings rolled the archive back to an earlier time or revision. */
 interface UndoRecord {
   readonly time: number
-  /** 16 hex digits of the hash of that setting. */
+  /** 16 hex digits of the hash of the setting that gave the restore's time or revision. */
   readonly setting: string
-  /** `ID-SEQUENCE` of the newest point at that time. */
+  /** The archive's newest restore point at the time of the restore, as `BRANCH-SEQUENCE`. */
   readonly head: string
 }
 
@@ -182,7 +201,7 @@ function stateOf([time, index, revision, hash = '']: string[]): Omit<Point, 'seq
   return { time: timeOf(time), index: Number(index), revision: Number(revision), hash }
 }
 
-/** Omits colons, which Windows does not allow in file names. */
+/** Formats a time for an object's name, without colons, which Windows forbids in file names. */
 function timeName(ms: number): string {
   return new Date(ms).toISOString().replaceAll(':', '')
 }

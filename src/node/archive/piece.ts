@@ -22,7 +22,7 @@ const TAG = {
   End: 7,
 } as const
 const BATCH_TYPES = ['Exact', 'Late', 'Bridge'] as const
-/** The maximum size of a block, unless its first record alone is larger. */
+/** The maximum size of a checksummed block, unless its first record alone is larger. */
 const BLOCK_BYTES = 64 * 1024
 /** A block's header: the length, the length's checksum, and the records' checksum. */
 const HEAD_BYTES = 12
@@ -41,8 +41,8 @@ export type PieceRecord =
 export class HistoryLost extends Error {}
 
 /**
- * Yields the blocks of a piece with these batches, starting after revision `from`. The store may
- * change between two blocks. Throws HistoryLost.
+ * Encodes these batches of changes, starting after revision `from`, and yields the checksummed
+ * blocks of one incremental upload. The store may change between two blocks. Throws HistoryLost.
  */
 export function* writePiece(
   name: string,
@@ -89,7 +89,10 @@ export function* writePiece(
   yield* out.full
 }
 
-/** Writes blocks. Checksums are chained from the object's name, so nothing can be swapped. */
+/**
+ * Packs records into blocks. Each block's checksum is seeded with the previous one, and the first
+ * with the object's name, so that swapped blocks or objects are detected.
+ */
 class Blocks {
   readonly full: Uint8Array[] = []
   #bytes = Buffer.allocUnsafe(BLOCK_BYTES)
@@ -186,7 +189,7 @@ export async function* readPiece(
   if (!hasEnded) throw new BackupError('it is damaged: its end is missing')
 }
 
-/** Returns null for the end marker. */
+/** Decodes the next record. Returns null for the end marker. */
 function readRecord(reader: Reader): PieceRecord | null {
   switch (reader.byte()) {
     case TAG.ChangeBatch: {

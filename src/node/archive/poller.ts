@@ -1,13 +1,19 @@
-/** Runs a leader's surveys of the archive, and polls cheaply for changes while it is idle. */
+/** Lists the archive's contents for a leader, and polls cheaply for changes while it is idle. */
 import { BACKUPS, BRANCHES } from './names.js'
 import { collect, type ObjectStore } from './objects.js'
 import { piecesOf, type Survey, survey } from './survey.js'
 
 export class ArchivePoller {
   last: Survey | null = null
-  /** The parent branch's last point. If its writer still runs, its next piece is a fork. */
+  /**
+   * The last restore point of the branch that this leader continues. If that branch's writer is
+   * still running, its next upload forks the archive.
+   */
   parentTip: { readonly id: string; readonly sequence: number } | null = null
-  /** Forces another survey: a new branch and its parent may each get a point soon after. */
+  /**
+   * True if the last listing found a new branch. That forces another listing, because the new
+   * branch and its parent may both receive an upload soon afterwards.
+   */
   #hasNewBranch = false
   #polls = 0
   readonly #objects: ObjectStore
@@ -16,7 +22,7 @@ export class ArchivePoller {
     this.#objects = objects
   }
 
-  /** Surveys the archive. `own` is the branch that has the leader's newest point. */
+  /** Lists the archive's branches and backups. `own` is this leader's current branch. */
   async survey(isComplete: boolean, own?: string): Promise<Survey> {
     const { last } = this
     const known = [
@@ -31,7 +37,7 @@ export class ArchivePoller {
     return found
   }
 
-  /** True if the archive may differ from the last survey. `backup` names the newest backup. */
+  /** True if the archive may have changed since its last listing. `backup` is the newest backup. */
   async seesChange(backup: string): Promise<boolean> {
     const { last, parentTip } = this
     if (last === null || this.#hasNewBranch) return true
@@ -45,7 +51,10 @@ export class ArchivePoller {
     )
   }
 
-  /** Lists backups and branches. In a bucket one request suffices: only they begin with "b". */
+  /**
+   * Lists the objects in `backups/` and `branches/`. In a bucket one request suffices, because no
+   * other names begin with "b".
+   */
   async #namesAfter(after: string): Promise<string[]> {
     const objects = this.#objects
     const both = await objects.namesFrom?.('b', after)

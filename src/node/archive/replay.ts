@@ -1,6 +1,6 @@
 /**
- * Finds the backup and incremental pieces for a restore target, and replays them into a store. A
- * missing piece is never skipped.
+ * Finds the full backup and the incremental uploads ("pieces") that lead to a restore target, and
+ * replays them into a store. A missing piece is never skipped.
  */
 import { present } from '../../base/assert.js'
 import { BackupError, type BoltReader } from '../../machine/backup/bolt-reader.js'
@@ -21,7 +21,7 @@ import { type Lineage, piecesOf, REQUESTS_AT_ONCE, type Survey, undoneTo } from 
 
 const COLLECTED_AT_ONCE = 100_000
 
-/** A backup, and the consecutive pieces that follow it. */
+/** A full backup, and the consecutive incremental uploads that follow it. */
 export interface RestoreChain {
   readonly backup: StoredPoint
   readonly pieces: readonly StoredPoint[]
@@ -44,8 +44,9 @@ export function orphanText(orphan: StoredPoint): string {
 }
 
 /**
- * Returns the only lineage, or the one that follows the branch `id` furthest, so that an id stays
- * valid as its lineage grows. Throws NodeError.
+ * Selects the store history (lineage) to restore. Without `id`, the archive must have only one.
+ * Otherwise returns the history that contains most of the branch `id`, so that an id stays valid
+ * when later leaders add branches. Throws NodeError.
  */
 export function lineageIn(
   { url }: ObjectStore,
@@ -72,7 +73,7 @@ export function endsText(lineages: readonly Lineage[]): string {
   return lineages.map(({ branch, head }) => `${branch.id} ends at ${pointText(head)}`).join('; ')
 }
 
-/** Returns the chain from this backup up to the lineage's next backup, or up to its head. */
+/** Returns `backup` and the incremental uploads that follow it, up to the next backup. */
 export async function chainFrom(
   objects: ObjectStore,
   lineage: Lineage,
@@ -96,7 +97,7 @@ export async function chainFrom(
   return { backup, pieces }
 }
 
-/** Returns a chain whose last object contains the restore target. Throws NodeError. */
+/** Returns the backup and incremental uploads that lead to the restore target. Throws NodeError. */
 export async function chainTo(
   objects: ObjectStore,
   lineage: Lineage,
@@ -125,7 +126,10 @@ export async function chainTo(
   )
 }
 
-/** Revisions repeat after a restore. Prefers one that was not undone, else the latest. */
+/**
+ * Returns the backup and incremental uploads that lead to `revision`. A revision can occur twice
+ * after a rollback. Prefers an occurrence that was not undone, and otherwise takes the latest.
+ */
 async function chainToRevision(
   objects: ObjectStore,
   lineage: Lineage,
@@ -158,7 +162,7 @@ function unknownBetween({ url }: ObjectStore, from: number, to: number): NodeErr
   )
 }
 
-/** Applies the pieces of a chain to its backup. */
+/** Loads a full backup, and applies the incremental uploads that follow it. */
 export class Replay {
   /** The timestamp of the state replayed so far. */
   time: number
@@ -166,11 +170,11 @@ export class Replay {
   readonly #chain: RestoreChain
   readonly #store: Store
   readonly #metadata: StoreMetadata
-  /** Whether the current batch is a bridge, of which only the final state can be restored. */
+  /** Whether only the final state of the current batch of changes can be restored. */
   #isBridge = false
   #timeBefore = 0
 
-  /** Throws BackupError. */
+  /** Loads the backup into a store. Throws BackupError. */
   constructor(objects: ObjectStore, chain: RestoreChain, backup: BoltReader) {
     this.#objects = objects
     this.#chain = chain
@@ -187,7 +191,10 @@ export class Replay {
     return this.#metadata.auth.users.length > 0
   }
 
-  /** Replays up to the target, and checks each whole piece's hash. Throws NodeError. */
+  /**
+   * Replays changes up to the restore target. Verifies the store's hash after each incremental
+   * upload that is replayed in full. Throws NodeError.
+   */
   async run(wanted: Wanted, progress?: Progress): Promise<void> {
     const objects = this.#objects
     const begin = async (piece: StoredPoint) => {
@@ -251,7 +258,8 @@ export class Replay {
       case 'Commit':
         if (store.commit() !== revision) return true
         if (!this.#isBridge) return false
-        // A bridge fills a whole piece, and its leases and users come last, so read to the end.
+        // The target is the last revision of a `Bridge` batch. Keep reading: the batch fills the
+        // whole object, and its leases and users come last.
         if (revision === piece.revision) return true
         throw unknownBetween(this.#objects, this.#timeBefore, this.time)
       case 'Metadata':

@@ -1,4 +1,7 @@
-/** Finds where a store can resume its archive. A stale or unrelated store has no position. */
+/**
+ * Finds the archived history (lineage) that a store can continue. A store that is behind the
+ * archive, or unrelated to it, has none.
+ */
 import type { Mark } from '../directory/data-dir.js'
 import { type Branch, type Point, parseOrigin, type RestoredState } from './names.js'
 import { type Lineage, type Survey, sharesMember } from './survey.js'
@@ -9,19 +12,22 @@ export interface WriterState {
   /** The applied index, which covers everything that earlier leaders applied. */
   readonly index: number
   readonly mark: Pick<Mark, 'archiveOrigin' | 'archiveUndoes'>
-  /** Whether the store once had this state. Null if its history does not reach back so far. */
+  /** Whether the store once had this restore point's state. Null if its history is too short. */
   hasHad(point: Point): boolean | null
-  /** Returns the last index that this node can have written to a branch. Single nodes only. */
+  /**
+   * Returns the last log index that this node can have uploaded to the branch `id`. Present only in
+   * a single-node cluster.
+   */
   readonly through?: ((id: string) => number) | undefined
 }
 
 export interface ResumePosition {
   readonly lineage: Lineage
-  /** True if this cluster wrote the head, false if it was restored from this lineage. */
+  /** True if this cluster wrote the newest restore point, false if it was only restored from it. */
   readonly isOwn: boolean
-  /** True if incremental uploads can resume from the archive's head. */
+  /** True if incremental uploads can resume from the history's newest restore point. */
   readonly hasHead: boolean
-  /** Set if the store was rolled back to this state, which undoes all points up to the head. */
+  /** Set if the store was rolled back to this state, which undoes all later restore points. */
   readonly restored?: RestoredState | undefined
 }
 
@@ -35,7 +41,8 @@ export function findResumePosition(
     const hasHead = hasHad === true
     if (hasHad !== false && mayHaveWritten(writer, branch, head.index))
       return { lineage, isOwn: true, hasHead }
-    // Members that joined after a restore have no record of it, so use the first leader's branch.
+    // Find the restore point that this cluster was restored from. Members that joined after the
+    // restore have no record of it, so also check the parents of this cluster's branches.
     const begun = branches.filter((one) => mayHaveWritten(writer, one, one.since))
     const seen = [seenBy(writer, head), ...begun.map(({ parent }) => parent)].find(
       (one) => one?.id === branch.id && head.sequence <= one.sequence,
@@ -55,14 +62,17 @@ function mayHaveWritten(writer: WriterState, branch: Branch, index: number): boo
   return !branch.isRecorded || index <= (writer.through?.(branch.id) ?? index)
 }
 
-/** Returns the archive's newest point that this data directory's restore accounted for. */
+/**
+ * If this data directory was restored from the archive, returns the newest restore point that the
+ * restore included or undid.
+ */
 function seenBy({ mark }: WriterState, head: Point) {
   const origin = parseOrigin(mark.archiveOrigin)
   if (origin === null) return null
   const { id, sequence, revision } = origin
   if (mark.archiveUndoes !== undefined)
     return { id, sequence: mark.archiveUndoes, restored: { sequence, revision } }
-  // A restore that stopped in the middle of the head's piece does not include the head.
+  // A restore that stopped partway through the newest upload does not include that upload.
   return sequence === head.sequence && revision < head.revision
     ? null
     : { id, sequence, restored: undefined }

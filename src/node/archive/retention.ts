@@ -1,4 +1,7 @@
-/** Deletes expired or forked history. Retained points stay restorable if it is interrupted. */
+/**
+ * Deletes expired or forked history from an archive. If it is interrupted, the retained states can
+ * still be restored.
+ */
 import { dataRefused, NodeError, USAGE } from '../../replica/errors.js'
 import { type Branch, branchName, type Point, RENEW_SUFFIX } from './names.js'
 import { collect, inParallel, type ObjectStore } from './objects.js'
@@ -13,8 +16,9 @@ import {
 } from './survey.js'
 
 /**
- * Deletes the objects that no restore to `since` or later needs. Deletes nothing if the archive is
- * forked, or does not end in the branch `own`. `found` must be a complete survey.
+ * Deletes the objects that are not needed to restore to the time `since` or later. Deletes nothing
+ * if the archive is forked, or does not end in the branch `own`. `found` must be a complete
+ * listing.
  */
 export async function prune(
   objects: ObjectStore,
@@ -24,11 +28,12 @@ export async function prune(
 ): Promise<void> {
   const [lineage] = found.lineages
   if (lineage?.branch.id !== own || found.lineages.length > 1) return
-  // Stop at the first backup after `since`, so that a misdated later backup is never the base.
+  // Find the oldest backup to keep: the one before the first backup that is newer than `since`. A
+  // later backup with a wrong date is thus never chosen.
   const newer = lineage.backups.findIndex(({ time }) => time > since)
   const base = (newer < 0 ? lineage.backups : lineage.backups.slice(0, newer)).at(-1)
   if (base === undefined) return
-  // Delete late uploads first: without their ancestors they would look like a fork.
+  // Delete deposed leaders' late uploads first. Without their ancestors they look like a fork.
   for (const late of found.late)
     if (lastSharedSequence(late, lineage) <= base.sequence)
       await deleteLineage(objects, found, late, [lineage])
@@ -40,21 +45,22 @@ export async function prune(
     await objects.delete(branchName(branch))
   }
   const used = [lineage, ...found.late].flatMap(({ ranges }) => ranges.map((one) => one.branch))
-  // Delete old branches whose leaders stopped before writing a point.
+  // Delete old branches whose leaders stopped before their first upload.
   for (const branch of without(found.branches, used))
     if (branch.time < base.time) await objects.delete(branchName(branch))
 }
 
-/** Resolves a fork: deletes the lineage that ends in this branch, and returns its head. */
+/** Resolves a fork by deleting the history that ends in branch `id`. Returns its last state. */
 export async function forgetBranch(objects: ObjectStore, id: string): Promise<Point> {
   const found = await survey(objects)
-  // Match only a last branch. With an ancestor's id, a rerun could delete a second lineage.
+  // Match only a history's last branch. If an ancestor's id matched, running the command again
+  // could delete a second history.
   const lineage = found.lineages.find(({ branch }) => branch.id === id)
   if (lineage === undefined) return forgetOrphan(objects, found, id)
   const others = found.lineages.filter((one) => one !== lineage)
   if (others.length === 0)
     throw new NodeError(USAGE, `${objects.url} is not forked, and ${id} is its only history`)
-  // Delete late uploads too, or they would remain as a fork.
+  // Delete deposed leaders' late uploads too, or they would remain as a fork.
   for (const one of [...found.late, lineage]) await deleteLineage(objects, found, one, others)
   return lineage.head
 }
@@ -72,7 +78,7 @@ async function forgetOrphan(objects: ObjectStore, found: Survey, id: string): Pr
   return orphan
 }
 
-/** Deletes the objects of a lineage that it does not share with any of `others`. */
+/** Deletes the objects of one archived history, except those that it shares with `others`. */
 export async function deleteLineage(
   objects: ObjectStore,
   found: Survey,
@@ -93,7 +99,7 @@ export async function deleteLineage(
   }
 }
 
-/** Returns the sequence number of the last point that both lineages share, or 0. */
+/** Returns the sequence number of the last restore point that both histories share, or 0. */
 function lastSharedSequence(a: Lineage, b: Lineage): number {
   const ends = new Map(b.ranges.map(({ branch, sequence }) => [branch, sequence]))
   const last = a.ranges.findLast(({ branch }) => ends.has(branch))

@@ -32,7 +32,10 @@ export type RestoreSource = { readonly objects: ObjectStore } & (
   | { readonly type: 'Empty' }
 )
 
-/** Calls `use` with the source at `location`. Retries if it is pruned. Throws NodeError. */
+/**
+ * Finds the archive or backup at `location`, and calls `use` with it. Retries if a leader prunes
+ * the archive meanwhile. Throws NodeError.
+ */
 export async function withSource<T>(
   location: Location,
   wanted: Wanted,
@@ -48,8 +51,8 @@ export async function withSource<T>(
 }
 
 /**
- * Retries a failed read if the list of backups changed meanwhile. A leader deletes a backup before
- * its pieces, so an unchanged list means that pruning did not cause the failure.
+ * Retries a failed read of the archive if its list of backups changed meanwhile. Pruning deletes a
+ * backup before its incremental uploads, so an unchanged list means that pruning was not the cause.
  */
 export async function retryIfPruned<T>(objects: ObjectStore, read: () => Promise<T>): Promise<T> {
   const backups = async () => (await collect(objects.list(BACKUPS))).map(({ name }) => name).join()
@@ -87,13 +90,13 @@ export async function sourceIn(objects: ObjectStore, wanted: Wanted): Promise<Re
   if (backup !== undefined) return { type: 'Backup', objects, backup }
   if (!isUnused)
     await requireEmpty(objects).catch(async (error: unknown) => {
-      // Survey again: the first upload of a crashed node may have arrived in the meantime.
+      // List the archive again: a crashed node's first upload may have arrived in the meantime.
       if (!neverHadState(await survey(objects))) throw error
     })
   return { type: 'Empty', objects }
 }
 
-/** Throws NodeError unless a location without branches or dated backups is really empty. */
+/** Throws NodeError if a location where no archive or backup was found contains other objects. */
 export async function requireEmpty(objects: ObjectStore): Promise<void> {
   if ((await objects.isEmpty()) || (await hasBareFolder(objects))) return
   const why =
@@ -103,7 +106,7 @@ export async function requireEmpty(objects: ObjectStore): Promise<void> {
   throw dataRefused(`${objects.url} is not empty, but has no archive${why}`)
 }
 
-/** True if only an empty `branches` directory exists, as after a crash in the first write. */
+/** True if the archive has only an empty `branches` folder, left by a crash in its first write. */
 async function hasBareFolder(objects: ObjectStore): Promise<boolean> {
   if (objects.pathOf === undefined) return false
   const folders = (await objects.folders('')).filter((name) => !/^(\.|lost\+found$)/.test(name))

@@ -1,4 +1,7 @@
-/** Surveys an archive: lists its branches and backups, and links them into lineages. */
+/**
+ * Lists an archive's branches (one per leader) and backups, and links them into store histories,
+ * called lineages. The result is a `Survey`.
+ */
 import { dataRefused } from '../../replica/errors.js'
 import {
   BACKUPS,
@@ -24,18 +27,18 @@ import {
   type ObjectStore,
 } from './objects.js'
 
-/** The part of a branch that belongs to a lineage, up to this sequence and log index. */
+/** The part of a branch that belongs to one store's history, up to this sequence and log index. */
 export interface BranchRange {
   readonly branch: Branch
   readonly sequence: number
   readonly index: number
 }
 
-/** One store's archived history: a branch up to its newest point, and its ancestors. */
+/** One store's archived history: its newest leader's branch, and that branch's ancestors. */
 export interface Lineage {
   readonly branch: Branch
   readonly head: StoredPoint
-  /** Oldest first, as are `backups`. */
+  /** The branches that make up the history, oldest first. `backups` is in the same order. */
   readonly ranges: readonly BranchRange[]
   readonly backups: readonly StoredPoint[]
 }
@@ -43,25 +46,25 @@ export interface Lineage {
 export interface Survey {
   /** The sorted names of all objects in `backups/` and `branches/`. */
   readonly names: readonly string[]
-  /** The newest point of each branch that the survey examined. */
+  /** The newest restore point of each branch that was examined, by branch id. */
   readonly heads: ReadonlyMap<string, StoredPoint | undefined>
   readonly branches: readonly Branch[]
   readonly backups: readonly StoredPoint[]
   /** The names of the backups that have a `snapshot renew` marker. */
   readonly renewed: ReadonlySet<string>
-  /** Newest first. More than one lineage means that the archive is forked. */
+  /** The store histories, newest first. More than one means that the archive is forked. */
   readonly lineages: readonly Lineage[]
   /** Late uploads of deposed leaders. They are not forks: `lineages` has the same changes. */
   readonly late: readonly Lineage[]
 }
 
-/** A quick survey checks this many of the newest branches for late uploads. */
+/** A quick listing of the archive checks this many of the newest branches for late uploads. */
 const RECENT_BRANCHES = 4
 export const REQUESTS_AT_ONCE = 16
 
 /**
- * Lists the archive. With `quickFor`, it assumes that old branches end where their successors begin,
- * except for the branches named there. This bounds the number of requests. Throws NodeError.
+ * Lists the archive. With `quickFor`, assumes that each old branch ends where its successor begins,
+ * except for the branches in `quickFor`. This bounds the number of requests. Throws NodeError.
  */
 export async function survey(
   objects: ObjectStore,
@@ -88,7 +91,7 @@ export async function survey(
     const piece = isWhole ? undefined : (await piecesOf(objects, id, { pageHint: 1 }).next()).value
     heads.set(id, piece && piece.sequence >= (backup?.sequence ?? 0) ? piece : backup)
   }
-  // Drop branches without points, and repeat: the parent of such a branch may end a lineage.
+  // Drop empty branches, and repeat: the parent of an empty branch may be the end of a history.
   for (let kept = branches; ; ) {
     const continued = new Map<string | undefined, number>()
     for (const { parent } of kept)
@@ -124,7 +127,10 @@ export function neverHadState({ names, branches, backups, lineages }: Survey): b
   )
 }
 
-/** If a restore has undone this state, returns the state that it rolled back to. */
+/**
+ * If a restore has rolled the store back past the given state, returns the state that it rolled
+ * back to. Otherwise returns null.
+ */
 export function undoneTo(
   { ranges }: Lineage,
   { sequence, revision }: RestoredState,
@@ -143,8 +149,8 @@ export function undoneTo(
 }
 
 /**
- * Returns the newest point of each branch that has data but no object in `branches/`. Such a branch
- * is in no lineage, so a restore would silently fall back to its parent.
+ * Returns the newest restore point of each branch that has data but no object in `branches/`. Such
+ * a branch belongs to no history, so a restore would silently fall back to its parent.
  */
 export async function orphanedHeads(objects: ObjectStore): Promise<StoredPoint[]> {
   // List the branches last, because a leader writes its branch object before any data.
@@ -163,7 +169,7 @@ export async function orphanedHeads(objects: ObjectStore): Promise<StoredPoint[]
   return [...new Map(found.map((one) => [one.branch, one])).values()]
 }
 
-/** Yields a branch's pieces, newest first, optionally starting at the sequence `through`. */
+/** Yields a branch's incremental uploads, newest first, from the sequence `through` down. */
 export async function* piecesOf(
   objects: ObjectStore,
   branch: string,
@@ -207,9 +213,9 @@ function lineageTo(
 }
 
 /**
- * True if `lineage` contains every change that `other` has, so `other` is not a fork:
- * 1. A is leader, and uploads a piece that is slow to arrive.
- * 2. B is elected, does not see that piece, and uploads the same changes itself.
+ * True if the history `lineage` contains every change in `other`, so `other` is not a fork:
+ * 1. A is leader, and sends an upload that is slow to arrive.
+ * 2. B is elected, does not see that upload, and uploads the same changes itself.
  * Successive leaders of one cluster cover disjoint ranges of the log. A copy of the cluster repeats
  * its original's indices or revisions.
  */
@@ -223,7 +229,7 @@ function covers(lineage: Lineage, other: Lineage): boolean {
     const sameCluster = lineage.ranges.filter(
       (y) => y.branch !== x.branch && sharesMember(x.branch, y.branch),
     )
-    // Two PBFT primaries may back up the same state.
+    // Two PBFT primaries may back up the same state, which is not a fork.
     const isDuplicate = ({ branch }: BranchRange) =>
       branch.isWhole && branch.since === x.branch.since && branch.since === lastOf(x)
     const follows = (y: BranchRange) =>

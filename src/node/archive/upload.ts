@@ -59,7 +59,7 @@ export async function* timeSliced(
   count: (bytes: number) => void,
 ): AsyncGenerator<Uint8Array> {
   let isOver = life.clock.slice(SLICE_MS)
-  // A stopped node has closed the store's files.
+  // Stop if the node has stopped, because it has closed the store's files.
   if (life.hasEnded) throw new Interrupted()
   for (const step of steps) {
     if (step !== null) {

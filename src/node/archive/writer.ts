@@ -23,13 +23,16 @@ import { backupChunks, type CapturedState, capture, Interrupted, timeSliced } fr
 /** When catching up, limit each incremental upload to about 10 s of steady writes. */
 const PIECE_BATCHES_MAX = 100
 /**
- * A backup is taken early if replaying the pieces since the last one would take longer than
- * restoring that backup. In this estimate, each piece's request costs this many bytes.
+ * The estimated cost, in bytes, of one request for an incremental upload during a restore. A full
+ * backup is taken early if replaying the uploads since the last backup would cost more than it.
  */
 const PIECE_BYTES = 4 * 1024
 const EARLY_BYTES_MIN = 16 * 1024 * 1024
 const EARLY_MS_MIN = 600_000
-/** Surveys before a lagging PBFT primary forks. With backoff they take a few seconds. */
+/**
+ * How many times a new PBFT primary that lags behind the archive lists it again before starting a
+ * new history. With backoff, that takes a few seconds.
+ */
 const PBFT_SURVEYS_MAX = 5
 
 export interface WriterContext {
@@ -42,7 +45,7 @@ export interface WriterContext {
   /** Called after each successful upload. */
   progressed(): void
   backedUp(): void
-  /** Called when changes after this point can no longer be archived, which leaves a gap. */
+  /** Called when the changes after this restore point can no longer be archived, leaving a gap. */
   skipped(after: Point): void
   /** Called when a new backup is needed: an operator requested it, or objects were deleted. */
   renews(reason: 'Asked' | 'Deleted'): void
@@ -55,7 +58,7 @@ interface Piece {
 
 export class ArchiveWriter {
   readonly term: number
-  /** The newest archived point of this writer's lineage, or null if there is none yet. */
+  /** The newest restore point in this store's archived history, or null if there is none yet. */
   head: Point | null = null
   lastBackup: (Point & ListedObject) | null = null
   readonly ancestry: Ancestry
@@ -63,14 +66,14 @@ export class ArchiveWriter {
   /** True if incremental uploads can resume from `head`. */
   #canAppend = false
   #surveys = 0
-  /** True if this writer has saved a full backup since the last survey. */
+  /** True if this writer has saved a full backup since it last listed the archive. */
   #hasUnsurveyedBackup = false
   /** The applied index when this writer last read the store. */
   #index = 0
   #isAnnounced = false
-  /** The last sequence number used. Never reused, because a failed upload may still arrive. */
+  /** The last upload's sequence number. None is reused, as a failed upload may still arrive. */
   #sequence = 0
-  /** The piece being uploaded. It is retried unchanged until the upload succeeds. */
+  /** The incremental upload in progress. It is retried unchanged until it succeeds. */
   #piece: Piece | null = null
   #bytesSinceBackup = 0
   readonly #context: WriterContext
@@ -88,7 +91,7 @@ export class ArchiveWriter {
     return replica.leads && replica.term === this.term
   }
 
-  /** True if the store is readable: it is between two entries and is not being recovered. */
+  /** True if the store is readable: it is neither applying a log entry nor being recovered. */
   get mayRead(): boolean {
     const { replica } = this.#context.node
     return this.leads && replica.machine.isBetweenEntries && replica.appliedIndex() >= this.#index
@@ -99,7 +102,7 @@ export class ArchiveWriter {
     return !this.#canAppend || this.lastBackup === null
   }
 
-  /** This writer's own branch, or null until that branch has a point. */
+  /** This leader's branch of the archive, or null until an upload to it has succeeded. */
   get writtenBranch(): Branch | null {
     const { branch } = this.ancestry
     return (this.head?.sequence ?? 0) > (branch?.parent?.sequence ?? 0) ? branch : null
@@ -111,7 +114,7 @@ export class ArchiveWriter {
     return this.#piece !== null || !journal.seek(this.head) || journal.first !== undefined
   }
 
-  /** When the oldest change in the piece being uploaded was applied (monotonic ms). */
+  /** When the oldest change in the current incremental upload was applied (monotonic ms). */
   get pieceSince(): number | undefined {
     return this.#piece?.batches[0]?.beganAt
   }
@@ -120,7 +123,7 @@ export class ArchiveWriter {
     const { head, lastBackup: last } = this
     if (head === null || last === null) return true
     const { backupIntervalMs, node } = this.#context
-    // Use the absolute value, so that a backup dated in the future cannot delay the next.
+    // Use the absolute age, so that a backup dated in the future cannot delay the next backup.
     const ageMs = Math.abs(node.life.clock.wall() - last.time)
     const bytes = this.#bytesSinceBackup + PIECE_BYTES * (head.sequence - last.sequence)
     const isEarly = ageMs >= EARLY_MS_MIN && bytes >= Math.max(last.bytes, EARLY_BYTES_MIN)
@@ -134,16 +137,16 @@ export class ArchiveWriter {
     )
   }
 
-  /** Surveys the archive and finds the point from which this store continues. */
+  /** Lists the archive, and finds the restore point from which this store continues. */
   async begin(): Promise<void> {
     const { node, journal } = this.#context
     await this.#confirm()
     this.ancestry.noteElected()
     let found = await this.#poller.survey(false)
-    // A quick survey may miss this store's lineage if another store continued its old branch.
+    // A quick listing may miss this store's history if another store continued its old branch.
     if (found.lineages.length > 0 && this.ancestry.resumePositionIn(found) === null)
       found = await this.#poller.survey(true)
-    // Confirm leadership again, or a later leader's points would look like another store's.
+    // Confirm leadership again, or a later leader's uploads would look like another store's.
     await this.#confirm()
     this.#index = node.replica.appliedIndex()
     const { lineages, renewed } = found
@@ -168,14 +171,14 @@ export class ArchiveWriter {
   }
 
   /**
-   * True if the branch must be announced even before the first change. Members that join a restored
-   * cluster learn only from that branch which lineage they continue.
+   * True if this leader must create its branch in the archive even before the first change. Members
+   * that join a restored cluster learn only from that branch which history they continue.
    */
   get needsBranch(): boolean {
     return !this.#isAnnounced && !this.ancestry.isOvertaken && this.ancestry.isRestoredWithPeers
   }
 
-  /** Saves a full backup as the new head, unless the head has that state. Needs `mayRead`. */
+  /** Saves a full backup, unless the archive already has the current state. Requires `mayRead`. */
   async saveFullBackup(): Promise<void> {
     const { node, journal } = this.#context
     const { replica, life, protocol } = node
@@ -185,7 +188,7 @@ export class ArchiveWriter {
     }
     if (!this.needsBackup && state.hash === this.head?.hash) return
     if (this.ancestry.isOvertaken) {
-      // Announce the branch again, because the other store may have pruned it.
+      // Write the branch's object again, because the other store may have pruned it.
       this.#isAnnounced = false
       if (!this.#hasUnsurveyedBackup) this.ancestry.forkFromCopy(this.head)
     }
@@ -210,15 +213,17 @@ export class ArchiveWriter {
   }
 
   /**
-   * Uploads the next piece, and returns true if more work is pending. Needs `mayRead` and
-   * `hasChanges`. If the piece ends at the current state, `backUp` gets a task that backs it up.
+   * Uploads the next changes, and returns true if more work is pending. Requires `mayRead` and
+   * `hasChanges`. If the upload reaches the store's current state, passes `backUp` a task that
+   * saves a full backup of that state.
    */
   async sendPiece(backUp?: (work: () => Promise<void>) => void): Promise<boolean> {
     const { node, objects } = this.#context
     const journal = present(this.#context.journal)
     const head = present(this.head)
     assert(!this.needsBackup, 'a piece follows a point that can be restored')
-    // The store that overtook this one may have pruned the head, so start with a backup.
+    // Another store has continued this history, and may have pruned the last restore point that
+    // this store shares with it. Save a full backup first.
     if (this.ancestry.isOvertaken && !this.#hasUnsurveyedBackup) {
       this.#canAppend = false
       return true
@@ -269,8 +274,8 @@ export class ArchiveWriter {
   }
 
   /**
-   * Checks for forks, deleted objects and backup requests. If `prunes` is set, also lists the
-   * pieces since the newest backup, and deletes what has expired.
+   * Checks the archive for forks, deleted objects and requests for a backup. With `prunes`, also
+   * verifies that no upload since the newest backup is missing, and deletes what has expired.
    */
   async inspect(prunes: boolean): Promise<void> {
     const { objects } = this.#context
@@ -281,7 +286,8 @@ export class ArchiveWriter {
     // Confirm leadership, so that a later leader is not mistaken for another store.
     if (this.ancestry.lineageIn(found) === undefined) await this.#confirm()
     const ownLineage = this.ancestry.lineageIn(found)
-    // A backup finished during the survey. The inspection that follows it will decide.
+    // A backup finished while the archive was being listed. Leave the decision to the next check,
+    // which every backup triggers.
     if (ownLineage === undefined && lastBackup !== this.lastBackup) return
     this.ancestry.observe(found, ownLineage)
     this.#hasUnsurveyedBackup = false
@@ -313,7 +319,7 @@ export class ArchiveWriter {
     const lineage = [...found.lineages, ...found.late].find(({ ranges }) =>
       ranges.some(({ branch, sequence }) => branch.id === tip && sequence >= head.sequence),
     )
-    // Accept a backup that is newer than `head`: it may have arrived during the survey.
+    // Accept a backup that is newer than `head`: it may have arrived during the listing.
     const base = lineage?.backups.findLast(({ sequence }) => sequence <= this.#sequence)
     if (lineage === undefined || base === undefined) return null
     if (!listsPieces || base.sequence >= head.sequence) return base
@@ -327,7 +333,10 @@ export class ArchiveWriter {
     this.#context.renews(reason)
   }
 
-  /** Builds a piece. Its timestamps never decrease, unless the head is dated in the future. */
+  /**
+   * Builds the next incremental upload. Its timestamps never decrease, unless the previous upload
+   * is dated in the future.
+   */
   #pieceOf(taken: readonly ChangeBatch[], head: Point): Piece {
     const now = this.#context.node.life.clock.wall()
     let { time } = head
@@ -341,7 +350,10 @@ export class ArchiveWriter {
     return { batches, point: { sequence: ++this.#sequence, time, index, revision, hash } }
   }
 
-  /** Confirms leadership with a quorum, and waits to apply what earlier leaders applied. */
+  /**
+   * Confirms leadership with a quorum, and waits until this node has applied all entries that
+   * earlier leaders applied.
+   */
   async #confirm(): Promise<void> {
     const { replica, life, config } = this.#context.node
     const timeoutMs = 2 * config.timing.electionTimeoutMs
@@ -349,7 +361,10 @@ export class ArchiveWriter {
     if (why !== null || !this.leads) throw new Interrupted()
   }
 
-  /** Writes the branch object if needed, and returns its id. Idle leaders do not call this. */
+  /**
+   * Creates this leader's branch in the archive if needed, and returns the branch's id. An idle
+   * leader does not call this.
+   */
   async announce(): Promise<string> {
     assert(this.hasBegun, 'a leader surveys the archive before it writes')
     const { objects } = this.#context

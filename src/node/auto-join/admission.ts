@@ -23,7 +23,10 @@ import {
 } from './inquiry.js'
 import { heardLeader } from './left-behind.js'
 
-/** Grace period for an admitted node to connect, or two with one name would evict each other. */
+/**
+ * The time that an admitted node has to connect before another node may take its name. Without it,
+ * two nodes with one name would evict each other.
+ */
 const ARRIVAL_MS = 5_000
 
 const BUSY = 'the members cannot be changed now'
@@ -60,7 +63,10 @@ export function autoJoinRoutes(node: RaftNode): Route[] {
   return [admissionRoute(node), initRoute(config, name, forInit)]
 }
 
-/** True during the bootstrap. Such a node reports no cluster, as each peer needs its own permit. */
+/**
+ * True while this node bootstraps. It then reports no cluster, because each of its peers needs its
+ * own permission to bootstrap.
+ */
 function isForming({ dataDir, config }: RaftNode): boolean {
   return !dataDir.identity.formed && config.remembered === undefined
 }
@@ -93,7 +99,8 @@ function factsAbout(
     isInitialDirectory: configuration.members.some(
       (one) => one.id === name && one.uid === uid && one.details === undefined,
     ),
-    // With a second cluster around, the caller may be a member there, and must not be stopped.
+    // Report no removal while a second cluster is detected. The caller may be a member of that
+    // cluster, and must not be stopped.
     wasRemoved:
       nodeId !== '' && members.wasRemoved(nodeId) && !status.problems.secondCluster.isThere,
   }
@@ -123,7 +130,8 @@ async function admit(
   if (outcome.type !== 'Changed')
     throw refused((outcome.type === 'Refused' && WHY[outcome.refusal]) || BUSY)
   const { id } = outcome
-  // Another node of that name may have replaced it already. It cannot start from a list without it.
+  // Reject the node if another of its name has already replaced it. It could not start from a
+  // member list that omits it.
   if (!members.list.some((one) => one.id === id)) throw refused(IS_THERE)
   arriving.add(id)
   life.clock.after(ARRIVAL_MS, () => arriving.delete(id))

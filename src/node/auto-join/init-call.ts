@@ -16,7 +16,7 @@ const NONCE_BYTES = 16
 const CALL_MS_MAX = 2_000
 const OTHER_SECRET = 'it needs the --cluster-secret-file that it runs with'
 
-/** The state that a node reports. The rest of the response comes from its settings. */
+/** The state that a node reports to `quorate init`, in addition to its settings. */
 export type InitState = Omit<InitResponse, 'name' | 'peers' | 'plannedClusterId' | 'proof'>
 export type Grant = Omit<InitRequest, 'nonce' | 'proof'>
 
@@ -62,7 +62,7 @@ export async function callInit(
   }
 }
 
-/** Only callers that could be members reach the handler. */
+/** Returns the route that `quorate init` calls. It rejects callers that cannot be members. */
 export function initRoute(
   config: NodeConfig,
   name: string,

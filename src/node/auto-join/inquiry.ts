@@ -40,7 +40,7 @@ export const NO_CLUSTER: Answer = {
   admitted: undefined,
 }
 
-/** The nodes that this one is configured with, including itself. */
+/** Returns the nodes in this node's auto-join settings, including the node itself. */
 export function configuredPeers({ autoJoin }: Pick<NodeConfig, 'autoJoin'>): KnownMember[] {
   return (autoJoin?.peers ?? []).map((one) => ({
     id: one.name,
@@ -57,7 +57,7 @@ export function plannedClusterId(config: NodeConfig): string {
   return clusterIdOf(config.clusterToken, names)
 }
 
-/** Identifies a bootstrap. It proceeds only if all nodes have the same plan. */
+/** Describes a planned bootstrap as text. Nodes bootstrap only if they all report the same text. */
 export function planOf(restores: boolean, clusterId: string): string {
   return `${restores ? 'restore' : 'form'} ${clusterId}`
 }
@@ -77,7 +77,7 @@ export class Inquirer {
     this.#proof = new CallProof(config.peerAuth.secret, PURPOSE)
   }
 
-  /** Polls the configured peers, and `known` too, since the cluster may have grown. */
+  /** Polls the configured peers, and the members in `known`, as the cluster may have grown. */
   async survey(question: Question, known: readonly KnownMember[] = []): Promise<Survey> {
     const named = known.filter(({ name }) => name !== '').map((one) => ({ ...one, id: one.name }))
     const others = endpointsOf([...named, ...configuredPeers(this.#config)], this.#name)
@@ -85,7 +85,7 @@ export class Inquirer {
       [...others].map(async ([name, endpoint]) => {
         const answer = await this.ask(endpoint, question)
         if (typeof answer === 'string') return `${name}: ${answer}`
-        // An outdated DNS record must not let one node speak for another.
+        // Check the responder's name, because an outdated DNS record may point to a different node.
         return answer.name === name ? answer : `${name}: ${answer.name} answers at its address`
       }),
     )
@@ -124,7 +124,10 @@ export class Inquirer {
   }
 }
 
-/** Only callers that could be members reach the handler, which may throw RpcError. */
+/**
+ * Returns the route that auto-joining nodes call. It rejects callers that cannot be members, and
+ * passes the other requests to `answer`, which may throw RpcError.
+ */
 export function inquiryRoute(
   config: NodeConfig,
   name: string,
@@ -145,7 +148,10 @@ export function inquiryRoute(
   })
 }
 
-/** Without a secret, the certificate is the only proof, and its CA may also sign for clients. */
+/**
+ * Whether the caller's certificate allows it to be the member `name`. Without a cluster secret, the
+ * certificate is the only proof, and its CA may also sign for clients.
+ */
 function isCertified(config: NodeConfig, name: string, { certificate }: CallContext): boolean {
   const holder = { role: 'member', cluster: config.clusterToken, name } as const
   if (claimOf(certificate?.subjectAltName, holder) === 'foreign') return false

@@ -41,7 +41,10 @@ export function watchForRemoval(node: RaftNode): void {
   lookLater()
 }
 
-/** Returns the leader unless it is silent. A learner never campaigns, so it never forgets one. */
+/**
+ * Returns the leader, or null if it is silent. A learner never campaigns, so its core keeps naming
+ * a silent leader.
+ */
 export function heardLeader({ core, leader }: RaftNode['replica']): NodeId | null {
   return core?.isLeaderSilent === true ? null : leader
 }

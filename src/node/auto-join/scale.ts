@@ -9,7 +9,7 @@ import type { RaftNode } from '../protocols/raft-membership.js'
 
 const SIZE_MAX = 64
 
-/** Throws RpcError. */
+/** Sets the wanted members, by count or by name, and removes all others. Throws RpcError. */
 export function scale(
   node: RaftNode,
   { size, names }: ScaleRequest,

@@ -19,7 +19,10 @@ export function backupsOf({ replica, members, communicator }: Node): Backups {
   return backups
 }
 
-/** Returns null unless this is a PBFT key-value replica. An injected fault corrupts backups. */
+/**
+ * Creates the service for backups that f+1 replicas confirm, with an injectable fault that corrupts
+ * them. Returns null unless this is a PBFT key-value replica.
+ */
 export function confirmedBackupsOf(node: Node, backups: Backups): ConfirmedBackups | null {
   const { voice, byzantine } = node.protocol
   const { kv } = node.replica

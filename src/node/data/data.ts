@@ -23,13 +23,13 @@ export class Data {
   readonly missing: MissingFiles
   readonly backups: Backups
   readonly confirmedBackups: ConfirmedBackups | null
-  /** Null for a custom state machine. */
+  /** The key-value store's compaction and quota. Null for a custom state machine. */
   readonly store: StoreMaintenance | null
-  /** Null until the log is open. */
+  /** The WAL's counters. Null until the log is open. */
   wal: Pick<Wal, 'counters'> | null = null
-  /** Null if the protocol itself compares the states, as PBFT does. */
+  /** Compares the members' state hashes. Null if the protocol does that itself, as PBFT does. */
   readonly checks: StateChecks | null
-  /** Null without an archive, and until the replica runs. */
+  /** Null if no archive is configured, or while the replica is starting. */
   archiver: Archiver | null = null
   readonly archiveRecord: ArchiveRecord
   readonly ownBranches: OwnBranches
@@ -63,15 +63,15 @@ export class Data {
     this.reportCheckpoints()
   }
 
-  /** Reports what the protocol's own comparison of the states has found. */
+  /** Reports any divergence that the protocol found by comparing checkpoints (PBFT). */
   reportCheckpoints(): void {
     const { protocol, status } = this.#node
     if (protocol.divergence !== undefined) status.setDivergence(protocol.divergence())
   }
 
   /**
-   * Informs peers and, through the data directory, later starts with an older release of the
-   * enabled features.
+   * Announces newly enabled features to the peers, and records them in the data directory, so that
+   * an older release rejects it.
    */
   recordFeatures(): void {
     const { dataDir, communicator, replica, log, life } = this.#node

@@ -18,7 +18,7 @@ import type { Node } from '../node.js'
 import type { DiskGuard } from './disk-guard.js'
 
 const POLL_MS = 10
-/** A member waits this long for a majority, and then does what it can alone. */
+/** How long a defragmentation waits for a command to commit before it continues locally. */
 const ORDER_MS_MAX = 2_000
 /** Time for the other replicas to learn of a snapshot request before its index is reached. */
 const NOTICE_MS = 150
@@ -27,10 +27,13 @@ const UNANSWERED_MAX = 64
 /** The longest wait for reads that began before the compaction. Their data is freed later. */
 const READERS_MS_MAX = 30_000
 const WORK_MS_MAX = 30 * 60_000
-/** A store has shrunk if it has lost at least this fraction, and this many bytes. */
+/** A store counts as shrunk once it is below its peak by this fraction and this many bytes. */
 const SHRUNK_SHARE = 1 / 4
 const SHRUNK_BYTES_MIN = 4 * 1024 * 1024
-/** A store is quiet if it changes by less than this fraction of its loss within QUIET_MS. */
+/**
+ * A store is quiet if, within QUIET_MS, its size changes by less than this fraction of the amount
+ * by which it has shrunk.
+ */
 const QUIET_SHARE = 1 / 64
 const QUIET_MS = 10_000
 /** A no-op command, which only lists the alarms. */
@@ -49,12 +52,15 @@ export interface DefragmenterParts {
 export class Defragmenter {
   readonly #parts: DefragmenterParts
   #current: Promise<void> | null = null
-  /** The next run, shared by all new callers, as the current one may predate their compaction. */
+  /**
+   * The next defragmentation, shared by all new callers. They cannot share the current one, which
+   * may have begun before their compaction.
+   */
   #next: Promise<void> | null = null
-  /** The store's largest size since the last run, or -1 before the first check. */
+  /** The store's largest size since the last defragmentation, or -1 before the first check. */
   #peakBytes = -1
   #quiet = { since: 0, bytesHeld: 0 }
-  /** The compact revision when the last run began. */
+  /** The compact revision when the last defragmentation began. */
   #compactRevision = -1
   #unanswered = 0
 
@@ -82,11 +88,11 @@ export class Defragmenter {
   async finishCompaction(): Promise<void> {
     const { kv, disk } = this.#parts
     await this.#collect()
-    // The compaction has succeeded even if this fails, which is logged.
+    // Ignore a failed defragmentation: it is logged, and the compaction has still succeeded.
     if (disk.isFull || this.#hasShrunk(kv.bytesHeld)) await this.defragment().catch(() => {})
   }
 
-  /** To be called twice a second. */
+  /** Defragments if the store has shrunk or space is short. Call this twice a second. */
   tick(now: number): void {
     const { kv, disk, memory } = this.#parts
     const { bytesHeld, compactRevision } = kv
@@ -101,7 +107,7 @@ export class Defragmenter {
       this.defragment().catch(() => {})
   }
 
-  /** To be called before each compaction, as the store may have grown since the last tick. */
+  /** Updates the store's peak size. Call this before each compaction, which shrinks the store. */
   notePeak(): void {
     const { kv, disk } = this.#parts
     // After a restart, estimate the peak from the files, which take up to twice the store's size.
@@ -173,13 +179,16 @@ export class Defragmenter {
     await this.#removeOlder()
   }
 
-  /** Advances the log, since an index has only one snapshot, which may still contain garbage. */
+  /**
+   * Commits a no-op, and returns an index for the new snapshot. An index has only one snapshot, and
+   * the current index may already have one that contains garbage.
+   */
   async #nextIndex(): Promise<Index> {
     await this.#order(NO_CHANGE)
     return this.#running.machine.appliedIndex
   }
 
-  /** Returns the index at which all replicas were asked for a snapshot of the compacted store. */
+  /** Asks all PBFT replicas to snapshot the compacted store, and returns the snapshot's index. */
   async #askReplicas(): Promise<Index> {
     const { kv } = this.#parts
     const asked = (): Index | null => {
@@ -196,7 +205,8 @@ export class Defragmenter {
       }
       await sleep(NOTICE_MS)
     }
-    // If this replica cannot ask all, and too few vote with it, it writes the snapshot alone.
+    // If the request did not take effect, for lack of a client key or of votes, this replica writes
+    // the snapshot alone.
     return asked() ?? this.#running.machine.appliedIndex
   }
 
@@ -219,7 +229,7 @@ export class Defragmenter {
     if (this.#parts.node.status.leaderlessMs === 0) await this.#submit(command, ORDER_MS_MAX)
   }
 
-  /** Without a client key a replica can only add an entry that does nothing. */
+  /** Submits a no-op command. A PBFT replica without a client key submits an empty vote instead. */
   #submit(command: Uint8Array, timeoutMs: number): Promise<unknown> {
     const { backend, node } = this.#parts
     const isVoter = node.protocol.submitting.refusal !== undefined && node.requests.votes.areEnabled

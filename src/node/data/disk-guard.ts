@@ -15,7 +15,7 @@ export class DiskGuard {
   snapshotWanted: Index = 0
   /** The sizes of the files when they were last measured. */
   usedBytes: { readonly log: number; readonly snapshots: number } = { log: 0, snapshots: 0 }
-  /** Null unless the disk is nearly full. */
+  /** The message with which writes are rejected while the disk is nearly full. Otherwise null. */
   problem: string | null = null
   readonly #node: Node
   readonly #space: DiskSpace
@@ -36,7 +36,7 @@ export class DiskGuard {
     return this.#space.isLow
   }
 
-  /** Infinite while it is not known. */
+  /** The free disk space, or Infinity while it is unknown. */
   get freeBytes(): number {
     return this.#space.freeBytes
   }
@@ -69,7 +69,8 @@ export class DiskGuard {
   }
 
   /**
-   * Returns why the request must not enter the log, or null. A follower rejects none, or else:
+   * Returns why the request must not enter the log on this nearly full disk, or null. A follower
+   * never rejects a request for lack of space, because:
    * 1. The disk of n1 is full, and n1 has transferred leadership to n2.
    * 2. A client sends a request to n1, is told to back off, and retries on n1.
    * 3. It never learns that n2 leads and has space.
@@ -80,13 +81,13 @@ export class DiskGuard {
     return (leader !== null && !leads) || this.#mayUseReserve(request) ? null : this.problem
   }
 
-  /** Returns what the core has to know with its next tick, if anything. */
+  /** Returns what the core's next tick must know: that a snapshot is wanted, or does not fit. */
   needs(snapshotIndex: Index): DiskNeeds | undefined {
     const {
       protocol,
       replica: { kv },
     } = this.#node
-    // With certified snapshots, all replicas write the one that was requested through the log.
+    // With PBFT, all replicas write the snapshot that was requested through the log.
     const asked = protocol.certifiesState ? (kv?.space.snapshotAsked?.index ?? 0) : 0
     const snapshotWanted = asked > snapshotIndex ? asked : this.snapshotWanted
     const lacksSnapshot = this.#lacksSnapshot
@@ -105,7 +106,7 @@ export class DiskGuard {
     this.problem = isLow ? problem : null
     log.warn({ freeBytes }, isLow ? 'the disk is nearly full' : 'the disk has space again')
     if (isLow !== wasLow) communicator.announce()
-    // A successor with a full disk would transfer leadership back, in an endless loop.
+    // Transfer leadership only to a member with free space, or it would be passed back endlessly.
     if (isLow && protocol.electsLeader)
       replica.running?.handOver('full-disk', (id) => !communicator.hasFullDisk(id))
   }

@@ -13,14 +13,14 @@ export interface Divergence {
 
 type Known = ReadonlyMap<NodeId, readonly StateHash[]>
 
-/** The members that have a hash of the same thing, grouped by its value. */
+/** One comparison at a log index: the members, grouped by the hash that each reports. */
 interface Comparison {
   readonly index: Index
   readonly isOfState: boolean
   readonly groups: Map<string, NodeId[]>
 }
 
-/** Returns null if no difference is known. */
+/** Compares the members' hashes. Returns null if no difference is known. */
 export function findDivergence(known: Known, membersCount: number): Divergence | null {
   const all = comparisonsOf(known)
   const differing = all.filter(({ groups }) => groups.size > 1)
@@ -34,14 +34,17 @@ export function findDivergence(known: Known, membersCount: number): Divergence |
     .flat()
     .sort()
   const suspects = members.length > 0 ? members : (split[0]?.flat() ?? [])
-  // Equal results do not show that the states were equal.
+  // Find the last index with equal state hashes. Equal command results do not prove equal states.
   const equal = all.findLast(
     (one) => one.isOfState && one.index < differsAt && suspects.every((id) => agrees(one, id)),
   )
   return { members, equalAt: equal?.index ?? 0, differsAt }
 }
 
-/** True if each suspect has left or agrees again. Silence or no common index proves nothing. */
+/**
+ * True if each member that may have diverged has been removed or agrees with another again. A
+ * member that does not respond, or shares no index with the others, does not count as agreeing.
+ */
 export function hasEnded(found: Divergence, known: Known, members: readonly NodeId[]): boolean {
   const later = comparisonsOf(known).filter(({ index }) => index >= found.differsAt)
   const suspects = members.filter((id) => found.members.length === 0 || found.members.includes(id))
@@ -63,7 +66,7 @@ function agrees({ groups }: Comparison, id: NodeId): boolean {
   return [...groups.values()].some((ids) => ids.length > 1 && ids.includes(id))
 }
 
-/** Oldest first. */
+/** Groups the members' hashes by log index and kind, oldest index first. */
 function comparisonsOf(known: Known): Comparison[] {
   const all = new Map<string, Comparison>()
   for (const [id, hashes] of known)

@@ -17,9 +17,9 @@ import type { SessionMachine } from '../../machine/machine.js'
 const SPAN_ENTRIES = 1_024
 /** For each kind of hash, the history keeps between this many and twice as many. */
 const KEPT = 256
-/** The pause between regular calls of `hash()` is at least this multiple of one call's time. */
+/** The pause between periodic calls of `hash()` is at least this many times a call's duration. */
 const REST_FACTOR = 200
-/** `hash()` is no longer called once consecutive calls of SLOW_MS or more add up to the max. */
+/** `hash()` is disabled once consecutive calls of at least SLOW_MS each add up to SLOW_MS_MAX. */
 const SLOW_MS = 100
 const SLOW_MS_MAX = 500
 
@@ -30,17 +30,23 @@ export class MachineHashes {
   readonly #log: Log
   readonly #now: () => number
   readonly #entry = new Hasher()
-  /** Null if this node has not applied the whole of the current span. */
+  /**
+   * Hashes the command results of the current run of SPAN_ENTRIES entries. Null if this node did
+   * not apply that run from its beginning.
+   */
   #span: Hasher | null = null
   #kept = noHashes()
   #index: Index = 0
-  /** Entries between state hashes. It doubles, so slow and fast members still share indices. */
+  /**
+   * The number of entries between two state hashes. It changes only by factors of two, so that slow
+   * and fast members still hash some of the same indices.
+   */
   #stride = SPAN_ENTRIES
   #strideBeganAt: number
   #slowMs = 0
   #hashesState = true
 
-  /** `now`: monotonic ms. */
+  /** `now` returns the monotonic time in ms. */
   constructor(machine: Hashed, log: Log, now: () => number) {
     this.#machine = machine
     this.#log = log
@@ -67,7 +73,7 @@ export class MachineHashes {
     this.#strideBeganAt = this.#now()
   }
 
-  /** Returns all hashes, including that of the current state, which idle members share. */
+  /** Returns all kept hashes, and one of the current state, by which idle members are compared. */
   all(): StateHash[] {
     this.#follow(this.#machine.appliedIndex)
     if (this.#machine.isBetweenEntries) this.#hashState()
@@ -98,13 +104,13 @@ export class MachineHashes {
     this.#kept = noHashes()
   }
 
-  /** Returns how long it took (ms). */
+  /** Hashes the current state and keeps the result. Returns how long that took (ms). */
   #hashState(): number {
     const { states } = this.#kept
     if (!this.#hashesState || states.at(-1)?.index === this.#index) return 0
     const beganAt = this.#now()
     const hash = this.current()
-    // A machine's hash may be its whole state as text.
+    // Keep only a digest, because a custom machine's `hash()` may return its whole state as text.
     if (hash !== null && this.#hashesState)
       keep(states, { index: this.#index, hash: toHex(digest(utf8Encode(hash)).subarray(0, 8)) })
     return this.#now() - beganAt

@@ -1,10 +1,10 @@
 /**
- * A store keeps as much of the memory that compactions free as it has recently grown. It will need
- * that again, and new memory costs page faults and full garbage collections.
+ * Decides how much of the memory that compactions free the store keeps for reuse: as much as the
+ * store has recently grown. New memory would cost page faults and full garbage collections.
  */
 import type { KvMachine } from '../../machine/kv/kv-machine.js'
 
-/** Growth counts in its period and in the next. */
+/** The store's recent growth is measured over the current period and the previous one. */
 const PERIOD_MS = 30_000
 
 type Store = Pick<KvMachine, 'bytesHeld' | 'keepFree'>

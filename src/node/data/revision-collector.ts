@@ -7,9 +7,12 @@ interface SliceClock {
   readonly soon: (task: () => void) => void
 }
 
-/** Length of one slice. With a pause of V8's garbage collector in it, it still stays below 5 ms. */
+/** The length of one time slice. Even with a V8 garbage collection pause, it stays below 5 ms. */
 const SLICE_MS = 1
-/** Revisions freed between two clock readings. After a restart, each may read two pages. */
+/**
+ * How many revisions are freed between two clock readings. After a restart, freeing one revision
+ * may read two pages from disk.
+ */
 const EVENTS_PER_CLOCK_READ = 16
 
 /** Receives the durations for the metrics. */
@@ -19,7 +22,10 @@ export interface CompactionTimes {
   compacted(ms: number): void
 }
 
-/** Also logs each compaction with etcd's messages. Overlapping ones share one final line. */
+/**
+ * Wraps `times` to log each compaction with etcd's messages. Overlapping compactions share one
+ * "finished" line.
+ */
 export function loggedCompactions(
   times: CompactionTimes,
   log: Log,
@@ -65,7 +71,7 @@ export class RevisionCollector {
     this.#times = times
   }
 
-  /** Frees everything that can be freed now. Does nothing while it is already at work. */
+  /** Starts freeing compacted revisions in the background, unless that is already running. */
   start(): void {
     if (this.#due) return
     this.#due = true

@@ -38,18 +38,21 @@ const TIMEOUT_MS = 5_000
 const AGAIN_MS = 10_000
 const NONCE_BYTES = 16
 const PURPOSE = 'quorate: hashes of the state'
-/** The id in an alarm if the faulty member is unknown. */
+/** The member id in a CORRUPT alarm if the faulty member is unknown. */
 const UNKNOWN_MEMBER = '0'
 
 type Hashes = readonly StateHash[]
 
 export class StateChecks {
   readonly #node: Node
-  /** Null for the store, which keeps its own hashes, and if checks are off. */
+  /**
+   * The hashes of a custom state machine. Null for the key-value store, which keeps its own, and if
+   * checks are disabled.
+   */
   readonly #hashes: MachineHashes | null
   readonly #everyMs: number
   readonly #proof: CallProof
-  /** The first check comes as soon as this node serves. */
+  /** When the last check began. Initially -Infinity, so a check runs once this node serves. */
   #checkedAt: number = Number.NEGATIVE_INFINITY
   #isChecking = false
 
@@ -65,7 +68,7 @@ export class StateChecks {
     this.#proof = new CallProof(node.config.peerAuth.secret, PURPOSE)
   }
 
-  /** `now`: monotonic time in milliseconds. */
+  /** Compares the members' states if a check is due. `now` is the monotonic time in ms. */
   tick(now: number): void {
     const node = this.#node
     const isFirst = this.#checkedAt === Number.NEGATIVE_INFINITY
@@ -75,7 +78,8 @@ export class StateChecks {
     if (this.#isChecking || !node.status.leaderKnown) return
     if (node.status.catchingUp() !== null) return
     this.#checkedAt = now
-    // With alarms, the leader's check suffices. Without them, each member must check for itself.
+    // If a divergence raises the CORRUPT alarm, the leader's periodic check suffices. Otherwise
+    // each member must check for itself.
     if (node.data.isStrict && !isFirst && !differs && !node.replica.leads) return
     this.#isChecking = true
     this.check()
@@ -90,7 +94,10 @@ export class StateChecks {
       this.#hashes.applied(index, answers)
   }
 
-  /** Returns the current hash, which idle members share, and periodic ones for busy members. */
+  /**
+   * Returns this node's state hashes: the current one, by which idle members are compared, and the
+   * periodic ones, by which busy members are compared.
+   */
   hashes(): Hashes {
     const { replica, status } = this.#node
     if (status.catchingUp() !== null) return []
@@ -130,7 +137,7 @@ export class StateChecks {
     if (good !== undefined) node.members.transferLeadership(good)
   }
 
-  /** Returns null if the member does not respond. */
+  /** Requests a member's state hashes. Returns null if the member does not respond. */
   async #ask(id: NodeId, endpoint: string): Promise<Hashes | null> {
     const { clusterId, toPeers } = this.#node.members
     const unsigned = {

@@ -28,9 +28,9 @@ export class StoreMaintenance {
   readonly #reserve: PageReserve
   /** Frees garbage that no running compaction is collecting. */
   readonly #surplus: RevisionCollector
-  /** The size above which a store without a quota is reported. */
+  /** Without a quota, a store above this size is reported as a problem. */
   readonly reportedBytes: number
-  /** The count of collected events at the last check. */
+  /** How many revisions had been garbage-collected at the last check. */
   #collected = 0
   #checkAt = 0
   #isEnforcing = false
@@ -79,7 +79,10 @@ export class StoreMaintenance {
     unlessUnreadable(() => this.#check(now))()
   }
 
-  /** Enforces the quota now: signed commands bypass its check, and could add much before a tick. */
+  /**
+   * Enforces the quota as soon as the store has grown. Commands that PBFT clients sign bypass the
+   * usual quota check, and could add a lot of data before the next tick.
+   */
   #grown(): void {
     const { requests, status, life } = this.#node
     if (this.#isEnforcing || !requests.votes.areEnabled) return
@@ -95,9 +98,9 @@ export class StoreMaintenance {
   #check(now: number): void {
     const { host, status, requests } = this.#node
     const { kv } = this
-    // Skip maintenance during replay, which may have yet to apply the deletion of all keys.
+    // Skip maintenance during log replay: a store that looks full may be emptied by a later entry.
     if (status.catchingUp() !== null) return host.memory.look()
-    // Collection may have stalled because a snapshot or a backup held the garbage.
+    // Restart garbage collection if it has stalled, as when a backup or snapshot pinned the data.
     const isLeft = kv.collectable && kv.counts.collected === this.#collected
     this.#collected = kv.counts.collected
     if (this.#reserve.adjust(now, host.memory.isTight) || isLeft) this.#surplus.start()

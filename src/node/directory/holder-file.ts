@@ -1,9 +1,11 @@
 /**
- * Writes the file `lock`, and uses it to detect a second holder where the kernel's locks do not cross a
- * mount, as between a container and its host. This is best effort, because a mount may cache files.
+ * Writes the file `lock`, which names the process that holds the data directory. It detects a
+ * second holder where kernel locks do not cross a mount, as between a container and its host. This
+ * is best effort, because a mount may cache files.
  *
- * A holder rewrites the file if it is deleted. So a newcomer that finds the file of another mount or machine
- * renames it, and waits. If the file stays away, the directory is a copy, or its holder is dead or frozen.
+ * A holder rewrites the file if it is deleted. A process that finds a file from another mount or
+ * machine therefore probes: it renames the file, and waits. If the file does not reappear, the
+ * directory is a copy, or its holder is dead or frozen.
  */
 import { randomBytes } from 'node:crypto'
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs'
@@ -25,7 +27,7 @@ import { ifExists, renameSync, unlinkIfExists } from '../host/file-names.js'
 import { readIfExists } from '../host/small-file.js'
 import { PROBED_FILE, TAKEOVER_FILE } from './files.js'
 
-/** A holder checks its file this often. So do the embedded nodes of 0.5.0 and 0.6.0. */
+/** How often the lock holder checks its `lock` file, as embedded 0.5.0 and 0.6.0 nodes do. */
 export const REFRESH_INTERVAL_MS = 500
 const PROBE_TIMEOUT_MS = 4 * REFRESH_INTERVAL_MS
 const PROBE_INTERVAL_MS = 50
@@ -38,7 +40,10 @@ export class HolderFile {
   #offer: OwnOffer | undefined
   /** The content of TAKEOVER_FILE when this process acquired the directory. */
   #lastTakeover = ''
-  /** The metadata of the file when it last had this claim. Comparing it saves a read. */
+  /**
+   * The `lock` file's metadata when it was last seen to name this process as the holder. While the
+   * metadata is unchanged, the file is not read again.
+   */
   #verifiedVersion: string | null = null
   #isTakenOver = false
 
@@ -54,9 +59,12 @@ export class HolderFile {
     }
   }
 
-  /** The caller holds the kernel's lock. Throws NodeError if another holder is alive, or the system's error. */
+  /**
+   * Registers this process as the directory's holder. The caller holds the kernel's lock. Throws
+   * NodeError if another holder is alive, or the system's error.
+   */
   async acquire(): Promise<void> {
-    // A newcomer can be killed during its probe. The next one must still learn of the holder.
+    // Also read the renamed `lock` file: a process may have been killed while it probed the holder.
     const probedPath = join(this.#dataDir, PROBED_FILE)
     const current = parseHolder(readIfExists(this.#path) ?? '')
     const previous = current ?? parseHolder(readIfExists(probedPath) ?? '')
@@ -73,15 +81,15 @@ export class HolderFile {
       unlinkIfExists(probedPath)
       throw this.#inUse(previous)
     }
-    // Without this record, a frozen holder could miss the takeover:
+    // Record the takeover, or a frozen holder could miss it:
     // 1. A is frozen. B takes over, writes to the log, and removes `lock` when it exits.
-    // 2. A resumes, takes the missing file for a probe, and overwrites B's entries.
+    // 2. A resumes, mistakes the missing file for a probe, and overwrites B's entries.
     if (needsProbe) writeFileSync(this.#takeoverPath, this.#claim.token, { mode: 0o600 })
     this.#lastTakeover = readIfExists(this.#takeoverPath) ?? ''
     if (existsSync(probedPath)) unlinkIfExists(probedPath)
   }
 
-  /** Whether another process has acquired the directory since. It usually costs one `stat`. */
+  /** Whether another process has taken the directory from this one. Usually costs one `stat`. */
   isTakenOver(): boolean {
     if (this.#isTakenOver) return true
     const version = versionOf(this.#path)
@@ -95,7 +103,10 @@ export class HolderFile {
     return this.#isTakenOver
   }
 
-  /** Creates a new file, as others may be able to read an old one. Throws the system's error. */
+  /**
+   * Publishes how other processes can reach this holder. Creates a new `lock` file, because other
+   * users may be able to read the old one. Throws the system's error.
+   */
   publish(offer: OwnOffer): void {
     this.#offer = offer
     if (this.isTakenOver()) return
@@ -103,12 +114,15 @@ export class HolderFile {
     this.#create()
   }
 
-  /** Responds to a probe. People also delete the file when they take it for a stale lock. */
+  /**
+   * Recreates a missing `lock` file, which shows a probing process that this holder is alive.
+   * Operators also delete the file when they mistake it for a stale lock.
+   */
   refresh(): void {
     try {
       if (!this.isTakenOver() && !existsSync(this.#path)) this.#create()
     } catch {
-      // The next refresh retries, or finds the file of a newcomer.
+      // The next refresh retries, or finds that another process has taken the directory.
     }
   }
 
@@ -124,10 +138,13 @@ export class HolderFile {
     writeFileSync(this.#path, holderText(this.#claim, this.#offer), { mode: 0o600, flag: 'wx' })
   }
 
-  /** On the same mount of the same machine, the kernel's lock proves that the holder has exited. */
+  /**
+   * Whether the recorded holder may still be running. On the same mount of the same machine it
+   * cannot be, because this process has the kernel's lock.
+   */
   #mayBeAlive({ host, claim, offer }: HolderRecord): boolean {
     const { directory, bootId } = this.#claim
-    // Before 0.7.0, only a holder with an offer responds to a probe.
+    // A holder from before 0.7.0 responds to a probe only if it offers to share the directory.
     if (claim === null) return offer !== null && offer.directory !== directory
     const isSameMachine = host === hostname() || (bootId !== '' && claim.bootId === bootId)
     return !isSameMachine || claim.directory !== directory

@@ -17,12 +17,13 @@ import { LOCKED_FILE } from './files.js'
 import { HolderFile, REFRESH_INTERVAL_MS } from './holder-file.js'
 
 /**
- * `look`: a command briefly takes the lock to check that the directory is free. `release`: a
- * recalled command removes its offer before it releases the lock.
+ * How long to wait for the directory's lock. `look` covers a command that briefly takes the lock to
+ * check that the directory is free. `release` covers a command that was asked to give up the
+ * directory, and stops serving before it unlocks. `pause` is the retry interval.
  */
 const WAIT_MS = { pause: 25, look: 100, release: 2_000, max: 30_000 }
 
-/** Throws NodeError if another process uses the directory. */
+/** Locks the data directory. Throws NodeError if another process uses it. */
 export function lockDirectory(path: string, disk: Disk): Promise<Lock> {
   return disk.lock?.(path) ?? DirectoryLock.take(path)
 }
@@ -34,7 +35,7 @@ interface Ids {
 
 export class DirectoryLock implements Lock {
   readonly path: string
-  /** A number, because a FileHandle would close the file when it is garbage collected. */
+  /** The lock file's descriptor. A FileHandle would close the file when it is garbage collected. */
   #fd: number
   readonly #socket: Server | null
   #id: string | null
@@ -68,8 +69,8 @@ export class DirectoryLock implements Lock {
   }
 
   /**
-   * Throws NodeError if another process uses the directory, it cannot be written, or its file
-   * system does not support locks. It waits for a command that has borrowed the directory.
+   * Locks the directory, and waits if a command is using it temporarily. Throws NodeError if
+   * another process uses it, it cannot be written, or its file system does not support locks.
    */
   static async take(path: string): Promise<DirectoryLock> {
     const startedAt = performance.now()
@@ -82,7 +83,7 @@ export class DirectoryLock implements Lock {
     }
   }
 
-  /** As `take`, but it returns null if another process has the kernel's lock. */
+  /** Locks the directory without waiting. Returns null if another process has the kernel's lock. */
   static async takeIfFree(path: string, offer?: OwnOffer): Promise<DirectoryLock | null> {
     const socket = await onDisk(path, () => takeSocket(path))
     if (socket === IN_USE) return null
@@ -91,7 +92,8 @@ export class DirectoryLock implements Lock {
     try {
       fd = await onDisk(path, () => openSync(join(path, LOCKED_FILE), 'a+', 0o600))
       if (!tryLock(path, fd, true)) return null
-      // With an unknown id, the lock would never count as in place, and its holder would not be published.
+      // Fail if the inodes cannot be read. Without them `isInPlace` would always be false, and this
+      // process would never be published as the holder.
       const ids = await onDisk(path, () => ({
         file: inodeOf(join(path, LOCKED_FILE)),
         directory: inodeOf(path),
@@ -131,7 +133,8 @@ export class DirectoryLock implements Lock {
   }
 
   isTakenOver(): boolean {
-    // A directory that replaced this one may have its own holder, which shares no files with us.
+    // If this directory was replaced, a different holder at its path is not a takeover: that holder
+    // shares no files with this process.
     if (this.#released || !this.#holderFile.isTakenOver() || !this.isInPlace) return false
     queueMicrotask(this.#takeoverListener)
     return true
@@ -146,7 +149,7 @@ export class DirectoryLock implements Lock {
   }
 
   async release(): Promise<void> {
-    // After a second close, the number could belong to another file.
+    // Never close the descriptor twice: its number may belong to another file by then.
     if (this.#released) return
     this.#released = true
     clearInterval(this.#refreshTimer)
@@ -154,21 +157,24 @@ export class DirectoryLock implements Lock {
     try {
       if (fstatSync(this.#fd).size > 0) ftruncateSync(this.#fd)
     } catch {
-      // A leftover `flock` mark only makes the next process take a second lock.
+      // Harmless: a leftover `flock` marker only makes the next process take a second lock.
     }
     closeSync(this.#fd)
     await closed(this.#socket)
   }
 }
 
-/** Asks a command that has borrowed the directory to release it. Returns false if none has. */
+/**
+ * Asks a command that is using the directory temporarily to release it. Returns false if the holder
+ * is not such a command.
+ */
 export function recall(path: string): boolean {
   try {
     if (readHolder(path)?.offer?.isBorrowed !== true) return false
     writeFileSync(join(path, RECALL_FILE), '', { mode: 0o600 })
     return true
   } catch {
-    // The files belong to another user.
+    // The lock files cannot be accessed, because they belong to another user.
     return false
   }
 }
@@ -224,7 +230,7 @@ function inUse(path: string) {
     name = holder?.name ?? name
     if (holder?.offer) way = '. Processes can share it with `openTables({ dataDir }, layout)`'
   } catch {
-    // The file belongs to another user.
+    // The lock file belongs to another user, so its holder stays unnamed.
   }
   return dataRefused(
     `${path} is in use by ${name}; stop that one, or give this node a --data-dir of its own${way}`,

@@ -1,7 +1,8 @@
 /**
  * The disk as a node uses it while it holds its data directory's lock. It recreates a deleted
- * subdirectory, and caches small files so that they can be rewritten. It changes no names in a
- * directory that was removed, moved or replaced, since that path may now hold another node's data.
+ * subdirectory, and caches small files so that they can be rewritten. If the data directory was
+ * removed, moved or replaced, it creates, renames and deletes nothing, since that path may now hold
+ * another node's data.
  */
 import { basename, dirname, join } from 'node:path'
 import { messageOf, systemCode } from '../../base/error-code.js'
@@ -11,11 +12,14 @@ import { readIfExists } from '../host/small-file.js'
 import { lockIdOf } from './lock.js'
 
 const DIRECTORY_LOST = 'DIRECTORY_LOST'
-/** How long a takeover check stays valid. Far below the 2 s probe of holder-file.ts. */
+/**
+ * How long a check that no other process has taken the directory stays valid. This is far below the
+ * 2 s that such a process waits first (holder-file.ts).
+ */
 const CHECK_VALID_MS = 100
 
 export class LockedDisk {
-  /** The error message once the directory is no longer in place. */
+  /** The error message for a data directory that was removed, moved or replaced. */
   readonly whyLost: string
   readonly whyTakenOver: string
   readonly files: FileSystem
@@ -24,7 +28,7 @@ export class LockedDisk {
   readonly #lock: Lock
   #lockId: string | null
   #checkValidUntil = 0
-  /** The contents of the small files by name, except for one that is being replaced. */
+  /** The cached contents of the small files by name, except a file that is being replaced. */
   readonly #texts = new Map<string, string>()
 
   constructor(disk: Disk, path: string, lock: Lock) {
@@ -46,7 +50,7 @@ export class LockedDisk {
     return true
   }
 
-  /** Caches the contents of those of the small files that exist. Throws NodeError. */
+  /** Caches the contents of the named files, if they exist. Throws NodeError. */
   keep(names: readonly string[]): void {
     for (const name of names) {
       const text = this.#texts.get(name) ?? readIfExists(join(this.#path, name), this)
@@ -54,7 +58,7 @@ export class LockedDisk {
     }
   }
 
-  /** The names of the small files that have to exist now. */
+  /** The names of the cached files, which must all exist on disk. */
   get kept(): string[] {
     return [...this.#texts.keys()]
   }
@@ -114,7 +118,10 @@ export class LockedDisk {
     await this.#disk.remove(file)
   }
 
-  /** Path operations require the directory to be in place. Open files only check for a takeover. */
+  /**
+   * Wraps `fs` so that path operations fail if the directory was moved or replaced. Operations on
+   * open files fail only if another process has taken the directory.
+   */
   #guard(fs: FileSystem): FileSystem {
     return {
       mkdir: (path, done) => this.#ifLocked(done, () => fs.mkdir(path, done)),
@@ -137,9 +144,10 @@ export class LockedDisk {
   }
 
   /**
-   * After a takeover, a write would corrupt the new holder's files, and a sync must acknowledge nothing.
-   * A write always checks, because the clock of a paused machine may stand still. The sync and the commit
-   * mark that follow it reuse that check, so a batch costs one `stat`.
+   * Wraps a file so that writes and syncs fail once another process has taken the directory. A
+   * write would corrupt that process's files, and a sync would acknowledge lost data. Every write
+   * checks, because the clock of a paused machine may stand still. The sync and the commit mark
+   * that follow reuse that check, so a batch costs one `stat`.
    */
   #fenced(file: File): File {
     const { path } = file
@@ -167,7 +175,10 @@ export class LockedDisk {
     }
   }
 
-  /** If the folder is missing, creates it and repeats the call. The scrubbers replace its files. */
+  /**
+   * Runs `call`. If the folder is missing, creates it and retries. The scrubbers replace the files
+   * that were in it.
+   */
   #inFolder<T>(folder: string, done: Done<T>, call: (done: Done<T>) => void): void {
     const create = (missing: FileError): void =>
       void this.#disk.makeDirectory(folder).then(

@@ -10,10 +10,10 @@ import { utf8Encode } from '../../base/utf8.js'
 import { digest } from '../../crypto/hashing.js'
 import { type Disk, realDisk } from '../host/disk.js'
 
-/** The file's first line is the password. */
+/** A file in the data directory whose first line is a one-time password for `root`. */
 export const ROOT_PASSWORD_FILE = 'root-password'
 
-/** Returns true, and removes the file, if it contains this password. */
+/** Returns true, and removes the one-time password file, if the file contains this password. */
 export async function takeRootPassword(
   dataDir: string,
   password: string,
@@ -28,7 +28,7 @@ export async function takeRootPassword(
   const [line = ''] = text.split(/\r?\n/)
   if (line === '' || !isSame(line, password)) return false
   try {
-    // Of two logins at the same time, only one removes it.
+    // If two logins race, only one succeeds in removing the file.
     await disk.remove(file)
   } catch (error) {
     log.warn({ err: error, file }, 'the password is not accepted, since its file cannot be removed')

@@ -7,8 +7,8 @@ import { UID_FILE } from './files.js'
 export const UID: RegExp = /^[0-9a-f]{32}$/
 
 /**
- * Returns the directory's uid, which is stored so that each join attempt uses the same one. The
- * member may already be bound to it even if the response was lost.
+ * Returns the directory's uid, which is stored so that each join attempt uses the same uid. The
+ * cluster may already have bound the member to it even if the response was lost.
  */
 export function uidOf(dataDir: string, disk: Disk): Promise<string> {
   return onDisk(dataDir, async () => {

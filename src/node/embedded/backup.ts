@@ -7,7 +7,7 @@ import { writeBackup } from '../restore/write-backup.js'
 import { type EmbeddedNode, SubmitError } from './api.js'
 import { requireTime, unavailable, untilCaughtUp } from './commands.js'
 
-/** `requireOpen` throws once the node is closed. */
+/** Implements `node.backup`. `requireOpen` throws once the node is closed. */
 export function backupOf(node: Node, requireOpen: () => void): EmbeddedNode['backup'] {
   const { backups } = node.data
   return async (file, { consistency, timeoutMs = node.requests.commandTimeoutMs } = {}) => {

@@ -7,13 +7,13 @@ export interface Member {
   readonly id: string
   /** Raft: empty until an added member has started. */
   readonly name: string
-  /** `host:port` for the other members. */
+  /** The `host:port` at which the other members reach this member. */
   readonly address: string
   /** The member's client endpoint. Null if it has none, or has not contacted this node. */
   readonly clientEndpoint: string | null
   /** A `joining` member votes once it has caught up. A `learner` waits for `promote`. */
   readonly state: 'unstarted' | 'joining' | 'learner' | 'voter'
-  /** Whether this node has a connection to it. */
+  /** Whether this node has a connection to the member. */
   readonly connected: boolean
 }
 
@@ -25,7 +25,7 @@ export interface Invitation {
   readonly listenPeer: string
   /** The members' `host:port` by name, through which the new member finds the cluster. */
   readonly peers: Readonly<Record<string, string>>
-  /** Admits one node with an empty directory as this member. */
+  /** The secret that lets one node with an empty directory join as this member. */
   readonly joinToken: string
 }
 
@@ -66,7 +66,7 @@ export interface Members {
     options?: ChangeOptions & { readonly learner?: boolean },
   ): Promise<Invitation>
   /**
-   * Raft: adds a member with the same name, which replaces this one once it has caught up. By
+   * Raft: adds a new member with the same name, which replaces `member` once it has caught up. By
    * default it has the same `address`.
    */
   replace(

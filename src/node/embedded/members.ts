@@ -32,7 +32,7 @@ const REFUSALS: readonly Code[] = [
   ...[Code.FAILED_PRECONDITION, Code.PERMISSION_DENIED],
 ]
 
-/** `requireOpen` throws once the node is closed. */
+/** Implements `node.members`. `requireOpen` throws once the node is closed. */
 export function membersOf(node: Node, requireOpen: () => void): Members {
   const byLeader = async <T>(
     given: ChangeOptions,
@@ -136,7 +136,7 @@ function find(node: Node, text: string): KnownMember {
     const { id, name, address } = shown(node, member)
     return text !== '' && [id, name, address].includes(text)
   })
-  // An unstarted member is shown without the name that it was added under.
+  // Fall back to the name that an unstarted member was added under, which `list` does not show.
   const [found, other] =
     matching.length > 0 ? matching : list.filter(({ name }) => name === text && text !== '')
   if (found === undefined) throw refused(`${text} is not a member`)
@@ -144,7 +144,10 @@ function find(node: Node, text: string): KnownMember {
   return found
 }
 
-/** Builds an invitation. A replaced member may be the leader, so it is listed under its id. */
+/**
+ * Builds a new member's `createNode` options. The member that it replaces has the same name and may
+ * be the leader, so that one is listed under its id.
+ */
 function placeOf(node: Node, name: string, url: string): Omit<Invitation, 'joinToken'> {
   const listenPeer = withoutScheme(url)
   const others = node.members.list

@@ -13,7 +13,7 @@ import type { Node } from '../node.js'
 export class NodeStore implements OwnStore {
   readonly #node: Node
   readonly #kv: KvMachine
-  /** Null over Raft. */
+  /** With PBFT, the user of this node's client key. Null with Raft. */
   readonly #user: User | null
   #reader: RevisionReader | null = null
   /** The auth revision when `#reader` was created, or null if authentication was disabled. */
@@ -40,7 +40,7 @@ export class NodeStore implements OwnStore {
   /**
    * True if a local read is linearizable without messages. A sole voter is a quorum (thesis §6.4),
    * and knows all commits once it has committed an entry of its term. It must also have applied
-   * them, as a learner may have done so first.
+   * those commits, as a learner may already have applied them and served a read.
    */
   get isCurrent(): boolean {
     const { replica } = this.#node
@@ -79,7 +79,7 @@ export class NodeStore implements OwnStore {
     return this.#reader
   }
 
-  /** Catches up for a linearizable read. PBFT orders an empty query, as the primary may lie. */
+  /** Catches up for a linearizable read. PBFT orders an empty query, as no replica is trusted. */
   async confirm(timeoutMs: number): Promise<boolean> {
     const { client } = this.#node.requests
     const withinMs = Math.min(timeoutMs, client.commandTimeoutMs)

@@ -12,7 +12,7 @@ import { Code, RpcError } from '../../rpc/status.js'
 import type { CommandOutcome, EtcdBackend } from '../../server/etcd/backend.js'
 import { revisionOf } from '../../server/etcd/header.js'
 
-/** Returns the encoded reply that f+1 replicas agree on. Throws ClientError. */
+/** Sends a request to the replicas, and returns the reply that f+1 agree on. Throws ClientError. */
 export interface Asks {
   run(kind: Operation['kind'], payload: Uint8Array, timeoutMs: number): Promise<Uint8Array>
 }

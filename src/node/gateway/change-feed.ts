@@ -17,8 +17,8 @@ import { eventSize, type Pending, type WatchSource } from '../../machine/watch/e
 import { Code, RpcError } from '../../rpc/status.js'
 
 /**
- * Maximum number and total size of the pages that are kept. The oldest are removed, but never the
- * newest.
+ * The maximum number and total size of cached pages of changes. The oldest pages are dropped, but
+ * never the newest.
  */
 const PAGES_MAX = 64
 const PAGES_BYTES_MAX = 32 * 1024 * 1024
@@ -35,7 +35,7 @@ const AGAIN_MS = 200
 const NOTHING = Number.MAX_SAFE_INTEGER
 const DELETE = 1
 const ALL_KEYS: readonly Interval[] = [{ low: '', high: ABOVE_ALL_KEYS }]
-/** Worded as in Go's gRPC, because etcd's clients expect that text. */
+/** The error for a denied watch. etcd's clients expect this wording, from Go's gRPC. */
 const DENIED = `rpc error: code = PermissionDenied desc = ${AUTH_ERRORS.denied.message}`
 
 export interface FeedParts {
@@ -59,7 +59,7 @@ interface Page {
 
 export class ChangeFeed implements WatchSource {
   readonly #parts: FeedParts
-  /** In the order in which they were fetched. */
+  /** The cached pages of changes, in the order in which they were fetched. */
   #pages: Page[] = []
   readonly #fetching = new Set<number>()
   #again: NodeJS.Timeout | null = null
@@ -97,7 +97,7 @@ export class ChangeFeed implements WatchSource {
     this.#parts.changed()
   }
 
-  /** Updates `revision` to at least its value at the time of the call. Throws RpcError. */
+  /** Raises `revision` to at least the cluster's at the time of the call. Throws RpcError. */
   async refresh(): Promise<void> {
     this.#note(await this.#ask(NOTHING, 0))
   }
@@ -136,7 +136,8 @@ export class ChangeFeed implements WatchSource {
   }
 
   /**
-   * Requests a page. It always contains whole revisions; a large first one takes several requests.
+   * Fetches the page of changes that starts at revision `from`. A page has only whole revisions, so
+   * a large first revision takes several requests.
    */
   async #load(from: number): Promise<void> {
     const versions: Version[] = []

@@ -7,7 +7,7 @@ import type { Address, HttpCallers, TlsConfig } from '../config.js'
 
 export interface GatewayConfig {
   readonly listen: Address
-  /** For the gateway's own port. */
+  /** TLS for the gateway's own port. */
   readonly tls?: TlsConfig
   /** For connections to replicas with TLS. */
   readonly replicaTls?: TlsOptions

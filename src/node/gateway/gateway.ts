@@ -46,7 +46,7 @@ import { GatewayMetrics } from './metrics.js'
 /** Grace period for in-flight calls at shutdown. The whole shutdown may take 10 s. */
 const CALLS_MS_MAX = 7_000
 const USAGE = 2
-/** A request without fields lists all alarms. */
+/** The command that lists all alarms: an alarm request without fields. */
 const ALARMS = encodeCommand(CommandTag.ALARM, EMPTY)
 
 export class Gateway {
@@ -219,7 +219,8 @@ export class Gateway {
       this.#log.error({ err: error, path }, 'a call failed')
     const view = () => this.#view
     const answers = () => this.#health.answers
-    // If authentication starts disabled, any caller could become root and lock other clients out.
+    // Allow user management only if the cluster starts with authentication enabled. Otherwise any
+    // caller could become root and lock other clients out.
     const routes = this.routes({ managesUsers: startsWithAuth(this.#config.cluster.genesis) })
     const tally = new CallTally(routes)
     const metrics = new GatewayMetrics({
@@ -246,7 +247,7 @@ export class Gateway {
         tally,
         notReady: () => this.notReady(),
         noQuorum: () => this.#health.ask(),
-        // The gateway serves nothing without the replicas, so both conditions are the same.
+        // A gateway serves nothing without the replicas, so "not serving" equals "not ready".
         notServing: () => this.notReady(),
         alarms: () => this.#alarms,
         alive: () => this.#closing === null,

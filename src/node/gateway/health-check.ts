@@ -22,7 +22,7 @@ export class HealthCheck {
   #answeredAt: number | null = null
   #requesting = false
   #requestedAt = Number.NEGATIVE_INFINITY
-  /** What `changed` was called with last. */
+  /** The health that was last reported through `changed`, or null before the first report. */
   #reported: boolean | null = null
   /** The error of the last request, if it failed. */
   #why: string | null = null

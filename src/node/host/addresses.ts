@@ -43,7 +43,7 @@ function orIPv4<T>(error: unknown, host: string, listen: (host: string) => Promi
   return listen('0.0.0.0')
 }
 
-/** A port that is listed twice accepts both plaintext and TLS. */
+/** Returns whether a port speaks plaintext or TLS. A port listed with both schemes accepts both. */
 function securityOf(address: Address, all: readonly ListenAddress[]): Security {
   const spoken = new Set(
     all.flatMap((one) =>
@@ -79,7 +79,7 @@ export function isLoopback(host: string): boolean {
   return host === 'localhost' || host === '::1' || /^127(\.[0-9]{1,3}){3}$/.test(host)
 }
 
-/** Whether it stands for all interfaces, so that nobody can connect to it. */
+/** Whether the host stands for all interfaces, so that it cannot be used to reach this node. */
 export function isWildcard(host: string): boolean {
   return host === '0.0.0.0' || host === '::'
 }

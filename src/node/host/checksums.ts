@@ -2,7 +2,7 @@
 import type { Crc32c } from '../../base/crc32c.js'
 import { requireInstalled } from '../../crypto/package-files.js'
 
-/** An optional dependency. Null if it is not installed or not available for this system. */
+/** Loads the optional native CRC-32C. Returns null if it is not installed or not available here. */
 export function loadCrc32c(): Crc32c | null {
   try {
     return (requireInstalled('@node-rs/crc32') as { crc32c: Crc32c }).crc32c

@@ -12,7 +12,7 @@ import type { Metrics, PortName } from '../../server/http/metrics/metrics.js'
  * a full port.
  */
 const FILES = 128
-/** Limited because an idle connection needs about 20 KiB of memory. */
+/** The maximum number of client connections. Even an idle one needs about 20 KiB of memory. */
 const CONNECTIONS_MAX = 65_536
 const PEER_CONNECTIONS_MAX = 256
 const PROBES_MAX = 64
@@ -43,8 +43,8 @@ export function descriptorsMax(): number {
 }
 
 /**
- * Asks a shell, which inherits the limit. `process.report` has it too, but blocks on a reverse DNS
- * lookup for each open socket.
+ * Returns the limit on open files by asking a shell, which inherits it. `process.report` has the
+ * limit too, but blocks on a reverse DNS lookup for each open socket.
  */
 function shellLimit(): number {
   try {
@@ -62,13 +62,13 @@ export const MORE_FILES = 'raise the limit on open files (`ulimit -n`, LimitNOFI
 interface LimitedPort {
   readonly port: PortName
   readonly connectionsMax: number
-  /** How the limit is raised. */
+  /** Tells the operator how to raise the limit. */
   readonly advice: string
 }
 
 /**
- * Returns what a port calls for each connection that it rejects. Counts all of them, and warns once
- * a minute.
+ * Returns the callback for each connection that a full port rejects. It counts every rejection, and
+ * warns once a minute.
  */
 export function rejections(
   { log, metrics }: { readonly log: Log; readonly metrics: Pick<Metrics, 'rejected'> },

@@ -1,7 +1,10 @@
 /** Watches whether the free space of the log's disk is below the reserve. */
 
 const LOOK_MS = 1_000
-/** Poll faster below this many reserves of free space, as fast writers use one per second. */
+/**
+ * Poll faster once the free space is below this many times the reserve. Fast writers can use up one
+ * reserve's worth per second.
+ */
 const NEAR_RESERVES = 4
 const NEAR_LOOK_MS = 100
 /** How often the callback is repeated while there is too little space. */
@@ -60,9 +63,9 @@ export class DiskSpace {
     if (freeBytes === null || this.#stopped) return
     this.freeBytes = freeBytes
     const low = freeBytes < this.#reserveBytes || this.#isShort()
-    // Repeated at intervals while there is too little space, and once as soon as the node is
-    // elected, because it must hand leadership over again. Repeating that at once each time would
-    // pass leadership round in circles if all disks are full.
+    // While space is low, report it again at intervals, and once right after an election, so that
+    // the node transfers leadership again. Reporting after every election would pass leadership
+    // round in circles if all disks are full.
     const leads = this.#leads()
     const elected = leads && !this.#toldLeading
     const again = low && (elected || performance.now() - this.#toldAtMs >= LOW_AGAIN_MS)

@@ -16,9 +16,9 @@ import {
 } from './small-file.js'
 
 export interface Disk {
-  /** For snapshots and the commit mark. */
+  /** The file system for snapshots and the commit index file. */
   readonly files: FileSystem
-  /** For the log. `synced` receives how many seconds each sync took. */
+  /** Returns the log's file system. `synced` receives the duration of each sync in seconds. */
   logFiles(synced?: (seconds: number) => void): FileSystem
   read(file: string): Promise<string>
   readNow(file: string): string
@@ -37,9 +37,9 @@ export interface Disk {
   makeDirectory(path: string): Promise<void>
   /** Returns null if the free space is unknown. The next write then shows whether there is any. */
   freeBytes(path: string): Promise<number | null>
-  /** The size of the files in a directory, as far as they can be seen. */
+  /** The total size of the files in a directory. Files that cannot be read count as empty. */
   usedBytes(directory: string): Promise<number>
-  /** Replaces the lock of directory/lock.ts: in a simulation, or if the caller already holds it. */
+  /** Overrides the lock of directory/lock.ts, in a simulation or if it is already held. */
   lock?(directory: string): Promise<Lock>
   /** Replaces `lockIdOf` of directory/lock.ts in a simulation. */
   lockIdOf?(directory: string): string
@@ -49,7 +49,7 @@ export interface Lock {
   release(): Promise<void>
   /** Recreates and locks a deleted lock file, and returns whether that succeeded. */
   renew?(): boolean
-  /** Checks whether another process has opened the same files despite the lock. Absent: none can. */
+  /** Whether another process has opened the files despite the lock. Absent if impossible. */
   isTakenOver?(): boolean
   /** Sets the function that is called after each check that finds a takeover. */
   onTakeover?(listener: () => void): void
@@ -82,14 +82,18 @@ export const realDisk: Disk = {
 }
 
 /**
- * Blocks are counted in fragments, whose size only newer versions of Node report. `bsize` is the
- * best size of a transfer: mostly the same, but 256 times as much in Docker's shared folders.
+ * Returns a file system's free bytes. Blocks are counted in units of `frsize`, which only newer
+ * versions of Node report. The fallback `bsize` is the optimal transfer size, which is usually the
+ * same, but 256 times as much in Docker's shared folders.
  */
 export function availableBytes({ bavail, bsize, frsize }: StatsFs & { frsize?: number }): number {
   return bavail * (frsize || bsize)
 }
 
-/** On Windows, concurrent deletions of one file can all succeed. */
+/**
+ * Returns a `remove` that deletes one file at a time. On Windows, concurrent deletions of the same
+ * file could otherwise all succeed.
+ */
 function serialRemove(): Disk['remove'] {
   let previous = Promise.resolve()
   return (file) => {

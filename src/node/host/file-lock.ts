@@ -16,9 +16,10 @@ export const IN_USE = 'EADDRINUSE'
 const LOCKED: ReadonlySet<unknown> = new Set(['EAGAIN', 'EACCES', 'EBUSY'])
 
 /**
- * Locks with the native addon, or with `flock` if a bundled application lacks it. On Linux the two
- * kinds do not exclude each other. So a `flock` user marks the file and then looks for the addon's
- * lock, and an addon user locks and then looks for the mark. At least one sees the other.
+ * Locks a file with the native addon, or with the `flock` command if a bundled application lacks
+ * the addon. On Linux these two kinds of lock do not exclude each other. So a process that uses
+ * `flock` writes a marker into the file and then looks for the addon's lock. A process that uses
+ * the addon locks and then looks for the marker. At least one of them sees the other.
  */
 export function tryLock(path: string, fd: number, isKept: boolean): boolean {
   try {
@@ -45,7 +46,7 @@ function causeOf(error: unknown): string {
   return `its file system does not support locks (${hasNoLocks ? 'ENOLCK' : systemCode(error)}); ${USE_LOCAL_DISK}`
 }
 
-/** True if the addon also locks this file. Linux lists such locks in every container. */
+/** True if a process has the addon's lock on this file. Linux shows that in every container. */
 function isLockedByAddon(fd: number): boolean {
   try {
     const [file] = / \w+:\w+:\d+ /.exec(readFileSync(`/proc/self/fdinfo/${fd}`, 'utf8')) ?? []
@@ -96,9 +97,9 @@ function lockedByCommand(fd: number): boolean {
 }
 
 /**
- * Takes the lock of earlier versions as well, so that none of them starts beside this one in the
- * same network namespace. They used an abstract socket, named after the directory's device and
- * inode. Returns null on systems other than Linux, which have no such sockets.
+ * Binds the abstract socket that earlier versions used as their lock, so that none of them starts
+ * on this directory in the same network namespace. The socket is named after the directory's device
+ * and inode. Returns null on systems other than Linux, which have no such sockets.
  */
 export async function takeSocket(path: string): Promise<Server | null | typeof IN_USE> {
   if (process.platform !== 'linux') return null
@@ -123,8 +124,8 @@ export function closed(server: Server | null): Promise<void> {
 }
 
 /**
- * Whether another process has locked this file. False on a system where that cannot be asked. Linux
- * has two kinds of locks: the addon sees those of `fcntl`, and the command those of `flock`.
+ * Whether another process has locked this file. False if the system cannot tell. Linux has two
+ * kinds of locks: the native addon sees `fcntl` locks, and the `flock` command sees `flock` locks.
  */
 export function isLocked(file: string): boolean {
   const fd = openSync(file, 'r')

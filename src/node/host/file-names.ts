@@ -10,7 +10,7 @@ type Callback = (error: NodeJS.ErrnoException | null) => void
 
 const RETRY_INTERVAL_MS = 50
 const RETRY_MS_MAX = 60_000
-/** A synchronous call blocks the event loop while it waits. */
+/** A shorter retry limit for synchronous calls, which block the event loop while they wait. */
 const BLOCKING_RETRY_MS_MAX = 1_000
 const IN_USE: ReadonlySet<unknown> = new Set(['EPERM', 'EACCES', 'EBUSY'])
 

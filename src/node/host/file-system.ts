@@ -100,7 +100,10 @@ function opener(inlineBytes: number, synced: Synced): FileSystem['open'] {
   }
 }
 
-/** Opens the file as usual if the system, the file system or the runtime cannot read it directly. */
+/**
+ * Opens a file with O_DIRECT, to bypass the page cache. Falls back to a normal open if the system,
+ * the file system or the runtime does not support that.
+ */
 function openUncached(path: string, done: Done<File>): void {
   const asUsual = (): void => nodeFileSystem.open(path, 'existing', done)
   if (constants.O_DIRECT === undefined) return asUsual()
@@ -180,7 +183,7 @@ function fileOf(
   }
 }
 
-/** Repeats short reads, which can occur even in the middle of a file. */
+/** Fills the buffer up to the end of the file. A short read can occur mid-file, so it reads on. */
 function readFully(
   fd: number,
   state: { readonly buffer: Uint8Array; readonly at: number; readonly filled: number },

@@ -16,13 +16,13 @@ import { type Disk, realDisk } from './disk.js'
 import { MemoryWatch, memoryMax } from './memory.js'
 
 export interface Host {
-  /** True if this process's statistics, such as its CPU time, describe the node. */
+  /** True on a real host, where this process's statistics, such as CPU time, describe the node. */
   readonly isProcess: boolean
   /** Whether the node's timers keep the process alive. Default: true. */
   readonly holdsProcess?: boolean
   readonly network: Network
   readonly disk: Disk
-  /** Default: the folder or bucket that the settings name. */
+  /** Overrides the archive's object store. Default: the folder or bucket in the settings. */
   readonly archive?: ObjectStore | undefined
   readonly bcrypt: Bcrypt
   /** How many files and sockets the process may have open. */
@@ -32,7 +32,7 @@ export interface Host {
   outside<T>(work: () => Promise<T>): Promise<T>
 }
 
-/** `collect` runs a quick garbage collection. */
+/** Returns the host for a real process. `collect` runs a quick garbage collection. */
 export function realHost(collect?: () => void): Host {
   useCompiledCrc32c(loadCrc32c())
   return {

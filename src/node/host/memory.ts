@@ -16,7 +16,7 @@ const MIB = 1024 * 1024
 export function memoryMax(read: (path: string) => string | null = textOf): number {
   const groups = cgroupsOf(read('/proc/self/cgroup') ?? '').map((file) => read(file))
   const limits = [totalmem(), process.constrainedMemory(), ...groups.map(Number)]
-  // `max` is not a number, and Node reports 0 if it does not know the limit.
+  // Drop unknown limits: a cgroup's `max` parses as NaN, and Node reports 0 if it knows none.
   return Math.min(...limits.filter((bytes) => bytes > 0))
 }
 
@@ -47,7 +47,7 @@ function textOf(path: string): string | null {
   }
 }
 
-/** Size limit of V8's heap, which holds short commands of the log. */
+/** The size limit of V8's heap, which holds the log's short commands. */
 function heapMax(): number {
   return getHeapStatistics().heap_size_limit
 }
@@ -57,15 +57,18 @@ const PROCESS_BYTES = 100 * MIB
 const LOG_BYTES_MAX = 64 * MIB
 const LOG_BYTES_MIN = 4 * MIB
 /**
- * A snapshot is taken after one share of the log, up to two are applied while it is written, and
- * one is kept for slow followers.
+ * The log in memory takes up to this many times `logShare` bytes: one part triggers a snapshot, up
+ * to two are applied while it is written, and one is kept for slow followers.
  */
 const LOG_SHARES = 3
 const QUOTA_BYTES_MAX = 2048 * MIB
 const QUOTA_BYTES_MIN = 8 * MIB
 const MEMORY_SHARE = 0.5
 
-/** Returns the size of one share of the log in memory. See LOG_SHARES. */
+/**
+ * Returns the bytes of log after which a snapshot is taken. The log in memory can reach LOG_SHARES
+ * times as much.
+ */
 export function logShare(memoryBytes: number, heapBytes = heapMax()): number {
   const share = Math.floor(Math.min(memoryBytes, heapBytes) / 16)
   return Math.max(LOG_BYTES_MIN, Math.min(LOG_BYTES_MAX, share))
@@ -88,12 +91,12 @@ export function defaultQuota(memoryBytes: number, heapBytes = heapMax()): number
   return Math.floor(Math.max(QUOTA_BYTES_MIN, bytes))
 }
 
-/** Returns how much memory the pages may take once all keys are deleted. */
+/** Returns how much memory the store's pages may take, even while all keys are being deleted. */
 export function pagesMax(memoryBytes: number, heapBytes = heapMax()): number {
   return Math.max(spaceFor(memoryBytes, heapBytes), memoryBytes / 3)
 }
 
-/** Returns what the process and its log leave for the store. */
+/** Returns the memory that is left for the store, after the process's and the log's needs. */
 function spaceFor(memoryBytes: number, heapBytes: number): number {
   return memoryBytes - PROCESS_BYTES - LOG_SHARES * logShare(memoryBytes, heapBytes)
 }
@@ -105,26 +108,29 @@ function spaceFor(memoryBytes: number, heapBytes: number): number {
 const COLLECTED_AT = 0.65
 const LOW_AT = 0.85
 /**
- * Writes are accepted again below this share. Without the difference the state would change with
- * each write.
+ * Writes are accepted again below this fraction of the memory limit. The gap to LOW_AT keeps the
+ * node from switching with every write.
  */
 const ENOUGH_AT = 0.8
-/** How much the memory use must grow before the next collection. */
+/** Memory use must grow by this fraction of the limit before the next forced garbage collection. */
 const STEP = 1 / 32
-/** Larger heaps are not counted, as they are often full of garbage that V8 collects in time. */
+/**
+ * V8's heap usage counts towards low memory only if the heap's limit is at most this. A larger heap
+ * is often full of garbage that V8 collects in time.
+ */
 const SMALL_HEAP_BYTES_MAX = 512 * MIB
 
 /** Reports when a process comes close to its memory limit. */
 export class MemoryWatch {
   readonly maxBytes: number
-  /** True if usage at the last check was so high that nothing should be kept in reserve. */
+  /** True if memory use at the last check was so high that no spare memory should be kept. */
   isTight = false
-  /** True if usage at the last check was so high that large responses should be held back. */
+  /** True if memory use at the last check was so high that large responses should wait. */
   isShort = false
   readonly #collect: () => void
   readonly #usedShare: (heapBytesMax?: number) => number
   #written = 0
-  /** Bytes of large responses: those in flight, and those that may still be garbage. */
+  /** The bytes of large responses in flight. `#released` has those that may still be garbage. */
   #reserved = 0
   #released = 0
   #collectAt = COLLECTED_AT
@@ -159,7 +165,7 @@ export class MemoryWatch {
     return (1 - this.#usedShare(0)) * this.maxBytes
   }
 
-  /** To be called before a large response is allocated. */
+  /** Accounts for a large response. Call this before allocating it. */
   reserve(bytes: number): void {
     const isWorthCollecting = Math.min(bytes, this.#released) >= STEP * this.maxBytes
     if (isWorthCollecting && this.#usedShare() + bytes / this.maxBytes >= COLLECTED_AT)
@@ -173,7 +179,7 @@ export class MemoryWatch {
     this.#released += bytes
   }
 
-  /** Frees the memory of the responses that were released, if there are any. */
+  /** Runs a garbage collection if large responses have been released since the last one. */
   collectResponses(): void {
     if (this.#released > 0) this.#collectBuffers()
   }
@@ -187,7 +193,7 @@ export class MemoryWatch {
   #collectBuffers(): void {
     this.#released = 0
     this.#collect()
-    // V8 frees buffers in the background, and the next collection waits for that.
+    // Collect twice: V8 frees buffers in the background, and the second collection waits for that.
     this.#collect()
   }
 
@@ -200,7 +206,7 @@ export class MemoryWatch {
       used = this.#usedShare()
       this.#collectAt = Math.max(COLLECTED_AT, used + STEP)
     }
-    // Responses are not stored data, so they are no reason to reject writes.
+    // Exclude responses in flight: they are not stored data, and must not block writes.
     const lowAt = (this.#isLow ? ENOUGH_AT : LOW_AT) + this.#reserved / this.maxBytes
     if (used > lowAt && used - this.#released / this.maxBytes <= lowAt) {
       this.#collectBuffers()
@@ -212,7 +218,10 @@ export class MemoryWatch {
   }
 }
 
-/** The heap counts too, if its limit is at most `heapBytesMax`. */
+/**
+ * Returns a function that measures the fraction of memory in use. If V8's heap limit is at most
+ * `heapBytesMax`, a fuller heap counts instead.
+ */
 function usedShareOf(maxBytes: number): (heapBytesMax?: number) => number {
   return (heapBytesMax = SMALL_HEAP_BYTES_MAX) => {
     const { used_heap_size: used, heap_size_limit: limit } = getHeapStatistics()

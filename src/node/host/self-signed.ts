@@ -34,7 +34,7 @@ async function makeFiles(
   selfSigned: TlsConfig['selfSigned'],
 ): Promise<void> {
   if (selfSigned === undefined || (await isUsable(certFile, keyFile))) return
-  // Loaded when needed, as the library would slow down every start.
+  // Import the certificate library only here, as loading it would slow down every startup.
   const { makeSelfSigned } = await import('../../crypto/certificates.js')
   const made = await makeSelfSigned(selfSigned.hosts, selfSigned.days)
   await makeDirectory(dirname(certFile))

@@ -3,10 +3,11 @@
  *
  * - Only "not found" means missing. A caller that took EIO or EMFILE for a missing file would start
  *   afresh, and overwrite what the file records.
- * - A change returns once it is on disk, and a reader finds the old or the new content, even after a
- *   power loss. All syncs are explicit, because Deno 2.9.4 and earlier ignore the option `flush`.
+ * - A change returns once it is on disk, and a reader finds the old or the new content, even after
+ *   a power loss. All syncs are explicit, because Deno 2.9.4 and earlier ignore the option `flush`.
  *
- * Reads throw NodeError. Changes throw the system's error, so that a caller can survive a full disk.
+ * Reads throw NodeError. Changes throw the system's error, so that a caller can survive a full
+ * disk.
  */
 import {
   closeSync,
@@ -59,7 +60,7 @@ function unlessMissing<T>(path: string, read: () => T): T | null {
   }
 }
 
-/** Returns null if the file is missing. `disk` defaults to the real one. */
+/** Returns a file's text, or null if it is missing. `disk` defaults to the real disk. */
 export function readIfExists(
   file: string,
   disk: { readNow(file: string): string } = { readNow: readTextFile },
@@ -67,7 +68,7 @@ export function readIfExists(
   return unlessMissing(file, () => disk.readNow(file))
 }
 
-/** Returns no names if the directory is missing. `disk` defaults to the real one. */
+/** Lists a directory. A missing directory counts as empty. `disk` defaults to the real disk. */
 export function namesIn(
   directory: string,
   disk: { listNow(directory: string): string[] } = { listNow: (path) => readdirSync(path) },
@@ -97,7 +98,7 @@ export function replaceFileSync(file: string, text: string, mode: number = FILE_
   syncDirectorySync(dirname(file))
 }
 
-/** Throws EEXIST instead of replacing a file. After any other error, no incomplete file is left. */
+/** Creates a file durably. Throws EEXIST if it exists. Other errors leave no incomplete file. */
 export function createFileSync(file: string, text: string, mode: number): void {
   const fd = openSync(file, 'wx', mode)
   try {
@@ -120,18 +121,18 @@ function writeAndClose(fd: number, text: string): void {
 
 export async function move(from: string, to: string): Promise<void> {
   await rename(from, to)
-  // The new name first, so that a power loss in between cannot leave the data without any name.
+  // Sync the new directory first, so that a power loss in between cannot leave the file nameless.
   for (const parent of new Set([dirname(to), dirname(from)])) await syncDirectory(parent)
 }
 
-/** Throws ENOENT if the file is missing. */
+/** Removes a file durably. Throws ENOENT if the file is missing. */
 export async function removeFile(file: string): Promise<void> {
   await unlink(file)
   await syncDirectory(dirname(file))
 }
 
 export function removeIfExistsSync(file: string): void {
-  // Its directory may be missing too, and could not be synced.
+  // Return early for a missing file: its directory may be missing too, and could not be synced.
   if (!pathExists(file)) return
   unlinkIfExists(file)
   syncDirectorySync(dirname(file))
@@ -144,11 +145,12 @@ export async function removeTree(path: string): Promise<void> {
 }
 
 /**
- * Creates the directory and its missing parents, and syncs each name in its parent. A power loss could
- * otherwise remove the directory with everything in it. That also holds for a directory that exists,
- * because an operator or an interrupted start may just have created it.
+ * Creates the directory and its missing parents, and fsyncs each one's entry in its parent. A power
+ * loss could otherwise remove the directory with everything in it. An existing directory is synced
+ * too, because an operator or an interrupted startup may just have created it.
  *
- * Node's recursive mkdir never returns if a parent exists in which nothing can be created, such as /proc.
+ * Node's recursive mkdir is avoided: it never returns under a parent in which nothing can be
+ * created, such as /proc.
  */
 export async function makeDirectory(path: string): Promise<void> {
   const parent = dirname(resolve(path))
@@ -159,12 +161,12 @@ export async function makeDirectory(path: string): Promise<void> {
   await syncDirectory(parent)
 }
 
-/** Syncs the name of a directory that someone else may have created. */
+/** Fsyncs the parent of a directory that someone else may have created, to persist its entry. */
 export function syncName(path: string): Promise<void> {
   return syncDirectory(dirname(resolve(path))).catch(tolerateForeignParent)
 }
 
-/** As `makeDirectory`. */
+/** The synchronous version of `makeDirectory`. */
 export function makeDirectorySync(path: string, mode: number = DIRECTORY_MODE): void {
   const parent = dirname(resolve(path))
   if (pathExists(path)) return attempt(() => syncDirectorySync(parent), tolerateForeignParent)
@@ -181,17 +183,20 @@ function attempt(change: () => void, onError: (error: unknown) => void): void {
   }
 }
 
-/** The parent of a mount point may be unreadable, or on a file system that cannot sync. */
+/**
+ * Ignores a failed sync of a parent directory, unless the disk has failed. The parent of a mount
+ * point may be unreadable, or on a file system that cannot sync.
+ */
 function tolerateForeignParent(error: unknown): void {
   if (isDiskFault(error)) throw error
 }
 
-/** Another process may have created the directory meanwhile. */
+/** Ignores EEXIST, because another process may have created the directory meanwhile. */
 function tolerateExisting(error: unknown): void {
   if (systemCode(error) !== 'EEXIST') throw error
 }
 
-/** Yarn's Plug'n'Play replaces FileHandle with a class whose `sync` throws. */
+/** Fsyncs by descriptor, because FileHandle's `sync` throws under Yarn's Plug'n'Play. */
 export function syncFile({ fd }: FileHandle): Promise<void> {
   return promisify(fsync)(fd)
 }

@@ -16,7 +16,10 @@ const SERVER_AUTH = '1.3.6.1.5.5.7.3.1'
 const DAY_MS = 86_400_000
 /** A node warns this many days before a certificate expires. */
 const WARN_DAYS = 30
-/** But not before this share of its life is left. Tools renew a short-lived one when a third is. */
+/**
+ * A short-lived certificate causes a warning only once this fraction of its lifetime is left,
+ * because tools renew it when a third is left.
+ */
 const WARN_SHARE = 1 / 4
 /** Interval at which failed handshakes are logged together. */
 const HANDSHAKE_LOG_MS = 1_000
@@ -25,7 +28,7 @@ export interface NodeTls {
   /** Null if the port only accepts plaintext. */
   readonly clientPort: ServerTls | null
   readonly peerPort: ServerTls | null
-  /** For connections to peers; null for a client's defaults. */
+  /** For connections to peers. Null if the default TLS settings apply. */
   readonly toPeers: ClientTls | null
   /** For connections to the client ports of other members. */
   readonly toClientPorts: ClientTls | null
@@ -34,8 +37,8 @@ export interface NodeTls {
 }
 
 /**
- * Until `closed`, it logs daily which certificates have expired or soon will. Absent: not at all.
- * Throws NodeError.
+ * Loads the node's certificates. If `closed` is given, logs daily until then which certificates
+ * have expired or soon will. Throws NodeError.
  */
 export function openTls(
   { tls, peerTls }: { readonly tls?: TlsConfig; readonly peerTls?: PeerTlsConfig },
@@ -63,7 +66,7 @@ export function openTls(
 
 type Open = (options: CredentialsOptions) => Credentials
 
-/** Throws NodeError. */
+/** Loads certificate files, and logs when they are reloaded. Throws NodeError. */
 function openCredentials(options: CredentialsOptions, log: Log): Credentials {
   const file = options.cert !== undefined && 'file' in options.cert ? options.cert.file : ''
   try {
@@ -121,7 +124,10 @@ function peersOf(tls: PeerTlsConfig, open: Open, log: Log) {
   return { peerPort, toPeers }
 }
 
-/** Uses the files of the ports, which log changes already. */
+/**
+ * Returns the TLS settings for calling other members' client ports. It logs no reloads, because
+ * this node's ports use the same files and already log them.
+ */
 function toClientPorts(tls: TlsConfig, peerTls: PeerTlsConfig | undefined): ClientTls {
   const trustedCaFile = tls.trustedCaFile ?? peerTls?.trustedCaFile
   const files = filesOf({ ...shownFiles(tls), trustedCaFile })

@@ -1,10 +1,10 @@
 /**
- * Reads a file that was opened with O_DIRECT. The system's cache would keep returning the right
- * bytes after those on the disk have changed, until the machine restarts.
+ * Reads a file that was opened with O_DIRECT, to detect corruption on disk. The page cache would
+ * keep returning the correct bytes until the machine restarts.
  */
 import { read } from 'node:fs'
 
-/** Offset, length and address of such a read are multiples of this. */
+/** The offset, length and memory address of an O_DIRECT read must be multiples of this. */
 const BLOCK_BYTES = 4_096
 
 /** A resizable ArrayBuffer (Node 20). V8 maps its memory by pages, so its address is aligned. */
@@ -31,7 +31,7 @@ export function readUncached(
       const bytes = blocks.subarray(skipped, Math.min(to, skipped + out.length))
       const filled = bytes.length
       out.set(bytes)
-      // Frees it without waiting for the garbage collector.
+      // Free the buffer now, without waiting for the garbage collector.
       memory.resize?.(0)
       done(error, filled)
     })

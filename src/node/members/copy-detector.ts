@@ -1,7 +1,8 @@
 /**
- * Detects nodes that run on a copy of a data directory, which may lack votes and log entries.
- * Each startup of a directory is a numbered `Start` (consensus/formation/member-starts.ts). Members
- * record each other's newest start, and repeat what they know in every handshake.
+ * Detects nodes that run on a copy of a data directory, which may lack votes and log entries. Each
+ * time a node starts, it creates a numbered startup record (`Start`, in
+ * consensus/formation/member-starts.ts). Members store each other's newest startup record, and send
+ * the stored records in every handshake.
  */
 
 import type { HandshakeSeals } from '../../consensus/authentication/handshake-seals.js'
@@ -18,7 +19,10 @@ import { NOT_AT_ADDRESS, type Objection, type Resident } from '../../rpc/communi
 import { GO_ON_WITHOUT } from '../../wal/refusal.js'
 import type { StartsFile } from '../directory/starts-file.js'
 
-/** Rate limit on a peer's starts. Recording one blocks this node, and no real process is faster. */
+/**
+ * The minimum interval between two new startup records from one peer. Storing a record blocks this
+ * node, and no real process restarts faster.
+ */
 const START_MS_MIN = 200
 
 export interface HandshakeTrust {
@@ -30,13 +34,19 @@ export interface HandshakeTrust {
 export interface CopyEvents {
   /** Stops the node with this error. */
   refused(error: NodeError): void
-  /** This directory is an old copy. It must never start again, or it could pass for the newest. */
+  /**
+   * Stops the node permanently, because its data directory is an old copy. If it could restart, its
+   * startup number would grow until the copy passed for the newest directory.
+   */
   outdated(error: NodeError): void
-  /** These peers reached this directory's original. The node must not contact them again. */
+  /**
+   * Reports that this node runs on a copy, and that the peers in `by` have reached the original.
+   * The node must not contact them again.
+   */
   copied(by: readonly NodeId[]): void
   /** Returns when the peer opened its current stream to this node, or null. */
   calledSince(id: NodeId): number | null
-  /** Changes the number of the current start, and calls `done` once that is on disk. */
+  /** Changes the number in this node's startup record, and calls `done` once that is on disk. */
   renumber(number: number, done: () => void): void
 }
 
@@ -47,14 +57,17 @@ export class CopyDetector {
   #own: { readonly start: SealedStart; readonly met: StartsFile } | null = null
   /** The incarnation in which each member last proved its identity. */
   readonly #proven = new Map<NodeId, number>()
-  /** When the newest start of each member was recorded (monotonic ms). */
+  /** When each member's newest startup record was stored (monotonic ms). */
   readonly #recordedAt = new Map<NodeId, number>()
-  /** The peers that have this node's start on disk. */
+  /** The peers that have this node's startup record on disk. */
   readonly #witnesses = new Set<NodeId>()
   #witnessesMin = 0
-  /** For each witness, `calledSince` at the time when it last confirmed this node's start. */
+  /**
+   * For each peer that has stored this node's startup record: the opening time of the peer's
+   * incoming stream when the peer last confirmed the record.
+   */
   readonly #acceptedOn = new Map<NodeId, number>()
-  /** The peers that have reported this directory as a copy. */
+  /** The peers that have reported that this node runs on a copy of a data directory. */
   readonly #accusers = new Set<NodeId>()
   #isRenumbering = false
 
@@ -77,7 +90,7 @@ export class CopyDetector {
     return this.#witnesses
   }
 
-  /** How many peers must record this start before the node may bootstrap (new-key.ts). */
+  /** How many peers must store this node's startup record before it may bootstrap (new-key.ts). */
   get witnessesMin(): number {
     return this.#witnessesMin
   }
@@ -86,12 +99,15 @@ export class CopyDetector {
     return this.peerStarts.find((one) => one.id === id)
   }
 
-  /** True if the member itself signed this start. With Raft, starts need no signature. */
+  /** True if the startup record is signed by the member that it names. Always true with Raft. */
   isAuthentic(start: SealedStart): boolean {
     return this.#trust.seals.isGood(start.id, 'start', startBytes(start), start.seal)
   }
 
-  /** Call this before any message is sent or handled. PBFT rejects a Hello without a start. */
+  /**
+   * Sets this node's startup record. Call this before any message is sent or handled, because PBFT
+   * peers reject a handshake without a startup record.
+   */
   begin(start: Start, met: StartsFile, witnessesMin = 0): void {
     this.#witnessesMin = witnessesMin
     const seal = this.#trust.seals.seal('start', startBytes(start))
@@ -100,8 +116,9 @@ export class CopyDetector {
   }
 
   /**
-   * Handles a peer's report that another process runs this directory at this member's address. If a
-   * weak quorum has already accepted this start, the other process is the copy.
+   * Handles a peer's report that another process runs this node's data directory at this member's
+   * address. The node concludes that it is the copy once a weak quorum reports this, unless a weak
+   * quorum has already accepted its startup record.
    */
   heardCopy(by: NodeId): void {
     this.#accusers.add(by)
@@ -109,7 +126,7 @@ export class CopyDetector {
     if (this.#witnesses.size < this.#trust.weakQuorum) this.#events.copied([...this.#accusers])
   }
 
-  /** Counts the peer as a witness if the starts that it has recorded include this node's. */
+  /** Counts the peer as a witness if the startup records that it has stored include this node's. */
   noteWitness(id: NodeId, met: readonly SealedStart[]): void {
     const own = this.ownStart
     if (!met.some((one) => own?.id === one.id && judgeStart(own, one) === 'known')) return
@@ -118,7 +135,10 @@ export class CopyDetector {
     if (since !== null) this.#acceptedOn.set(id, since)
   }
 
-  /** Returns the error to stop with if a peer knows a later start of this directory, or null. */
+  /**
+   * Returns the error to stop with if the peer `by` knows a later startup of this node's data
+   * directory, which makes the directory an old copy. Otherwise returns null.
+   */
   whyOutdated(met: readonly SealedStart[], by: NodeId, hasFormed: boolean): NodeError | null {
     const start = this.ownStart
     if (start === null) return null
@@ -128,12 +148,12 @@ export class CopyDetector {
     return this.#witnessesMin > 0 ? usedKey(by) : oldCopy(by, newest, start)
   }
 
-  /** Records a peer's start. Returns false if it came too soon, or could not be stored. */
+  /** Stores a peer's startup record. Returns false if it is rate-limited or the write fails. */
   tryRecord(start: SealedStart | null): boolean {
     return !this.#isTooSoon(start) && this.#record(start) !== null
   }
 
-  /** Returns why a caller is rejected, or null once its start is on disk. */
+  /** Returns why the calling peer is rejected, or null once its startup record is on disk. */
   objection(start: SealedStart, isProven: boolean, resident: () => Resident): Objection | null {
     const { id } = start
     if (this.#isReplayed(start, isProven))
@@ -159,13 +179,13 @@ export class CopyDetector {
   }
 
   /**
-   * Accepts a newer start only once it has responded at its member's address. Messages go nowhere
-   * else, so only that process can vote. An incoming connection alone is not enough:
-   * 1. A's directory is copied and started elsewhere. The copy connects to B with A's next start.
-   * 2. B records that start, and repeats it in its handshakes.
+   * Rejects a peer's newer startup record until that process has responded at its member's address.
+   * Messages go nowhere else, so only that process can vote. An incoming connection is not enough:
+   * 1. A's directory is copied and started elsewhere. The copy sends B the next startup record.
+   * 2. B stores that record, and sends it in its handshakes.
    * 3. A, which has lost nothing, concludes that it is an old copy.
    *
-   * Start 1 is exempt, because a copy never has that number.
+   * Startup number 1 is exempt, because a copy never has that number.
    */
   #notAtAddress(start: SealedStart, resident: () => Resident): Objection | null {
     if (start.number === 1 || this.#own?.met.judge(start) !== 'newer') return null
@@ -177,9 +197,10 @@ export class CopyDetector {
   }
 
   /**
-   * Renumbers this start above a copy's later one, if that is safe, and returns true then. Releases
-   * up to 0.4.0 record any start that connects, and a faulty replica can relay one. If the peer has
-   * stayed connected to this process since accepting its start, it has sent nothing to the copy.
+   * Handles a peer that knows a `later` startup record, from a copy of this directory. Releases up
+   * to 0.4.0 store the record of any caller, and a faulty replica can relay a record. If the peer
+   * has stayed connected since it accepted this process, it has sent nothing to the copy. This node
+   * then raises its own startup number above the copy's, and returns true.
    */
   #outranks(later: Start, by: NodeId): boolean {
     const own = this.#own
@@ -216,10 +237,11 @@ export class CopyDetector {
   }
 
   /**
-   * Records a start. Returns null if the write fails. A full disk must not stop the node:
+   * Stores a peer's startup record. Returns null if the write fails. A full disk must not stop the
+   * node:
    * 1. The disks of two nodes are full. They accept no commands, but serve reads.
    * 2. The third node is restarted.
-   * 3. If recording its start stopped the others, no node would be left, and none could restart.
+   * 3. If storing its record stopped the others, no node would be left, and none could restart.
    */
   #record(start: SealedStart | null): StartVerdict | null {
     if (start === null || this.#own === null) return 'known'

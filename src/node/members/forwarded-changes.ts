@@ -37,7 +37,7 @@ export interface ForwardedChanges {
   >
 }
 
-/** For a state machine that has no users. */
+/** Permits every membership change. Used with a state machine that has no users. */
 export const NO_USERS: ForwardedChanges['users'] = {
   enabled: false,
   serves: true,
@@ -70,10 +70,12 @@ export function forwardToLeader(
       method: method.path,
       request: method.request.encode(request),
       proof: EMPTY,
-      // The node's own process can read all data anyway, so it acts as root.
+      // A null `call` comes from the node's own process. That process can read all data anyway, so
+      // it acts as root.
       user: call === null ? ROOT : users.nameOf(call),
     }
-    // Omit the token if the leader shares the secret, because the connection may be plaintext.
+    // Omit the user's token if the cluster secret authenticates this call to the leader, because
+    // the connection may be plaintext.
     const token = call !== null && (secret === null || mode === 'optional') ? tokenOf(call) : null
     const metadata = token === null ? {} : { token }
     const sent = { ...unsigned, proof: proof.of(requestBytes(unsigned)) }

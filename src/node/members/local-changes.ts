@@ -26,7 +26,10 @@ export class LocalMemberChange {
     this.#until = performance.now() + timeoutMs
   }
 
-  /** Returns the join token. Until the member has started, a repeat only renews the token. */
+  /**
+   * Adds a member, and returns its join token. If the member was added before but has not started,
+   * only renews the token.
+   */
   async add(name: string, url: string, isLearner: boolean): Promise<string> {
     const { list } = this.#node.members
     const configuration = this.#node.replica.core?.configuration
@@ -39,7 +42,7 @@ export class LocalMemberChange {
     return await this.#newToken(url, name)
   }
 
-  /** Returns the join token, and can be repeated like `add`. */
+  /** Adds a member that replaces `id`, and returns its join token. A retry renews the token. */
   async replace({ id }: KnownMember, url: string): Promise<string> {
     await this.#ask(this.#calls.replace, { member: id, peerUrls: [url] })
     return await this.#newToken(url)
@@ -79,7 +82,8 @@ export class LocalMemberChange {
 
   async #ask<Req, Res>(call: LeaderCall<Req, Res>, request: Req): Promise<Res> {
     const response = await call.run(request, null, this.#until - performance.now())
-    // Wait briefly: a follower may learn of the change after the response, or never if it moved.
+    // Wait until this node has applied the change, but only briefly. A follower may learn of the
+    // change after the response, or never if the change altered its own address.
     const msMax = 2 * this.#node.config.timing.electionTimeoutMs
     await untilCurrent(this.#node, Math.min(msMax, this.#until - performance.now()))
     return response

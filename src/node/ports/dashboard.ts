@@ -21,16 +21,16 @@ export function dashboardOf(
   const { kv } = node.replica
   const identity = requests.users?.identity ?? null
   const options = tls.toClientPorts === null ? {} : { tls: tls.toClientPorts }
-  // With PBFT, every caller has the permissions of the node's own key.
+  // With PBFT the dashboard has no login: every caller has the permissions of the node's own key.
   const hasUsers = () => requests.signed === null && identity?.enabled === true
-  // A PBFT replica without a client key has no permissions to lend to callers.
+  // A PBFT replica without a client key cannot act for callers, so they would need a signature.
   const users =
     identity === null ? { needsSignature: () => kv?.auth.enabled === true } : { identity }
   const dashboard = createDashboard({
     admit: (path, context) =>
       admitHttp({ ...users, trail: requests.audit }, path, context).catch((error: unknown) => {
-        // Report the node's problem instead, or the page would ask for a login, which needs a
-        // quorum.
+        // If the node has no quorum, report that instead of the authentication error. Otherwise the
+        // page would ask for a login, which needs a quorum.
         const [problem] = node.status.diagnose().problems
         throw problem === undefined ? error : unavailable(warningOf(problem))
       }),

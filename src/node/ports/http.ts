@@ -21,7 +21,7 @@ export interface HttpParts extends PageParts {
   readonly dashboard?: Dashboard
   readonly routes: readonly Route[]
   readonly tally?: CallTally
-  /** As in `GatewayOptions`. */
+  /** Called with the bytes reserved for a request or response (`GatewayOptions.onReserved`). */
   readonly onReserved?: (bytes: number) => void
   readonly jsonQueue?: WorkQueue
   readonly onError: (error: unknown, path: string) => void
@@ -30,8 +30,8 @@ export interface HttpParts extends PageParts {
 export function httpListener(config: HttpConfig, parts: HttpParts): RequestListener {
   const callers = callersOf(config)
   const pages = createPages(parts)
-  // Created on the first JSON request, because loading its descriptors would take a tenth of the
-  // node's startup time.
+  // The JSON gateway is created at its first request, because loading its descriptors would take a
+  // tenth of the node's startup time.
   let gateway: Promise<Gateway> | null = null
   const makeGateway = async (): Promise<Gateway> => {
     const { createGateway } = await import('../../rpc/http/gateway.js')
@@ -41,15 +41,15 @@ export function httpListener(config: HttpConfig, parts: HttpParts): RequestListe
     gateway ??= makeGateway()
     gateway.then(
       (find) => {
-        // The caller has disconnected, and no further event would report that.
+        // The caller disconnected while the gateway loaded, and no later event would say so.
         if (request.destroyed) return
         const found = find(path)
         if (found !== null) found(request, response)
         else sendError(response, { status: 404, code: Code.NOT_FOUND, message: 'no such page' })
       },
       (error: unknown) => {
-        // An upgrade may have replaced the files while the node runs. It continues without the
-        // gateway and tries again for the next request.
+        // The import can fail if an upgrade replaced the files while the node runs. Continue
+        // without the JSON gateway, and try again at the next request.
         gateway = null
         parts.onError(error, path)
         sendError(response, { status: 500, code: Code.INTERNAL, message: 'internal error' })

@@ -35,7 +35,7 @@ export interface Listening {
   close(graceMs: number): Promise<unknown>
 }
 
-/** Throws NodeError. */
+/** Opens the peer port. Throws NodeError. */
 export async function listenToPeers(node: Node): Promise<Listening> {
   const { config, communicator, log, tls } = node
   const { metrics } = node.status
@@ -54,7 +54,7 @@ export async function listenToPeers(node: Node): Promise<Listening> {
   return { endpoint, close: (graceMs) => server.close(graceMs) }
 }
 
-/** Returns the endpoint for clients, or null if there is no client port. Throws NodeError. */
+/** Opens the client and metrics ports. Returns null without a client port. Throws NodeError. */
 export async function listenToClients(node: Node): Promise<Listening | null> {
   const { config, log, host } = node
   if (config.listenClients.length === 0) return null
@@ -71,7 +71,8 @@ export async function listenToClients(node: Node): Promise<Listening | null> {
   await node.life.nextTurn()
   readMetrics(node, tally)
   await node.life.nextTurn()
-  // Hide table metrics: they name stored prefixes and queues, and `/metrics` is unauthenticated.
+  // With PBFT authentication, hide the tables' metrics. They name stored prefixes and queues, and
+  // `/metrics` is unauthenticated.
   const shown = startsWithAuth(config.pbft?.genesis) ? null : tables
   const pages = {
     onError,
@@ -170,7 +171,10 @@ export function clientRoutes(node: Node, callers: Callers): Route[] {
   return withTypedCommands(routes, typedPartsOf(node, gate))
 }
 
-/** Whoever may take a backup may report one, so etcd's login applies even if clients sign. */
+/**
+ * Returns the route that reports a backup's result. It needs the same login as taking a backup
+ * through etcd's API, even if clients sign their commands.
+ */
 function backupRoutesOf(node: Node): Route[] {
   const { requests, data } = node
   const route = unary(quorate.reportBackup, ({ error, isSource }) => {

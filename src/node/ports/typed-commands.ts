@@ -1,4 +1,4 @@
-/** Admits a SubmitCommand that has no session, and runs those for a custom state machine. */
+/** Checks SubmitCommand calls that have no session, and runs them for a custom state machine. */
 import type { SubmitCommandRequest } from '../../gen/quorate/v1/quorate.js'
 import { quorate } from '../../rpc/services.js'
 import { Code, RpcError } from '../../rpc/status.js'
@@ -20,7 +20,7 @@ export function typedPartsOf(node: Node, gate: Gate): TypedParts {
     commandBytesMax: node.requests.commandBytesMax,
     admit: admittedCall(quorate.submitCommand, gate, (request, context) => {
       requireAble(node, request)
-      // With authentication enabled, only a valid user may learn the leader's address.
+      // Authenticate the caller first, because only a valid user may learn the leader's address.
       gate.identity?.userOf(context)
       if (node.protocol.electsLeader) requireLeader(node)
     }),
@@ -36,7 +36,8 @@ function requireAble(node: Node, { raw }: SubmitCommandRequest): void {
   if (otherMachine !== null) throw invalid(`${otherMachine}: send its commands as raw`)
   if (requests.signed === null) return
   const hasKey = protocol.submitting.refusal === undefined
-  // A custom state machine has no users, so every caller would act with this node's key.
+  // Sign raw commands only if that is explicitly allowed. A custom state machine has no users, so
+  // every caller would act with this node's key.
   if (replica.kv === null && !(hasKey && config.pbft?.signsRawCommands === true))
     throw new RpcError(Code.UNIMPLEMENTED, NO_RAW)
   if (!hasKey) throw new RpcError(Code.UNIMPLEMENTED, NO_KEY)
@@ -45,7 +46,7 @@ function requireAble(node: Node, { raw }: SubmitCommandRequest): void {
 function requireLeader({ replica: { leader, leads }, members }: Node): void {
   if (leads) return
   const endpoint = leader === null ? '' : members.clientEndpointOf(leader)
-  // No client can reach a leader without a client port, so the node's own client forwards to it.
+  // If the leader has no client port, a redirect is useless, so let this node forward the command.
   if (leader !== null && endpoint === '') return
   const { code, message, trailers } = toRpcError({ type: 'NotLeader', leader }, () => endpoint)
   const hint =

@@ -29,7 +29,7 @@ export class ByzantineReplica {
   readonly #on = new Map<PeerBehaviour, Behaviour>()
   readonly #acted = new Map<PeerBehaviour, number>()
   #honest: Pbft | null = null
-  /** The honest core, decorated with each behaviour that is on. */
+  /** The correct core, wrapped in each Byzantine behaviour that is switched on. */
   #decoratedCore: Core<Message, WalRecord> | null = null
 
   constructor(dataDir: string) {
@@ -46,7 +46,7 @@ export class ByzantineReplica {
     return [...switches, this.amnesia]
   }
 
-  /** Whether any behaviour is on. */
+  /** Whether any Byzantine behaviour is switched on. */
   get areOn(): boolean {
     return this.#on.size > 0
   }
@@ -134,8 +134,8 @@ class Amnesia implements ByzantineKind {
   remembered(records: readonly WalRecord[]): readonly WalRecord[] {
     if (!this.isOn) return records
     const known = BEHAVIOURS.amnesia().records?.(records) ?? records
-    // An empty log has nothing to forget, and in a compacted one only the State record may be
-    // changed.
+    // Count the fault only if it changed the records. An empty log has nothing to forget, and in a
+    // compacted log only the State record may differ.
     if (known.length < records.length || known.some((record, i) => record !== records[i]))
       this.#acted++
     return known

@@ -5,10 +5,10 @@
 
 export interface ByzantineKind {
   readonly kind: string
-  /** Whether it was left on by the previous run of the node. */
+  /** Whether the node's previous run left this behaviour switched on. */
   readonly isOn: boolean
   set(on: boolean): void
-  /** Number of uses since the node started. */
+  /** How many times the behaviour has acted since the node started. */
   acted(): number
 }
 
@@ -16,7 +16,7 @@ export class Byzantine {
   readonly #known: readonly string[]
   readonly #kinds = new Map<string, ByzantineKind>()
   #on: ReadonlySet<string> = new Set()
-  /** The number of uses when each was switched on. */
+  /** For each behaviour, how many times it had acted when it was last switched on. */
   readonly #actedBefore = new Map<string, number>()
 
   /** `known`: the names of all behaviours, including those that are added later. */
@@ -44,7 +44,7 @@ export class Byzantine {
     }
   }
 
-  /** Returns those that are on, and how often each was used. */
+  /** Returns the behaviours that are switched on, and how many times each has acted since. */
   acts(): { readonly kind: string; readonly acted: number }[] {
     return [...this.#on].map((kind) => {
       const acted = this.#kinds.get(kind)?.acted() ?? 0

@@ -16,13 +16,19 @@ import type { ClientListSummary } from '../../gen/quorate/peer/v1/peer.js'
 import type { PbftKeys } from '../config.js'
 import type { Node } from '../node.js'
 
-/** Polled, because file events miss replaced symbolic links and network file systems. */
+/**
+ * How often the cluster file is read. File events would miss replaced symbolic links and changes on
+ * network file systems.
+ */
 const POLL_INTERVAL_MS = 500
 
 export class ClientList {
   /** A digest of the list, which the replicas compare with each other. */
   summary: ClientListSummary
-  /** Why the file is ignored, or null. Callers without a key see this, so it never quotes the file. */
+  /**
+   * Why the changed cluster file is ignored, or null. Callers without a key can see this text, so
+   * it never quotes the file.
+   */
   rejection: string | null = null
   readonly #clusterId: string
   readonly #initial: PbftKeys
@@ -107,7 +113,10 @@ export class ClientList {
     return `it removes or changes the client ${removed.name}, which needs a restart`
   }
 
-  /** Either side may lack the latest membership changes, so only the epochs that both know count. */
+  /**
+   * Whether the cluster file has the same replica keys as this node. Either may lack the latest
+   * membership changes, so they are compared in the newest epoch that both know.
+   */
   #hasSameReplicas(file: ClusterKeys): boolean {
     const both = [keysOf(file), this.#keyring.replicaKeys]
     const epoch = Math.min(...both.map((keys) => keys.epoch))
@@ -121,7 +130,11 @@ export class ClientList {
     return listed === known
   }
 
-  /** The file may not list the newest replicas, and a replica must not pass for a client (PROTOCOL 8). */
+  /**
+   * Returns an error text if a new client has a replica's name or key, since a replica must not
+   * pass for a client (PROTOCOL 8). Checks the live keys, as the file may not list the newest
+   * replicas.
+   */
   #clashWithReplica(clients: readonly NamedKey[]): string | null {
     const { replicaKeys: keys } = this.#keyring
     const client = clients.find(

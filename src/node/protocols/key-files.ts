@@ -35,7 +35,7 @@ export interface PbftFiles {
 
 export interface ReadKeys {
   readonly keys: PbftKeys
-  /** The token of the cluster file, which signatures and handshakes contain. */
+  /** The cluster token from the cluster file, which signatures and handshakes contain. */
   readonly token: string
 }
 
@@ -85,8 +85,8 @@ export function readKeys(files: PbftFiles, names: readonly string[]): ReadKeys {
 }
 
 /**
- * The flags give the addresses of the initial replicas. Replicas added or removed since are
- * optional there, so that a membership change needs no change of flags.
+ * Whether the flags name the same replicas as the cluster file. Replicas that were added or removed
+ * after the bootstrap are ignored, so that a membership change needs no change of flags.
  */
 function areSameNodes({ replicas, changes = [] }: ClusterKeys, names: readonly string[]): boolean {
   const isFree = (name: string) =>
@@ -97,9 +97,9 @@ function areSameNodes({ replicas, changes = [] }: ClusterKeys, names: readonly s
 
 /**
  * Reads the key that the node uses as a client. Throws NodeError if the replicas would not accept
- * it:
+ * the key, because otherwise:
  *
- * 1. The node submits requests under such a key.
+ * 1. The node submits requests signed with that key.
  * 2. No primary orders them.
  * 3. The node times out and votes for a view change. With f+1 such nodes, view changes never end.
  */

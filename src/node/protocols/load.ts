@@ -13,7 +13,7 @@ interface Given {
   readonly version: number
 }
 
-/** Throws NodeError. */
+/** Imports the configured protocol, and calls `use` with it. Throws NodeError. */
 export async function withProtocol<T>(
   config: NodeConfig,
   { host, log, hasPages, version }: Given,

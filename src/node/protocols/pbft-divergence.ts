@@ -8,7 +8,10 @@ type Checkpoints = Pick<
   'id' | 'replicas' | 'stable' | 'ownDigests' | 'checkpoints' | 'diverged'
 >
 
-/** More than f others must contradict this replica, so that faulty ones cannot cause a report. */
+/**
+ * Returns how this replica's checkpoints differ from the others', or null. More than f replicas
+ * must contradict it, so that faulty replicas cannot cause a report.
+ */
 export function divergenceOf(s: Checkpoints): Divergence | null {
   for (const [index, own] of s.ownDigests) {
     const others = [...(s.checkpoints.get(index)?.values() ?? [])].filter(

@@ -16,7 +16,7 @@ import { type ReplicaReports, SignedChanges } from './signed-changes.js'
 interface Epochs extends ReplicaReports {
   /** Whether this replica's key has been replaced by another one. */
   isReplaced(): boolean
-  /** Whether this replica was removed, and a restart would find that. */
+  /** Whether the replica `id` was removed, and the removal is durable on this node. */
   wasRemoved(id: NodeId): boolean
   /** Returns an error if the cluster file lists a change that differs from the one committed. */
   fileConflict(): NodeError | null
@@ -84,12 +84,15 @@ export class PbftMembership extends Membership {
     if (this.#epochs.isReplaced()) this.endRemoved("another key has replaced this replica's")
   }
 
-  /** The node may know of later epochs than its core, and connects to the newest replicas. */
+  /**
+   * Returns the members after all known changes. The node may know of later epochs than its core
+   * does, and connects to the newest replicas.
+   */
   directoriesIn({ members }: Configuration): readonly Member[] {
     return membersAfter(members, this.#epochs.keys.changes)
   }
 
-  /** The cluster may have grown since this replica's cluster file was written, and f with it. */
+  /** Uses the current size if it is larger: f may have grown since the cluster file was written. */
   protected override weakQuorum(): number {
     return Math.max(super.weakQuorum(), weakQuorum(this.list.length))
   }
@@ -103,7 +106,10 @@ export class PbftMembership extends Membership {
     life.fail(error, dataDir.refuse(error.message))
   }
 
-  /** A replica knows its view's primary even when isolated, so count connections instead. */
+  /**
+   * Returns why this replica has no quorum, or null. It counts connections, because even an
+   * isolated replica knows its view's primary.
+   */
   cutOff(): string | null {
     const all = this.list.length
     const count = this.list.filter(({ id }) => this.isConnected(id)).length
@@ -119,8 +125,9 @@ export class PbftMembership extends Membership {
   }
 
   /**
-   * A removed replica stops only when f+1 peers confirm its removal, even if it knows. Otherwise:
-   * 1. n5 of five is removed. It has Q checkpoints for the end of the epoch, and stops.
+   * Stops this replica once f+1 peers confirm its removal, but not when it merely sees the removal
+   * itself. Otherwise:
+   * 1. n5 of five is removed. It has a quorum of checkpoints for the end of the epoch, and stops.
    * 2. Its own checkpoint message was lost, and the faulty n4 withholds its checkpoint.
    * 3. n1, n2 and n3 would never enter the next epoch.
    */

@@ -1,6 +1,6 @@
 /**
- * Exchanges epoch proofs in PBFT's handshakes, for replicas that can no longer exchange messages
- * because the membership has changed. All others get the proofs as messages, and log them.
+ * Exchanges proofs of membership changes (epochs) in PBFT's handshakes. This serves replicas that
+ * missed a change and can no longer exchange messages. Other replicas get the proofs as messages.
  */
 import { EMPTY, equalBytes } from '../../base/bytes.js'
 import type { Log } from '../../base/log.js'
@@ -11,7 +11,10 @@ import { decodeEpochProof, encodeEpochProof } from '../../consensus/pbft/codec.j
 import type { EpochProof } from '../../consensus/pbft/messages.js'
 import type { HandshakeEpochs, ShownEpochs } from '../../rpc/communicator/types.js'
 
-/** A handshake response has at most 128 KiB. The peer gets further proofs when it reconnects. */
+/**
+ * Limits the proofs in one handshake response, which has at most 128 KiB. The peer gets the
+ * remaining proofs when it reconnects.
+ */
 const PROOFS_BYTES_MAX = 24 * 1024
 const CHANGES_BYTES_MAX = 100 * 1024
 /** A replica that can reach any correct peer learns of a later epoch within this time. */
@@ -27,7 +30,7 @@ interface Setup {
 
 export class PeerEpochs implements HandshakeEpochs {
   readonly #setup: Setup
-  /** The keys as handshakes have proved them. */
+  /** The replicas' keys according to the proofs received in handshakes, or null before any. */
   #later: ReplicaKeys | null = null
   /** Since when peers have claimed an epoch later than `epoch` (monotonic ms). */
   #claims: { readonly epoch: number; readonly since: number; isLasting: boolean } | null = null
@@ -40,7 +43,10 @@ export class PeerEpochs implements HandshakeEpochs {
     return Math.max(this.#setup.keys.epoch, this.#later?.epoch ?? 0)
   }
 
-  /** A hint for a replica that is not ready, or null. Only advice, as anybody can trigger it. */
+  /**
+   * A hint that the cluster file may be outdated, or null. It is only a hint, because any caller
+   * can claim a later epoch.
+   */
   get advice(): string | null {
     const { epoch } = this.#setup.keys
     if (this.#claims?.epoch !== epoch || !this.#claims.isLasting) return null
@@ -56,8 +62,9 @@ export class PeerEpochs implements HandshakeEpochs {
   }
 
   /**
-   * The node adopts the epochs only if its own key was replaced. Otherwise it would disconnect from
-   * replicas whose checkpoints its core still needs.
+   * Verifies the membership changes in a peer's handshake. The node adopts them only if they
+   * replace its own key. Otherwise it would disconnect from replicas whose checkpoints its core
+   * still needs.
    */
   heard({ keyChanges, epochProofs }: ShownEpochs): void {
     const { name, keys } = this.#setup
@@ -83,7 +90,7 @@ export class PeerEpochs implements HandshakeEpochs {
   }
 }
 
-/** Encodes the first proofs, as many as fit. */
+/** Encodes as many of the proofs as fit into `bytesMax`, in order, and at least one. */
 function within(
   bytesMax: number,
   proofs: readonly EpochProof[],

@@ -23,36 +23,39 @@ export type Typed = { readonly type: string }
 /** The interface through which the rest of a node uses its protocol. */
 export interface ProtocolTraits {
   membership(node: Node): Membership
-  /** Returns null if clients trust each member, and sign nothing. */
+  /** Creates the service that signs replies to clients, or null if clients trust each member. */
   signedReplies(node: Node): SignedReplies | null
-  /** Absent if clients sign nothing. */
+  /** The keys that verify clients' signed calls. Absent if clients sign nothing. */
   readonly callKeys?: CallKeys
-  /** Absent if clients sign nothing. */
+  /** The accepted client keys. Absent if clients sign nothing. */
   readonly clientList?: ClientList
   /** How the node submits requests of its own. */
   readonly submitting: Pick<SessionClientOptions, 'requestSigner' | 'refusal'>
   /** Signs this member's votes for maintenance. Absent if the members trust each other. */
   readonly voice?: Voice & { isValidIn(epoch: number): boolean }
-  /** Returns undefined if members do not prove their identity. */
+  /** Returns how members authenticate their peer streams, or undefined if they do not. */
   memberProof(): MemberProof | undefined
   readonly seals: HandshakeSeals
   /** f+1: among this many members that agree, at least one is correct. */
   readonly weakQuorum: number
-  /** True if a leader is elected, and only it hears from all members. False if the role rotates. */
+  /**
+   * True if a leader is elected, and only the leader hears from all members (Raft). False if the
+   * role rotates (PBFT).
+   */
   readonly electsLeader: boolean
-  /** Whether the members vote on their states and snapshots, which they take at the same indices. */
+  /** Whether the members take snapshots at the same indices and vote on their digests (PBFT). */
   readonly certifiesState: boolean
-  /** With `certifiesState`: returns how the votes differ from this member's state, or null. */
+  /** PBFT: returns how the others' checkpoint digests differ from this member's, or null. */
   divergence?(): Divergence | null
   /** PBFT: returns the primary that this replica last found to delay requests, or null. */
   lastDelay?(): { readonly primary: string; readonly view: number; readonly agoMs: number } | null
-  /** The role before the replica runs. */
+  /** The role that `status` reports before the replica runs. */
   readonly firstRole: string
   /** A member that lags by more committed entries than this is not ready. */
   readonly behindMax: number
   /** The faulty behaviours that can be injected. */
   readonly byzantine: Byzantine
-  /** Returns what may help a node that is not ready, or null. */
+  /** Returns advice for the operator of a node that is not ready, or null. */
   advice(): string | null
   counters(node: Node): [string, number][]
   /** Details of the core for `status`. */
@@ -67,9 +70,9 @@ export interface NodeProtocol<M extends Typed, R extends Typed>
   isBootstrapped(records: readonly R[]): boolean
   /** Adopts the key changes in the log, before any peer connects. Throws NodeError. */
   readKeys?(records: readonly R[]): void
-  /** Returns the core that was recovered last, for the recorder. */
+  /** Returns the running core, for the incident recorder. */
   recordable(): Recordable<M>
-  /** Returns the core that was recovered last, for tracing. */
+  /** Returns the running core, for tracing. */
   traceable(): Traceable<M, R>
 }
 

@@ -26,13 +26,13 @@ import { memberProofOf } from './stream-proof.js'
 const LOG_ENTRIES_MIN = 10_000
 
 /**
- * Log bytes between checkpoints. Startup replays up to twice this (times are in
- * docs/reference/performance.md). Less would slow writes, as each checkpoint rewrites the hot
- * pages.
+ * The bytes of log between two checkpoints of the store. Startup replays up to twice this
+ * (docs/reference/performance.md). A smaller value would slow writes, as each checkpoint rewrites
+ * the frequently changed pages.
  */
 const CHECKPOINT_BYTES = 8 * 1024 * 1024
 
-/** `hasPages`: whether the state machine writes checkpoints. */
+/** Sets up Raft for a node. `hasPages` is true if the state machine writes checkpoints. */
 export function raftOf(
   config: NodeConfig,
   memoryBytes: number = memoryMax(),
@@ -57,7 +57,7 @@ export function raftOf(
       records.some(
         (record) =>
           record.type === 'Bootstrap' ||
-          // A member that was added gets the first entries from the others.
+          // An added member has no Bootstrap record, as it gets its first entries from the leader.
           record.type === 'Append' ||
           record.type === 'SnapshotInstalled' ||
           record.type === 'Lost' ||
@@ -105,10 +105,11 @@ type AppendEntries = Message & { readonly type: 'AppendEntries' }
 type Reply = Message & { readonly type: 'AppendEntriesReply'; readonly accepted: true }
 
 /**
- * Returns an encoder that avoids duplicate work. Up-to-date followers share one encoding, and a
- * reply identical to the one just sent is dropped. For a single Put, a follower would send two:
- * when it has the entry, and when it learns of the commit. After `repeatMs` a duplicate is sent
- * anyway, so that every heartbeat gets a reply, which also makes up for lost replies.
+ * Returns a message encoder that avoids duplicate work. Up-to-date followers share one encoded
+ * AppendEntries, and a reply identical to the previous reply is dropped. For a single Put, a
+ * follower would otherwise reply twice: to the entry, and to its commit. After `repeatMs` a
+ * duplicate is sent anyway, so that every heartbeat gets a reply, which also makes up for lost
+ * replies.
  */
 export function messageEncoder(
   repeatMs: number,
@@ -131,10 +132,7 @@ export function messageEncoder(
   }
 }
 
-/**
- * Whether both replies say the same. The incarnation is not compared because it is always this
- * node's.
- */
+/** Whether two replies are equal. Skips the incarnation, which is always this node's. */
 function isSame(one: Reply, other: Reply): boolean {
   return one.matchIndex === other.matchIndex && one.round === other.round && one.term === other.term
 }
@@ -150,7 +148,10 @@ function onceForAllFollowers(): (message: AppendEntries) => Uint8Array | null {
   }
 }
 
-/** In one term, a leader has the same entries after the same index. */
+/**
+ * Whether two AppendEntries are equal. Comparing the number of entries suffices: within a term, a
+ * leader always has the same entries after a given index.
+ */
 function isSameAppend(one: AppendEntries, other: AppendEntries): boolean {
   return (
     one.term === other.term &&

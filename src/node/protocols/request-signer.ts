@@ -19,14 +19,14 @@ export class RequestSigner {
     this.#voice = voice
   }
 
-  /** The public key. */
+  /** The public key of this node's client identity. */
   get principal(): Uint8Array {
     return this.#voice.signer.publicKey
   }
 
   /**
-   * `done` is called after the current turn of the event loop. The callers limit how many requests
-   * wait.
+   * Signs the request after the current turn of the event loop, and passes it to `done`. The
+   * callers limit how many requests wait.
    */
   sign(request: Request, done: (signed: Request) => void): void {
     if (this.#due.push({ request, done }) === 1) setImmediate(() => this.#flush())

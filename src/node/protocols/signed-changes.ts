@@ -37,7 +37,7 @@ export interface ReplicaReports {
 
 type Wanted = Pick<KeyChange, 'replica' | 'publicKey' | 'addresses'>
 
-/** Each method throws RpcError. */
+/** Proposes, signs and commits PBFT membership changes. Each method throws RpcError. */
 export class SignedChanges {
   readonly #node: Node
   readonly #own: PbftKeys
@@ -49,7 +49,10 @@ export class SignedChanges {
     this.#replicas = replicas
   }
 
-  /** With addresses the replica is added, and without a key it is removed. */
+  /**
+   * Returns the text of an unsigned membership change. With addresses it adds the replica, without
+   * a public key it removes the replica, and otherwise it replaces the replica's key.
+   */
   propose(wanted: Wanted): string {
     const { keys } = this.#replicas
     const formerKey = wanted.addresses === undefined ? keys.at(wanted.replica)?.publicKey : EMPTY
@@ -94,7 +97,10 @@ export class SignedChanges {
     if (outcome.type === 'Overloaded') throw new RpcError(Code.UNAVAILABLE, outcome.reason)
   }
 
-  /** A new replica starts empty, so a quorum of the next epoch must already be up to date. */
+  /**
+   * Waits until a quorum of the new membership is up to date without the changed replica, because a
+   * new replica starts empty.
+   */
   async #othersUpToDate(change: KeyChange, until: number): Promise<void> {
     const { name, members, replica } = this.#node
     const needed = quorum(members.list.length + { replace: 0, add: 1, remove: -1 }[kindOf(change)])

@@ -15,7 +15,7 @@ import type { NodeConfig, PeerAuth } from '../config.js'
 
 const USAGE = 2
 
-/** Throws NodeError if the secret cannot be read or the protocol does not use one. */
+/** Reads the cluster secret. Throws NodeError if it is unreadable, or is given with PBFT. */
 export function readPeerAuth(
   protocol: ProtocolName,
   secretFile: string | undefined,
@@ -39,7 +39,7 @@ export function readPeerAuth(
   }
 }
 
-/** Returns undefined if members do not prove their identity. */
+/** Returns how members authenticate their peer streams, or undefined if they do not. */
 export function memberProofOf(
   { pbft, peerAuth }: NodeConfig,
   replicaKeys: ReplicaKeys | undefined,
@@ -59,13 +59,14 @@ export function memberProofOf(
 }
 
 /**
- * Returns the secrets that two replicas derive from their keys. Each is computed once, as that
- * takes as long as a signature.
+ * Returns a function that gives the secret shared with another replica, derived from both keys.
+ * Each secret is cached, as deriving it takes as long as a signature.
  */
 function pairSecrets(signer: Signer, replicaKeys: ReplicaKeys): MemberProof['secretWith'] {
   const known = new Map<NodeId, { readonly with: Uint8Array; readonly secret: Uint8Array | null }>()
   return (id) => {
-    // Use a removed replica's last key: it believes its removal only from an authenticated peer.
+    // For a removed replica, use its last key. It accepts the news of its removal only from an
+    // authenticated peer.
     const publicKey = replicaKeys.lastOf(id)?.publicKey
     if (publicKey === undefined) return null
     const found = known.get(id)

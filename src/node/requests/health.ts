@@ -23,8 +23,9 @@ function lagOf(running: Running): string {
 }
 
 /**
- * Resolves with null once a quorum has responded after this call and its commits are applied, or
- * else with the reason. `now`: the driver's clock. `totalMs`: the total wait, for the message.
+ * Resolves with null once a quorum has responded after this call, and this node has applied what
+ * the quorum committed. Otherwise resolves with the reason. `now` is the driver's clock. `totalMs`
+ * is the caller's total wait, which the timeout message quotes.
  */
 export function askQuorum(
   running: Running,
@@ -48,7 +49,10 @@ export function askQuorum(
   )
 }
 
-/** As `askQuorum`, but it also waits for the cluster to form and for a leader. */
+/**
+ * Waits until this node is up to date with a quorum, even through the bootstrap or an election.
+ * Resolves with null, or with the reason after the timeout.
+ */
 export async function untilCurrent(
   { replica, life, config }: Node,
   timeoutMs: number,
@@ -64,7 +68,10 @@ export async function untilCurrent(
   }
 }
 
-/** PBFT has no ReadIndex, so wait for peers' reports. A request would let anybody write the log. */
+/**
+ * Waits until a quorum of PBFT replicas has reported its progress, and this node has caught up.
+ * PBFT has no ReadIndex, and ordering a request would let anybody who can probe write to the log.
+ */
 async function awaitReports(
   { driver, machine }: Running,
   expired: () => string | null,

@@ -1,7 +1,7 @@
 /**
  * Runs queries so that cheap ones never wait for costly ones (docs/internals/overload.md). Every
- * query starts at once. It needs a slot of the queue once it turns out to be long, and a
- * reservation before it allocates a large response. If it gets neither, it waits.
+ * query starts at once. If it turns out to be long, it needs a slot in the work queue. Before it
+ * allocates a large response, it must reserve the memory. It waits if either is unavailable.
  */
 import { EMPTY } from '../../base/bytes.js'
 import { withKind } from '../../base/error-kind.js'
@@ -10,11 +10,11 @@ import type { ApplyContext, QueryMeter } from '../../machine/state-machine.js'
 import { isAbandoned, type Job, type Requester, type WorkQueue } from '../../rpc/work-queue.js'
 import type { LocalReplica, Running } from '../local-replica.js'
 
-/** A query with more steps is long. The store visits 20 keys in a step. */
+/** A query with more steps is long, and needs a queue slot. The store visits 20 keys per step. */
 const SHORT_STEPS_MAX = 100
-/** Reading the clock costs as much as a small step. */
+/** The steps between two checks of the caller's deadline. A check costs as much as a small step. */
 const STEPS_PER_CHECK = 16
-/** Upper bound of what a query has collected after SHORT_STEPS_MAX steps. */
+/** An upper bound on the data that a query has collected after SHORT_STEPS_MAX steps. */
 const SHORT_QUERY_BYTES = 1024 * 1024
 
 type Signer = Pick<ApplyContext, 'principal'>
@@ -24,7 +24,7 @@ type Begun = Uint8Array | Steps<Uint8Array>
 interface Read {
   readonly job: Job
   readonly meter: QueryMeter
-  /** Null if the read must keep its revision. */
+  /** What is needed to run the query again after a wait. Null if it must keep its revision. */
   readonly restart: { readonly query: Uint8Array; readonly signer: Signer } | null
 }
 
@@ -41,25 +41,27 @@ export class Reads {
   }
 
   /**
-   * Queries the current or a later state. A query that must wait is dropped, so that it pins no
-   * memory or revision, and restarts later. It stays linearizable, as that is within the call.
+   * Runs a query on the current or a later state. A query that must wait is dropped, so that it
+   * pins no memory or revision, and is restarted later. It stays linearizable, because the restart
+   * happens before the call returns.
    */
   query(query: Uint8Array, signer: Signer, requester: Requester): Uint8Array | Promise<Uint8Array> {
     const meter = { responseBytes: 0 }
     const begun = this.#begin(query, signer, meter)
     if (ArrayBuffer.isView(begun)) return begun
     const read = { job: this.#queue.open(requester), meter, restart: { query, signer } }
-    // Only this first slice may run immediately, as the caller's turn paces it. Others must queue.
+    // Only a query's first time slice may run at once, since the caller's own request rate limits
+    // that. Later slices must queue.
     if (!(begun instanceof Promise)) return this.#finish(begun, read, true)
     return begun.then((late) => (ArrayBuffer.isView(late) ? late : this.#finish(late, read, false)))
   }
 
-  /** Finishes a query at the revision at which it has begun, also if it has to wait. */
+  /** Finishes a query at the revision at which it began, even if it has to wait. */
   continueOrdered(steps: Steps<Uint8Array>, meter: QueryMeter, job: Job): Promise<Uint8Array> {
     return this.#finish(steps, { job, meter, restart: null }, false)
   }
 
-  /** Takes the first step between two entries: at once, or after those that are being applied. */
+  /** Runs a query's first step: at once, or after the log entries that are being applied. */
   #begin(query: Uint8Array, signer: Signer, meter: QueryMeter): Begun | Promise<Begun> {
     const { queue } = this.#running
     const { machine } = this.#replica
@@ -92,7 +94,7 @@ export class Reads {
     }
   }
 
-  /** The result is null if the query has to wait, or its caller has left. */
+  /** Runs a query's steps. The result is null if the query has to wait, or its caller has gone. */
   #advance(
     steps: Steps<Uint8Array>,
     { job, meter }: Read,
@@ -102,7 +104,7 @@ export class Reads {
     let count = 0
     const mayContinue = (): boolean => {
       if (count++ % STEPS_PER_CHECK === 0 && isAbandoned(job.requester)) return false
-      // The rest only copies the response, and the budget limits that work.
+      // Once the response's size is known, only copying remains, which needs memory but no slot.
       if (meter.responseBytes > 0) return queue.tryReserve(job, meter.responseBytes)
       return count <= SHORT_STEPS_MAX || queue.tryStart(job)
     }
@@ -113,13 +115,13 @@ export class Reads {
     })
   }
 
-  /** Returns the query to continue with. */
+  /** Waits for a queue slot or memory. Returns the remaining steps, or the restarted query. */
   async #wait(steps: Steps<Uint8Array>, read: Read, slot: boolean): Promise<Begun> {
     const { job, meter, restart } = read
     const { responseBytes } = meter
     this.#queue.requireWanted(job)
     if (restart === null) {
-      // A long query may have collected as much as its response will take.
+      // While it waits, a long query may hold as much memory as its response will take.
       const heldBytes = Math.max(SHORT_QUERY_BYTES, slot ? responseBytes : 0)
       await this.#queue.wait(job, { slot, responseBytes, heldBytes })
       return steps

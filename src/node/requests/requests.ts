@@ -56,7 +56,7 @@ export class Requests implements ServedRequests {
     readonly passwords?: WorkQueue
   }
   readonly #reads: Reads
-  /** Null over Raft, and for an embedder's machine. */
+  /** Executes the key-value reads that PBFT has ordered. Null with Raft or a custom machine. */
   readonly #orderedReads: OrderedReads | null
   readonly #node: Node
   readonly #senders: Senders
@@ -117,7 +117,7 @@ export class Requests implements ServedRequests {
     return this.users?.ownBackend ?? this.client
   }
 
-  /** Returns a command or query of this process. It needs no user, as the process has all data. */
+  /** Marks a command from this process as needing no user, as the process has all data anyway. */
   ownCommand(command: Uint8Array): Uint8Array {
     const { kv } = this.#node.replica
     return kv === null || this.signed !== null ? command : ownCommand(command, kv.auth)
@@ -178,7 +178,8 @@ export class Requests implements ServedRequests {
     const isOfClient = way === undefined || request.user !== undefined
     if (isOfClient && way !== undefined && !this.#forwardsForClients()) way = undefined
     const opensSession = request.session === 0 && request.enables !== true
-    // Every command needs a session. Delay the rejection, because callers retry immediately.
+    // Reject new sessions while the cluster has too few voters, which blocks all commands. Delay
+    // the rejection, because callers retry immediately.
     const reason = opensSession ? members.tooFewVoters() : null
     if (reason !== null)
       return void setTimeout(done, Math.min(timeoutMs, HELD_MS), {
@@ -207,13 +208,15 @@ export class Requests implements ServedRequests {
     const { replica, status, dataDir } = this.#node
     if (replica.leader === null || replica.leads) return false
     if (!status.leaderKnown || status.isStalled) return false
-    // Without senders in the log, the leader could not keep a client out of its own sessions.
+    // Forward only if the log records each request's sender. Otherwise the leader could not stop a
+    // client from using the leader's own sessions.
     return replica.features.has('senders') || featuresOfNew(dataDir.identity).has('senders')
   }
 
   /**
-   * A command in a client's own session cannot be rejected here, as it may be a retry of one that
-   * was executed. Above the quota it waits for the compaction or the alarm, and the store decides.
+   * Above the quota, returns a promise that resolves once a compaction or the NOSPACE alarm is
+   * applied. A command in a client's own session waits for that, and the store then decides. It
+   * cannot be rejected here, as it may be a retry of a command that was executed.
    */
   #spaceDecided({ session }: Request, way: Way | undefined): Promise<void> | null {
     const { data, replica } = this.#node
@@ -234,7 +237,7 @@ export class Requests implements ServedRequests {
       way,
       replica.kv !== null && isUrgentCommand(request.command),
     )
-    // Fast path: most commands are a member's own, which need nothing beyond their session.
+    // Fast path: most commands come from this member's own sessions, and need no sender check.
     const isFirst = request.session === 0 || request.user !== undefined
     if (!isFirst || this.signed !== null || machine.features.has('senders'))
       driver.submit(request, options, status.recent.timed(done))
@@ -242,7 +245,8 @@ export class Requests implements ServedRequests {
       this.#senders.submit(
         request,
         (one, answered) => {
-          // Trace the wait for the enabling request, unless a follower rejects both at once.
+          // Trace that the request waits for the one that enables `senders`, unless this node is a
+          // follower and rejects both at once.
           if (one.seq !== request.seq && (replica.leads || options.forward))
             status.traces.recorder?.waits(request, one.seq)
           driver.submit(one, options, answered)
@@ -265,7 +269,10 @@ export class Requests implements ServedRequests {
     return this.#reads.query(query, principal === undefined ? {} : { principal }, requester)
   }
 
-  /** Every replica accepts a signed request, and keeps it when the view changes. */
+  /**
+   * Builds the driver's options. A signed request always counts as forwardable, because every PBFT
+   * replica accepts it and keeps it across view changes.
+   */
   #within(timeoutMs: number, way: Way | undefined, isUrgent = false): AskOptions {
     const forward = (way?.forward ?? false) || this.signed !== null
     const isBroadcast = way?.isBroadcast === true
@@ -273,7 +280,7 @@ export class Requests implements ServedRequests {
   }
 }
 
-/** The first byte of the store's result is its status. */
+/** True if the store rejected the command for an alarm. A result's first byte is its status. */
 function isRefusedForAlarm(result: Uint8Array): boolean {
   return result[0] === KV_ERRORS.noSpace.code || result[0] === KV_ERRORS.corrupt.code
 }

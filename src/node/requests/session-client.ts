@@ -20,21 +20,18 @@ import type { Sender, ServedNode, Way } from '../../server/served-node.js'
 import type { RequestSigner } from '../protocols/request-signer.js'
 import { UPGRADE_DENIED } from './upgrade-admission.js'
 
-/**
- * Maximum number of commands in progress per lane. A session keeps 1,024 responses that are not
- * acknowledged.
- */
+/** The most commands in flight per session. A session keeps 1,024 unacknowledged responses. */
 export const INFLIGHT_MAX = 512
 const NONCE_MAX = 2 ** 47
 
 type Refusal = Exclude<SubmitOutcome, { readonly type: 'Answer' }>
 
-/** The current session and the number of commands in progress. */
+/** One of the node's parallel sessions, and the number of its commands in flight. */
 interface Lane {
   session: SessionState | null
-  /** The current attempt, shared by all commands that wait for the session. */
+  /** The current attempt to open a session, shared by all commands that wait for it. */
   opening: Promise<SessionState | Refusal> | null
-  /** The seq of that attempt. */
+  /** The random seq of the request that opens the session. */
   nonce: number
   inflight: number
 }
@@ -42,7 +39,7 @@ interface Lane {
 interface Submission {
   readonly lane: Lane
   readonly command: Uint8Array
-  /** On the clock of `performance.now()`. */
+  /** The deadline, as a `performance.now()` time. */
   readonly deadline: number
   readonly readOnly: boolean
   readonly sender: Sender | undefined
@@ -50,9 +47,7 @@ interface Submission {
 }
 
 export interface SessionClientOptions {
-  /**
-   * Whether to forward to the leader what this node cannot order itself. By default it is rejected.
-   */
+  /** Whether a follower forwards commands to the leader. By default it rejects them. */
   readonly forward?: boolean
   /** Signs the requests, for protocols that need signatures. */
   readonly requestSigner?: RequestSigner | null
@@ -100,7 +95,7 @@ export class SessionClient implements EtcdBackend {
     return this.#node.status.catchingUp() === null
   }
 
-  /** `readOnly`: a query that is ordered like a command but changes nothing. */
+  /** Submits a command. With `readOnly`, it is a query that is ordered but changes nothing. */
   submit(
     command: Uint8Array,
     timeoutMs: number,
@@ -121,9 +116,9 @@ export class SessionClient implements EtcdBackend {
   }
 
   /**
-   * Enables features in the whole cluster. Resolves once this node has applied that; commands
-   * submitted afterwards may use them. Enabling twice has no further effect, so this needs no
-   * session. Overloaded: a member does not support one of the features.
+   * Enables features in the whole cluster, and resolves once this node has applied the change.
+   * Commands submitted afterwards may use them. Enabling is idempotent, so this needs no session.
+   * Resolves with `Overloaded` if a member does not support one of the features.
    */
   async enable(features: Features, timeoutMs: number, leaving?: NodeId): Promise<CommandOutcome> {
     const node = this.#node
@@ -202,9 +197,9 @@ export class SessionClient implements EtcdBackend {
   }
 
   /**
-   * Resends a request after this node has caught up from a snapshot, which is no reason to fail it.
-   * A rejection or an expired session now proves nothing, because the first copy may have been
-   * executed.
+   * Resends a request whose outcome was lost because this node caught up from a snapshot. Only a
+   * success replaces the `unknown` outcome: a rejection or an expired session proves nothing,
+   * because the first attempt may have been executed.
    */
   #repeat(request: Request, deadline: number, unknown: SubmitOutcome, done: SubmitDone): void {
     this.#ask(request, msLeft(deadline), (outcome) => {
@@ -220,8 +215,8 @@ export class SessionClient implements EtcdBackend {
       case 'Ok':
         return this.#end(submission, { type: 'Result', result: answer.result })
       case 'Overloaded': {
-        // Not executed. But a copy of a forwarded command may still arrive, and by then there may
-        // be space for its response.
+        // This attempt was not executed. A forwarded command is still indeterminate: a duplicate of
+        // it may arrive later, when the session has space for the response.
         const mayFollow = this.#way.forward && !submission.readOnly
         const type = mayFollow ? 'Indeterminate' : 'Overloaded'
         return this.#end(submission, {
@@ -230,7 +225,7 @@ export class SessionClient implements EtcdBackend {
         })
       }
       case 'SessionExpired':
-        // Never executed, because this was the only attempt. It is retried in a new session.
+        // Retry in a new session. This was the command's only attempt, so it was not executed.
         if (submission.lane.session === session) submission.lane.session = null
         return this.#start(submission)
       default:
@@ -246,8 +241,8 @@ export class SessionClient implements EtcdBackend {
   }
 
   /**
-   * Returns the session, or why the command cannot get one. An attempt that times out is retried
-   * for as long as a command waits.
+   * Opens a session for the command, and returns it or the rejection. An attempt that times out is
+   * retried for as long as a command waits.
    */
   async #opened({ lane, command, deadline }: Submission): Promise<SessionState | Refusal> {
     const late = new AbortController()
@@ -263,7 +258,7 @@ export class SessionClient implements EtcdBackend {
       session = await Promise.race([lane.opening, tooLate])
     } while (session !== null && 'type' in session && isUnanswered(session))
     late.abort()
-    // The command itself was not sent.
+    // On a timeout, report a retryable failure, because the command itself was not sent.
     return session ?? { type: 'NotLeader', leader: null }
   }
 

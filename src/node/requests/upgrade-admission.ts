@@ -1,8 +1,8 @@
 /**
- * Keeps upgrades out of PBFT's log while they are unauthorized or premature. The machine authorizes
- * them again, but by then a replica of an earlier release may be unable to read the log.
+ * Keeps upgrades out of PBFT's log while they are unauthorized or premature. The state machine
+ * checks them again, but by then a replica of an earlier release may be unable to read the log.
  *
- * These checks depend on what this replica knows, so they never apply to a proposal. Otherwise:
+ * These checks depend on what this replica knows, so they never apply to a pre-prepare. Otherwise:
  * 1. A faulty replica forwards an upgrade, and all replicas accept it.
  * 2. It then claims to run an earlier release.
  * 3. Each primary in turn proposes the upgrade, and the backups reject its batch.
@@ -17,7 +17,7 @@ import { AUTH_ERRORS } from '../../machine/auth/errors.js'
 import { adminRefusal } from '../../server/commands.js'
 import type { Node } from '../node.js'
 
-/** The outcome for a request that the node signs itself. */
+/** The outcome of an upgrade that this node signed with a client key that lacks permission. */
 export const UPGRADE_DENIED = {
   type: 'Overloaded',
   reason: `${AUTH_ERRORS.denied.message}: the node's client key is not a user`,
@@ -37,7 +37,8 @@ export function admitsForwarded(node: Node, request: Request): boolean {
   const { replica, members } = node
   const features = decodeFeatures(request.command)
   if (features === null) return !raisesAbove(members.machines.supportedVersion, [request])
-  // A duplicate changes nothing, and a correct peer may be waiting for it.
+  // Admit features that are already enabled: the request changes nothing, and a correct peer may be
+  // waiting for it.
   if (unreadable(features, replica.features).size === 0) return true
   return !isUnauthorizedUpgrade(node, request) && members.cannotEnable(features) === null
 }

@@ -1,8 +1,11 @@
-/** Selects the commands that may overtake a backlog of writes, behind which leases would expire. */
+/** Selects the commands that may overtake a backlog of writes, such as lease keep-alives. */
 import { decodeCall } from '../../machine/auth/caller.js'
 import { CommandTag } from '../../machine/kv/commands.js'
 
-/** Fits a batch of keep-alives, but stops a client from padding one to jump the queue with load. */
+/**
+ * The size limit of a command that may skip the queue. It fits a batch of keep-alives, but stops a
+ * client from padding such a command to overload the node.
+ */
 const URGENT_BYTES_MAX = 48 * 1024
 
 export function isUrgentCommand(command: Uint8Array): boolean {

@@ -11,7 +11,10 @@ const NONCE_MAX = 2 ** 47
 
 export class Voter implements Votes {
   readonly #node: Node
-  /** A timed-out vote still waits in the core. A retry reuses its seq, so it adds no duplicate. */
+  /**
+   * The last vote on each subject. A retry reuses its seq, because a vote that has timed out is
+   * still queued in the core and must not be duplicated.
+   */
   readonly #last = new Map<Subject, { readonly value: number; readonly seq: number }>()
   #isRecounting = false
 
@@ -40,12 +43,15 @@ export class Voter implements Votes {
     await this.#submit(subject, value, seq, this.#node.requests.commandTimeoutMs)
   }
 
-  /** Orders a vote that asks for nothing. */
+  /** Commits an empty vote, which advances the log and requests no maintenance. */
   abstain(timeoutMs: number): Promise<void> {
     return this.#submit('space', 0, randomInt(1, NONCE_MAX), timeoutMs)
   }
 
-  /** Triggers a recount after a membership change, as an alarm may rest on a former replica. */
+  /**
+   * Triggers a recount of the votes after a membership change, as an alarm may depend on the vote
+   * of a removed replica.
+   */
   recount(): void {
     const { replica, requests } = this.#node
     const { ballots, epoch } = replica.machine.tally
@@ -65,7 +71,7 @@ export class Voter implements Votes {
     const { protocol, replica, requests } = this.#node
     const voice = present(protocol.voice)
     const epoch = epochOf(replica.term)
-    // A new replica passes through epochs in which the others would reject its signature.
+    // Skip the vote while a new replica replays epochs in which its key was not valid yet.
     if (!voice.isValidIn(epoch)) return
     const request = signVote(voice, { subject, value, epoch }, seq)
     await new Promise((done) => requests.submit(request, timeoutMs, done, { forward: true }))

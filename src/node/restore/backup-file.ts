@@ -24,7 +24,7 @@ export interface OpenBackup {
 export interface OpenOptions {
   /** Do not verify the checksum. */
   readonly skipHashCheck: boolean
-  /** Reject a file without a checksum, unless it is skipped. */
+  /** Reject a file that has no checksum, unless `skipHashCheck` is set. */
   readonly sumNeeded: boolean
 }
 
@@ -40,7 +40,7 @@ const OTHERS: readonly (readonly [start: readonly number[], what: string])[] = [
   ],
 ]
 
-/** Throws NodeError, which names the file and what is wrong with it. */
+/** Opens a backup file. Throws NodeError, which names the file and what is wrong with it. */
 export function openBackup(path: string, { skipHashCheck, sumNeeded }: OpenOptions): OpenBackup {
   const fd = reading(path, () => openSync(path, 'r'))
   const readRange: Read = (at, length) => reading(path, () => readAt(fd, at, length))
@@ -72,18 +72,21 @@ export function openBackup(path: string, { skipHashCheck, sumNeeded }: OpenOptio
   }
 }
 
-/** Adds the file's name to what is wrong with it. */
+/** Converts a BackupError into a NodeError that names the file. Returns other errors unchanged. */
 export function refused(path: string, error: unknown): unknown {
   return error instanceof BackupError ? dataRefused(`${path}: ${error.message}`) : error
 }
 
-/** Returns the error for an unreadable source. A disk fault does not imply bad content. */
+/** Returns the error for an unreadable backup. A disk fault is not reported as bad content. */
 export function unreadable(path: string, error: unknown): NodeError {
   const message = `${path} cannot be read: ${messageOf(error)}`
   return isDiskFault(error) ? diskFailed(message) : dataRefused(message)
 }
 
-/** Returns null for a wrong or inaccessible path, whose cause `openBackup` reports. Throws NodeError. */
+/**
+ * Stats a backup's path. Returns null if it is wrong or inaccessible, which `openBackup` reports
+ * later. Throws NodeError if the disk fails.
+ */
 export function statOfSource(path: string): Stats | null {
   try {
     return statSync(path)

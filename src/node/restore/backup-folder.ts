@@ -25,7 +25,7 @@ export function isFolder(path: string): boolean {
   return statOfSource(path)?.isDirectory() === true
 }
 
-/** Returns a file's path as it is, and for a folder its newest backup. Throws NodeError. */
+/** Returns the newest backup in `path` if that is a folder, or else `path`. Throws NodeError. */
 export function backupAt(path: string): string {
   if (!isFolder(path)) return path
   const newest = backupsIn(path).at(-1)
@@ -36,7 +36,10 @@ export function backupAt(path: string): string {
   return join(path, newest)
 }
 
-/** Returns the new file. Verifies it before deleting older backups. Throws NodeError. */
+/**
+ * Saves a backup in the folder, and returns its path. Verifies the new backup before it deletes
+ * older ones. Throws NodeError.
+ */
 export async function saveInFolder(
   folder: string,
   source: string,
@@ -52,9 +55,10 @@ export async function saveInFolder(
   })
   for (const name of older.toReversed().slice(keep - 1)) {
     const file = join(folder, name)
-    // A cluster that was set up empty by mistake must not push out the backups of the lost one.
+    // Keep a backup that is ahead of the new one. Otherwise a cluster that was bootstrapped empty
+    // by mistake would push out the lost cluster's backups.
     const reason = reasonToKeep(file, position)
-    // Another run may have deleted it meanwhile.
+    // Do not warn about a backup that a concurrent run has deleted.
     if (reason === null || !pathExists(file)) inFolder(folder, () => unlinkIfExists(file))
     else warn(`${reason}; it stays until you delete it`)
   }
@@ -70,7 +74,7 @@ export function reasonToKeep(file: string, newPosition: number): string | null {
   }
 }
 
-/** Reads all of a backup. Returns the store's revision, or the index of another machine. */
+/** Verifies a whole backup. Returns the store's revision, or a custom state machine's log index. */
 export function verifiedPosition(path: string): number {
   const { file, isOfStore, close } = openBackup(path, { skipHashCheck: false, sumNeeded: true })
   try {
@@ -84,7 +88,10 @@ export function verifiedPosition(path: string): number {
   }
 }
 
-/** Returns a name that sorts last even if a clock is wrong, since a restore takes the last. */
+/**
+ * Returns a name for a new backup. It sorts last even if a clock is wrong, since a restore takes
+ * the last name.
+ */
 export function nameAfter(newest: string | undefined, warn: SaveOptions['warn']): string {
   const now = Date.now()
   const last = newest === undefined ? 0 : timeOf(newest)
@@ -93,7 +100,7 @@ export function nameAfter(newest: string | undefined, warn: SaveOptions['warn'])
   return `quorate-${new Date(Math.max(now, last + 1)).toISOString().replaceAll(':', '')}.db`
 }
 
-/** Returns NaN if the name is not a backup's. */
+/** Returns the time in a backup's file name, or NaN for any other name. */
 function timeOf(name: string): number {
   return NAME.test(name) ? Date.parse(name.replace(NAME, '$1:$2:$3')) : Number.NaN
 }

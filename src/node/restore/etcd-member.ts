@@ -25,13 +25,16 @@ import { concernsMembers, type EtcdMember, membersOf } from './etcd-membership.j
 const DB = 'member/snap/db'
 const INSTEAD =
   'Take the directory of another member; or start etcd, run `quorate snapshot save FILE`, and restore that file (docs/backups.md)'
-/** The extra write makes etcd 3.4 record its applied index in its db file. */
+/**
+ * Advice for a db file that lags behind etcd's log. The extra write makes etcd 3.4 record its
+ * applied index in the db file.
+ */
 const LET_ETCD_EXECUTE =
   'Start etcd again, write or delete a key, stop all members with SIGTERM, and repeat this command'
 
 export interface EtcdData {
   readonly store: Store
-  /** By id. */
+  /** etcd's members, by member id. */
   readonly members: ReadonlyMap<string, EtcdMember>
   /** The alarms that were active in etcd. They are cleared in `store`. */
   readonly alarms: readonly Alarm[]
@@ -55,7 +58,7 @@ export function findEtcdDirectory(path: string): string {
   throw dataRefused(`there is no ${join(path, DB)}: ${hint}`)
 }
 
-/** Changes nothing in the directory. Throws NodeError. */
+/** Reads etcd's store, members and alarms. Changes nothing in the directory. Throws NodeError. */
 export async function readEtcdDirectory(
   dir: string,
   { walDir = join(dir, 'member/wal'), ...options }: ImportOptions & { readonly walDir?: string },

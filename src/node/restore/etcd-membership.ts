@@ -1,7 +1,7 @@
 /**
  * Finds the members of an etcd cluster as etcd does when it starts. Before 3.6 they are in the v2
- * store of the newest `.snap` file, and the bucket `members` is wrong after a restore or a change.
- * From 3.6 on the bucket counts. The later entries of the log are applied to either.
+ * store of the newest `.snap` file, since the db bucket `members` is wrong after a restore or a
+ * change. From 3.6 on, that bucket is authoritative. Later log entries are applied in both cases.
  */
 import { z } from 'zod'
 import { crc32c } from '../../base/crc32c.js'
@@ -43,7 +43,7 @@ const V2_CLUSTER = z.object({
 const V2_STORE = z.object({ Root: folder(z.object({ 0: folder(V2_CLUSTER) })) })
 
 export interface EtcdMember {
-  /** Empty if it was added and has never started. */
+  /** The member's name. Empty if the member was added and has never started. */
   readonly name: string
   readonly peerURLs: readonly string[]
   readonly isLearner: boolean
@@ -88,7 +88,7 @@ export function membersOf(sources: Sources): ReadonlyMap<string, EtcdMember> {
   return state.members
 }
 
-/** Returns null for etcd before 3.6. */
+/** Reads the members from the db file's bucket. Returns null for etcd before 3.6. */
 function ofBucket({ db, appliedIndex, log }: Sources): Membership | null {
   const texts = (bucket: string) =>
     new Map([...db.entries(bucket)].map(({ key, value }) => [latin1Decode(key), utf8Decode(value)]))
@@ -97,12 +97,16 @@ function ofBucket({ db, appliedIndex, log }: Sources): Membership | null {
     [...texts(BUCKETS.members)].map(([id, text]) => [id, parse(MEMBER, text)]),
   )
   const removed = new Set(texts(BUCKETS.membersRemoved).keys())
-  // An older etcd has restored this file, and has not written its own version into it yet.
+  // The bucket does not list this member, so an older etcd has restored the file and has not
+  // written its own version into it yet.
   if (!members.has(log.memberId) && !removed.has(log.memberId)) return null
   return { index: appliedIndex, members, removed, hasLearnersFlag: true }
 }
 
-/** Like etcd, skips files that are damaged or that the log does not name. */
+/**
+ * Reads the members from the newest `.snap` file. Like etcd, skips files that are corrupted or that
+ * the log does not name.
+ */
 function ofSnapshot({ log, snap }: Sources): Membership {
   const hex = (number: number) => number.toString(16).padStart(16, '0')
   for (const { term, index } of log.snapshots.toReversed()) {
@@ -128,7 +132,10 @@ function ofSnapshot({ log, snap }: Sources): Membership {
   throw new BackupError('its members are unknown: the newest .snap file is missing or damaged')
 }
 
-/** The log also has the changes that etcd's `ValidateConfigurationChange` has rejected. */
+/**
+ * Applies a membership change, unless etcd's `ValidateConfigurationChange` would reject it. The log
+ * contains rejected changes too.
+ */
 function applyChange({ members, removed, hasLearnersFlag }: Membership, entry: EtcdEntry): void {
   const change = message(entry.change)
   const type = Number(change.number(2))
@@ -152,7 +159,10 @@ function applyChange({ members, removed, hasLearnersFlag }: Membership, entry: E
   }
 }
 
-/** A member publishes its name at each start: before etcd 3.6, with a request of the v2 API. */
+/**
+ * Returns the member name that a log entry publishes, or null. A member publishes its name at each
+ * startup; before etcd 3.6 it uses a request of the v2 API.
+ */
 function publishedBy({ request }: EtcdEntry): { id: string; name: string } | null {
   const fields = fieldsOf(request)
   if (fields?.messages.includes(SET_ATTRIBUTES)) {

@@ -21,7 +21,10 @@ export interface FirstBatch {
   readonly about: BatchInfo
 }
 
-/** `time` is where Raft's agreed time continues. PBFT's time follows the clocks. */
+/**
+ * Builds the first records of a restored member's log. Raft's agreed time continues from `time`,
+ * while PBFT's follows the clocks.
+ */
 export function firstBatch(
   { nodeId, protocol }: Owner,
   configuration: Configuration,
@@ -45,13 +48,13 @@ export function firstBatch(
   }
   const { recover, bootstrap, encodeRecords } = protocols.pbft
   const installed = { ...snapshot, term: FIRST_VIEW }
-  // No entry led to this state. All replicas need the same history digest.
+  // All replicas need the same history digest. No entries led to this state, so use the snapshot's.
   const history = file.digest
   const records = [
     bootstrap(members),
     { type: 'SnapshotInstalled', snapshot: installed, history } as const,
   ]
-  // PBFT's shape does not depend on the records.
+  // Recover from an empty log: PBFT's log metadata (`shape`) does not depend on the records.
   const options = { ...PBFT_OPTIONS, clusterId: '', crypto: NO_CRYPTO }
   const coreOf = () => recover([], self, options).core
   return batchOf(records, { encodeRecords, coreOf, index: file.index })

@@ -23,16 +23,16 @@ import { namesIn, pathExists } from '../host/small-file.js'
 
 export interface Salvaged extends Losses {
   readonly store: SalvagedStore
-  /** The last entry that it includes. */
+  /** The index of the last log entry that the salvaged store includes. */
   readonly index: number
 }
 
-/** Error codes of a lost file. Others, such as missing permissions, are for the operator. */
+/** The error codes that mean a file is lost. Others, such as missing permissions, are thrown. */
 const LOST: ReadonlySet<unknown> = new Set(['ENOENT', 'EIO'])
 
 /**
- * Tries each snapshot in the folder with the log after it, and the log alone. Returns the newest
- * state with keys, and of those the most complete. Null if there is none.
+ * Tries each snapshot in the folder with the log after it, and also the log alone. Returns the
+ * newest state that has any keys, preferring the most complete one. Returns null if there is none.
  */
 export function salvage(folder: string, records: readonly WalRecord[]): Salvaged | null {
   const indices = namesIn(folder).flatMap((name) => snapshotIndex(name) ?? [])
@@ -52,7 +52,10 @@ export function isWhole({ lost, uncertain }: Losses): boolean {
   return lost.length + uncertain.length === 0
 }
 
-/** Returns the entries up to the first missing one. A single node would commit them all. */
+/**
+ * Returns the log entries after `index`, up to the first missing entry. Includes uncommitted
+ * entries, as a single node would commit them all.
+ */
 function entriesAfter(index: number, records: readonly WalRecord[]): readonly Entry[] {
   const self = { id: '', seed: 1, incarnation: 1 }
   try {
@@ -81,7 +84,10 @@ function salvageFrom(folder: string, index: number, entries: readonly Entry[]): 
   return { store, index: machine.appliedIndex, ...store.losses() }
 }
 
-/** Ignores a file's header and table, since the content and each page have their own checksums. */
+/**
+ * Loads a snapshot into `machine`. Ignores the file's header and checksum table, since the content
+ * and each page have their own checksums.
+ */
 function restore(machine: SessionMachine, folder: string, index: number): void {
   const rest = readFileSync(join(folder, snapshotName(index))).subarray(SNAPSHOT_HEADER_BYTES)
   const content = rest.subarray(0, rest.length - 4 * Math.ceil(rest.length / (PIECE_BYTES + 4)))

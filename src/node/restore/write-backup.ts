@@ -13,8 +13,8 @@ const SUM_BYTES = 32
 export type Pieces = AsyncIterable<Uint8Array> | Iterable<Uint8Array>
 
 /**
- * Renames the file into place once it is complete and synced, and keeps any older one until then.
- * `verify` gets the complete file before the rename, and throws to reject it.
+ * Writes a backup to `path`, and replaces any older file only once the new one is complete and
+ * synced. `verify` gets the complete file before that, and throws to reject it.
  */
 export async function writeBackup(
   path: string,
@@ -22,7 +22,7 @@ export async function writeBackup(
   pieces: Pieces,
   verify?: (part: string) => void,
 ): Promise<void> {
-  // Two writers would mix their bytes in one file.
+  // Reject a second writer, which would mix its bytes into the same temporary file.
   if (writing.has(path)) throw new NodeError(USAGE, `${path} is already being written`)
   writing.add(path)
   await writeWhole(path, checked(pieces, source), verify).finally(() => writing.delete(path))
@@ -30,7 +30,7 @@ export async function writeBackup(
 
 const writing = new Set<string>()
 
-/** As `writeBackup`, for any content. */
+/** Writes any content to a temporary file, syncs it, and renames it to `path`. */
 export async function writeWhole(
   path: string,
   pieces: Pieces,
@@ -52,7 +52,7 @@ export async function writeWhole(
   await onFile(path, () => syncDirectory(dirname(path)))
 }
 
-/** Yields the backup of a store that no node runs, and then its checksum. */
+/** Yields a backup of an offline store in chunks, followed by its checksum. */
 export function* backupOf(
   store: ExportedStore,
   clusterId: string,
@@ -67,7 +67,7 @@ export function* backupOf(
   yield hash.digest()
 }
 
-/** Yields the pieces, and throws NodeError unless the last is the checksum of the others. */
+/** Passes a backup's chunks on. Throws NodeError unless the last chunk is the others' checksum. */
 export async function* checked(pieces: Pieces, source: string): AsyncGenerator<Uint8Array> {
   const hash = createHash('sha256')
   let last: Uint8Array = new Uint8Array(0)

@@ -7,7 +7,7 @@ interface Given {
   readonly bootstrap?: boolean | undefined
 }
 
-/** Throws NodeError. */
+/** Validates the auto-join settings, and adds them to the configuration. Throws NodeError. */
 export function withAutoJoin(config: NodeConfig, { autoJoin, bootstrap }: Given): NodeConfig {
   if (autoJoin !== true) {
     if (bootstrap === true) throw new NodeError(USAGE, '--bootstrap: it needs --auto-join')

@@ -44,7 +44,10 @@ export function timingOf({ timing }: RawSettings, caller: Caller): Timing {
   return { electionTimeoutMs, heartbeatMs, tickMs }
 }
 
-/** As in etcd, 0 means the default for the values with `||`, and a negative quota means none. */
+/**
+ * Validates the limits, and fills in defaults. As in etcd, 0 selects the default for some of them,
+ * and a negative quota means no quota.
+ */
 export function limitsOf(asked: RawSettings, caller: Caller): NodeLimits {
   const limits = withDefaults(DEFAULT_LIMITS, asked.limits)
   const { requestBytesMax, recorderBytes = 0, quotaBytes } = limits
@@ -56,7 +59,7 @@ export function limitsOf(asked: RawSettings, caller: Caller): NodeLimits {
     throw refusal(
       `--recorder-bytes: expected 0, or a number of bytes from ${RECORDER_BYTES_MIN} to ${RECORDER_BYTES_MAX}, got ${recorderBytes}`,
     )
-  // Fewer entries are kept than a snapshot covers, otherwise none could be dropped.
+  // Keep fewer entries than lie between two snapshots, or a snapshot could drop none.
   const keepEntriesMax = Math.ceil(limits.snapshotEntries / 2)
   return {
     ...limits,
@@ -82,8 +85,8 @@ function isRecorderSize(bytes: number): boolean {
 }
 
 /**
- * Rejects a bare number instead of guessing whether it means hours, ms or revisions. History that
- * is compacted after a wrong guess is lost.
+ * Validates the compaction retention. Rejects a bare number instead of guessing whether it means
+ * hours, ms or revisions, because a wrong guess would compact history away.
  */
 function retentionOf(given: Retention | null, caller: Caller): Retention | null {
   if (!given) return null

@@ -18,7 +18,7 @@ export interface BucketLocation {
   /** The `s3://` URL without its query parameters. */
   readonly url: string
   readonly bucket: string
-  /** Without a slash at either end. */
+  /** The key prefix, without a slash at either end. */
   readonly prefix: string
   readonly region: string
   /** The bucket's HTTP URL. An object's URL appends a slash and its key. */
@@ -42,7 +42,10 @@ export function absolute(text: string): string {
   return isUrl(text) ? text : resolve(text)
 }
 
-/** `what` names the setting. Throws NodeError, which never repeats a password in the URL. */
+/**
+ * Parses a directory or bucket location. `what` names the setting in errors. Throws NodeError,
+ * which never repeats a password from the URL.
+ */
 export function locationOf(text: string, what: string, env: Environment = process.env): Location {
   const refusal = (why: string) => new NodeError(USAGE, `${what}: ${why}`)
   if (/^file:\/\/\//i.test(text)) return { type: 'Folder', url: resolve(fileURLToPath(text)) }

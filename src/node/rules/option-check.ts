@@ -10,8 +10,8 @@ interface Range {
 }
 
 /**
- * The valid values: an integer range, a set of strings, or a type. A nonzero number outside the
- * flag's narrower range `ofFlag` only causes a warning.
+ * An option's valid values: an integer range, a set of strings, or a type. `ofFlag` is the narrower
+ * range of the corresponding flag. A nonzero value outside `ofFlag` only causes a warning.
  */
 export type Accepted =
   | (Range & { readonly ofFlag?: Range })
@@ -34,7 +34,7 @@ const CHECKED: readonly Omit<ServeOption, 'flag'>[] = [
 
 const KNOWN: readonly string[] = [
   ...CHECKED.map(({ option }) => option),
-  // These have no flag.
+  // The options that have no corresponding flag.
   ...['machine', 'log', 'forward', 'signal', 'tls.plaintext', 'pbft.frontDoorKeyFile'],
   'archive.credentials',
   ...Object.keys(DEFAULT_TIMING).map((field) => `timing.${field}`),
@@ -54,7 +54,7 @@ export function warnProgram(log: Log | undefined, text: string): void {
   else log.warn({}, text)
 }
 
-/** Returns warnings. Throws NodeError for an invalid value. */
+/** Checks the options of `createNode`. Returns warnings, or throws NodeError for a bad value. */
 export function checkOptions(options: object): string[] {
   const warnings: string[] = []
   for (const [option, value] of flattened(options)) {
@@ -82,7 +82,10 @@ function flattened(options: object): [string, unknown][] {
   })
 }
 
-/** Suggests a similar option in another section, or the option for a flag of this name. */
+/**
+ * Returns the warning for an unknown option. It suggests an option of the same name in another
+ * section, or the option that corresponds to a flag of that name.
+ */
 function unknown(option: string): string {
   const letters = (name: string) => name.replace(/^.*\.|[-_]|Ms$/g, '').toLowerCase()
   const meant =

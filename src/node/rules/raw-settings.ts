@@ -43,7 +43,7 @@ interface Optional
   /** The addresses that this node announces to its peers, besides its entry in `initialCluster`. */
   readonly advertisePeers: NodeConfig['listenPeers']
   readonly clusterState: 'new' | 'existing'
-  /** Read only if the node joins. Later startups do not need it, so its file may be deleted. */
+  /** The join token. It is read only for a join, so its file may be deleted afterwards. */
   readonly joinToken: { readonly from: string; read(): string }
   readonly forceNewCluster: boolean
   readonly autoJoin: boolean
@@ -61,7 +61,10 @@ interface Optional
   readonly http: Given<HttpCallers>
 }
 
-/** The source of the settings. Errors name flags, which `createNode` replaces by options. */
+/**
+ * Whether the settings come from `serve` or `createNode`, and where warnings go. Errors name flags,
+ * which `createNode` replaces by option names.
+ */
 export interface Caller {
   /** True for `createNode`, false for `serve`. */
   readonly isProgram: boolean

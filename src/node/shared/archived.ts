@@ -4,7 +4,7 @@ import { STATUS } from '../../client/methods.js'
 import type { ArchiveCheck } from '../../tables/store/opener.js'
 import type { Node } from '../node.js'
 
-/** Call the check after the node has closed. */
+/** Returns the archive check for the node's own process. Run it after the node has closed. */
 export function ownArchiveCheck({ data, life }: Node): ArchiveCheck {
   return async (revision) => {
     const drained = data.archiver?.lastDrain
@@ -21,7 +21,8 @@ export function holderArchiveCheck({ holder, clientOptions }: DirectoryConnectio
       .unary(STATUS, {}, { timeoutMs })
       .finally(() => channel.close())
     if (archive === undefined) return `${holder.name} runs the node without an archive`
-    // Until its first upload, a node that undoes writes reports the revision of the undone history.
+    // Accept the reported revision only once it has changed or nothing is pending. After a
+    // rollback, the node reports the undone history's revision until its first upload.
     firstSeen ||= archive.revision
     const isCurrent = archive.behindMs === 0 || archive.revision !== firstSeen
     return isCurrent && archive.revision >= revision

@@ -5,9 +5,12 @@
 import type { Query } from '../../tables/store/direct.js'
 import type { BatchResponse, ReadBatch } from '../../tables/store/holder-store.js'
 
-/** Published by the lock holder. Increase it for any format change, since releases can mix. */
+/**
+ * The format version that the directory's lock holder publishes. Increase it for any format change,
+ * since processes of different releases can share a directory.
+ */
 export const BATCH_FORMAT = 1
-/** The first byte of each message. It distinguishes them from the HTTP/2 preface. */
+/** The first byte of each read batch, which distinguishes it from the HTTP/2 preface. */
 export const FIRST_BYTE = 0
 const HEAD_BYTES = 5
 
@@ -27,7 +30,7 @@ export function encodeBatch(id: number, batch: ReadBatch): Buffer {
   )
 }
 
-/** Throws if the message is malformed. */
+/** Decodes a batch of reads. Throws if the message is malformed. */
 export function decodeBatch(message: Buffer): { id: number; batch: ReadBatch } {
   const [id, prefix, revision, isStale, revisionMin, timeoutMs, queries] = JSON.parse(
     message.toString(),
@@ -55,7 +58,7 @@ export function encodeAnswer(id: number, answer: BatchResponse | null): Buffer {
   return framed(`${JSON.stringify([id, answer.revision, answer.isConfirmed, results])}\n${texts}`)
 }
 
-/** Throws if the message is malformed. */
+/** Decodes the response to a batch of reads. Throws if the message is malformed. */
 export function decodeAnswer(message: Buffer): { id: number; answer: BatchResponse | null } {
   const whole = message.toString()
   let end = whole.indexOf('\n') + 1

@@ -1,4 +1,7 @@
-/** Reads the lock holder's store for another process's tables, with the rules of local reads. */
+/**
+ * Serves batches of reads to the tables of other processes that share this node's directory. The
+ * reads follow the same rules as local ones.
+ */
 import { FORMAT } from '../../tables/format/paths.js'
 import { Budget } from '../../tables/store/budget.js'
 import { DirectReader } from '../../tables/store/direct.js'
@@ -9,7 +12,10 @@ import { type Entry, SCRATCH_BYTES } from '../../tables/store/store.js'
 import { NodeStore } from '../embedded/node-store.js'
 import type { Node } from '../node.js'
 
-/** A response is encoded in one go. Larger reads fall back to gRPC, which encodes in steps. */
+/**
+ * The size limit of a batch's response, which is encoded without yielding. Larger reads fall back
+ * to gRPC, which encodes in steps.
+ */
 const RESULT_BYTES_MAX = 2 * 1024 * 1024
 const SLICE_MS = 4
 
@@ -41,7 +47,7 @@ export class BatchReader implements HolderStore {
       if (isConfirmed && !(await own.confirm(batch.timeoutMs))) return null
     }
     const applied = own.applied()
-    // After a take-over, the new holder may not yet have applied what the previous one served.
+    // A process that has just taken over the node may not have applied what its predecessor served.
     if (applied === null || applied.revision < revision) return null
     const reader = revision === 0 ? applied : applied.at(revision)
     const direct = new DirectReader({ prefix, scratch: this.#scratch }, own, reader, this.#slices)

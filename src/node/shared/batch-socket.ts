@@ -13,9 +13,15 @@ export const BATCHES_MAX = 16
 const BATCH_BYTES_MAX = 256 * 1024
 const ANSWER_BYTES_MAX = 4 * 1024 * 1024
 
-/** Returns a proxy for the holder's store. Its reads do not keep the process alive. */
+/**
+ * Returns a proxy for the store of the process that runs the node. Its reads do not keep this
+ * process alive.
+ */
 export function holderStoreOn(socket: Duplex): HolderStore {
-  /** Batches stay here after a timeout, or those for a frozen holder would pile up unbounded. */
+  /**
+   * The batches in flight. They stay here after a timeout, so that BATCHES_MAX also bounds the
+   * batches sent to a frozen process.
+   */
   const open = new Map<number, (answer: BatchResponse | null) => void>()
   let lastId = 0
   socket.once('close', () => {
@@ -45,7 +51,7 @@ export interface BatchService {
   onError(error: unknown): void
 }
 
-/** `first` has the bytes that were already read from the socket. */
+/** Serves read batches on the socket. `first` has the bytes that were already read from it. */
 export function serveBatches(socket: Duplex, first: Buffer, service: BatchService): void {
   const { store, unread, onError } = service
   let open = 0

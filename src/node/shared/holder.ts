@@ -23,20 +23,23 @@ import type { RunningNode } from '../start-node.js'
 import { digestsOf } from './options.js'
 import { serveDirectory } from './socket.js'
 
-/** Bounds a take-over: the next holder replays up to twice this many bytes while writes wait. */
+/**
+ * The bytes of log between checkpoints. This bounds a failover between processes: the next process
+ * replays up to twice as much while writes wait.
+ */
 const CHECKPOINT_BYTES = 256 * 1024
-/** Segments are small, because the next holder also reads and verifies all of them. */
+/** Log segments are small, because the next process to run the node reads and verifies them all. */
 const SEGMENT_BYTES = 4 * 1024 * 1024
-/** A single node keeps entries only to recover from a corrupted last checkpoint. */
+/** The log entries that a single node keeps, only to recover from a corrupted last checkpoint. */
 const LONE_KEEP_ENTRIES = 1_000
 /** Below these limits, replaying the log is faster than writing a final checkpoint. */
 const WORTH_A_CHECKPOINT = { entries: 16, bytes: 16 * 1024 }
-/** PM2 kills a process 1.6 s after its signal. */
+/** The time limit for the checkpoint at shutdown. PM2 kills a process 1.6 s after its signal. */
 const LAST_CHECKPOINT_MS_MAX = 1_000
 const MEMBERS_MS_MAX = 500
 const IN_PLACE_MS = 500
 const LOOK_MS = 5
-/** The prefix of the published `obstacle` while the node waits for its cluster. */
+/** The prefix of the reason that other processes see while the node waits for its cluster. */
 export const WAITS = 'its node is '
 
 /** Starts the node, and releases the lock when it stops. Throws NodeError or the abort reason. */
@@ -44,14 +47,14 @@ export async function hold(
   options: NodeOptions | SoleNodeOptions,
   lock: DirectoryLock,
   { signal, waitsFor }: ConnectAttempt,
-  /** Set for a command that borrows the directory (borrow.ts). */
+  /** Configuration overrides, set only if a CLI command runs the node (borrow.ts). */
   borrowed?: Partial<NodeConfig>,
 ): Promise<Connection & { readonly node: RunningNode }> {
   const starts = `this process starts the node of ${options.dataDir}`
   waitsFor(starts)
   const mark = borrowed && { isBorrowed: true as const }
   let requireInPlace = (): void => {}
-  // If the directory was removed, report that, whichever file's write failed first.
+  // If the directory was removed, report that instead of whichever write happened to fail first.
   const causeOf = (error: unknown): unknown => (lock.isInPlace ? error : removed(lock.path))
   const kept = isSole(options) ? { keepEntries: LONE_KEEP_ENTRIES } : {}
   const limits = { segmentBytes: SEGMENT_BYTES, ...kept, ...options.limits }
@@ -71,7 +74,8 @@ export async function hold(
     await lock.release()
     throw cause
   })
-  // The open files of a removed directory still accept writes, which a restart would not find.
+  // Stop the node if its directory is removed. Open files would still accept writes, which a
+  // restart would not find.
   requireInPlace = () => void (lock.isInPlace || node.life.fail(removed(lock.path)))
   const looks = setInterval(requireInPlace, IN_PLACE_MS).unref()
   node.life.atEnd('replica', () => clearInterval(looks))
@@ -99,14 +103,17 @@ export function removed(path: string): NodeError {
   )
 }
 
-/** Rejects if the node has failed, or was removed. */
+/** Resolves when the node has stopped. Rejects if it has failed or was removed from its cluster. */
 export async function endOf(node: RunningNode): Promise<void> {
   await node.closed
   const { refused } = node.dataDir.identity
   if (refused !== undefined) throw dataRefused(refused)
 }
 
-/** Writes a checkpoint while the node still serves, so that the next holder replays little. */
+/**
+ * Stops the node. Writes a checkpoint first, while it still serves, so that the next process to run
+ * the node replays little.
+ */
 export async function stop(node: RunningNode): Promise<void> {
   const { replica, data, protocol } = node
   const index = replica.appliedIndex()
@@ -123,8 +130,8 @@ export async function stop(node: RunningNode): Promise<void> {
 }
 
 /**
- * Waits until the node serves, or early clients would be rejected and back off. The wait is short
- * in a cluster, where a member may wait forever for its peers and must report that to clients.
+ * Waits until the node serves, or early clients would be rejected and back off. In a cluster the
+ * wait is short, because a member may wait forever for its peers, and must report that to clients.
  */
 async function untilServing({ config, status, closed }: RunningNode, signal: AbortSignal) {
   const limit = isAlone(config) ? [] : [sleep(MEMBERS_MS_MAX, null, { ref: false })]

@@ -1,7 +1,7 @@
 /** Compares the options with which several processes open one directory. */
 import { createHash } from 'node:crypto'
 
-/** Options that are specific to one process or one startup. */
+/** The options that may differ between processes, as they concern only one process or startup. */
 const UNCOMPARED = [
   ...['dataDir', 'log', 'signal', 'machine', 'forward', 'joinToken', 'clusterState', 'firstStart'],
   ...['bootstrap', 'forceNewCluster', 'restoreFrom', 'restoreBumpRevision'],

@@ -33,15 +33,19 @@ import { type BatchService, serveBatches } from './batch-socket.js'
 const LOOK_MS = 500
 /** Limit on unauthenticated connections. Exceeding it closes the oldest. */
 const UNPROVEN_MAX = 64
-/** Use the full length, because versions of Node pad shorter abstract names differently. */
+/**
+ * The length to which an abstract socket's name is padded. It is the maximum, because versions of
+ * Node pad shorter names differently.
+ */
 const ABSTRACT_NAME_BYTES = 107
 
-/** Fields that are added to every published offer. */
+/** Fields that this process always includes when it publishes its socket in the `lock` file. */
 type Mark = Pick<Offer, 'isBorrowed'>
 
 /**
- * Serves until the replica stops. If that fails, the node still runs, and publishes the reason for
- * the other processes. `options` has the digests to publish in the `Offer`.
+ * Serves the node on a local socket until the replica stops. If listening fails, the node still
+ * runs, and publishes the reason for the other processes. `options` has the digests of the node's
+ * options, which are published too.
  */
 export async function serveDirectory(
   node: Node,
@@ -65,7 +69,7 @@ class DirectorySocket {
   readonly #proven = new Set<Socket>()
   #address = ''
   #looks: NodeJS.Timeout | undefined
-  /** Created for the first client, since most nodes never have one. */
+  /** The gRPC server. It is created for the first client, since most nodes never have one. */
   #served: { readonly server: Server; readonly accept: PortOptions['onHttp2'] } | null = null
   #batches: BatchService | null = null
   #offered: OwnOffer = {}
@@ -95,7 +99,7 @@ class DirectorySocket {
     this.#isClosed = true
     clearInterval(this.#looks)
     for (const listener of this.#listeners) listener.close()
-    // Calls in flight can no longer complete.
+    // Close all connections at once, because calls in flight can no longer complete.
     for (const socket of [...this.#unproven, ...this.#proven]) socket.destroy()
     void this.#served?.server.close(0)
   }
@@ -174,7 +178,8 @@ class DirectorySocket {
         return void socket.destroy()
       this.#unproven.delete(socket)
       this.#proven.add(socket)
-      // Each client keeps one connection to notice this node's exit. It is idle, or carries reads.
+      // Wait for data before choosing a protocol. Each client keeps one connection to notice this
+      // node's exit, and that connection is idle or carries read batches.
       socket.off('data', onData).once('data', (first) => this.#serve(socket, first))
       socket.write(this.#secrets.answer)
     }
@@ -257,7 +262,10 @@ function withMetadata(route: Route, added: Readonly<Record<string, string>>): Ro
     : streaming(route.method, (stream, call) => route.handler(stream, extended(call)))
 }
 
-/** Returns an address outside the directory, whose path may be too long or forbid sockets. */
+/**
+ * Returns a socket address outside the data directory, whose path may be too long for a socket, or
+ * whose file system may not support one.
+ */
 function addressOf(dataDir: string): string {
   const name = `quorate-${newSecret()}`
   if (process.platform === 'linux') return `\0${name.padEnd(ABSTRACT_NAME_BYTES, '-')}`

@@ -26,12 +26,15 @@ import { raftOf } from '../protocols/raft.js'
 const CLUSTER_ID_BYTES = 8
 const CLOSE_MS_MAX = 60_000
 
-/** Hashes the copies' random shares, so that concurrent commands derive the same id. */
+/**
+ * Derives the id of a cluster made of copied directories. It hashes a random value from each
+ * directory, so that concurrent `quorate relocate copy` commands derive the same id.
+ */
 export function clusterIdOfCopies({ shares }: Relocation): string {
   return toHex(digest(utf8Encode(shares.toSorted().join())).subarray(0, CLUSTER_ID_BYTES))
 }
 
-/** Returns the id as etcd's API and its tools show it. */
+/** Returns the id of a cluster made of copied directories, as etcd's tools show it. */
 export function shownIdOfCopies(copied: Relocation): string {
   return BigInt(etcdIds(clusterIdOfCopies(copied), []).cluster).toString(16)
 }
@@ -54,7 +57,10 @@ export function readLogEnd(
   })
 }
 
-/** Writes the member list last, so that an interrupted call is redone. Throws NodeError. */
+/**
+ * Makes this copied data directory part of the new cluster. Writes the member list last, so that
+ * the next startup repeats an interrupted call. Throws NodeError.
+ */
 export function joinCopies(
   config: NodeConfig,
   copied: Relocation,
@@ -63,18 +69,20 @@ export function joinCopies(
 ): Promise<Remembered> {
   return withDirectory(config, disk, async (dataDir) => {
     const id = clusterIdOfCopies(copied)
-    // Forget the peers' recorded starts, or a peer's copy could be rejected as outdated.
+    // Delete the peers' startup records. Otherwise this node could reject a peer whose directory
+    // was copied earlier as outdated.
     const starts = dataDir.file(STARTS_FILE)
     if (await disk.exists(starts)) await onDisk(starts, () => disk.remove(starts))
     const before = dataDir.identity.newCluster
-    // `--force-new-cluster` must work only once, even if the copies' settings still contain it.
+    // Remember an earlier `--force-new-cluster`: the flag must take effect only once, even if the
+    // copied node's settings still contain it.
     const isCopy = before === undefined || before.isCopy === true || undefined
     await dataDir.setNewCluster({ id, isComplete: true, isCopy, follows: copied.clusterId })
     const found = {
       nodeId: config.name,
       clusterId: id,
       etcdClusterId: etcdIds(id, []).cluster,
-      // Keep the token, because the member ids in the etcd API are derived from it.
+      // Keep the cluster token, because the member ids in the etcd API are derived from it.
       clusterToken: etcdMembers(config).token,
       initialToken: config.clusterToken,
       members: [...membersOfFlags(config)],
@@ -95,7 +103,7 @@ async function withDirectory<T>(
   try {
     const dataDir = await openDirectory(config, life, disk)
     const using = use(dataDir, life)
-    // `life` closes early only if the disk fails.
+    // Race with `life.closed` to surface a disk failure, the only reason for an early shutdown.
     return await Promise.race([using, life.closed.then(() => using)])
   } finally {
     await life.close()

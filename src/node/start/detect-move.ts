@@ -92,7 +92,7 @@ export async function detectMove(
   const mayHaveMoved = config.remembered !== undefined && config.listenPeers.length > 0
   const asks = moves.whyCopy !== '' || (mayHaveMoved && isListedElsewhere)
   const identity = asks ? await readIdentity(disk, config.dataDir) : null
-  // A directory that is marked as refused reports that later, when it is opened.
+  // Skip the detection for a directory that is marked as unusable: opening it reports the error.
   if (self === undefined || identity === null || identity.refused !== undefined)
     return { ...config, moves, listed }
   const { uid, starts } = identity
@@ -122,7 +122,7 @@ class MoveDetector {
   readonly #access: LocateAccess
   #moves: Moves
   #lock: Lock | null = null
-  /** Null until the peers have been asked once. */
+  /** The result of the latest round of probes. Null until the first round has finished. */
   #verdict: MoveVerdict | null = null
   #wasCalled = false
   #isSettled = false
@@ -178,7 +178,7 @@ class MoveDetector {
     if (whyCopy !== '') return { type: 'Copy', why: whyCopy }
     const wasCalled = this.#wasCalled
     const atOwn = await probeOwnAddress(process, recorded, this.#access)
-    // A single-node cluster has no peers to disturb, so even a copy may start.
+    // A single-node cluster has no peers to disturb, so it may start even on a copied directory.
     if (recorded.length === 1) {
       const isHere = async () =>
         (await probeSeeker(process, listed, this.#access)) === Sighting.SEEKER
@@ -194,7 +194,7 @@ class MoveDetector {
   async #act(verdict: MoveVerdict): Promise<void> {
     if (this.#isSettled) return
     if (verdict.type === 'Start') return await this.#settle(verdict.moves, {})
-    // Persist the verdict, or the copy would pass for a moved member while its original is down.
+    // Persist that this is a copy, or it would pass for a moved member once the original is down.
     if (verdict.type === 'Copy' && this.#moves.whyCopy === '')
       await this.#save({ whyCopy: verdict.why })
     this.#verdict = verdict
@@ -257,7 +257,7 @@ class MoveDetector {
       streaming(peer.exchange, (stream) =>
         stream.onMessage(({ content }) => {
           const hello = content?.$case === 'hello' ? content.value : null
-          // Members connect only to addresses that they know, so this address is already valid.
+          // A handshake from another member shows that the cluster already knows this address.
           if (hello?.clusterId === clusterId && hello.targetNodeId === self.id)
             this.#wasCalled ||= hello.nodeId !== self.id
           stream.fail(unavailable(`${self.name} waits at another address`))
@@ -296,7 +296,7 @@ class MoveDetector {
     }
   }
 
-  /** Returns why a move cannot be declared yet, or ''. */
+  /** Returns why the operator cannot yet declare that this member has moved, or ''. */
   #whyUnsure(): string {
     const verdict = this.#verdict
     if (verdict === null) return 'it is asking its peers'
@@ -306,7 +306,8 @@ class MoveDetector {
   async #prepare(): Promise<PreparedCopy> {
     const { host, log } = this.#parts
     if (this.#isSettled) throw unavailable('it is starting')
-    // A share that is already used belongs to the cluster that was copied, so create a new one.
+    // Create this directory's random contribution to the new cluster id. A value that was already
+    // used belongs to the cluster that was copied, so replace it.
     if (this.#moves.share === '' || this.#moves.copied !== null) {
       const share = randomBytes(SHARE_BYTES).toString('hex')
       await this.#save({ share, copied: null, follows: '' })
@@ -340,7 +341,7 @@ class MoveDetector {
   }
 }
 
-/** Rejects on abort, because a round of probes can outlast the node's shutdown timeout. */
+/** Waits for `work`, but rejects on abort: probing can outlast the node's shutdown timeout. */
 async function untilAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   signal?.throwIfAborted()
   let abort = (): void => {}

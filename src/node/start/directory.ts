@@ -11,7 +11,7 @@ import { onDisk } from '../host/small-file.js'
 
 /**
  * Moves a node's files into `former-UID`. The directory itself stays, as it may be a mount point.
- * The files that identify the others move last, so that an interrupted move is resumed.
+ * The restore marker and the identity file move last, so that an interrupted move is resumed.
  */
 export function moveAside(dataDir: string, uid: string, disk: Disk, log: Log): Promise<void> {
   return onDisk(dataDir, async () => {
@@ -25,7 +25,10 @@ export function moveAside(dataDir: string, uid: string, disk: Disk, log: Log): P
   })
 }
 
-/** Binds the directory to the admitted member. The second write commits. Throws NodeError. */
+/**
+ * Binds the data directory to the member that the leader has admitted. The binding takes effect
+ * only with the second write, of the member list. Throws NodeError.
+ */
 export async function bindTo(
   dataDir: string,
   uid: string,

@@ -38,7 +38,7 @@ export async function forceNewCluster(
 ): Promise<Remembered | null> {
   const life = new Life(SILENT, 2 * CLOSE_MS_MAX)
   try {
-    // `life` closes early only if the disk fails.
+    // Race with `life.closed` to surface a disk failure, the only reason for an early shutdown.
     return await Promise.race([beginAlone(config, log, life, disk), life.closed.then(() => null)])
   } finally {
     await life.close()
@@ -66,7 +66,8 @@ async function beginAlone(
   const graceMs = () => CLOSE_MS_MAX
   const storage = await openFiles({ config, consensus, dataDir, log, life, graceMs })
   const self = await memberIn(storage, config, log)
-  // Resume an interrupted attempt with the same id. Appending the entry again is harmless.
+  // An interrupted attempt is resumed with the same cluster id. Appending the membership entry a
+  // second time is harmless.
   const newCluster: NewCluster = before ?? {
     id: randomBytes(CLUSTER_ID_BYTES).toString('hex'),
     isComplete: false,
@@ -77,7 +78,7 @@ async function beginAlone(
   const found = rememberedOf(config, self, newCluster)
   if (!(await writeMembers(path, found, disk)))
     throw dataRefused(`${path}: no space left on the disk`)
-  // Clear any mark as a copy, since a copy may start its own cluster.
+  // Clear the record that the directory is a copy or has moved: a copy may start its own cluster.
   if (await disk.exists(dataDir.file(MOVES_FILE))) await writeMoves(path, NO_MOVES, disk)
   await dataDir.setNewCluster({ ...newCluster, isComplete: true })
   log.warn(
@@ -137,7 +138,7 @@ function rememberedOf(config: NodeConfig, { id, details }: Member, { id: cluster
     nodeId: id,
     clusterId,
     etcdClusterId: etcdIds(clusterId, []).cluster,
-    // Keep the token, because the member ids in the etcd API are derived from it.
+    // Keep the cluster token, because the member ids in the etcd API are derived from it.
     clusterToken: etcdMembers(config).token,
     initialToken: config.clusterToken,
     members: [{ id, name, peerUrls: [...peerUrls], isLearner: false, hasJoined: true }],

@@ -17,12 +17,13 @@ import { waitsToJoin } from '../status/member-problems.js'
 import { Permit } from './permit.js'
 
 /**
- * Within this time, every member of an existing cluster reconnects to a lost member's address. The
- * slowest case is a power loss, where the old connection ends only after a ping times out.
+ * How long a node without data listens before it may bootstrap. Within this time, every member of
+ * an existing cluster reconnects to the node's address. The slowest case is a power loss, where the
+ * old connection ends only after a ping times out.
  */
 const LISTEN_MS = PEER_CHANNEL.keepaliveMs + PEER_CHANNEL.keepaliveTimeoutMs + 1_000
 
-/** First-hand evidence that a cluster exists. */
+/** Evidence that a cluster exists, from this node's data directory or from an incoming call. */
 export interface Evidence {
   readonly clusterId: string
   readonly text: string
@@ -32,7 +33,7 @@ export interface Evidence {
 
 export class PreJoinServer {
   why = 'waiting to join: asking the peers'
-  /** The advice that `quorate status` shows. By default, it is to start the other members. */
+  /** The advice that `quorate status` shows. Default: start the other members. */
   next: string | undefined
   evidence: Evidence | null
   readonly permit: Permit
@@ -52,7 +53,7 @@ export class PreJoinServer {
     return performance.now() >= this.#listensUntil
   }
 
-  /** Throws NodeError. */
+  /** Opens the ports. Throws NodeError. */
   async open(tls: NodeTls, host: Host, log: Log): Promise<void> {
     const why = () => this.why
     const problem = () => waitsToJoin(this.#config.name, this.why, this.next)
@@ -91,8 +92,9 @@ export class PreJoinServer {
   }
 
   /**
-   * Members missing from the settings cannot be polled, but they connect to this node. Their Hello
-   * needs no authentication, because it can only prevent a bootstrap:
+   * Treats a handshake from a member that is missing from the settings as evidence of a cluster.
+   * Such a member cannot be polled. The handshake needs no authentication, because it can only
+   * prevent a bootstrap. Without this check:
    * 1. A bootstraps alone. B and C join, and nobody updates the settings of A.
    * 2. A loses its disk. It has no peer to poll, and would bootstrap an empty cluster.
    */

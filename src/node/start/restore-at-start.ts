@@ -25,7 +25,7 @@ import type { StartPlan } from '../start-plan.js'
 import { restoreMember } from './restore-member.js'
 import { setUnusedStoreAside } from './unused-store.js'
 
-/** Throws NodeError. */
+/** Restores the backup or archive into the data directory. Throws NodeError. */
 export async function restoreAtStart(
   { from, followsFailedStart, followsUnusedStore }: Extract<StartPlan, { type: 'Restore' }>,
   config: NodeConfig,
@@ -46,7 +46,8 @@ export async function restoreAtStart(
   const warn = (text: string) => warnProgram(log === SILENT ? undefined : log, text)
   const isPlain = from.isOwnArchive !== true && !isArchived(from.path)
   const path = isPlain ? backupAt(from.path) : from.path
-  // Use the host's disk: the caller may hold the directory's lock, which only that host knows.
+  // Move old files aside through `host.disk`: the caller may already hold the directory's lock, and
+  // only that host knows it.
   const setAside = async (): Promise<void> => {
     if (followsFailedStart) await setFailedStartAside(dataDir, host.disk)
     if (!followsUnusedStore) return
@@ -82,7 +83,7 @@ export async function restoreFirstMember(
     warn: (text) => log.warn({}, text),
   })
   if (state !== null) return log.info({ path }, 'restored a backup')
-  // The others are waiting to join this member, so restore an empty state.
+  // The archive is empty. Create an empty cluster, because the others are waiting to join it.
   log.warn({}, beginsEmpty(path))
   await writeRestored(machine === undefined ? new Store() : backupOfNew(machine), target)
 }

@@ -12,8 +12,9 @@ import {
 } from '../restore/restore.js'
 
 /**
- * `from` is a backup file, a directory of backups or an archive, locally or in a bucket. Returns
- * the restored state, or null if the node's own archive is empty. Throws NodeError.
+ * Restores one member's data directory. `from` is a backup file, a directory of backups or an
+ * archive, local or in a bucket. Returns the restored state, or null if `from` is the node's own
+ * archive and is empty. Throws NodeError.
  */
 export async function restoreMember(
   from: string,

@@ -27,10 +27,13 @@ import { nativeHasher } from '../directory/storage.js'
 import type { Disk } from '../host/disk.js'
 import { namesIn } from '../host/small-file.js'
 
-/** Keys that tables write when they open. Under a custom prefix they look like rows. */
+/**
+ * The bookkeeping keys that `quorate/tables` writes on opening, which are not application data.
+ * Under a custom prefix they do not match, so the store counts as used.
+ */
 const METADATA_KEY = /^\/tables\/~(format$|compact$|indexes[/~]|writers\/|turns\/)/
 
-/** Throws NodeError if the directory is in use. */
+/** True if the store never held application data. Throws NodeError if the directory is in use. */
 export function isUnusedStore(dataDir: string, disk: Disk): Promise<boolean> {
   return whileLocked(dataDir, disk, () => isUnused(dataDir, disk))
 }
@@ -43,8 +46,8 @@ export function setUnusedStoreAside(dataDir: string, disk: Disk): Promise<string
       throw dataRefused(
         `another process wrote to ${dataDir} during the restore; nothing was restored`,
       )
-    // If the move crashes, the next startup sees a failed first start, and moves the remaining
-    // files.
+    // Mark the directory as not bootstrapped first. After a crash during the move, the next startup
+    // then treats it as a failed first startup, and moves the remaining files.
     await markUnformed(disk, dataDir, identity)
     return setAside(dataDir, identity.uid, STATE_FILES, disk)
   })
@@ -55,7 +58,10 @@ async function whileLocked<T>(dataDir: string, disk: Disk, work: () => Promise<T
   return work().finally(() => lock.release())
 }
 
-/** Reads the log instead of the state, because a store whose rows were all deleted has been used. */
+/**
+ * True if no log entry has written application data. Reads the log instead of the state, because a
+ * store whose rows were all deleted still counts as used.
+ */
 async function isUnused(dataDir: string, disk: Disk): Promise<boolean> {
   const { identity, mayBeUnused } = readContents(dataDir, disk)
   if (!mayBeUnused || (identity?.machine ?? STORE).name !== STORE.name) return false
@@ -70,14 +76,15 @@ async function isUnused(dataDir: string, disk: Disk): Promise<boolean> {
     if (entries.some(({ requests }) => requests.some(mayWriteData))) return false
     lastIndex = entries.at(-1)?.index ?? lastIndex
   }
-  // A log that has lost its end looks intact, but the lost entries may have written data.
+  // Check that no snapshot or commit index lies beyond the log. A log that has lost its end looks
+  // intact, but the lost entries may have written data.
   const snapshots = namesIn(join(dataDir, SNAPSHOT_FOLDER), disk)
   if (snapshots.some((name) => (snapshotIndex(name) ?? 0) > lastIndex)) return false
   const committed = await readCommitIndex(join(dataDir, COMMIT_FILE), disk)
   return committed !== null && committed <= lastIndex
 }
 
-/** Returns 0 if there is no commit mark, and null if the file cannot be read. */
+/** Returns the commit index in the file: 0 if there is none, null if the file cannot be read. */
 function readCommitIndex(path: string, disk: Disk): Promise<number | null> {
   return new Promise((resolve) =>
     disk.files.open(path, 'existing', (error, file) => {
@@ -89,7 +96,7 @@ function readCommitIndex(path: string, disk: Disk): Promise<number | null> {
   )
 }
 
-/** Returns null unless the log is intact and still in its first segment, which bounds the work. */
+/** Reads the whole WAL. Returns null if it is corrupt, or has grown beyond its first segment. */
 async function readWholeLog(folder: string, disk: Disk): Promise<Recovered | null> {
   const segments = namesIn(folder, disk).flatMap((name) => segmentNumber(name) ?? [])
   if (segments.length !== 1 || segments[0] !== 1) return null
@@ -109,7 +116,7 @@ function mayWriteData({ enables, session, command }: Request): boolean {
     case 'Txn':
       return txnWritesData(decoded.request)
     case 'LeaseGrant':
-      // Tables mark the lease that holds their receipts. Any other lease is the application's.
+      // `quorate/tables` keeps its receipts on a reserved lease. Other leases are user data.
       return !isReserveLease(decoded.request.ID)
     case 'Range':
     case 'Compact':

@@ -21,8 +21,8 @@ export function clientListProblems({ protocol, members, communicator, name }: No
 }
 
 /**
- * Names each replica whose list differs from more than f others, and so from a correct one. Faulty
- * replicas cannot get a correct one named while the correct ones agree.
+ * Reports each replica whose list of client keys differs from those of more than f others, and so
+ * from a correct replica's. While the correct replicas agree, faulty ones cannot get them reported.
  */
 export function differingLists(
   lists: ReadonlyMap<string, ClientListSummary>,

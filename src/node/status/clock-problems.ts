@@ -6,7 +6,7 @@ import { problem } from '../../replica/problems.js'
 import type { ClockOffset } from '../../rpc/communicator/types.js'
 import type { Node } from '../node.js'
 
-/** With correct clocks, the agreed time is never more than this ahead of any of them. */
+/** With correct clocks, the cluster's agreed time is at most this far ahead of any clock. */
 const AHEAD_MS_MAX = EARLY_MS_MAX + CLOCKS_APART_MS_MAX
 
 export function clockProblems(node: Node): Problem[] {
@@ -23,8 +23,9 @@ export function clockProblems(node: Node): Problem[] {
 }
 
 /**
- * The agreed time never goes back, so it stands still after the clocks are set back. `aheadMs` is
- * relative to this replica's clock. That alone may be slow, so more than f clocks must confirm it.
+ * Reports that the cluster's agreed time is ahead of the clocks. It never goes back, so it stands
+ * still after the clocks are set back. `aheadMs` is relative to this replica's clock, which may
+ * itself be slow, so more than f clocks must confirm it.
  */
 export function timeAhead(aheadMs: number, offsets: readonly ClockOffset[], f: number): Problem[] {
   const leads = offsets.map(({ ms, errorMs }) => aheadMs - ms - errorMs).sort((a, b) => b - a)
@@ -42,8 +43,8 @@ export function timeAhead(aheadMs: number, offsets: readonly ClockOffset[], f: n
 }
 
 /**
- * Names each clock that surely differs from more than f others, and so from a correct one. Neither
- * slow links nor f replicas that report a false time get a correct clock named.
+ * Reports each clock that certainly differs from more than f others, and so from a correct clock.
+ * Neither slow links nor f replicas that report a false time can get a correct clock reported.
  */
 export function wrongClocks(offsets: ReadonlyMap<string, ClockOffset>, f: number): Problem[] {
   return [...offsets].flatMap(([member, own]) => {

@@ -11,13 +11,13 @@ import type { StoreMaintenance } from '../data/store-maintenance.js'
 import { etcdMembers } from '../members/etcd-ids.js'
 import type { Node } from '../node.js'
 
-/** A fraction of the quota. */
+/** The fraction of the quota above which the store is reported as almost full. */
 const ALMOST_FULL = 0.8
 const MAKE_SPACE =
   'delete keys and run `quorate compaction REVISION`, or raise --quota-backend-bytes on all members'
 
 export function dataProblems(node: Node): Problem[] {
-  // Skip these during replay, which passes through old states with their alarms and sizes.
+  // Skip the store's problems during log replay, which passes through old alarms and sizes.
   const ofStore =
     node.status.catchingUp() === null
       ? [...corrupt(node), ...fullStore(node), ...unfinishedUpgrade(node)]
@@ -31,7 +31,7 @@ export function dataProblems(node: Node): Problem[] {
   ]
 }
 
-/** Returns the ids for which this alarm is active. An id that no member has is null. */
+/** Returns the members that have raised this alarm. An alarm of a non-member yields null. */
 function alarmed({ replica, config, members }: Node, type: AlarmType): (string | null)[] {
   const alarms = replica.kv?.alarms.filter(({ alarm }) => alarm === type) ?? []
   if (alarms.length === 0) return []
@@ -117,10 +117,13 @@ function outvoted(node: Node): Problem[] {
   return [problem('store-almost-full', { member, what, ...whyNoSpace(node, [name]) })]
 }
 
-/** A release's features are enabled together, so checking `maintenanceVotes` covers them all. */
+/**
+ * Reports a PBFT cluster that has not enabled the features of 0.6.0. A release's features are
+ * enabled together, so checking `maintenanceVotes` covers them all.
+ */
 function unfinishedUpgrade({ requests, data, protocol, dataDir }: Node): Problem[] {
   if (data.store === null || protocol.voice === undefined || requests.votes.areEnabled) return []
-  // With client keys, a new cluster enables them at its first use.
+  // A new cluster whose replicas have client keys enables the features at its first request.
   const first = featuresUpTo(dataDir.identity.formedBy ?? '')
   if (requests.canMaintain && first.has('maintenanceVotes')) return []
   const maintenance = requests.canMaintain
@@ -135,7 +138,7 @@ function unfinishedUpgrade({ requests, data, protocol, dataDir }: Node): Problem
   ]
 }
 
-/** Warns while the limits are not enforced yet. */
+/** Warns if the store will be full once the upgrade is finished and the limits are enforced. */
 function fullAfterUpgrade({ members, name }: Node, { space, kv }: StoreMaintenance): Problem[] {
   const quotaBytes = space.quotaBytes ?? Number.POSITIVE_INFINITY
   const lack = space.forecast()

@@ -27,7 +27,10 @@ import { rename, unlinkIfExists } from '../host/file-names.js'
 export const FILE_EVERY_MS = 10 * 60_000
 export const FOLDER_BYTES_MAX = 256 * 1024 * 1024
 const FILES_MAX = 500
-/** Space to leave beyond the node's reserve, so that a recording never causes rejected writes. */
+/**
+ * Disk space to leave free beyond the node's reserve, so that writing an incident file never makes
+ * the node reject writes.
+ */
 const SPARE_BYTES = 64 * 1024 * 1024
 const UNFINISHED = 'unfinished.tmp'
 const NAME = /^(\d{4}-\d\d-\d\dT\d\d)(\d\d)(\d\d)Z-([a-z]+)-[\w.-]+\.incident$/
@@ -36,7 +39,7 @@ interface Stored extends StoredIncident {
   readonly writtenAtMs: number
 }
 
-/** `too-soon`: the last file was written less than ten minutes ago. */
+/** The outcome of writing an incident file. `too-soon`: the last one is under ten minutes old. */
 export type Written = 'written' | 'too-soon' | 'no-space'
 
 /** Returns a name such as `2026-03-01T021507Z-election-n2.incident`. */
@@ -49,7 +52,7 @@ export function isIncidentName(name: string): boolean {
   return NAME.test(name)
 }
 
-/** Files are not synced, as that would delay the syncs of the log. */
+/** Stores incident files. They are not synced, as that would delay the syncs of the log. */
 export class IncidentFolder {
   readonly #dataDir: string
   readonly #path: string
@@ -61,7 +64,7 @@ export class IncidentFolder {
     this.#reserveBytes = reserveBytes
   }
 
-  /** Newest first. */
+  /** Lists the incident files, newest first. */
   async list(): Promise<Stored[]> {
     const stored: Stored[] = []
     for (const name of (await readdir(this.#path).catch(ifAbsent([]))).filter(isIncidentName)) {
@@ -71,7 +74,7 @@ export class IncidentFolder {
     return newestFirst(stored)
   }
 
-  /** Resolves with null if there is no such file. */
+  /** Reads part of an incident file. Resolves with null if the file does not exist. */
   async read(name: string, at: number, bytesMax: number): Promise<Uint8Array | null> {
     if (!isIncidentName(name)) return null
     const file = await open(join(this.#path, name)).catch(ifAbsent(null))
@@ -130,7 +133,10 @@ export class IncidentFolder {
   }
 }
 
-/** Uses the absolute difference, so that a clock set far back does not block new files. */
+/**
+ * True if an incident file was written within FILE_EVERY_MS. Uses the absolute difference, so that
+ * a clock that was set far back does not block new files.
+ */
 function isTooSoon(stored: readonly Stored[]): boolean {
   return stored.some(({ writtenAtMs }) => Math.abs(Date.now() - writtenAtMs) < FILE_EVERY_MS)
 }

@@ -1,6 +1,6 @@
 /**
- * Decides when a node's recording is written to a file. It has no timer of its own, and touches the
- * disk only after an incident. Nothing that fails here stops the node.
+ * Decides when a node's in-memory recording of recent events is written to an incident file. It has
+ * no timer of its own, and touches the disk only after an incident. No failure here stops the node.
  */
 import type { Log } from '../../base/log.js'
 import { VERSION } from '../../base/version.js'
@@ -18,7 +18,7 @@ import type { Host } from '../host/host.js'
 import type { Life } from '../life.js'
 import { fileNameOf, IncidentFolder } from './incident-folder.js'
 
-/** A file also covers this many election timeouts after its incident. */
+/** An incident file also covers this many election timeouts after the incident. */
 const AFTERMATH_TIMEOUTS = 5
 /** The delay between two attempts to write a file. */
 const AGAIN_MS = 10_000
@@ -28,12 +28,12 @@ type Recorded = Pick<
   'capture' | 'alarm' | 'applied' | 'isDiskSlow' | 'fromMs'
 >
 
-/** An incident that has no file yet. Later ones go into the same file. */
+/** An incident that has no file yet. Later incidents go into the same file. */
 interface Unwritten {
   readonly name: string
   readonly atMs: number
   dueMs: number
-  /** Captured after the aftermath, as the recorder may drop it before a file can be written. */
+  /** The recording, captured early as the recorder may overwrite it before the file is written. */
   kept: Frame[] | null
 }
 
@@ -41,7 +41,7 @@ export interface IncidentParts {
   readonly config: Pick<NodeConfig, 'name' | 'dataDir' | 'limits' | 'timing'>
   readonly log: Log
   readonly life: Pick<Life, 'atEnd'> & { readonly clock: Pick<Clock, 'now' | 'wall'> }
-  /** Null for a custom state machine, which has no alarms. */
+  /** The store, whose CORRUPT alarm is an incident. Null for a custom state machine. */
   readonly kv: Pick<KvMachine, 'alarms'> | null
   readonly host: Pick<Host, 'isProcess'>
 }
@@ -50,7 +50,7 @@ export class Incidents implements IncidentSource {
   readonly #parts: IncidentParts
   readonly #bytes: number
   readonly #aftermathMs: number
-  /** Null without a recorder, and on a simulated machine. */
+  /** Null if recording is disabled, and on a simulated machine. */
   readonly #folder: IncidentFolder | null
   #recorder: Recorded | null = null
   #unwritten: Unwritten | null = null
@@ -94,7 +94,7 @@ export class Incidents implements IncidentSource {
       this.#isLeaving = true
     })
     life.atEnd('files', async () => {
-      // Only a node that has failed skips the `leave` stage.
+      // Record an error if the shutdown skipped its `leave` stage, which only a failed node does.
       if (!this.#isLeaving) recorder.alarm('error')
       await this.#writing
       await this.#write(recorder)
@@ -106,7 +106,7 @@ export class Incidents implements IncidentSource {
     this.#recorder?.applied(index, ms)
   }
 
-  /** Returns the write in progress, if any. It never rejects. */
+  /** Writes an incident file if one is due. Returns the write in progress, which never rejects. */
   tick(nowMs: number): Promise<void> | null {
     const recorder = this.#recorder
     if (recorder === null) return null
@@ -121,7 +121,7 @@ export class Incidents implements IncidentSource {
     return this.#writing
   }
 
-  /** To be called when the process exits after an error that nothing has handled. */
+  /** Writes an incident file synchronously. Call this when exiting after an unhandled error. */
   writeAtExit(): void {
     const recorder = this.#recorder
     if (recorder === null || recorder.isDiskSlow()) return
@@ -160,7 +160,7 @@ export class Incidents implements IncidentSource {
     this.#unwritten = { name, atMs, dueMs: atMs + this.#aftermathMs, kept: null }
   }
 
-  /** Never rejects. */
+  /** Tries to write the pending incident's file. Never rejects. */
   async #write(recorder: Recorded): Promise<void> {
     const incident = this.#unwritten
     if (incident === null || this.#folder === null) return

@@ -13,12 +13,12 @@ export const OPEN_OWN_PORT =
   "check that the others can reach this node's peer port: its firewall, --listen-peer-urls, its name in DNS and its certificate. If it has moved and the members have never changed, the others still call its former address: restart them with the new --initial-cluster"
 
 interface LinkCause {
-  /** A few words, without an address or anything that the peer has said. */
+  /** The cause in a few words, without an address or any text from the peer. */
   readonly summary: string
   /** Absent if the cause is unknown. */
   readonly cause?: string
   readonly next: string
-  /** True if the peer may have exited. Otherwise starting it does not help. */
+  /** True if the peer may have exited. If false, advising to start the peer would not help. */
   readonly mayBeDown: boolean
 }
 

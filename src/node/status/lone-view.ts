@@ -1,9 +1,9 @@
-/** Reports a PBFT replica that has left a view in which the others continue. */
+/** Reports a PBFT replica that has started a view change that the others have not joined. */
 import type { Problem } from '../../gen/quorate/v1/quorate.js'
 import { problem } from '../../replica/problems.js'
 import type { Node } from '../node.js'
 
-/** In election timeouts, so that entering a view slightly late is not reported. */
+/** The election timeouts to wait before reporting, as a replica may enter a view slightly late. */
 const GRACE = 2
 
 export class LoneView {

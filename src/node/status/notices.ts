@@ -9,11 +9,14 @@ import type { OnSilence } from '../../rpc/resolver.js'
 import { hex } from '../../server/http/metrics/server.js'
 import { DEFAULT_SLOW, type NodeConfig, type SlowWork } from '../config.js'
 
-/** As in etcd. */
+/** A slower fdatasync is logged. etcd uses the same threshold. */
 const SLOW_SYNC_MS = 1_000
 /** Rate limit for each slow-work message. More lines would slow an overloaded node further. */
 const LINES_PER_SECOND_MAX = 10
-/** etcd's wording, which operators match, although a slow disk delays no heartbeat here. */
+/**
+ * etcd's explanation of a late heartbeat. It is kept because operators' alerts match it, although a
+ * slow disk delays no heartbeat in Quorate.
+ */
 const ETCD_GUESS = 'took too long, leader is overloaded likely from slow disk'
 
 export class Notices {
@@ -23,7 +26,7 @@ export class Notices {
   readonly #log: Log
   readonly #memberOf: (id: NodeId) => string
   readonly #now: () => number
-  /** For each message: the start of its current second, and the lines logged and dropped. */
+  /** For each log message: the start of its one-second window, and the lines logged and dropped. */
   readonly #rates = new Map<string, { since: number; lines: number; dropped: number }>()
   #leader: NodeId | null = null
 
@@ -44,7 +47,10 @@ export class Notices {
     return hex(this.#memberOf(id))
   }
 
-  /** `blockedMs` is how long the event loop was blocked, and so could not see the sync finish. */
+  /**
+   * Logs a slow fdatasync. Subtracts `blockedMs`, during which the event loop was blocked and could
+   * not see the sync finish.
+   */
   synced(ms: number, blockedMs: number): void {
     if (ms - blockedMs > SLOW_SYNC_MS) this.#warn(took(ms, SLOW_SYNC_MS), 'slow fdatasync')
   }
@@ -59,13 +65,13 @@ export class Notices {
     else this.#log.info({ host }, 'DNS answers again for a name')
   }
 
-  /** The requests are not logged: their keys and values may be secret. */
+  /** Logs an entry that was slow to apply, but not its keys and values, which may be secret. */
   applied(index: number, ms: number): void {
     const { applyMs } = this.slow
     if (ms > applyMs) this.#warn({ ...took(ms, applyMs), index }, 'apply request took too long')
   }
 
-  /** To be called for a request that took longer than `slow.requestMs`. */
+  /** Logs a request that took longer than `slow.requestMs`. */
   answeredLate(path: string, ms: number): void {
     const fields = { 'start time': new Date(Date.now() - ms), 'time spent': goDuration(ms) }
     this.#warn({ ...fields, 'response type': path }, 'request stats')

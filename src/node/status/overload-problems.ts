@@ -3,7 +3,10 @@ import type { Problem } from '../../gen/quorate/v1/quorate.js'
 import { problem } from '../../replica/problems.js'
 import type { Node } from '../node.js'
 
-/** A shorter overload is a burst, such as the logins of instances that start together. */
+/**
+ * How long an overload must last to be reported. A shorter one is a burst, such as the logins of
+ * instances that start together.
+ */
 const LASTING_S = 15
 
 export function overloadProblems({ requests, members, name }: Node): Problem[] {

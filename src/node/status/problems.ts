@@ -47,7 +47,7 @@ export class Problems {
     this.secondCluster = new SecondCluster(node)
   }
 
-  /** The critical ones come first. */
+  /** Returns the current problems, the critical ones first. */
   list(): Problem[] {
     const node = this.#node
     return [

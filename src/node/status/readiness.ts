@@ -4,19 +4,22 @@ import type { NodeId } from '../../consensus/ids.js'
 
 /** Maximum number of callers that wait for a leader. */
 const WAITING_MAX = 1_024
-/** As etcd's `--wait-cluster-ready-timeout`. */
+/**
+ * How long a node without a leader waits at startup before it accepts clients. It matches etcd's
+ * `--wait-cluster-ready-timeout`.
+ */
 const LEADERLESS_MS = 5_000
 
 interface Progress {
   readonly isCaughtUp: boolean
-  /** Whether a request could be ordered. */
+  /** Whether the node could get a request committed now. */
   readonly orders: boolean
   readonly isReady: boolean
   readonly leader: NodeId | null
 }
 
 export class Readiness {
-  /** Resolves when the node serves its own state for the first time. */
+  /** Resolves when the node can first serve stale reads from its own state. */
   readonly caughtUp: Promise<void>
   /** Resolves when the node is ready for the first time. */
   readonly started: Promise<void>
@@ -27,14 +30,14 @@ export class Readiness {
   readonly connectable: Promise<void>
   hasStarted = false
   leaderChanges = 0
-  /** When the node began to take part (ms). */
+  /** When the node began to take part in consensus (ms). */
   beganAt = 0
   #lastLeader: NodeId | null = null
   readonly #waiting = new Set<(leader: NodeId | null) => void>()
   #hasCaughtUp: () => void = () => {}
   #isStarted: () => void = () => {}
   #isConnectable: () => void = () => {}
-  /** When requests could last be ordered, or when the node began to take part (ms). */
+  /** When the node could last get a request committed, or else when it started (ms). */
   #orderedAt = 0
 
   constructor() {
@@ -49,13 +52,13 @@ export class Readiness {
     })
   }
 
-  /** The node takes part in its cluster from now on. */
+  /** Records that the node now takes part in consensus. */
   begins(now: number): void {
     this.beganAt = now
     this.#orderedAt = now
   }
 
-  /** To be called at each tick. `now`: monotonic ms. */
+  /** Updates the startup progress. Call this at each tick, with the monotonic time in ms. */
   note(now: number, { isCaughtUp, orders, isReady, leader }: Progress): void {
     if (leader !== null) {
       this.endWaits(leader)
@@ -88,7 +91,7 @@ export class Readiness {
     for (const end of this.#waiting) end(leader)
   }
 
-  /** For how long no request could be ordered. */
+  /** Returns how long the node has been unable to get a request committed (ms). */
   leaderlessMs(now: number): number {
     return now - this.#orderedAt
   }
@@ -101,7 +104,7 @@ export interface Backlog {
   readonly snapshotBytes: number | null
 }
 
-/** A busy follower normally lacks fewer entries than this. */
+/** With a smaller backlog a member counts as caught up, since busy followers always lag a bit. */
 const ENTRIES_MIN = 100
 const SAMPLE_MS = 500
 const SAMPLES_MAX = 10
@@ -114,18 +117,18 @@ interface Sample extends Backlog {
 export class CatchUp {
   #samples: readonly Sample[] = []
 
-  /** To be called at each tick. `now`: monotonic time in milliseconds. */
+  /** Samples the backlog. Call this at each tick, with the monotonic time in ms. */
   note(now: number, backlog: Backlog): void {
     const last = this.#samples.at(-1)
     if (last !== undefined && now - last.at < SAMPLE_MS) return
     const isSame =
       last !== undefined && (last.snapshotBytes === null) === (backlog.snapshotBytes === null)
-    // Entries and bytes cannot be compared, so the samples start again.
+    // Discard the samples when the backlog switches between entries and snapshot bytes.
     const before = isSame ? this.#samples.slice(1 - SAMPLES_MAX) : []
     this.#samples = [...before, { at: now, ...backlog }]
   }
 
-  /** Null if the member has caught up, or makes no progress. */
+  /** The estimated time to catch up. Null if the member has caught up, or makes no progress. */
   get msLeft(): number | null {
     const [first, last] = [this.#samples[0], this.#samples.at(-1)]
     if (first === undefined || last === undefined || last.entries < ENTRIES_MIN) return null

@@ -1,9 +1,12 @@
-/** The problem of a PBFT primary that orders some requests and lets others wait. */
+/** Reports a PBFT primary that orders some requests while it lets others time out. */
 import type { Problem } from '../../gen/quorate/v1/quorate.js'
 import { problem } from '../../replica/problems.js'
 import type { Node } from '../node.js'
 
-/** Such a primary is often replaced within seconds. It is reported for long enough to be seen and scraped. */
+/**
+ * How long a slow primary stays reported. It is often replaced within seconds, which is too short
+ * for an operator or a metrics scrape to notice.
+ */
 const REPORTED_MS = 120_000
 
 export function slowPrimaryProblems({ protocol, members }: Node): Problem[] {

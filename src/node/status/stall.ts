@@ -5,9 +5,12 @@
 import type { Running } from '../local-replica.js'
 import { entriesBehind } from '../requests/health.js'
 
-/** Election timeouts after which a sync counts as hung, and a member that waits for it as stalled. */
+/** After this many election timeouts, a disk sync counts as hung, and the member as stalled. */
 const HUNG_TIMEOUTS = 3
-/** The same without a hung sync. It is longer, since a large entry may be crossing a slow link. */
+/**
+ * Election timeouts without progress after which a member counts as stalled even if no sync is
+ * hung. This is longer, since a large entry may be crossing a slow link.
+ */
 const UNEXPLAINED_TIMEOUTS = 10
 
 export class StallDetector {
@@ -24,7 +27,7 @@ export class StallDetector {
 
   tick(running: Running, now: number): void {
     const { machine, snapshots, delays } = running
-    // A pause of the process does not count.
+    // Exclude the time during which the process was paused.
     const activeMs = now - delays.loopMsTotal(now)
     const hasProgress =
       machine.appliedIndex !== this.#appliedIndex ||

@@ -14,7 +14,7 @@ import { incidents } from '../../rpc/services.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import { type Route, unary } from '../../rpc/types.js'
 
-/** Opening another trace closes the oldest. */
+/** The maximum number of open traces. Opening another closes the oldest. */
 const TRACES_MAX = 16
 const TTL_MS_MAX = 10 * 60_000
 const FILTERS_MAX = 2
@@ -26,7 +26,7 @@ type Recorder = StepRecorder<unknown, unknown>
 interface Followed<M, R> {
   readonly core: Traceable<M, R>
   voters(): readonly NodeId[]
-  /** Sends the steps to this recorder from now on, or to none. */
+  /** Sets the recorder that receives the replica's steps. Null stops the recording. */
   attach(recorder: StepRecorder<M, R> | null): void
 }
 
@@ -59,14 +59,14 @@ export class Traces {
     ]
   }
 
-  /** Throws RpcError. */
+  /** Opens a trace that expires after `ttlMs`. Throws RpcError. */
   start(ttlMs: number): StartTraceResponse {
     if (this.#bytesMax === 0)
       throw new RpcError(Code.FAILED_PRECONDITION, 'it runs with --recorder-bytes 0')
     if (this.#followed === null)
       throw new RpcError(Code.FAILED_PRECONDITION, 'it has not joined its cluster yet')
     const { core, voters } = this.#followed
-    // Bound the memory: at most one full recorder is kept beside the new one.
+    // Close old traces to bound the memory: at most one full recorder is kept beside the new one.
     for (const [name, { recorder }] of this.#open)
       if (this.#open.size >= TRACES_MAX || (this.recorder?.isFull && recorder !== this.recorder))
         this.#end(name)
@@ -81,7 +81,7 @@ export class Traces {
     return { name, nowMs, originMs, protocol: core.protocol, voters: [...voters()] }
   }
 
-  /** Rejects with RpcError. */
+  /** Returns the steps of a trace that match the filters. Rejects with RpcError. */
   async read({ name, filters, end }: ReadTraceRequest): Promise<ReadTraceResponse> {
     const lists = filters.flatMap(({ seqs, indices }) => [seqs, indices])
     if (filters.length > FILTERS_MAX || lists.some(({ length }) => length > FILTER_NUMBERS_MAX))
@@ -101,7 +101,7 @@ export class Traces {
     if (end) this.#end(name)
     const readers = filters.map((filter) => new StepFilter(filter))
     for (let at = 0; at < length; at += SLICE_EVENTS) {
-      // Yield before the first slice too, as the communicator decides only then what it drops.
+      // Yield before the first slice too, so that the communicator reports its dropped messages.
       await nextTurn()
       for (const event of events.slice(at, Math.min(length, at + SLICE_EVENTS)))
         if (event.atMs >= trace.fromMs) for (const reader of readers) reader.take(event)

@@ -12,16 +12,19 @@ export const IF_EITHER =
 export type MoveVerdict =
   /** Start, and use these addresses instead of the recorded ones. */
   | { readonly type: 'Start'; readonly moves: readonly Move[] }
-  /** Never take part in this cluster. */
+  /** The data directory is a copy, so the node must never take part in the original cluster. */
   | { readonly type: 'Copy'; readonly why: string }
-  /** `isTaken`: a process responds as this member, so the operator cannot declare a move. */
+  /**
+   * Probe again later. `isTaken` means that a process responds at the recorded address as this
+   * member, so the operator cannot declare a move.
+   */
   | { readonly type: 'Wait'; readonly why: string; readonly isTaken: boolean }
 
-/** Another member of the same cluster that has responded. */
+/** Another member of the same cluster that has responded to a Locate call. */
 export interface Peer {
   readonly id: NodeId
   readonly name: string
-  /** Whether it responded at its configured ("listed") address, or at its recorded one. */
+  /** Whether the peer responded at the address in this node's settings. */
   readonly isAtListed: boolean
   readonly isAtRecorded: boolean
   readonly waits: boolean
@@ -37,14 +40,14 @@ export interface ProbeResults {
   readonly self: KnownMember
   /** The members with the addresses recorded in the data directory. */
   readonly recorded: readonly KnownMember[]
-  /** The same members with their configured addresses, which may be empty. */
+  /** The members with the addresses in this node's settings. A member may have none there. */
   readonly listed: readonly KnownMember[]
   /** What this node found when it probed its own recorded address. */
   readonly atOwn: Sighting
   readonly peers: readonly Peer[]
   /** True if a release before 0.5.0 responds at another member's address. */
   readonly hasEarlierPeer: boolean
-  /** True if a member connected to this process before the peers were asked. */
+  /** True if a member connected to this process before this round of probes began. */
   readonly wasCalled: boolean
 }
 
@@ -57,7 +60,9 @@ export function judgeMove(found: ProbeResults): MoveVerdict {
   const witness = peers.find(({ sighting }) => sighting === Sighting.ORIGINAL)
   if (witness !== undefined)
     return copy(`${witness.name} knows ${self.name} from another process or a later start`)
-  // A waiting peer does not report where it found this node, and may know an older address.
+  // Look for a peer that reached this process at its recorded address. A peer that is itself
+  // waiting to start may have probed an outdated address, and does not report which. Ignore such a
+  // peer if another member now runs at this node's recorded address.
   const isGivenAway = peers.some(
     ({ id, isAtListed }) => isAtListed && sharesAddress(urlsIn(listed, id), self.peerUrls),
   )
@@ -71,9 +76,11 @@ export function judgeMove(found: ProbeResults): MoveVerdict {
   if (found.wasCalled) return { type: 'Start', moves: [] }
   if (atOwn === Sighting.UNCLEAR || peers.some(({ sighting }) => sighting === Sighting.UNCLEAR))
     return { type: 'Wait', why: `${self.name} still answers at ${former}`, isTaken: true }
-  // A restore rehearsal lists only copies, so it has no such peers from the original cluster.
+  // Only peers in this node's settings can confirm its move, and only if they are running or still
+  // at their recorded address. A test restore lists only copied nodes, so the original cluster's
+  // members never confirm it.
   const named = peers.filter((one) => one.isAtListed && (one.isAtRecorded || !one.waits))
-  // Start anyway: the node learns of its removal from the handshakes.
+  // Start even though this member was removed: the handshakes will report that and stop the node.
   if (named.some(({ sighting }) => sighting === Sighting.REMOVED)) return start(found, [])
   if (peers.some(({ sighting }) => sighting === Sighting.REMOVED))
     return copy(`its cluster has removed or replaced ${self.name} since`)
@@ -84,7 +91,7 @@ export function judgeMove(found: ProbeResults): MoveVerdict {
     : { type: 'Wait', why: `${moved}. ${why}`, isTaken: false }
 }
 
-/** Returns why the members that stayed cannot vouch for this node's move, or null. */
+/** Returns why the peers in `named` cannot confirm this node's move, or null if they can. */
 function whyNot(found: ProbeResults, named: readonly Peer[]): string | null {
   const { self, recorded, listed, peers } = found
   if (named.length > 0 && found.hasEarlierPeer) return needsUpdate(found)
@@ -112,7 +119,10 @@ function needsUpdate({ self, listed }: ProbeResults): string {
   return `A member runs a release before 0.5.0, which records a move only by \`${command}\``
 }
 
-/** `own` is this node's address, or empty to keep the recorded one. */
+/**
+ * Returns a `Start` verdict with the new addresses of this node and of its moved peers. `own` is
+ * this node's new address, or empty to keep the recorded address.
+ */
 function start({ self, recorded, peers }: ProbeResults, own: readonly string[]): MoveVerdict {
   const others = peers
     .filter(({ isAtListed, isAtRecorded, waits }) => isAtListed && !isAtRecorded && !waits)
