@@ -86,7 +86,7 @@ it('without a quorum only a write may have had an effect, and the messages are p
   const change = await errorOf(() => node.members.sign('', BRIEF))
   expect(change).toBeInstanceOf(MemberError)
   expect(change).toMatchObject({ kind: 'Unavailable', mayHaveEffect: false, outcome: 'Refused' })
-  expect(change.message).toBe('no quorum has answered within 50 ms')
+  expect(change.message).toBe('no quorum has responded within 50 ms')
   const written = await errorOf(() => node.client.put('k', 'v', BRIEF))
   expect(written).toMatchObject({ kind: 'Indeterminate', mayHaveEffect: true })
   expect(written.message).toMatch(/^this node: /)

@@ -86,7 +86,7 @@ export class Inquirer {
         const answer = await this.ask(endpoint, question)
         if (typeof answer === 'string') return `${name}: ${answer}`
         // Check the responder's name, because an outdated DNS record may point to a different node.
-        return answer.name === name ? answer : `${name}: ${answer.name} answers at its address`
+        return answer.name === name ? answer : `${name}: ${answer.name} responds at its address`
       }),
     )
     return {

@@ -294,7 +294,7 @@ export class Gateway {
     const error = why === null ? {} : { error: why }
     this.#log.warn(
       { why: this.notReady(), ...error },
-      'the cluster does not answer: requests will time out',
+      'the cluster does not respond: requests will time out',
     )
   }
 

@@ -33,7 +33,7 @@ export class GatewayMetrics {
     const to = new Register(this.#registry)
     readProcess(this.#registry)
     describe(to, { version: VERSION, protocol: 'pbft', memberId: numbers.memberId })
-    to.gauge('etcd_server_has_leader', 'Whether f+1 replicas answer.', () =>
+    to.gauge('etcd_server_has_leader', 'Whether f+1 replicas respond.', () =>
       numbers.answers() ? 1 : 0,
     )
     to.gauge('quorate_term', "PBFT's view, as f+1 replicas report it.", () => numbers.view())

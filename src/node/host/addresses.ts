@@ -89,7 +89,7 @@ export function portTaken(what: string, where: string, why: string): NodeError {
 }
 
 function remedyFor(why: string): string {
-  if (why.includes('EAI_AGAIN')) return 'start again once the DNS server answers'
+  if (why.includes('EAI_AGAIN')) return 'start again once the DNS server responds'
   return /EADDRNOTAVAIL|ENOTFOUND/.test(why)
     ? 'use an address of this machine'
     : 'choose another port'

@@ -37,7 +37,7 @@ export function askQuorum(
   const late = () =>
     entriesBehind(running) > 0
       ? lagOf(running)
-      : `no quorum has answered within ${Math.max(0, Math.round(totalMs))} ms`
+      : `no quorum has responded within ${Math.max(0, Math.round(totalMs))} ms`
   return new Promise((resolve) =>
     running.driver.read({ deadline }, (outcome) => {
       if (outcome.type === 'Ready') resolve(null)

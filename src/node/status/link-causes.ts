@@ -8,9 +8,9 @@ import {
   REFUSED,
 } from '../../rpc/link.js'
 
-export const NOT_CALLED = 'it answers, but no connection of its own arrives'
+export const NOT_CALLED = 'it responds, but no connection of its own arrives'
 export const OPEN_OWN_PORT =
-  "check that the others can reach this node's peer port: its firewall, --listen-peer-urls, its name in DNS and its certificate. If it has moved and the members have never changed, the others still call its former address: restart them with the new --initial-cluster"
+  "check that the others can reach this node's peer port: its firewall, --listen-peer-urls, its name in DNS and its certificate. If it has moved and the members have never changed, the others still dial its former address: restart them with the new --initial-cluster"
 
 interface LinkCause {
   /** The cause in a few words, without an address or any text from the peer. */

@@ -89,7 +89,7 @@ it('a new member that nobody can reach says so', SLOW, () =>
     await cluster.sleep(15_000)
     const warning = log.find((line) => /^n2: .*no-quorum/.test(line))
     expect(warning).toContain(
-      '0 of 1 voters (n1: it answers, but no connection of its own arrives)',
+      '0 of 1 voters (n1: it responds, but no connection of its own arrives)',
     )
   }),
 )
