@@ -18,7 +18,7 @@ import { localClient } from './embedded/local-client.js'
 import { membersOf, whenRemoved } from './embedded/members.js'
 import type { Node } from './node.js'
 import { type NodeOptions, toConfig } from './node-options.js'
-import { nameOptionsIn, warnProgram } from './rules/option-check.js'
+import { replaceFlagNames, warnApplication } from './rules/option-check.js'
 import { digestsOf } from './shared/options.js'
 import { serveDirectory } from './shared/socket.js'
 import { isSole, type SoleNodeOptions, soleConfig } from './sole-node.js'
@@ -121,7 +121,7 @@ export async function startForProgram(
     filesMsMax: FILES_MS_MAX,
     onWaiting: (why: string) => {
       more.onWaiting?.(why)
-      if (log === undefined) warnProgram(log, `${config.name}: ${why}`)
+      if (log === undefined) warnApplication(log, `${config.name}: ${why}`)
     },
     ...(machine === undefined ? {} : { machine }),
     ...(log === undefined ? {} : { log }),
@@ -130,14 +130,14 @@ export async function startForProgram(
   const node = await startNode(config, parts).catch((error: unknown) => {
     // The node never ran, so the machine is still unused and can be passed to the next attempt.
     if (machine !== undefined) taken.delete(machine)
-    nameOptionsIn(error)
+    replaceFlagNames(error)
     const isKnown = isQuorateError(error) || error === signal?.reason
     throw isKnown || !types.isNativeError(error) ? error : withKind('NodeFailed', error)
   })
-  node.closed.catch(nameOptionsIn)
+  node.closed.catch(replaceFlagNames)
   node.status.notices.isEmbedded = true
   if (log === undefined)
-    node.status.problems.follow((warning) => warnProgram(log, `${config.name}: ${warning}`))
+    node.status.problems.follow((warning) => warnApplication(log, `${config.name}: ${warning}`))
   return node
 }
 

@@ -18,7 +18,7 @@ type Stage =
   /** Unlocks the data directory, which another process may then use. */
   | 'lock'
 
-export class Life {
+export class Lifecycle {
   /** Resolves after `close`. Rejects with a NodeError if the node had to stop. */
   readonly closed: Promise<void>
   readonly clock: Clock

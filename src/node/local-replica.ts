@@ -14,7 +14,7 @@ import type { Replica } from '../replica/replica.js'
 import { programBytes } from '../rpc/program-bytes.js'
 
 /** A replica of either protocol. */
-export type Running = Omit<Replica<never, never>, 'driver' | 'recorder'> & {
+export type RunningReplica = Omit<Replica<never, never>, 'driver' | 'recorder'> & {
   readonly driver: Pick<Driver<never, never>, keyof Driver<never, never>>
 }
 
@@ -23,7 +23,7 @@ export class LocalReplica {
   /** The key-value store. Null for a custom state machine. */
   readonly kv: KvMachine | null
   /** The running replica. Null while the node starts or stops. */
-  running: Running | null = null
+  running: RunningReplica | null = null
   hasRun = false
   /** True once the node is stopping or has failed. */
   hasStopped = false
@@ -43,7 +43,7 @@ export class LocalReplica {
     if (genesis?.authEnabled === true) this.kv?.enableWithoutRoot()
   }
 
-  start(running: Running): void {
+  start(running: RunningReplica): void {
     this.running = running
     this.hasRun = true
   }

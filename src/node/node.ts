@@ -10,11 +10,11 @@ import type { StateMachine } from '../machine/state-machine.js'
 import type { Communicator } from '../rpc/communicator/communicator.js'
 import type { ServedNode } from '../server/served-node.js'
 import type { NodeConfig } from './config.js'
-import { Data } from './data/data.js'
+import { DataMaintenance } from './data/data.js'
 import type { DataDir } from './directory/data-dir.js'
 import type { Host } from './host/host.js'
 import type { NodeTls } from './host/tls.js'
-import type { Life } from './life.js'
+import type { Lifecycle } from './life.js'
 import { LocalReplica } from './local-replica.js'
 import type { Membership } from './members/membership.js'
 import { communicatorOf } from './members/peers.js'
@@ -32,7 +32,7 @@ export class Node implements ServedNode {
   readonly protocol: ProtocolTraits
   readonly host: Host
   readonly log: Log
-  readonly life: Life
+  readonly life: Lifecycle
   readonly tls: NodeTls
   readonly dataDir: DataDir
   /** This incarnation of the node. */
@@ -43,7 +43,7 @@ export class Node implements ServedNode {
   readonly requests: Requests
   readonly members: Membership
   readonly status: Status
-  readonly data: Data
+  readonly data: DataMaintenance
 
   /**
    * Creates the node's parts. They refer to each other, so each constructor may use only the parts
@@ -64,6 +64,6 @@ export class Node implements ServedNode {
     this.status = new Status(this)
     this.communicator = communicatorOf(this, randomInt(1, SEED_MAX))
     this.requests = new Requests(this)
-    this.data = new Data(this)
+    this.data = new DataMaintenance(this)
   }
 }

@@ -8,45 +8,45 @@ import { dataRefused } from '../replica/errors.js'
 import type { Storage } from '../replica/storage.js'
 import { CallTally } from '../rpc/call-tally.js'
 import type { NodeConfig } from './config.js'
-import { machineRefusal } from './data/machine-record.js'
-import { ownStart, witnessesOf } from './directory/new-key.js'
+import { machineMismatchError } from './data/machine-record.js'
+import { ownStartupRecord, witnessesNeeded } from './directory/new-key.js'
 import { StartsFile } from './directory/starts-file.js'
 import { openDirectory, openFiles } from './directory/storage.js'
 import type { Host } from './host/host.js'
 import { openTls } from './host/tls.js'
-import { CLOSE_GRACE_MS, type Life } from './life.js'
+import { CLOSE_GRACE_MS, type Lifecycle } from './life.js'
 import { Node } from './node.js'
-import { type Listening, listenToClients, listenToPeers } from './ports/listen.js'
-import type { NodeProtocol, Typed } from './protocols/protocol.js'
+import { listenToClients, listenToPeers, type OpenPort } from './ports/listen.js'
+import type { NodeProtocol, TaggedUnion } from './protocols/protocol.js'
 import { recordInitialCluster } from './start/initial-cluster.js'
-import { readMetrics } from './status/metrics.js'
+import { registerMetrics } from './status/metrics.js'
 
 interface Given {
   readonly machine?: StateMachine
   readonly host: Host
   readonly log: Log
-  readonly life: Life
+  readonly life: Lifecycle
 }
 
-export interface Opened<M extends Typed, R extends Typed> {
+export interface OpenedNode<M extends TaggedUnion, R extends TaggedUnion> {
   readonly node: Node
   readonly consensus: NodeProtocol<M, R>
   readonly storage: Storage<R>
   /** The open client port. Null if the node has none. */
-  readonly clients: Listening | null
+  readonly clients: OpenPort | null
   readonly peerEndpoint: string
 }
 
 /** Opens the node's files and ports. Throws NodeError, and `life` then closes whatever is open. */
-export async function open<M extends Typed, R extends Typed>(
+export async function open<M extends TaggedUnion, R extends TaggedUnion>(
   given: NodeConfig,
   consensus: NodeProtocol<M, R>,
   parts: Given,
-): Promise<Opened<M, R>> {
+): Promise<OpenedNode<M, R>> {
   const { log, life, host, machine = new KvMachine() } = parts
   const tls = openTls(given, log, life.closed)
   const dataDir = await openDirectory(given, life, host.disk)
-  const refusal = machineRefusal(dataDir, identityOf(machine))
+  const refusal = machineMismatchError(dataDir, identityOf(machine))
   if (refusal !== null) {
     await dataDir.uncount()
     throw refusal
@@ -77,7 +77,7 @@ export async function open<M extends Typed, R extends Typed>(
   await life.nextTurn()
   // Listen first, to serve health checks and `status` while a long log is read.
   const clients = await listenToClients(node).catch(uncount)
-  if (clients === null) readMetrics(node, new CallTally([]))
+  if (clients === null) registerMetrics(node, new CallTally([]))
   else life.atEnd('ports', () => clients.close(CLOSE_GRACE_MS))
 
   await recordInitialCluster(config, dataDir).catch(uncount)
@@ -101,9 +101,9 @@ export async function open<M extends Typed, R extends Typed>(
     dataDir.disk,
   )
   forming.copyDetector.begin(
-    ownStart(config, dataDir.identity, self),
+    ownStartupRecord(config, dataDir.identity, self),
     met,
-    witnessesOf(config, dataDir.identity),
+    witnessesNeeded(config, dataDir.identity),
   )
 
   const peers = await listenToPeers(node).catch(uncount)

@@ -1,12 +1,12 @@
 import type { Note } from '../consensus/contract.js'
 import type { ReplicaEvents } from '../replica/surroundings.js'
 import type { Node } from './node.js'
-import { firstFeatures } from './requests/first-features.js'
+import { initialFeatureEnabler } from './requests/first-features.js'
 
 export function replicaEvents(node: Node): ReplicaEvents {
   const { replica, requests, members, status, data, host, life, log } = node
   const { metrics, notices } = status
-  const enableFirst = firstFeatures({
+  const enableFirst = initialFeatureEnabler({
     dataDir: node.dataDir,
     readable: () => members.list.map(({ id }) => node.communicator.readableBy(id)),
     isInUse: () => replica.machine.sessionCount > 0 && status.notReady() === null,

@@ -4,7 +4,7 @@ import { bytesText } from '../../base/bytes-text.js'
 import { type BackupFile, BoltReader } from '../../machine/backup/bolt-reader.js'
 import { importMachine } from '../../machine/backup/own-machine.js'
 import { summaryOf } from '../../machine/backup/summary.js'
-import { openBackup, refused } from '../../node/restore/backup-file.js'
+import { openBackup, withBackupPath } from '../../node/restore/backup-file.js'
 import { backupAt } from '../../node/restore/backup-folder.js'
 import { isArchived } from '../../node/restore/restore.js'
 import { type WriteOutFlag, writeOut } from '../format/etcd/write-out.js'
@@ -40,7 +40,7 @@ function show(path: string, flags: WriteOutFlag): void {
       }),
     })
   } catch (error) {
-    throw refused(path, error)
+    throw withBackupPath(path, error)
   } finally {
     backup.close()
   }

@@ -6,7 +6,7 @@ import { createHash, randomBytes } from 'node:crypto'
 import { assert, present } from '../../base/assert.js'
 import type { Node } from '../node.js'
 import type { Journal } from './journal.js'
-import type { Branch, Point } from './names.js'
+import type { Branch, RestorePoint } from './names.js'
 import { findResumePosition, type ResumePosition } from './resume-position.js'
 import { type Lineage, type Survey, sharesMember } from './survey.js'
 
@@ -17,7 +17,7 @@ interface Source {
   readonly journal: Journal | null
 }
 
-export class Ancestry {
+export class BranchTracker {
   /** All store histories (lineages) in the archive, as of its last listing. */
   lineages: readonly Lineage[] = []
   /** The archived history that this store continues, or null if all belong to other stores. */
@@ -111,7 +111,7 @@ export class Ancestry {
   }
 
   /** Makes this restore point of the current branch the parent of the next branch. */
-  follow(point: Point): void {
+  follow(point: RestorePoint): void {
     this.#parent = { id: present(this.#branch, 'the branch of a point').id, ...point }
   }
 
@@ -120,7 +120,7 @@ export class Ancestry {
    * history. Otherwise, if the copy's log is ahead, this store's uploads would be mistaken for a
    * deposed leader's late uploads.
    */
-  forkFromCopy(head: Point | null): void {
+  forkFromCopy(head: RestorePoint | null): void {
     assert(this.isOvertaken, 'only an overtaken store leaves its line')
     const isNewRoot = this.#branch?.isFork === true && this.#branch.time > (head?.time ?? 0)
     if (isNewRoot || !this.sharesMemberWith(this.lineages)) return
@@ -186,13 +186,13 @@ export class Ancestry {
  */
 function membersOf({ replica }: Node): string[] {
   const members = replica.core?.configuration.members ?? []
-  return members.flatMap(({ uid }) => (uid === '' ? [] : digestOf(uid, 8))).slice(0, MEMBERS_MAX)
+  return members.flatMap(({ uid }) => (uid === '' ? [] : shortDigest(uid, 8))).slice(0, MEMBERS_MAX)
 }
 
 function isAlone(node: Node): boolean {
   return node.protocol.electsLeader && membersOf(node).length === 1
 }
 
-export function digestOf(text: string, digits: number): string {
+export function shortDigest(text: string, digits: number): string {
   return createHash('sha256').update(text).digest('hex').slice(0, digits)
 }

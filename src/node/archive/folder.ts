@@ -4,7 +4,7 @@ import { mkdir, open, readdir, rm, rmdir, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { messageOf, systemCode } from '../../base/error-code.js'
 import { rename } from '../host/file-names.js'
-import { syncDirectory, syncFile, syncName } from '../host/small-file.js'
+import { syncDirectory, syncFile, syncParentDirectory } from '../host/small-file.js'
 import {
   type Chunks,
   collect,
@@ -145,7 +145,7 @@ export class Folder implements ObjectStore {
    */
   async #syncNames(folder: string): Promise<void> {
     if (this.#synced.has(folder)) return
-    await syncName(this.pathOf(folder))
+    await syncParentDirectory(this.pathOf(folder))
     if (folder !== '.') await this.#syncNames(dirname(folder))
     this.#synced.add(folder)
   }

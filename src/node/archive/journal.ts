@@ -9,7 +9,7 @@ import type { KvMachine, StoreFollower } from '../../machine/kv/kv-machine.js'
 import type { Store } from '../../machine/kv/store.js'
 import type { Clock } from '../../replica/surroundings.js'
 import { type MetadataChange, StoreMetadata } from './metadata.js'
-import type { Point } from './names.js'
+import type { RestorePoint } from './names.js'
 
 /** The duration of one batch of changes, and thus the resolution of a point-in-time restore. */
 const BATCH_MS = 100
@@ -53,7 +53,7 @@ export interface ChangeBatch {
   metadataChanges: RecordedChange[]
 }
 
-export function hashOf(store: Store, { revision, metadataHash }: State): string {
+export function storeHashAt(store: Store, { revision, metadataHash }: State): string {
   const halves = [present(store.versions.liveSumAt?.(revision)), metadataHash]
   return halves.map((half) => (half >>> 0).toString(16).padStart(8, '0')).join('')
 }
@@ -85,9 +85,12 @@ export class Journal implements StoreFollower {
   }
 
   /** The store's current revision and hash. Not valid while a log entry is being applied. */
-  get state(): Pick<Point, 'revision' | 'hash'> {
+  get state(): Pick<RestorePoint, 'revision' | 'hash'> {
     const { revision } = this.store
-    return { revision, hash: hashOf(this.store, { revision, metadataHash: this.#metadata.hash }) }
+    return {
+      revision,
+      hash: storeHashAt(this.store, { revision, metadataHash: this.#metadata.hash }),
+    }
   }
 
   begins(store: Store): void {
@@ -145,17 +148,17 @@ export class Journal implements StoreFollower {
   }
 
   /** Whether the store once had this restore point's keys. Null if that history was compacted. */
-  hasHad({ revision, hash }: Point): boolean | null {
+  hasHad({ revision, hash }: RestorePoint): boolean | null {
     if (revision > this.store.revision) return false
     if (revision < this.store.oldestKept) return null
-    return hashOf(this.store, { revision, metadataHash: 0 }).slice(0, 8) === hash.slice(0, 8)
+    return storeHashAt(this.store, { revision, metadataHash: 0 }).slice(0, 8) === hash.slice(0, 8)
   }
 
   /**
    * Drops the recorded changes up to this restore point. Returns false if the journal does not have
    * the changes that follow the point.
    */
-  seek({ revision, hash }: Point): boolean {
+  seek({ revision, hash }: RestorePoint): boolean {
     const metadataHash = Number.parseInt(hash.slice(8), 16)
     const isIt = (one: State) => one.revision <= revision && one.metadataHash === metadataHash
     // How many recorded lease and user changes precede the restore point, or -1 until it is found.

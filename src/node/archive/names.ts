@@ -15,7 +15,7 @@ export const FIRST_BRANCH_PREFIX: string = `${BRANCHES}/first_`
 export const RENEW_SUFFIX = '.renew'
 
 /** A restore point: one archived state of the store. */
-export interface Point {
+export interface RestorePoint {
   /** The restore point's number in the store's history. Numbering continues across leaders. */
   readonly sequence: number
   /** When the store reached this state, in ms since 1970. */
@@ -32,7 +32,7 @@ export interface Point {
  * The object that holds a restore point: a full backup, or an incremental upload ("piece") with the
  * changes since the previous point.
  */
-export interface StoredPoint extends Point, ListedObject {
+export interface StoredPoint extends RestorePoint, ListedObject {
   readonly branch: string
 }
 
@@ -52,7 +52,7 @@ export interface Branch {
   /** True if the branch starts a new history in an archive that already had other histories. */
   readonly isFork: boolean
   /** The restore point that this branch continues from, or null if it starts a new history. */
-  readonly parent: Parent | null
+  readonly parent: BranchParent | null
   /** The members of the cluster that wrote the branch, as 8 hex digits per data directory. */
   readonly members: readonly string[]
   /**
@@ -62,14 +62,14 @@ export interface Branch {
   readonly isRecorded?: boolean
 }
 
-export interface Parent extends Pick<Point, 'sequence' | 'index'> {
+export interface BranchParent extends Pick<RestorePoint, 'sequence' | 'index'> {
   readonly id: string
   /** The earlier state that a restore rolled back to, which undid all later restore points. */
   readonly restored?: RestoredState | undefined
 }
 
 /** A restored state: the sequence number of the object that contains it, and its revision. */
-export type RestoredState = Pick<Point, 'sequence' | 'revision'>
+export type RestoredState = Pick<RestorePoint, 'sequence' | 'revision'>
 
 /**
  * An incremental upload's name starts with this number minus its sequence number, so that listings
@@ -102,7 +102,7 @@ export function piecesFolder(branch: string): string {
   return `${CHANGES}/${branch}`
 }
 
-export function pieceName(branch: string, point: Point): string {
+export function pieceName(branch: string, point: RestorePoint): string {
   return `${piecesFolder(branch)}/${reversed(point.sequence)}_${stateName(point)}`
 }
 
@@ -110,11 +110,11 @@ export function pieceName(branch: string, point: Point): string {
  * Returns the name after which to list a branch, to get its incremental uploads from `sequence`
  * downwards.
  */
-export function beforePiece(sequence: number): string {
+export function pieceListingStart(sequence: number): string {
   return reversed(sequence)
 }
 
-export function backupName(branch: string, point: Point): string {
+export function backupName(branch: string, point: RestorePoint): string {
   return `${BACKUPS}/${stateName(point)}_${branch}_${point.sequence}.db`
 }
 
@@ -193,11 +193,11 @@ function reversed(sequence: number): string {
   return String(SEQUENCE_MAX - sequence).padStart(12, '0')
 }
 
-function stateName({ time, index, revision, hash }: Point): string {
+function stateName({ time, index, revision, hash }: RestorePoint): string {
   return `${timeName(time)}_${index}_${revision}_${hash}`
 }
 
-function stateOf([time, index, revision, hash = '']: string[]): Omit<Point, 'sequence'> {
+function stateOf([time, index, revision, hash = '']: string[]): Omit<RestorePoint, 'sequence'> {
   return { time: timeOf(time), index: Number(index), revision: Number(revision), hash }
 }
 

@@ -38,11 +38,12 @@ export type PieceRecord =
   | { readonly type: 'Compact'; readonly revision: number }
 
 /** Thrown if the store has compacted changes that were not uploaded yet. */
-export class HistoryLost extends Error {}
+export class HistoryCompactedError extends Error {}
 
 /**
  * Encodes these batches of changes, starting after revision `from`, and yields the checksummed
- * blocks of one incremental upload. The store may change between two blocks. Throws HistoryLost.
+ * blocks of one incremental upload. The store may change between two blocks.
+ * Throws HistoryCompactedError.
  */
 export function* writePiece(
   name: string,
@@ -55,7 +56,8 @@ export function* writePiece(
   function* through(revision: number): Generator<Uint8Array> {
     while (next.mod <= revision) {
       const { store } = source
-      if (next.mod < store.oldestKept || revision > store.revision) throw new HistoryLost()
+      if (next.mod < store.oldestKept || revision > store.revision)
+        throw new HistoryCompactedError()
       let { mod, sub } = next
       let isFull = false
       store.versions.changes(next, (change) => {

@@ -11,9 +11,9 @@ import type { Store } from '../../machine/kv/store.js'
 import { dataRefused, type NodeError } from '../../replica/errors.js'
 import type { Wanted } from '../config.js'
 import { timeText } from '../host/times.js'
-import { hashOf } from './journal.js'
+import { storeHashAt } from './journal.js'
 import { StoreMetadata } from './metadata.js'
-import type { Point, StoredPoint } from './names.js'
+import type { RestorePoint, StoredPoint } from './names.js'
 import { chunksOf, inParallel, type ObjectStore, READ_BYTES } from './objects.js'
 import { type PieceRecord, readPiece } from './piece.js'
 import type { Progress } from './progress.js'
@@ -35,7 +35,7 @@ export function pointText({
   time,
   revision,
   index,
-}: Pick<Point, 'time' | 'revision' | 'index'>): string {
+}: Pick<RestorePoint, 'time' | 'revision' | 'index'>): string {
   return `${timeText(time)} (${revision === 0 ? `index ${index}` : `revision ${revision}`})`
 }
 
@@ -64,12 +64,12 @@ export function lineageIn(
   if (lineage !== undefined && other === undefined) return lineage
   throw dataRefused(
     id === undefined
-      ? `${url} has the histories of several stores, so name a branch: ${endsText(lineages)}. To resolve the fork, stop the wrong store, and delete its branch with \`quorate snapshot forget\``
-      : `${url} has no single history with the branch ${id}: ${endsText(lineages)}`,
+      ? `${url} has the histories of several stores, so name a branch: ${lineageHeadsText(lineages)}. To resolve the fork, stop the wrong store, and delete its branch with \`quorate snapshot forget\``
+      : `${url} has no single history with the branch ${id}: ${lineageHeadsText(lineages)}`,
   )
 }
 
-export function endsText(lineages: readonly Lineage[]): string {
+export function lineageHeadsText(lineages: readonly Lineage[]): string {
   return lineages.map(({ branch, head }) => `${branch.id} ends at ${pointText(head)}`).join('; ')
 }
 
@@ -209,7 +209,7 @@ export class Replay {
         for await (const records of readPiece(piece.name, chunks()))
           for (const record of records) if (!this.#apply(record, wanted, piece)) return
         const { revision } = this.#store
-        const hash = hashOf(this.#store, { revision, metadataHash: this.#metadata.hash })
+        const hash = storeHashAt(this.#store, { revision, metadataHash: this.#metadata.hash })
         if (revision !== piece.revision || hash !== piece.hash)
           throw new BackupError('it does not lead to the state that its name says')
         progress?.(piece.bytes)

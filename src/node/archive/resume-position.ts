@@ -2,8 +2,8 @@
  * Finds the archived history (lineage) that a store can continue. A store that is behind the
  * archive, or unrelated to it, has none.
  */
-import type { Mark } from '../directory/data-dir.js'
-import { type Branch, type Point, parseOrigin, type RestoredState } from './names.js'
+import type { DirectoryOrigin } from '../directory/data-dir.js'
+import { type Branch, parseOrigin, type RestoredState, type RestorePoint } from './names.js'
 import { type Lineage, type Survey, sharesMember } from './survey.js'
 
 export interface WriterState {
@@ -11,9 +11,9 @@ export interface WriterState {
   readonly members: readonly string[]
   /** The applied index, which covers everything that earlier leaders applied. */
   readonly index: number
-  readonly mark: Pick<Mark, 'archiveOrigin' | 'archiveUndoes'>
+  readonly mark: Pick<DirectoryOrigin, 'archiveOrigin' | 'archiveUndoes'>
   /** Whether the store once had this restore point's state. Null if its history is too short. */
-  hasHad(point: Point): boolean | null
+  hasHad(point: RestorePoint): boolean | null
   /**
    * Returns the last log index that this node can have uploaded to the branch `id`. Present only in
    * a single-node cluster.
@@ -66,7 +66,7 @@ function mayHaveWritten(writer: WriterState, branch: Branch, index: number): boo
  * If this data directory was restored from the archive, returns the newest restore point that the
  * restore included or undid.
  */
-function seenBy({ mark }: WriterState, head: Point) {
+function seenBy({ mark }: WriterState, head: RestorePoint) {
   const origin = parseOrigin(mark.archiveOrigin)
   if (origin === null) return null
   const { id, sequence, revision } = origin

@@ -3,9 +3,9 @@
  * still be restored.
  */
 import { dataRefused, NodeError, USAGE } from '../../replica/errors.js'
-import { type Branch, branchName, type Point, RENEW_SUFFIX } from './names.js'
+import { type Branch, branchName, RENEW_SUFFIX, type RestorePoint } from './names.js'
 import { collect, inParallel, type ObjectStore } from './objects.js'
-import { endsText } from './replay.js'
+import { lineageHeadsText } from './replay.js'
 import {
   type Lineage,
   orphanedHeads,
@@ -51,7 +51,7 @@ export async function prune(
 }
 
 /** Resolves a fork by deleting the history that ends in branch `id`. Returns its last state. */
-export async function forgetBranch(objects: ObjectStore, id: string): Promise<Point> {
+export async function forgetBranch(objects: ObjectStore, id: string): Promise<RestorePoint> {
   const found = await survey(objects)
   // Match only a history's last branch. If an ancestor's id matched, running the command again
   // could delete a second history.
@@ -66,11 +66,15 @@ export async function forgetBranch(objects: ObjectStore, id: string): Promise<Po
 }
 
 /** Deletes the objects that a running store wrote after its branch had been deleted. */
-async function forgetOrphan(objects: ObjectStore, found: Survey, id: string): Promise<Point> {
+async function forgetOrphan(
+  objects: ObjectStore,
+  found: Survey,
+  id: string,
+): Promise<RestorePoint> {
   const orphan = (await orphanedHeads(objects)).find(({ branch }) => branch === id)
   if (orphan === undefined)
     throw dataRefused(
-      `${objects.url} has no history that ends in the branch ${id}: ${endsText(found.lineages) || 'it has none at all'}`,
+      `${objects.url} has no history that ends in the branch ${id}: ${lineageHeadsText(found.lineages) || 'it has none at all'}`,
     )
   await deletePieces(objects, id, 0)
   for (const { branch, name } of found.backups)

@@ -1,19 +1,19 @@
 /**
  * Lists an archive's branches (one per leader) and backups, and links them into store histories,
- * called lineages. The result is a `Survey`.
+ * called lineages.
  */
 import { dataRefused } from '../../replica/errors.js'
 import {
   BACKUPS,
   BRANCHES,
   type Branch,
-  beforePiece,
   CHANGES,
   FIRST_BRANCH_PREFIX,
   FORMAT,
   parseBackup,
   parseBranch,
   parsePiece,
+  pieceListingStart,
   piecesFolder,
   RENEW_SUFFIX,
   type RestoredState,
@@ -175,7 +175,7 @@ export async function* piecesOf(
   branch: string,
   { through, ...range }: Pick<ListRange, 'pageHint'> & { readonly through?: number } = {},
 ): AsyncGenerator<StoredPoint, undefined> {
-  const from = through === undefined ? range : { ...range, after: beforePiece(through) }
+  const from = through === undefined ? range : { ...range, after: pieceListingStart(through) }
   for await (const listed of objects.list(piecesFolder(branch), from)) {
     const piece = parsePiece(branch, listed)
     if (piece !== null) yield piece

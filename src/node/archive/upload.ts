@@ -9,7 +9,7 @@ import type { Node } from '../node.js'
 const SLICE_MS = 2
 
 /** Thrown when work is abandoned for a local reason. It is not reported as a failure. */
-export class Interrupted extends Error {}
+export class UploadInterruptedError extends Error {}
 
 /** A consistent snapshot of the state machine, held open while it is uploaded. */
 export interface CapturedState {
@@ -17,7 +17,7 @@ export interface CapturedState {
   close(): void
 }
 
-export function capture({ replica, members }: Node): CapturedState {
+export function captureState({ replica, members }: Node): CapturedState {
   const { clusterId } = members
   if (replica.kv !== null) {
     const frozen = replica.kv.freeze()
@@ -43,7 +43,7 @@ export function* backupChunks(
   const hash = createHash('sha256')
   for (const step of steps) {
     // Give up if the store is full: this backup pins compacted versions, which blocks writes.
-    if (kv?.isHeldBack && kv.alarms.length > 0) throw new Interrupted()
+    if (kv?.isHeldBack && kv.alarms.length > 0) throw new UploadInterruptedError()
     if (ArrayBuffer.isView(step)) hash.update(step)
     // Copy the chunk, because the exporter reuses its buffer.
     yield ArrayBuffer.isView(step) ? new Uint8Array(step) : null
@@ -60,7 +60,7 @@ export async function* timeSliced(
 ): AsyncGenerator<Uint8Array> {
   let isOver = life.clock.slice(SLICE_MS)
   // Stop if the node has stopped, because it has closed the store's files.
-  if (life.hasEnded) throw new Interrupted()
+  if (life.hasEnded) throw new UploadInterruptedError()
   for (const step of steps) {
     if (step !== null) {
       count(step.length)
@@ -70,6 +70,6 @@ export async function* timeSliced(
       await life.nextTurn()
       isOver = life.clock.slice(SLICE_MS)
     }
-    if (life.hasEnded) throw new Interrupted()
+    if (life.hasEnded) throw new UploadInterruptedError()
   }
 }

@@ -1,24 +1,30 @@
 import { assert, present } from '../../base/assert.js'
 import type { ArchiveConfig } from '../config.js'
 import type { Node } from '../node.js'
-import { askQuorum } from '../requests/health.js'
-import { Ancestry, digestOf } from './ancestry.js'
-import { type ChangeBatch, hashOf, type Journal } from './journal.js'
+import { confirmQuorum } from '../requests/health.js'
+import { BranchTracker, shortDigest } from './ancestry.js'
+import { type ChangeBatch, type Journal, storeHashAt } from './journal.js'
 import {
   type Branch,
   backupName,
   branchName,
   FIRST_BRANCH_PREFIX,
-  type Point,
   pieceName,
+  type RestorePoint,
 } from './names.js'
 import type { ListedObject, ObjectStore } from './objects.js'
-import { HistoryLost, writePiece } from './piece.js'
+import { HistoryCompactedError, writePiece } from './piece.js'
 import { ArchivePoller } from './poller.js'
 import { chainFrom, endOf } from './replay.js'
 import { prune } from './retention.js'
 import type { Survey } from './survey.js'
-import { backupChunks, type CapturedState, capture, Interrupted, timeSliced } from './upload.js'
+import {
+  backupChunks,
+  type CapturedState,
+  captureState,
+  timeSliced,
+  UploadInterruptedError,
+} from './upload.js'
 
 /** When catching up, limit each incremental upload to about 10 s of steady writes. */
 const PIECE_BATCHES_MAX = 100
@@ -46,22 +52,22 @@ export interface WriterContext {
   progressed(): void
   backedUp(): void
   /** Called when the changes after this restore point can no longer be archived, leaving a gap. */
-  skipped(after: Point): void
+  skipped(after: RestorePoint): void
   /** Called when a new backup is needed: an operator requested it, or objects were deleted. */
   renews(reason: 'Asked' | 'Deleted'): void
 }
 
 interface Piece {
-  readonly point: Point
+  readonly point: RestorePoint
   readonly batches: readonly ChangeBatch[]
 }
 
 export class ArchiveWriter {
   readonly term: number
   /** The newest restore point in this store's archived history, or null if there is none yet. */
-  head: Point | null = null
-  lastBackup: (Point & ListedObject) | null = null
-  readonly ancestry: Ancestry
+  head: RestorePoint | null = null
+  lastBackup: (RestorePoint & ListedObject) | null = null
+  readonly ancestry: BranchTracker
   hasBegun = false
   /** True if incremental uploads can resume from `head`. */
   #canAppend = false
@@ -81,7 +87,7 @@ export class ArchiveWriter {
 
   constructor(context: WriterContext) {
     this.#context = context
-    this.ancestry = new Ancestry(context)
+    this.ancestry = new BranchTracker(context)
     this.#poller = new ArchivePoller(context.objects)
     this.term = context.node.replica.term
   }
@@ -153,7 +159,8 @@ export class ArchiveWriter {
     const position = this.ancestry.resumePositionIn(found)
     // The previous PBFT primary may have been a few entries ahead, so retry before forking.
     const mayLag = !node.protocol.electsLeader && this.ancestry.sharesMemberWith(lineages)
-    if (position === null && mayLag && ++this.#surveys < PBFT_SURVEYS_MAX) throw new Interrupted()
+    if (position === null && mayLag && ++this.#surveys < PBFT_SURVEYS_MAX)
+      throw new UploadInterruptedError()
     this.ancestry.begin(found, position)
     this.hasBegun = true
     if (position === null) return
@@ -184,7 +191,7 @@ export class ArchiveWriter {
     const { replica, life, protocol } = node
     const state = journal?.state ?? {
       revision: replica.kv?.revision ?? 0,
-      hash: digestOf(replica.machine.hash(), 16),
+      hash: shortDigest(replica.machine.hash(), 16),
     }
     if (!this.needsBackup && state.hash === this.head?.hash) return
     if (this.ancestry.isOvertaken) {
@@ -205,7 +212,7 @@ export class ArchiveWriter {
     journal?.clear()
     this.#canAppend = false
     this.#piece = null
-    await this.#saveBackup(point, capture(node))
+    await this.#saveBackup(point, captureState(node))
     if (!protocol.electsLeader) this.ancestry.follow(point)
     this.head = point
     this.#canAppend = true
@@ -233,13 +240,13 @@ export class ArchiveWriter {
     try {
       if (this.#piece === null) {
         this.#index = node.replica.appliedIndex()
-        if (head.revision + 1 < journal.store.oldestKept) throw new HistoryLost()
+        if (head.revision + 1 < journal.store.oldestKept) throw new HistoryCompactedError()
         const taken = journal.seek(head)
           ? journal.take(PIECE_BATCHES_MAX)
           : { batches: [journal.bridge(this.#index)], isAll: true }
         this.#piece = this.#pieceOf(taken.batches, head)
         isAll = taken.isAll
-        if (isAll && backUp !== undefined) captured = capture(node)
+        if (isAll && backUp !== undefined) captured = captureState(node)
       }
       const { point, batches } = this.#piece
       assert(point.sequence === head.sequence + 1, 'a piece directly follows the head')
@@ -261,7 +268,7 @@ export class ArchiveWriter {
       return !isAll
     } catch (error) {
       captured?.close()
-      if (!(error instanceof HistoryLost)) throw error
+      if (!(error instanceof HistoryCompactedError)) throw error
       this.#canAppend = false
       this.#context.skipped(head)
       return true
@@ -315,7 +322,7 @@ export class ArchiveWriter {
   }
 
   /** Returns the backup from which `head`, on the branch `tip`, can be restored, or null. */
-  async #baseIn(found: Survey, tip: string | undefined, head: Point, listsPieces: boolean) {
+  async #baseIn(found: Survey, tip: string | undefined, head: RestorePoint, listsPieces: boolean) {
     const lineage = [...found.lineages, ...found.late].find(({ ranges }) =>
       ranges.some(({ branch, sequence }) => branch.id === tip && sequence >= head.sequence),
     )
@@ -337,7 +344,7 @@ export class ArchiveWriter {
    * Builds the next incremental upload. Its timestamps never decrease, unless the previous upload
    * is dated in the future.
    */
-  #pieceOf(taken: readonly ChangeBatch[], head: Point): Piece {
+  #pieceOf(taken: readonly ChangeBatch[], head: RestorePoint): Piece {
     const now = this.#context.node.life.clock.wall()
     let { time } = head
     const batches = taken.map((batch) => {
@@ -345,7 +352,7 @@ export class ArchiveWriter {
       return { ...batch, time }
     })
     const last = present(batches.at(-1))
-    const hash = hashOf(present(this.#context.journal).store, last)
+    const hash = storeHashAt(present(this.#context.journal).store, last)
     const { index, revision } = last
     return { batches, point: { sequence: ++this.#sequence, time, index, revision, hash } }
   }
@@ -357,8 +364,8 @@ export class ArchiveWriter {
   async #confirm(): Promise<void> {
     const { replica, life, config } = this.#context.node
     const timeoutMs = 2 * config.timing.electionTimeoutMs
-    const why = replica.running && (await askQuorum(replica.running, life.clock.now, timeoutMs))
-    if (why !== null || !this.leads) throw new Interrupted()
+    const why = replica.running && (await confirmQuorum(replica.running, life.clock.now, timeoutMs))
+    if (why !== null || !this.leads) throw new UploadInterruptedError()
   }
 
   /**
@@ -378,7 +385,7 @@ export class ArchiveWriter {
     return branch.id
   }
 
-  async #saveBackup(point: Point, captured: CapturedState): Promise<void> {
+  async #saveBackup(point: RestorePoint, captured: CapturedState): Promise<void> {
     const { node, objects } = this.#context
     let bytes = 0
     try {

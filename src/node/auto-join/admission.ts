@@ -12,16 +12,16 @@ import { endpointsOf } from '../directory/known.js'
 import { UID } from '../directory/uid.js'
 import { executeChange } from '../members/changes.js'
 import type { RaftNode } from '../protocols/raft-membership.js'
-import { BLANK_STATE, type InitState, initRoute } from './init-call.js'
+import { EMPTY_INIT_STATE, type InitState, initRoute } from './init-call.js'
 import {
   ADMISSION_MS_MAX,
-  type Answer,
+  bootstrapPlanOf,
+  type InquiryReply,
   inquiryRoute,
   NO_CLUSTER,
   plannedClusterId,
-  planOf,
 } from './inquiry.js'
-import { heardLeader } from './left-behind.js'
+import { responsiveLeader } from './left-behind.js'
 
 /**
  * The time that an admitted node has to connect before another node may take its name. Without it,
@@ -53,9 +53,9 @@ export function autoJoinRoutes(node: RaftNode): Route[] {
   const name = members.nameOf(node.name)
   const forInit = (): InitState =>
     isForming(node)
-      ? { ...BLANK_STATE, plan: planOf(false, plannedClusterId(config)) }
+      ? { ...EMPTY_INIT_STATE, plan: bootstrapPlanOf(false, plannedClusterId(config)) }
       : {
-          ...BLANK_STATE,
+          ...EMPTY_INIT_STATE,
           knows: `${name} is a member of a cluster`,
           isFounder: addedAt(node.name) === 1,
           notReady: status.notReady() ?? '',
@@ -75,7 +75,8 @@ function admissionRoute(node: RaftNode): Route {
   const admissions: Admissions = { pending: new Set(), arriving: new Set() }
   const { config, members } = node
   return inquiryRoute(config, members.nameOf(node.name), async (request) => {
-    if (isForming(node)) return { ...NO_CLUSTER, plan: planOf(false, plannedClusterId(config)) }
+    if (isForming(node))
+      return { ...NO_CLUSTER, plan: bootstrapPlanOf(false, plannedClusterId(config)) }
     const known = { ...NO_CLUSTER, clusterId: members.clusterId }
     const configuration = node.replica.core?.configuration
     if (configuration === undefined) return known
@@ -91,10 +92,10 @@ function factsAbout(
   request: InquireRequest,
   { members, replica, status }: RaftNode,
   configuration: Configuration,
-): Partial<Answer> {
+): Partial<InquiryReply> {
   const { name, uid, nodeId } = request
   return {
-    leaderEndpoint: endpointsOf(members.list, '').get(heardLeader(replica) ?? '') ?? '',
+    leaderEndpoint: endpointsOf(members.list, '').get(responsiveLeader(replica) ?? '') ?? '',
     isNameConnected: members.list.some((one) => one.name === name && members.isConnected(one.id)),
     isInitialDirectory: configuration.members.some(
       (one) => one.id === name && one.uid === uid && one.details === undefined,

@@ -18,11 +18,16 @@ const OTHER_SECRET = 'it needs the --cluster-secret-file that it runs with'
 
 /** The state that a node reports to `quorate init`, in addition to its settings. */
 export type InitState = Omit<InitResponse, 'name' | 'peers' | 'plannedClusterId' | 'proof'>
-export type Grant = Omit<InitRequest, 'nonce' | 'proof'>
+export type BootstrapGrant = Omit<InitRequest, 'nonce' | 'proof'>
 
-export const ONLY_ASKS: Grant = { ticket: EMPTY, restores: false, restoreFrom: '', bumpRevision: 0 }
+export const NO_GRANT: BootstrapGrant = {
+  ticket: EMPTY,
+  restores: false,
+  restoreFrom: '',
+  bumpRevision: 0,
+}
 
-export const BLANK_STATE: InitState = {
+export const EMPTY_INIT_STATE: InitState = {
   knows: '',
   plan: '',
   ticket: EMPTY,
@@ -43,7 +48,7 @@ export interface PeerAccess {
 
 export async function callInit(
   endpoint: string,
-  grant: Grant,
+  grant: BootstrapGrant,
   { secret, way }: PeerAccess,
 ): Promise<InitResponse | RpcError> {
   const proof = new CallProof(secret, PURPOSE)
@@ -66,7 +71,7 @@ export async function callInit(
 export function initRoute(
   config: NodeConfig,
   name: string,
-  answer: (grant: Grant) => InitState,
+  answer: (grant: BootstrapGrant) => InitState,
 ): Route {
   const proof = new CallProof(config.peerAuth.secret, PURPOSE)
   const peers = configuredPeers(config)

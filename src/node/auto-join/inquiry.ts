@@ -20,17 +20,17 @@ const NONCE_BYTES = 16
 const INQUIRY_MS_MAX = 2_000
 export const ADMISSION_MS_MAX = 5_000
 
-export type Question = Partial<Pick<InquireRequest, 'uid' | 'nodeId' | 'applies'>>
-export type Answer = Omit<InquireResponse, 'name' | 'proof'>
+export type InquiryFields = Partial<Pick<InquireRequest, 'uid' | 'nodeId' | 'applies'>>
+export type InquiryReply = Omit<InquireResponse, 'name' | 'proof'>
 
 /** The result of polling the configured peers once. */
-export interface Survey {
+export interface PeerPollResult {
   readonly answers: readonly InquireResponse[]
   /** A message for each peer that gave no valid response. */
   readonly problems: readonly string[]
 }
 
-export const NO_CLUSTER: Answer = {
+export const NO_CLUSTER: InquiryReply = {
   clusterId: '',
   plan: '',
   leaderEndpoint: '',
@@ -58,13 +58,13 @@ export function plannedClusterId(config: NodeConfig): string {
 }
 
 /** Describes a planned bootstrap as text. Nodes bootstrap only if they all report the same text. */
-export function planOf(restores: boolean, clusterId: string): string {
+export function bootstrapPlanOf(restores: boolean, clusterId: string): string {
   return `${restores ? 'restore' : 'form'} ${clusterId}`
 }
 
 type Asker = Pick<NodeConfig, 'autoJoin' | 'peerAuth'>
 
-export class Inquirer {
+export class InquiryClient {
   readonly #config: Asker
   readonly #name: string
   readonly #way: ConnectOptions
@@ -78,7 +78,10 @@ export class Inquirer {
   }
 
   /** Polls the configured peers, and the members in `known`, as the cluster may have grown. */
-  async survey(question: Question, known: readonly KnownMember[] = []): Promise<Survey> {
+  async survey(
+    question: InquiryFields,
+    known: readonly KnownMember[] = [],
+  ): Promise<PeerPollResult> {
     const named = known.filter(({ name }) => name !== '').map((one) => ({ ...one, id: one.name }))
     const others = endpointsOf([...named, ...configuredPeers(this.#config)], this.#name)
     const results = await Promise.all(
@@ -96,13 +99,13 @@ export class Inquirer {
   }
 
   /** Resolves with the response, or with an error message. */
-  async ask(endpoint: string, question: Question): Promise<InquireResponse | string> {
+  async ask(endpoint: string, question: InquiryFields): Promise<InquireResponse | string> {
     const answer = await this.call(endpoint, question)
     if (!(answer instanceof RpcError)) return answer
     return answer.code === Code.UNIMPLEMENTED ? 'it runs without --auto-join' : answer.message
   }
 
-  async call(endpoint: string, question: Question): Promise<InquireResponse | RpcError> {
+  async call(endpoint: string, question: InquiryFields): Promise<InquireResponse | RpcError> {
     const { uid = '', nodeId = '', applies = false } = question
     const name = this.#name
     const peerUrls = configuredPeers(this.#config).find((one) => one.name === name)?.peerUrls ?? []
@@ -131,7 +134,7 @@ export class Inquirer {
 export function inquiryRoute(
   config: NodeConfig,
   name: string,
-  answer: (request: InquireRequest) => Answer | Promise<Answer>,
+  answer: (request: InquireRequest) => InquiryReply | Promise<InquiryReply>,
 ): Route {
   const proof = new CallProof(config.peerAuth.secret, PURPOSE)
   return unary(peer.inquire, async (request, call) => {

@@ -9,14 +9,14 @@ import type { NodeId } from '../../consensus/ids.js'
 import type { InquireResponse } from '../../gen/quorate/peer/v1/peer.js'
 import type { Finding } from '../../replica/problems.js'
 import type { RaftNode } from '../protocols/raft-membership.js'
-import { Inquirer } from './inquiry.js'
+import { InquiryClient } from './inquiry.js'
 
-const LOOK_MS = 3_000
+const POLL_INTERVAL_MS = 3_000
 
 export function watchForRemoval(node: RaftNode): void {
   const { config, dataDir, members, replica, status, life } = node
   const name = members.nameOf(node.name)
-  const peers = new Inquirer(config, name, members.toPeers)
+  const peers = new InquiryClient(config, name, members.toPeers)
   const judge = (answers: readonly InquireResponse[]): void => {
     const isOwn = ({ clusterId }: InquireResponse) => clusterId === members.clusterId
     const led = answers.filter(({ leaderEndpoint }) => leaderEndpoint !== '')
@@ -32,12 +32,14 @@ export function watchForRemoval(node: RaftNode): void {
   const look = async (): Promise<void> => {
     if (life.hasEnded) return
     const question = { nodeId: node.name, uid: dataDir.identity.uid }
-    const survey = heardLeader(replica) === null ? await peers.survey(question, members.list) : null
+    const survey =
+      responsiveLeader(replica) === null ? await peers.survey(question, members.list) : null
     if (life.hasEnded) return
     judge(survey?.answers ?? [])
     lookLater()
   }
-  const lookLater = (): void => life.clock.after(LOOK_MS, () => void look().catch(life.fail))
+  const lookLater = (): void =>
+    life.clock.after(POLL_INTERVAL_MS, () => void look().catch(life.fail))
   lookLater()
 }
 
@@ -45,7 +47,7 @@ export function watchForRemoval(node: RaftNode): void {
  * Returns the leader, or null if it is silent. A learner never campaigns, so its core keeps naming
  * a silent leader.
  */
-export function heardLeader({ core, leader }: RaftNode['replica']): NodeId | null {
+export function responsiveLeader({ core, leader }: RaftNode['replica']): NodeId | null {
   return core?.isLeaderSilent === true ? null : leader
 }
 

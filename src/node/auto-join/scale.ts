@@ -23,7 +23,7 @@ export function scale(
     throw invalid(`expected 1 to ${SIZE_MAX} members, got ${count}`)
   const present = node.members.list.map(({ name }) => name).filter((name) => name !== '')
   const known = [...present, ...autoJoin.peers.map(({ name }) => name)]
-  const wanted = names.length > 0 ? [...new Set(names)] : numbered(known, size)
+  const wanted = names.length > 0 ? [...new Set(names)] : numberedNames(known, size)
   if (wanted === null)
     throw invalid('the members are not numbered like n1, n2, n3: give their names, not a size')
   const odd = wanted.find((name) => !isNodeId(name))
@@ -35,7 +35,7 @@ export function scale(
 }
 
 /** Returns `size` names of the series in `known` (`web-0`, `web-1`), or null if there is none. */
-export function numbered(known: readonly string[], size: number): string[] | null {
+export function numberedNames(known: readonly string[], size: number): string[] | null {
   const numberOf = (name: string) => /\d{1,9}$/.exec(name)?.[0] ?? ''
   const [first = ''] = [...known].sort((a, b) => Number(numberOf(a)) - Number(numberOf(b)))
   const digits = numberOf(first)

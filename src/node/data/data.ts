@@ -5,18 +5,18 @@ import type { ConfirmedBackups } from '../../server/confirmed-backups.js'
 import type { Backups } from '../../server/etcd/backups.js'
 import type { Wal } from '../../wal/wal.js'
 import type { Archiver } from '../archive/archiver.js'
-import { isStrict } from '../config.js'
+import { enforcesLimits } from '../config.js'
 import type { Node } from '../node.js'
 import { ArchiveRecord } from './archive-record.js'
 import { backupsOf, confirmedBackupsOf } from './backups.js'
 import { DiskGuard } from './disk-guard.js'
 import { recordMachine } from './machine-record.js'
 import { MissingFiles } from './missing-files.js'
-import { OwnBranches } from './own-branches.js'
+import { WrittenBranches } from './own-branches.js'
 import { StateChecks } from './state-checks.js'
 import { StoreMaintenance } from './store-maintenance.js'
 
-export class Data {
+export class DataMaintenance {
   /** Whether the default quota, low memory and a divergence stop writes, or are only reported. */
   readonly isStrict: boolean
   readonly disk: DiskGuard
@@ -32,18 +32,18 @@ export class Data {
   /** Null if no archive is configured, or while the replica is starting. */
   archiver: Archiver | null = null
   readonly archiveRecord: ArchiveRecord
-  readonly ownBranches: OwnBranches
+  readonly ownBranches: WrittenBranches
   readonly #node: Node
 
   constructor(node: Node) {
     const { config, protocol } = node
     const { kv } = node.replica
     this.#node = node
-    this.isStrict = isStrict(config) && kv !== null
+    this.isStrict = enforcesLimits(config) && kv !== null
     this.disk = new DiskGuard(node)
     this.missing = new MissingFiles(node)
     this.archiveRecord = new ArchiveRecord(node)
-    this.ownBranches = new OwnBranches(node)
+    this.ownBranches = new WrittenBranches(node)
     this.backups = backupsOf(node)
     this.confirmedBackups = confirmedBackupsOf(node, this.backups)
     this.store = kv === null ? null : new StoreMaintenance(node, kv, this)

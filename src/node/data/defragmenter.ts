@@ -13,7 +13,7 @@ import { notExecuted } from '../../server/errors.js'
 import type { EtcdBackend } from '../../server/etcd/backend.js'
 import { etcdError, notServing } from '../../server/etcd/errors.js'
 import type { MemoryWatch } from '../host/memory.js'
-import type { Running } from '../local-replica.js'
+import type { RunningReplica } from '../local-replica.js'
 import type { Node } from '../node.js'
 import type { DiskGuard } from './disk-guard.js'
 
@@ -253,7 +253,7 @@ export class Defragmenter {
     }
   }
 
-  get #running(): Running {
+  get #running(): RunningReplica {
     const { running } = this.#parts.node.replica
     if (running === null) throw notServing()
     return running

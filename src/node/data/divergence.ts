@@ -45,7 +45,11 @@ export function findDivergence(known: Known, membersCount: number): Divergence |
  * True if each member that may have diverged has been removed or agrees with another again. A
  * member that does not respond, or shares no index with the others, does not count as agreeing.
  */
-export function hasEnded(found: Divergence, known: Known, members: readonly NodeId[]): boolean {
+export function isDivergenceResolved(
+  found: Divergence,
+  known: Known,
+  members: readonly NodeId[],
+): boolean {
   const later = comparisonsOf(known).filter(({ index }) => index >= found.differsAt)
   const suspects = members.filter((id) => found.members.length === 0 || found.members.includes(id))
   return suspects.every((id) => {

@@ -30,7 +30,7 @@ import { CallProof, callerTrustOf, type PeerPort } from '../members/call-proof.j
 import { etcdMembers } from '../members/etcd-ids.js'
 import { locate } from '../members/relocation/locate.js'
 import type { Node } from '../node.js'
-import { findDivergence, hasEnded } from './divergence.js'
+import { findDivergence, isDivergenceResolved } from './divergence.js'
 import { MachineHashes } from './machine-hashes.js'
 
 const TIMEOUT_MS = 5_000
@@ -122,7 +122,8 @@ export class StateChecks {
     const found = findDivergence(known, members.length)
     const before = node.status.divergence
     if (found === null) {
-      if (before !== null && hasEnded(before, known, members)) node.status.setDivergence(null)
+      if (before !== null && isDivergenceResolved(before, known, members))
+        node.status.setDivergence(null)
       return
     }
     node.status.setDivergence(found)

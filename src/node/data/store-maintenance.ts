@@ -5,10 +5,10 @@ import { WatchHub } from '../../machine/watch/hub.js'
 import { AutoCompaction } from '../../server/etcd/auto-compaction.js'
 import { SpaceCompaction } from '../../server/etcd/space-compaction.js'
 import { SpaceGuard } from '../../server/etcd/space-guard.js'
-import { defaultQuota, fits, pagesMax } from '../host/memory.js'
+import { defaultQuota, pageBytesMax, quotaFitsMemory } from '../host/memory.js'
 import { etcdMembers } from '../members/etcd-ids.js'
 import type { Node } from '../node.js'
-import type { Data } from './data.js'
+import type { DataMaintenance } from './data.js'
 import { Defragmenter } from './defragmenter.js'
 import { PageReserve } from './page-reserve.js'
 import { readLimits } from './recorded-limits.js'
@@ -16,7 +16,7 @@ import { loggedCompactions, RevisionCollector } from './revision-collector.js'
 
 const CHECK_EVERY_MS = 500
 
-type Rules = Pick<Data, 'isStrict' | 'disk'>
+type Rules = Pick<DataMaintenance, 'isStrict' | 'disk'>
 
 export class StoreMaintenance {
   readonly kv: KvMachine
@@ -153,7 +153,7 @@ function spaceGuardOf(node: Node, store: KvMachine, rules: Rules): SpaceGuard {
   const recorded =
     config.isBorrowed && readLimits(config.dataDir, node.host.disk)?.defaultQuotaBytes
   const quotaBytes = isDefault ? (recorded ?? defaultQuota(memoryBytes)) : limits.quotaBytes
-  if (!isDefault && quotaBytes !== null && !fits(quotaBytes, memoryBytes))
+  if (!isDefault && quotaBytes !== null && !quotaFitsMemory(quotaBytes, memoryBytes))
     log.warn(
       { quotaBytes, memoryBytes, default: defaultQuota(memoryBytes) },
       'the quota does not fit into the memory of this process: writes will be refused before it is reached',
@@ -176,6 +176,6 @@ function spaceGuardOf(node: Node, store: KvMachine, rules: Rules): SpaceGuard {
   }
   if (!rules.isStrict)
     return new SpaceGuard({ ...parts, quotaBytes: isDefault ? null : quotaBytes })
-  const pages = { bytesMax: pagesMax(memoryBytes), freeBytes: () => memory.freeBytes }
+  const pages = { bytesMax: pageBytesMax(memoryBytes), freeBytes: () => memory.freeBytes }
   return new SpaceGuard({ ...parts, quotaBytes, isDefault, memory, pages })
 }

@@ -23,7 +23,7 @@ import {
   parseHolder,
 } from '../../client/holder.js'
 import { dataRefused, type NodeError } from '../../replica/errors.js'
-import { ifExists, renameSync, unlinkIfExists } from '../host/file-names.js'
+import { ignoreIfMissing, renameSync, unlinkIfExists } from '../host/file-names.js'
 import { readIfExists } from '../host/small-file.js'
 import { PROBED_FILE, TAKEOVER_FILE } from './files.js'
 
@@ -69,7 +69,7 @@ export class HolderFile {
     const current = parseHolder(readIfExists(this.#path) ?? '')
     const previous = current ?? parseHolder(readIfExists(probedPath) ?? '')
     const needsProbe = previous !== null && this.#mayBeAlive(previous)
-    if (needsProbe && current !== null) ifExists(() => renameSync(this.#path, probedPath))
+    if (needsProbe && current !== null) ignoreIfMissing(() => renameSync(this.#path, probedPath))
     else unlinkIfExists(this.#path)
     if (needsProbe)
       for (let ms = 0; ms < PROBE_TIMEOUT_MS && !existsSync(this.#path); ms += PROBE_INTERVAL_MS)

@@ -10,7 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { type OwnOffer, RECALL_FILE, readHolder } from '../../client/holder.js'
 import { dataRefused } from '../../replica/errors.js'
 import type { Disk, Lock } from '../host/disk.js'
-import { closed, IN_USE, takeSocket, tryLock } from '../host/file-lock.js'
+import { bindLockSocket, closeServer, IN_USE, tryLock } from '../host/file-lock.js'
 import { unlinkIfExists } from '../host/file-names.js'
 import { onDisk, pathExists } from '../host/small-file.js'
 import { LOCKED_FILE } from './files.js'
@@ -78,14 +78,14 @@ export class DirectoryLock implements Lock {
       const lock = await DirectoryLock.takeIfFree(path)
       if (lock !== null) return lock
       const now = performance.now()
-      if (recall(path)) until = Math.min(now + WAIT_MS.release, startedAt + WAIT_MS.max)
+      if (requestRelease(path)) until = Math.min(now + WAIT_MS.release, startedAt + WAIT_MS.max)
       if (now > until) throw inUse(path)
     }
   }
 
   /** Locks the directory without waiting. Returns null if another process has the kernel's lock. */
   static async takeIfFree(path: string, offer?: OwnOffer): Promise<DirectoryLock | null> {
-    const socket = await onDisk(path, () => takeSocket(path))
+    const socket = await onDisk(path, () => bindLockSocket(path))
     if (socket === IN_USE) return null
     let fd: number | null = null
     let lock: DirectoryLock | null = null
@@ -106,7 +106,7 @@ export class DirectoryLock implements Lock {
       return lock
     } finally {
       if (lock === null && fd !== null) closeSync(fd)
-      if (lock === null) await closed(socket)
+      if (lock === null) await closeServer(socket)
     }
   }
 
@@ -160,7 +160,7 @@ export class DirectoryLock implements Lock {
       // Harmless: a leftover `flock` marker only makes the next process take a second lock.
     }
     closeSync(this.#fd)
-    await closed(this.#socket)
+    await closeServer(this.#socket)
   }
 }
 
@@ -168,7 +168,7 @@ export class DirectoryLock implements Lock {
  * Asks a command that is using the directory temporarily to release it. Returns false if the holder
  * is not such a command.
  */
-export function recall(path: string): boolean {
+export function requestRelease(path: string): boolean {
   try {
     if (readHolder(path)?.offer?.isBorrowed !== true) return false
     writeFileSync(join(path, RECALL_FILE), '', { mode: 0o600 })
@@ -200,7 +200,7 @@ function idOf(path: string): string | null {
 /** Throws NodeError if a process uses this directory. Changes nothing in it. */
 export async function requireUnlocked(path: string): Promise<void> {
   if (!pathExists(path)) return
-  const socket = await takeSocket(path)
+  const socket = await bindLockSocket(path)
   if (socket === IN_USE) throw inUse(path)
   try {
     const file = join(path, LOCKED_FILE)
@@ -212,7 +212,7 @@ export async function requireUnlocked(path: string): Promise<void> {
       closeSync(fd)
     }
   } finally {
-    await closed(socket)
+    await closeServer(socket)
   }
 }
 

@@ -13,7 +13,7 @@ import type { CommandOutcome, EtcdBackend } from '../../server/etcd/backend.js'
 import { revisionOf } from '../../server/etcd/header.js'
 
 /** Sends a request to the replicas, and returns the reply that f+1 agree on. Throws ClientError. */
-export interface Asks {
+export interface ReplicaClient {
   run(kind: Operation['kind'], payload: Uint8Array, timeoutMs: number): Promise<Uint8Array>
 }
 
@@ -27,11 +27,11 @@ export interface BackendEvents {
 }
 
 export function gatewayBackend(
-  asks: Asks,
+  asks: ReplicaClient,
   events: BackendEvents,
   commandTimeoutMs: number,
 ): EtcdBackend {
-  const ask = async (...asked: Parameters<Asks['run']>): Promise<CommandOutcome> => {
+  const ask = async (...asked: Parameters<ReplicaClient['run']>): Promise<CommandOutcome> => {
     try {
       const bytes = await asks.run(...asked)
       events.answered()

@@ -36,7 +36,7 @@ import { memoryMax } from '../host/memory.js'
 import { type NodeTls, openTls } from '../host/tls.js'
 import { httpListener } from '../ports/http.js'
 import { isUrgentCommand } from '../requests/urgent.js'
-import { gatewayIdentity, gatewayRoutes, type Identity } from './api.js'
+import { type GatewayIdentity, gatewayIdentity, gatewayRoutes } from './api.js'
 import { gatewayBackend } from './backend.js'
 import { ChangeFeed } from './change-feed.js'
 import type { GatewayConfig } from './config.js'
@@ -65,7 +65,7 @@ export class Gateway {
   readonly #hub: WatchHub
   readonly #health: HealthCheck
   readonly #outcomes = new Outcomes()
-  readonly #identity: Identity
+  readonly #identity: GatewayIdentity
   #ended: () => void = () => {}
   #server: Server | null = null
   #polling: NodeJS.Timeout | null = null

@@ -13,7 +13,7 @@ import { Register } from '../../server/http/metrics/register.js'
 import { describe, readOutcomes } from '../../server/http/metrics/server.js'
 import { readWatch } from '../../server/http/metrics/store.js'
 
-export interface GatewayNumbers {
+export interface GatewayMetricSources {
   readonly memberId: string
   readonly tally: CallTally
   readonly outcomes: Readonly<Outcomes>
@@ -29,7 +29,7 @@ export interface GatewayNumbers {
 export class GatewayMetrics {
   readonly #registry = new Registry()
 
-  constructor(numbers: GatewayNumbers) {
+  constructor(numbers: GatewayMetricSources) {
     const to = new Register(this.#registry)
     readProcess(this.#registry)
     describe(to, { version: VERSION, protocol: 'pbft', memberId: numbers.memberId })

@@ -24,7 +24,7 @@ export interface ConnectionLimits {
 }
 
 /** Returns the limits for a process that may have this many files and sockets open. */
-export function connectionsFor(descriptors: number): ConnectionLimits {
+export function connectionLimitsFor(descriptors: number): ConnectionLimits {
   const peers = Math.min(PEER_CONNECTIONS_MAX, Math.floor(descriptors / 8))
   const probes = Math.min(PROBES_MAX, Math.floor(descriptors / 16))
   const left = descriptors - FILES - peers - probes
@@ -57,7 +57,7 @@ function shellLimit(): number {
 
 /** Pause between two warnings about the same port (ms). */
 const WARNING_MS = 60_000
-export const MORE_FILES = 'raise the limit on open files (`ulimit -n`, LimitNOFILE=)'
+export const RAISE_FILE_LIMIT_ADVICE = 'raise the limit on open files (`ulimit -n`, LimitNOFILE=)'
 
 interface LimitedPort {
   readonly port: PortName
@@ -70,7 +70,7 @@ interface LimitedPort {
  * Returns the callback for each connection that a full port rejects. It counts every rejection, and
  * warns once a minute.
  */
-export function rejections(
+export function rejectionReporter(
   { log, metrics }: { readonly log: Log; readonly metrics: Pick<Metrics, 'rejected'> },
   { port, connectionsMax, advice }: LimitedPort,
   now: () => number = () => performance.now(),

@@ -1,12 +1,12 @@
 /** Watches whether the free space of the log's disk is below the reserve. */
 
-const LOOK_MS = 1_000
+const POLL_INTERVAL_MS = 1_000
 /**
  * Poll faster once the free space is below this many times the reserve. Fast writers can use up one
  * reserve's worth per second.
  */
 const NEAR_RESERVES = 4
-const NEAR_LOOK_MS = 100
+const NEAR_POLL_INTERVAL_MS = 100
 /** How often the callback is repeated while there is too little space. */
 const LOW_AGAIN_MS = 10_000
 
@@ -49,7 +49,10 @@ export class DiskSpace {
     if (this.#stopped) return
     if (this.#timer !== null) clearTimeout(this.#timer)
     const isNear = this.freeBytes < NEAR_RESERVES * this.#reserveBytes
-    this.#timer = setTimeout(() => void this.start(), isNear ? NEAR_LOOK_MS : LOOK_MS)
+    this.#timer = setTimeout(
+      () => void this.start(),
+      isNear ? NEAR_POLL_INTERVAL_MS : POLL_INTERVAL_MS,
+    )
     this.#timer.unref()
   }
 

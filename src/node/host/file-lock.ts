@@ -101,7 +101,7 @@ function lockedByCommand(fd: number): boolean {
  * on this directory in the same network namespace. The socket is named after the directory's device
  * and inode. Returns null on systems other than Linux, which have no such sockets.
  */
-export async function takeSocket(path: string): Promise<Server | null | typeof IN_USE> {
+export async function bindLockSocket(path: string): Promise<Server | null | typeof IN_USE> {
   if (process.platform !== 'linux') return null
   const { dev, ino } = await stat(path)
   const server = createServer((socket) => socket.destroy())
@@ -116,7 +116,7 @@ export async function takeSocket(path: string): Promise<Server | null | typeof I
   return server
 }
 
-export function closed(server: Server | null): Promise<void> {
+export function closeServer(server: Server | null): Promise<void> {
   return new Promise((done) => {
     if (server === null) done()
     else server.close(() => done())

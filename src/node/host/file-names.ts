@@ -14,28 +14,28 @@ const RETRY_MS_MAX = 60_000
 const BLOCKING_RETRY_MS_MAX = 1_000
 const IN_USE: ReadonlySet<unknown> = new Set(['EPERM', 'EACCES', 'EBUSY'])
 
-export function renameOnceFree(from: string, to: string, done: Callback): void {
+export function renameWithRetry(from: string, to: string, done: Callback): void {
   retry((attempted) => fs.rename(from, to, attempted), done)
 }
 
-export const rename: (from: string, to: string) => Promise<void> = promisify(renameOnceFree)
+export const rename: (from: string, to: string) => Promise<void> = promisify(renameWithRetry)
 
 export function renameSync(from: string, to: string): void {
   retrySync(() => fs.renameSync(from, to))
 }
 
-export function unlinkOnceFree(path: string, done: Callback): void {
+export function unlinkWithRetry(path: string, done: Callback): void {
   retry((attempted) => fs.unlink(path, attempted), done)
 }
 
-export const unlink: (path: string) => Promise<void> = promisify(unlinkOnceFree)
+export const unlink: (path: string) => Promise<void> = promisify(unlinkWithRetry)
 
 /** Replaces `rmSync`, which silently skips a non-ASCII path on Windows in Node 23.0 to 24.13.0. */
 export function unlinkIfExists(path: string): void {
-  ifExists(() => retrySync(() => fs.unlinkSync(path)))
+  ignoreIfMissing(() => retrySync(() => fs.unlinkSync(path)))
 }
 
-export function ifExists(change: () => void): void {
+export function ignoreIfMissing(change: () => void): void {
   try {
     change()
   } catch (error) {

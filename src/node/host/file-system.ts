@@ -20,7 +20,7 @@ import {
 import { present } from '../../base/assert.js'
 import { explainSyncError, SYNCS_DIRECTORIES } from '../../crypto/mount.js'
 import type { Done, File, FileError, FileSystem } from '../../wal/file-system.js'
-import { renameOnceFree, unlinkOnceFree } from './file-names.js'
+import { renameWithRetry, unlinkWithRetry } from './file-names.js'
 import { readUncached } from './uncached-reads.js'
 
 type NodeError = NodeJS.ErrnoException | null
@@ -38,10 +38,10 @@ export const nodeFileSystem: FileSystem = {
   open: opener(0, () => {}),
   openUncached,
   rename(from, to, done) {
-    renameOnceFree(from, to, (error) => done(wrap(error, 'rename', from), null))
+    renameWithRetry(from, to, (error) => done(wrap(error, 'rename', from), null))
   },
   unlink(path, done) {
-    unlinkOnceFree(path, (error) => done(wrap(error, 'unlink', path), null))
+    unlinkWithRetry(path, (error) => done(wrap(error, 'unlink', path), null))
   },
   syncDirectory(path, done) {
     if (!SYNCS_DIRECTORIES) return void setImmediate(done, null, null)

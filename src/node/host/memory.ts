@@ -57,8 +57,8 @@ const PROCESS_BYTES = 100 * MIB
 const LOG_BYTES_MAX = 64 * MIB
 const LOG_BYTES_MIN = 4 * MIB
 /**
- * The log in memory takes up to this many times `logShare` bytes: one part triggers a snapshot, up
- * to two are applied while it is written, and one is kept for slow followers.
+ * The log in memory takes up to this many times `logBytesPerSnapshot` bytes: one part triggers a
+ * snapshot, up to two are applied while it is written, and one is kept for slow followers.
  */
 const LOG_SHARES = 3
 const QUOTA_BYTES_MAX = 2048 * MIB
@@ -69,7 +69,7 @@ const MEMORY_SHARE = 0.5
  * Returns the bytes of log after which a snapshot is taken. The log in memory can reach LOG_SHARES
  * times as much.
  */
-export function logShare(memoryBytes: number, heapBytes = heapMax()): number {
+export function logBytesPerSnapshot(memoryBytes: number, heapBytes = heapMax()): number {
   const share = Math.floor(Math.min(memoryBytes, heapBytes) / 16)
   return Math.max(LOG_BYTES_MIN, Math.min(LOG_BYTES_MAX, share))
 }
@@ -78,7 +78,11 @@ export function logShare(memoryBytes: number, heapBytes = heapMax()): number {
  * Whether a store of this size fits beside the rest of the node, if nothing else runs in the
  * process.
  */
-export function fits(quotaBytes: number, memoryBytes: number, heapBytes = heapMax()): boolean {
+export function quotaFitsMemory(
+  quotaBytes: number,
+  memoryBytes: number,
+  heapBytes = heapMax(),
+): boolean {
   return quotaBytes <= spaceFor(memoryBytes, heapBytes)
 }
 
@@ -92,13 +96,13 @@ export function defaultQuota(memoryBytes: number, heapBytes = heapMax()): number
 }
 
 /** Returns how much memory the store's pages may take, even while all keys are being deleted. */
-export function pagesMax(memoryBytes: number, heapBytes = heapMax()): number {
+export function pageBytesMax(memoryBytes: number, heapBytes = heapMax()): number {
   return Math.max(spaceFor(memoryBytes, heapBytes), memoryBytes / 3)
 }
 
 /** Returns the memory that is left for the store, after the process's and the log's needs. */
 function spaceFor(memoryBytes: number, heapBytes: number): number {
-  return memoryBytes - PROCESS_BYTES - LOG_SHARES * logShare(memoryBytes, heapBytes)
+  return memoryBytes - PROCESS_BYTES - LOG_SHARES * logBytesPerSnapshot(memoryBytes, heapBytes)
 }
 
 /**

@@ -155,14 +155,14 @@ export async function removeTree(path: string): Promise<void> {
 export async function makeDirectory(path: string): Promise<void> {
   const parent = dirname(resolve(path))
   // If `stat` fails, `mkdir` either finds the directory or reports the cause.
-  if (await stat(path).catch(() => null)) return syncName(path)
+  if (await stat(path).catch(() => null)) return syncParentDirectory(path)
   if (parent !== resolve(path)) await makeDirectory(parent)
   await mkdir(path, { mode: DIRECTORY_MODE }).catch(tolerateExisting)
   await syncDirectory(parent)
 }
 
 /** Fsyncs the parent of a directory that someone else may have created, to persist its entry. */
-export function syncName(path: string): Promise<void> {
+export function syncParentDirectory(path: string): Promise<void> {
   return syncDirectory(dirname(resolve(path))).catch(tolerateForeignParent)
 }
 

@@ -206,7 +206,7 @@ export function daysLeft({ endsAt }: Expiry): number {
 }
 
 /** Returns when the first certificate expires (ms since 1970), or null. */
-export function firstEnd(expiries: readonly Expiry[]): number | null {
+export function earliestExpiry(expiries: readonly Expiry[]): number | null {
   return expiries.length === 0 ? null : Math.min(...expiries.map(({ endsAt }) => endsAt.getTime()))
 }
 

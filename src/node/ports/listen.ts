@@ -19,33 +19,37 @@ import { withReflection } from '../../server/reflection/service.js'
 import { withTypedCommands } from '../../server/typed-commands.js'
 import { gaugesText } from '../../tables/monitoring/gauges.js'
 import { bind } from '../host/addresses.js'
-import { connectionsFor, MORE_FILES, rejections } from '../host/descriptors.js'
+import {
+  connectionLimitsFor,
+  RAISE_FILE_LIMIT_ADVICE,
+  rejectionReporter,
+} from '../host/descriptors.js'
 import type { Node } from '../node.js'
-import { askQuorum } from '../requests/health.js'
-import { readMetrics } from '../status/metrics.js'
+import { confirmQuorum } from '../requests/health.js'
+import { registerMetrics } from '../status/metrics.js'
 import { dashboardOf } from './dashboard.js'
-import { type Callers, etcdRoutes } from './etcd.js'
+import { type CallerKind, etcdRoutes } from './etcd.js'
 import { httpListener } from './http.js'
 import { signatureGate } from './signature-gate.js'
-import { typedPartsOf } from './typed-commands.js'
+import { typedCommandPartsOf } from './typed-commands.js'
 
-export interface Listening {
+export interface OpenPort {
   readonly endpoint: string
   /** Closes the port, giving calls in flight `graceMs` to finish. */
   close(graceMs: number): Promise<unknown>
 }
 
 /** Opens the peer port. Throws NodeError. */
-export async function listenToPeers(node: Node): Promise<Listening> {
+export async function listenToPeers(node: Node): Promise<OpenPort> {
   const { config, communicator, log, tls } = node
   const { metrics } = node.status
   const { network, memory, descriptorsMax } = node.host
   const onError = errorLog(log)
-  const connectionsMax = connectionsFor(descriptorsMax).peers
+  const connectionsMax = connectionLimitsFor(descriptorsMax).peers
   const limits = { ...limitsWithin(PEER_PORT_LIMITS, memory.maxBytes), connectionsMax }
-  const onRejected = rejections(
+  const onRejected = rejectionReporter(
     { log, metrics },
-    { port: 'peer', connectionsMax, advice: MORE_FILES },
+    { port: 'peer', connectionsMax, advice: RAISE_FILE_LIMIT_ADVICE },
   )
   const secure = tls.peerPort === null ? {} : { tls: tls.peerPort }
   const routes = [...communicator.routes(), ...node.members.peerRoutes()]
@@ -55,7 +59,7 @@ export async function listenToPeers(node: Node): Promise<Listening> {
 }
 
 /** Opens the client and metrics ports. Returns null without a client port. Throws NodeError. */
-export async function listenToClients(node: Node): Promise<Listening | null> {
+export async function listenToClients(node: Node): Promise<OpenPort | null> {
   const { config, log, host } = node
   if (config.listenClients.length === 0) return null
   const { kv } = node.replica
@@ -69,7 +73,7 @@ export async function listenToClients(node: Node): Promise<Listening | null> {
     report: (path, ms) => notices.answeredLate(path, ms),
   })
   await node.life.nextTurn()
-  readMetrics(node, tally)
+  registerMetrics(node, tally)
   await node.life.nextTurn()
   // With PBFT authentication, hide the tables' metrics. They name stored prefixes and queues, and
   // `/metrics` is unauthenticated.
@@ -80,7 +84,11 @@ export async function listenToClients(node: Node): Promise<Listening | null> {
     noQuorum: async () =>
       node.replica.running === null
         ? node.replica.unavailable()
-        : askQuorum(node.replica.running, node.life.clock.now, 2 * config.timing.electionTimeoutMs),
+        : confirmQuorum(
+            node.replica.running,
+            node.life.clock.now,
+            2 * config.timing.electionTimeoutMs,
+          ),
     suspect: () => node.status.suspect(),
     notServing: () => node.status.catchingUp(),
     alarms: () => (kv?.alarms ?? []).map(({ alarm }) => alarmName(alarm)),
@@ -90,7 +98,7 @@ export async function listenToClients(node: Node): Promise<Listening | null> {
     metrics: async () =>
       metrics.text(gaugesText((await shown?.gauges(node.life.clock.wall())) ?? [])),
   }
-  const allowed = connectionsFor(descriptorsMax)
+  const allowed = connectionLimitsFor(descriptorsMax)
   const { connectionsMax, streamsPerConnectionMax } = config.limits
   if ((connectionsMax ?? 0) > allowed.clients)
     log.warn(
@@ -109,8 +117,10 @@ export async function listenToClients(node: Node): Promise<Listening | null> {
   const http1 = httpListener(config, { ...pages, ...dashboard, ...gateway })
   const secure = node.tls.clientPort === null ? {} : { tls: node.tls.clientPort }
   const advice =
-    limits.connectionsMax < allowed.clients ? 'raise --max-client-connections' : MORE_FILES
-  const onRejected = rejections({ log, metrics }, { port: 'client', ...limits, advice })
+    limits.connectionsMax < allowed.clients
+      ? 'raise --max-client-connections'
+      : RAISE_FILE_LIMIT_ADVICE
+  const onRejected = rejectionReporter({ log, metrics }, { port: 'client', ...limits, advice })
   const ready = node.status.readiness.connectable
   const options = { tally, limits, network, http1, onError, onRejected, ready, ...secure }
   const shut = config.enableFaultInjection ? [] : shutFaultRoutes()
@@ -126,9 +136,9 @@ export async function listenToClients(node: Node): Promise<Listening | null> {
     routes: withReflection(healthRoutesOf(node)),
     limits: probeLimits,
     network,
-    onRejected: rejections(
+    onRejected: rejectionReporter(
       { log, metrics },
-      { port: 'metrics', ...probeLimits, advice: MORE_FILES },
+      { port: 'metrics', ...probeLimits, advice: RAISE_FILE_LIMIT_ADVICE },
     ),
     http1: httpListener(config, { ...pages, routes: [] }),
     onError,
@@ -146,7 +156,7 @@ function errorLog(log: Log): (error: unknown, path: string) => void {
   return (error, path) => log.error({ err: error, path }, 'a call failed')
 }
 
-export function clientRoutes(node: Node, callers: Callers): Route[] {
+export function clientRoutes(node: Node, callers: CallerKind): Route[] {
   const { config, requests } = node
   const { kv } = node.replica
   const trail = requests.audit
@@ -168,7 +178,7 @@ export function clientRoutes(node: Node, callers: Callers): Route[] {
     ...etcdRoutes(node, callers),
     ...healthRoutesOf(node),
   ]
-  return withTypedCommands(routes, typedPartsOf(node, gate))
+  return withTypedCommands(routes, typedCommandPartsOf(node, gate))
 }
 
 /**

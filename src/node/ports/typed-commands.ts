@@ -15,7 +15,7 @@ const NO_RAW =
   'this PBFT replica signs no commands for its callers: sign the command yourself, or send it to a ' +
   'node with the options pbft.clientKeyFile and pbft.signRawCommands'
 
-export function typedPartsOf(node: Node, gate: Gate): TypedParts {
+export function typedCommandPartsOf(node: Node, gate: Gate): TypedParts {
   return {
     commandBytesMax: node.requests.commandBytesMax,
     admit: admittedCall(quorate.submitCommand, gate, (request, context) => {

@@ -12,7 +12,7 @@ export interface ByzantineKind {
   acted(): number
 }
 
-export class Byzantine {
+export class ByzantineSwitches {
   readonly #known: readonly string[]
   readonly #kinds = new Map<string, ByzantineKind>()
   #on: ReadonlySet<string> = new Set()

@@ -33,7 +33,7 @@ export interface PbftFiles {
   readonly frontDoorKeyFile?: string
 }
 
-export interface ReadKeys {
+export interface LoadedKeys {
   readonly keys: PbftKeys
   /** The cluster token from the cluster file, which signatures and handshakes contain. */
   readonly token: string
@@ -45,7 +45,7 @@ const USAGE = 2
  * Throws NodeError if a file is missing or invalid, or if the cluster file has other members than
  * `names`.
  */
-export function readKeys(files: PbftFiles, names: readonly string[]): ReadKeys {
+export function readKeys(files: PbftFiles, names: readonly string[]): LoadedKeys {
   try {
     const cluster = readClusterFile(files.clusterFile)
     const { replicas, clients, allowAnonymousClients, changes = [], token, genesis } = cluster

@@ -2,7 +2,7 @@
 import type { Log } from '../../base/log.js'
 import type { NodeConfig } from '../config.js'
 import type { Host } from '../host/host.js'
-import type { NodeProtocol, Typed } from './protocol.js'
+import type { NodeProtocol, TaggedUnion } from './protocol.js'
 
 interface Given {
   readonly host: Host
@@ -17,7 +17,7 @@ interface Given {
 export async function withProtocol<T>(
   config: NodeConfig,
   { host, log, hasPages, version }: Given,
-  use: <M extends Typed, R extends Typed>(protocol: NodeProtocol<M, R>) => Promise<T>,
+  use: <M extends TaggedUnion, R extends TaggedUnion>(protocol: NodeProtocol<M, R>) => Promise<T>,
 ): Promise<T> {
   if (config.protocol === 'pbft') {
     const { pbftOf } = await host.outside(() => import('./pbft.js'))

@@ -8,7 +8,12 @@ import { quorum, weakQuorum } from '../../consensus/pbft/quorum.js'
 import { dataRefused, type NodeError } from '../../replica/errors.js'
 import type { Route } from '../../rpc/types.js'
 import type { TransferRefusal } from '../../server/served-node.js'
-import { endpointsOf, type KnownMember, membersOfFlags, replicasAfter } from '../directory/known.js'
+import {
+  endpointsOf,
+  type KnownMember,
+  membersAtStartup,
+  replicasAfter,
+} from '../directory/known.js'
 import { Membership } from '../members/membership.js'
 import type { Node } from '../node.js'
 import { type ReplicaReports, SignedChanges } from './signed-changes.js'
@@ -38,7 +43,7 @@ export class PbftMembership extends Membership {
   constructor(node: Node, epochs: Epochs) {
     super(node)
     this.#epochs = epochs
-    this.#newest = membersOfFlags(node.config)
+    this.#newest = membersAtStartup(node.config)
     this.#connected = this.list
   }
 

@@ -15,10 +15,10 @@ import type { Divergence } from '../data/divergence.js'
 import type { Membership } from '../members/membership.js'
 import type { Node } from '../node.js'
 import type { SessionClientOptions } from '../requests/session-client.js'
-import type { Byzantine } from './byzantine.js'
+import type { ByzantineSwitches } from './byzantine.js'
 import type { ClientList } from './client-list.js'
 
-export type Typed = { readonly type: string }
+export type TaggedUnion = { readonly type: string }
 
 /** The interface through which the rest of a node uses its protocol. */
 export interface ProtocolTraits {
@@ -54,7 +54,7 @@ export interface ProtocolTraits {
   /** A member that lags by more committed entries than this is not ready. */
   readonly behindMax: number
   /** The faulty behaviours that can be injected. */
-  readonly byzantine: Byzantine
+  readonly byzantine: ByzantineSwitches
   /** Returns advice for the operator of a node that is not ready, or null. */
   advice(): string | null
   counters(node: Node): [string, number][]
@@ -63,7 +63,7 @@ export interface ProtocolTraits {
 }
 
 /** The protocol traits, plus what a node needs at startup. */
-export interface NodeProtocol<M extends Typed, R extends Typed>
+export interface NodeProtocol<M extends TaggedUnion, R extends TaggedUnion>
   extends ProtocolTraits,
     Consensus<M, R> {
   /** Whether the cluster has been bootstrapped. This works on a corrupted log, too. */
@@ -77,7 +77,7 @@ export interface NodeProtocol<M extends Typed, R extends Typed>
 }
 
 /** The keys of a cluster whose replicas do not trust each other. */
-export interface Signing {
+export interface SigningKeys {
   readonly keyring: Keyring
   /** The keys of the replicas in each epoch. */
   readonly replicaKeys: ReplicaKeys

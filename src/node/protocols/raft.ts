@@ -13,8 +13,8 @@ import {
 import { recordableRaft } from '../../replica/incident/raft.js'
 import { traceableRaft } from '../../replica/trace/raft.js'
 import type { NodeConfig } from '../config.js'
-import { logShare, memoryMax } from '../host/memory.js'
-import { Byzantine } from './byzantine.js'
+import { logBytesPerSnapshot, memoryMax } from '../host/memory.js'
+import { ByzantineSwitches } from './byzantine.js'
 import type { NodeProtocol } from './protocol.js'
 import { RaftMembership } from './raft-membership.js'
 import { memberProofOf } from './stream-proof.js'
@@ -74,7 +74,7 @@ export function raftOf(
     certifiesState: false,
     firstRole: 'follower',
     behindMax: 100,
-    byzantine: new Byzantine([]),
+    byzantine: new ByzantineSwitches([]),
     advice: () => null,
     counters: () => [],
     details: () => undefined,
@@ -86,7 +86,7 @@ function checkpointsOf({ checkpointBytes: bytes = CHECKPOINT_BYTES }: NodeConfig
 }
 
 function optionsOf({ timing, limits }: NodeConfig, memoryBytes: number): Options {
-  const logBytes = logShare(memoryBytes)
+  const logBytes = logBytesPerSnapshot(memoryBytes)
   return {
     ...DEFAULT_OPTIONS,
     electionTicks: Math.max(2, Math.round(timing.electionTimeoutMs / timing.tickMs)),

@@ -27,7 +27,7 @@ import { enablingRefusal } from '../../server/commands.js'
 import type { PbftKeys } from '../config.js'
 import type { Node } from '../node.js'
 
-const LOOK_MS = 20
+const POLL_INTERVAL_MS = 20
 
 export interface ReplicaReports {
   readonly keys: ReplicaKeys
@@ -116,7 +116,8 @@ export class SignedChanges {
   }
 
   async #waitFor(holds: () => boolean, until: number): Promise<boolean> {
-    while (!holds() && performance.now() < until && !this.#node.life.hasEnded) await sleep(LOOK_MS)
+    while (!holds() && performance.now() < until && !this.#node.life.hasEnded)
+      await sleep(POLL_INTERVAL_MS)
     return holds()
   }
 

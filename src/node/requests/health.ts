@@ -1,23 +1,23 @@
 /** Whether a member is up to date and has a quorum, for readiness and the health pages. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Running } from '../local-replica.js'
+import type { RunningReplica } from '../local-replica.js'
 import type { Node } from '../node.js'
 
-const LOOK_MS = 10
+const POLL_INTERVAL_MS = 10
 
 /** Returns the number of committed entries that are not applied, as far as the member knows. */
-export function entriesBehind({ driver, machine }: Running): number {
+export function entriesBehind({ driver, machine }: RunningReplica): number {
   const { reported, leaderCommit = reported?.executed ?? 0 } = driver.coreStatus
   return Math.max(0, leaderCommit - machine.appliedIndex)
 }
 
 /** Returns why the member is behind, or null if it has caught up and not fallen far behind. */
-export function whyBehind(running: Running, behindMax: number): string | null {
+export function whyBehind(running: RunningReplica, behindMax: number): string | null {
   const isFar = entriesBehind(running) > behindMax
   return isFar ? lagOf(running) : running.driver.whyNotServing('current')
 }
 
-function lagOf(running: Running): string {
+function lagOf(running: RunningReplica): string {
   const applied = running.machine.appliedIndex
   return `catching up: ${applied} of ${applied + entriesBehind(running)} entries are applied`
 }
@@ -27,8 +27,8 @@ function lagOf(running: Running): string {
  * the quorum committed. Otherwise resolves with the reason. `now` is the driver's clock. `totalMs`
  * is the caller's total wait, which the timeout message quotes.
  */
-export function askQuorum(
-  running: Running,
+export function confirmQuorum(
+  running: RunningReplica,
   now: () => number,
   timeoutMs: number,
   totalMs: number = timeoutMs,
@@ -58,12 +58,12 @@ export async function untilCurrent(
   timeoutMs: number,
 ): Promise<string | null> {
   const { now } = life.clock
-  for (const until = now() + timeoutMs; ; await sleep(LOOK_MS)) {
+  for (const until = now() + timeoutMs; ; await sleep(POLL_INTERVAL_MS)) {
     const attemptMs = Math.min(until - now(), 2 * config.timing.electionTimeoutMs)
     const why =
       replica.running === null
         ? replica.why
-        : await askQuorum(replica.running, now, attemptMs, timeoutMs)
+        : await confirmQuorum(replica.running, now, attemptMs, timeoutMs)
     if (why === null || replica.hasStopped || now() >= until) return why
   }
 }
@@ -73,7 +73,7 @@ export async function untilCurrent(
  * PBFT has no ReadIndex, and ordering a request would let anybody who can probe write to the log.
  */
 async function awaitReports(
-  { driver, machine }: Running,
+  { driver, machine }: RunningReplica,
   expired: () => string | null,
 ): Promise<string | null> {
   const before = driver.coreStatus.reported?.last ?? 0
@@ -85,6 +85,6 @@ async function awaitReports(
     if (machine.appliedIndex >= target) return null
     const why = expired()
     if (why !== null) return why
-    await new Promise((resolve) => setTimeout(resolve, LOOK_MS).unref())
+    await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS).unref())
   }
 }

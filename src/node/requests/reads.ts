@@ -8,7 +8,7 @@ import { withKind } from '../../base/error-kind.js'
 import type { Steps } from '../../base/steps.js'
 import type { ApplyContext, QueryMeter } from '../../machine/state-machine.js'
 import { isAbandoned, type Job, type Requester, type WorkQueue } from '../../rpc/work-queue.js'
-import type { LocalReplica, Running } from '../local-replica.js'
+import type { LocalReplica, RunningReplica } from '../local-replica.js'
 
 /** A query with more steps is long, and needs a queue slot. The store visits 20 keys per step. */
 const SHORT_STEPS_MAX = 100
@@ -132,7 +132,7 @@ export class Reads {
     return this.#begin(restart.query, restart.signer, meter)
   }
 
-  get #running(): Running {
+  get #running(): RunningReplica {
     const { running, why, hasStopped } = this.#replica
     if (running === null) throw withKind(hasStopped ? 'Closed' : 'Unavailable', new Error(why))
     return running

@@ -25,12 +25,12 @@ import type { SignedReplies } from '../../server/signed-replies.js'
 import type { Node } from '../node.js'
 import { OrderedReads } from './ordered-reads.js'
 import { Reads } from './reads.js'
-import { featuresOfNew, Senders } from './senders.js'
+import { featuresOfNewCluster, SendersFeatureGate } from './senders.js'
 import { SessionClient } from './session-client.js'
 import { isUnauthorizedUpgrade, UPGRADE_DENIED } from './upgrade-admission.js'
 import { isUrgentCommand } from './urgent.js'
 import { usersOf } from './users.js'
-import { Voter } from './voter.js'
+import { MaintenanceVoter } from './voter.js'
 
 /** Number of sessions that share the commands, as each keeps a limited number of responses. */
 const SESSIONS = 4
@@ -48,7 +48,7 @@ export class Requests implements ServedRequests {
   /** Null if the machine has no users, or the node cannot submit. */
   readonly users: UsersParts | null
   readonly audit: AuditTrail
-  readonly votes: Voter
+  readonly votes: MaintenanceVoter
   /** The queues of costly work, by their metrics label. */
   readonly queues: {
     readonly reads: WorkQueue
@@ -59,7 +59,7 @@ export class Requests implements ServedRequests {
   /** Executes the key-value reads that PBFT has ordered. Null with Raft or a custom machine. */
   readonly #orderedReads: OrderedReads | null
   readonly #node: Node
-  readonly #senders: Senders
+  readonly #senders: SendersFeatureGate
 
   constructor(node: Node) {
     const { config, protocol, dataDir, members } = node
@@ -99,9 +99,9 @@ export class Requests implements ServedRequests {
             listenerTimeoutMs: this.commandTimeoutMs,
           })
     machine.executeRead = this.#orderedReads?.execute ?? null
-    this.votes = new Voter(node)
+    this.votes = new MaintenanceVoter(node)
     this.audit = new AuditTrail(node.log)
-    this.#senders = new Senders(
+    this.#senders = new SendersFeatureGate(
       () => dataDir.identity,
       (features) => members.cannotEnable(features),
     )
@@ -210,7 +210,7 @@ export class Requests implements ServedRequests {
     if (!status.leaderKnown || status.isStalled) return false
     // Forward only if the log records each request's sender. Otherwise the leader could not stop a
     // client from using the leader's own sessions.
-    return replica.features.has('senders') || featuresOfNew(dataDir.identity).has('senders')
+    return replica.features.has('senders') || featuresOfNewCluster(dataDir.identity).has('senders')
   }
 
   /**

@@ -9,7 +9,7 @@ import type { Node } from '../node.js'
 
 const NONCE_MAX = 2 ** 47
 
-export class Voter implements Votes {
+export class MaintenanceVoter implements Votes {
   readonly #node: Node
   /**
    * The last vote on each subject. A retry reuses its seq, because a vote that has timed out is

@@ -68,17 +68,17 @@ export function openBackup(path: string, { skipHashCheck, sumNeeded }: OpenOptio
     return { file, isOfStore, close: () => closeSync(fd) }
   } catch (error) {
     closeSync(fd)
-    throw refused(path, error)
+    throw withBackupPath(path, error)
   }
 }
 
 /** Converts a BackupError into a NodeError that names the file. Returns other errors unchanged. */
-export function refused(path: string, error: unknown): unknown {
+export function withBackupPath(path: string, error: unknown): unknown {
   return error instanceof BackupError ? dataRefused(`${path}: ${error.message}`) : error
 }
 
 /** Returns the error for an unreadable backup. A disk fault is not reported as bad content. */
-export function unreadable(path: string, error: unknown): NodeError {
+export function unreadableBackupError(path: string, error: unknown): NodeError {
   const message = `${path} cannot be read: ${messageOf(error)}`
   return isDiskFault(error) ? diskFailed(message) : dataRefused(message)
 }
@@ -91,7 +91,7 @@ export function statOfSource(path: string): Stats | null {
   try {
     return statSync(path)
   } catch (error) {
-    if (isDiskFault(error)) throw unreadable(path, error)
+    if (isDiskFault(error)) throw unreadableBackupError(path, error)
     return null
   }
 }
@@ -100,7 +100,7 @@ function reading<T>(path: string, read: () => T): T {
   try {
     return read()
   } catch (error) {
-    throw unreadable(path, error)
+    throw unreadableBackupError(path, error)
   }
 }
 

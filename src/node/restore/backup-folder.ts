@@ -8,7 +8,7 @@ import { summaryOf } from '../../machine/backup/summary.js'
 import { dataRefused, diskFailed } from '../../replica/errors.js'
 import { unlinkIfExists } from '../host/file-names.js'
 import { pathExists } from '../host/small-file.js'
-import { openBackup, refused, statOfSource } from './backup-file.js'
+import { openBackup, statOfSource, withBackupPath } from './backup-file.js'
 import { type Pieces, writeBackup } from './write-backup.js'
 
 const NAME = /^quorate-(\d{4}-\d\d-\d\dT\d\d)(\d\d)(\d\d\.\d{3}Z)\.db$/
@@ -48,7 +48,7 @@ export async function saveInFolder(
 ): Promise<string> {
   removeAbandoned(folder)
   const older = backupsIn(folder)
-  const path = join(folder, nameAfter(older.at(-1), warn))
+  const path = join(folder, nextBackupName(older.at(-1), warn))
   let position = 0
   await writeBackup(resolve(path), source, pieces, (part) => {
     position = verifiedPosition(part)
@@ -82,7 +82,7 @@ export function verifiedPosition(path: string): number {
       ? summaryOf(new BoltReader(file)).revision
       : importMachine(file).place.appliedIndex
   } catch (error) {
-    throw refused(path, error)
+    throw withBackupPath(path, error)
   } finally {
     close()
   }
@@ -92,7 +92,7 @@ export function verifiedPosition(path: string): number {
  * Returns a name for a new backup. It sorts last even if a clock is wrong, since a restore takes
  * the last name.
  */
-export function nameAfter(newest: string | undefined, warn: SaveOptions['warn']): string {
+export function nextBackupName(newest: string | undefined, warn: SaveOptions['warn']): string {
   const now = Date.now()
   const last = newest === undefined ? 0 : timeOf(newest)
   if (last > now)

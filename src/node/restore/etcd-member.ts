@@ -19,8 +19,8 @@ import { dataRefused, NodeError } from '../../replica/errors.js'
 import { DEFAULT_USERS } from '../config.js'
 import { isLocked } from '../host/file-lock.js'
 import { isDiskFault } from '../host/small-file.js'
-import { openBackup, statOfSource, unreadable } from './backup-file.js'
-import { concernsMembers, type EtcdMember, membersOf } from './etcd-membership.js'
+import { openBackup, statOfSource, unreadableBackupError } from './backup-file.js'
+import { affectsMembership, type EtcdMember, membersOf } from './etcd-membership.js'
 
 const DB = 'member/snap/db'
 const INSTEAD =
@@ -75,7 +75,11 @@ export async function readEtcdDirectory(
       throw dataRefused(`etcd is running on ${dir}: stop all its members first`)
     const file = new BoltReader(backup.file)
     const appliedIndex = appliedIndexOf(file)
-    const log = readEtcdLog(wal, appliedIndex, (one) => concernsMembers(one) || concernsAlarms(one))
+    const log = readEtcdLog(
+      wal,
+      appliedIndex,
+      (one) => affectsMembership(one) || concernsAlarms(one),
+    )
     const members = membersOf({
       db: file,
       appliedIndex,
@@ -91,7 +95,7 @@ export async function readEtcdDirectory(
     if (error instanceof UnknownOutcome)
       throw dataRefused(`${dir}: ${error.message}. ${LET_ETCD_EXECUTE}`)
     if (error instanceof BackupError) throw dataRefused(`${dir}: ${error.message}. ${INSTEAD}`)
-    if (isDiskFault(error)) throw unreadable(dir, error)
+    if (isDiskFault(error)) throw unreadableBackupError(dir, error)
     throw error instanceof NodeError ? error : dataRefused(messageOf(error))
   } finally {
     backup.close()
@@ -106,7 +110,7 @@ function list(dir: string): string[] {
   try {
     return readdirSync(dir)
   } catch (error) {
-    if (isDiskFault(error)) throw unreadable(dir, error)
+    if (isDiskFault(error)) throw unreadableBackupError(dir, error)
     return []
   }
 }

@@ -62,13 +62,13 @@ interface Sources {
   readonly db: Pick<BoltReader, 'entries'>
   /** The last entry that the db contains. */
   readonly appliedIndex: number
-  /** `log.earlier` must include the entries for which `concernsMembers` is true. */
+  /** `log.earlier` must include the entries for which `affectsMembership` is true. */
   readonly log: EtcdLog
   /** The folder `member/snap`. */
   readonly snap: WalFiles
 }
 
-export function concernsMembers(entry: EtcdEntry): boolean {
+export function affectsMembership(entry: EtcdEntry): boolean {
   return entry.change.length > 0 || publishedBy(entry) !== null
 }
 

@@ -5,7 +5,7 @@ import { protocols } from '../../consensus/protocols.js'
 import { DEFAULT_OPTIONS as RAFT_OPTIONS } from '../../consensus/raft/index.js'
 import type { SnapshotFile } from '../../wal/snapshot-store.js'
 import type { BatchInfo } from '../../wal/wal.js'
-import type { Owner } from '../directory/data-dir.js'
+import type { DirectoryOwner } from '../directory/data-dir.js'
 
 /** Raft's first term, which every cluster is formed in, and PBFT's first view. */
 export const FIRST_TERM = 1
@@ -26,7 +26,7 @@ export interface FirstBatch {
  * while PBFT's follows the clocks.
  */
 export function firstBatch(
-  { nodeId, protocol }: Owner,
+  { nodeId, protocol }: DirectoryOwner,
   configuration: Configuration,
   file: SnapshotFile,
   time = 0,

@@ -21,7 +21,7 @@ import {
 } from '../../wal/snapshot-file.js'
 import { namesIn, pathExists } from '../host/small-file.js'
 
-export interface Salvaged extends Losses {
+export interface SalvageResult extends Losses {
   readonly store: SalvagedStore
   /** The index of the last log entry that the salvaged store includes. */
   readonly index: number
@@ -34,9 +34,9 @@ const LOST: ReadonlySet<unknown> = new Set(['ENOENT', 'EIO'])
  * Tries each snapshot in the folder with the log after it, and also the log alone. Returns the
  * newest state that has any keys, preferring the most complete one. Returns null if there is none.
  */
-export function salvage(folder: string, records: readonly WalRecord[]): Salvaged | null {
+export function salvage(folder: string, records: readonly WalRecord[]): SalvageResult | null {
   const indices = namesIn(folder).flatMap((name) => snapshotIndex(name) ?? [])
-  let best: Salvaged | null = null
+  let best: SalvageResult | null = null
   for (const index of [...indices.sort((a, b) => b - a), 0]) {
     const entries = entriesAfter(index, records)
     if (best !== null && index + entries.length < best.index + (isWhole(best) ? 1 : 0)) continue
@@ -70,7 +70,11 @@ function entriesAfter(index: number, records: readonly WalRecord[]): readonly En
   }
 }
 
-function salvageFrom(folder: string, index: number, entries: readonly Entry[]): Salvaged | null {
+function salvageFrom(
+  folder: string,
+  index: number,
+  entries: readonly Entry[],
+): SalvageResult | null {
   const store = new SalvagedStore()
   const machine = new SessionMachine(store)
   try {

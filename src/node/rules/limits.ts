@@ -12,10 +12,10 @@ import {
   tickOf,
 } from '../config.js'
 import {
-  type Caller,
+  invalidSetting,
   type RawSettings,
-  refusal,
   rejectOrWarn,
+  type SettingsSource,
   withDefaults,
 } from './raw-settings.js'
 
@@ -26,15 +26,15 @@ import {
 const REQUEST_BYTES_MAX = 6 * 1024 * 1024
 const RECORDER_BYTES_MIN = 64 * 1024
 
-export function timingOf({ timing }: RawSettings, caller: Caller): Timing {
+export function timingOf({ timing }: RawSettings, caller: SettingsSource): Timing {
   const { heartbeatMs, electionTimeoutMs } = withDefaults(DEFAULT_TIMING, timing)
   const tickMs = timing?.tickMs ?? tickOf(heartbeatMs)
   if (!(tickMs >= 1 && heartbeatMs >= tickMs))
-    throw refusal(
+    throw invalidSetting(
       `--heartbeat-interval: expected at least a tick of 1 ms or more, got ${heartbeatMs} ms and ticks of ${tickMs} ms`,
     )
   if (!(electionTimeoutMs > heartbeatMs))
-    throw refusal(
+    throw invalidSetting(
       `--election-timeout: expected more than the heartbeat interval of ${heartbeatMs} ms, got ${electionTimeoutMs} ms; ten times as long is usual`,
     )
   if (electionTimeoutMs < 5 * heartbeatMs)
@@ -48,15 +48,15 @@ export function timingOf({ timing }: RawSettings, caller: Caller): Timing {
  * Validates the limits, and fills in defaults. As in etcd, 0 selects the default for some of them,
  * and a negative quota means no quota.
  */
-export function limitsOf(asked: RawSettings, caller: Caller): NodeLimits {
+export function limitsOf(asked: RawSettings, caller: SettingsSource): NodeLimits {
   const limits = withDefaults(DEFAULT_LIMITS, asked.limits)
   const { requestBytesMax, recorderBytes = 0, quotaBytes } = limits
   if (!(requestBytesMax >= 1 && requestBytesMax <= REQUEST_BYTES_MAX))
-    throw refusal(
+    throw invalidSetting(
       `limits.requestBytesMax: expected 1 to ${REQUEST_BYTES_MAX}, got ${requestBytesMax}: a larger one reaches no peer`,
     )
   if (!isRecorderSize(recorderBytes))
-    throw refusal(
+    throw invalidSetting(
       `--recorder-bytes: expected 0, or a number of bytes from ${RECORDER_BYTES_MIN} to ${RECORDER_BYTES_MAX}, got ${recorderBytes}`,
     )
   // Keep fewer entries than lie between two snapshots, or a snapshot could drop none.
@@ -72,7 +72,7 @@ export function limitsOf(asked: RawSettings, caller: Caller): NodeLimits {
   }
 }
 
-export function slowOf({ slow }: RawSettings): SlowWork {
+export function slowThresholdsOf({ slow }: RawSettings): SlowWork {
   return {
     applyMs: slow?.applyMs || DEFAULT_SLOW.applyMs,
     requestMs: slow?.requestMs || DEFAULT_SLOW.requestMs,
@@ -88,7 +88,7 @@ function isRecorderSize(bytes: number): boolean {
  * Validates the compaction retention. Rejects a bare number instead of guessing whether it means
  * hours, ms or revisions, because a wrong guess would compact history away.
  */
-function retentionOf(given: Retention | null, caller: Caller): Retention | null {
+function retentionOf(given: Retention | null, caller: SettingsSource): Retention | null {
   if (!given) return null
   const kept = given.mode === 'revision' ? given.revisions : given.ms
   if (kept >= 0) return given

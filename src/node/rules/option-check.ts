@@ -49,7 +49,7 @@ export function isNodeOption(name: string): boolean {
 const LENIENT = /^(timing|limits)\./
 
 /** Logs a warning, or emits a process warning if the application has no logger. */
-export function warnProgram(log: Log | undefined, text: string): void {
+export function warnApplication(log: Log | undefined, text: string): void {
   if (log === undefined) process.emitWarning(`createNode: ${text}`, 'QuorateWarning')
   else log.warn({}, text)
 }
@@ -110,7 +110,7 @@ function unmet(accepts: Accepted, value: unknown): string | null {
 }
 
 /** Replaces flag names in an error by option names, except inside quoted commands. */
-export function nameOptionsIn(error: unknown): void {
+export function replaceFlagNames(error: unknown): void {
   if (!(error instanceof NodeError) || ![USAGE, DATA_REFUSED].includes(error.exitCode)) return
   error.stack = withOptionNames(error.stack ?? '')
   error.message = withOptionNames(error.message)

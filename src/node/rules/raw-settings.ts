@@ -13,13 +13,13 @@ import type {
 import type { PbftFiles } from '../protocols/key-files.js'
 
 /** A field that is undefined counts as not given. */
-export type Given<T> = { readonly [K in keyof T]?: T[K] | undefined }
+export type AllOptional<T> = { readonly [K in keyof T]?: T[K] | undefined }
 
 type Placed = 'name' | 'dataDir' | 'listenPeers' | 'listenClients' | 'listenMetrics'
 
 export interface RawSettings
   extends Pick<NodeConfig, Placed | 'initialCluster' | 'tls' | 'peerTls'>,
-    Given<Optional> {}
+    AllOptional<Optional> {}
 
 interface Optional
   extends Pick<
@@ -35,7 +35,7 @@ interface Optional
     | 'holdsMachineVersion'
   > {
   readonly protocol: ProtocolName
-  readonly pbft: Given<PbftFiles>
+  readonly pbft: AllOptional<PbftFiles>
   readonly clusterSecretFile: string
   readonly peerAuth: 'required' | 'optional'
   /** Accepts ports that other machines can use without authentication. */
@@ -53,26 +53,26 @@ interface Optional
   readonly restoreAt: string | number | Date
   readonly restoreRevision: number
   readonly restoreBranch: string
-  readonly archive: Given<ArchiveOptions>
-  readonly timing: Given<Timing>
-  readonly limits: Given<NodeLimits>
-  readonly users: Given<UsersConfig>
-  readonly slow: Given<SlowWork>
-  readonly http: Given<HttpCallers>
+  readonly archive: AllOptional<ArchiveOptions>
+  readonly timing: AllOptional<Timing>
+  readonly limits: AllOptional<NodeLimits>
+  readonly users: AllOptional<UsersConfig>
+  readonly slow: AllOptional<SlowWork>
+  readonly http: AllOptional<HttpCallers>
 }
 
 /**
  * Whether the settings come from `serve` or `createNode`, and where warnings go. Errors name flags,
  * which `createNode` replaces by option names.
  */
-export interface Caller {
+export interface SettingsSource {
   /** True for `createNode`, false for `serve`. */
   readonly isProgram: boolean
   warn(text: string): void
 }
 
 /** Returns the error for a setting with which no node can run. */
-export function refusal(text: string): NodeError {
+export function invalidSetting(text: string): NodeError {
   return new NodeError(USAGE, text)
 }
 
@@ -80,12 +80,12 @@ export function refusal(text: string): NodeError {
  * Reports a mistake that a node can run with. `serve` rejects it. An application only gets a
  * warning, since an earlier release accepted it and an upgrade must not break its startup.
  */
-export function rejectOrWarn(caller: Caller, text: string, exitCode = USAGE): void {
+export function rejectOrWarn(caller: SettingsSource, text: string, exitCode = USAGE): void {
   if (!caller.isProgram) throw new NodeError(exitCode, text)
   caller.warn(text)
 }
 
-export function withDefaults<T extends object>(defaults: T, given: Given<T> | undefined): T {
+export function withDefaults<T extends object>(defaults: T, given: AllOptional<T> | undefined): T {
   const set = Object.entries(given ?? {}).filter(([, value]) => value !== undefined)
   return { ...defaults, ...Object.fromEntries(set) }
 }

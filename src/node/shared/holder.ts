@@ -7,7 +7,7 @@ import { dataRefused, type NodeError } from '../../replica/errors.js'
 import { SharedPort } from '../../rpc/port.js'
 import { dialSocket } from '../../rpc/socket-stream.js'
 import type { ConnectAttempt, Connection } from '../../tables/store/opener.js'
-import { isAlone, type NodeConfig } from '../config.js'
+import { isSingleNode, type NodeConfig } from '../config.js'
 import { startForProgram } from '../create-node.js'
 import { type DirectoryLock, lockDirectory } from '../directory/lock.js'
 import { localClient } from '../embedded/local-client.js'
@@ -38,12 +38,12 @@ const WORTH_A_CHECKPOINT = { entries: 16, bytes: 16 * 1024 }
 const LAST_CHECKPOINT_MS_MAX = 1_000
 const MEMBERS_MS_MAX = 500
 const IN_PLACE_MS = 500
-const LOOK_MS = 5
+const POLL_INTERVAL_MS = 5
 /** The prefix of the reason that other processes see while the node waits for its cluster. */
-export const WAITS = 'its node is '
+export const WAITING_PREFIX = 'its node is '
 
 /** Starts the node, and releases the lock when it stops. Throws NodeError or the abort reason. */
-export async function hold(
+export async function runAsLockHolder(
   options: NodeOptions | SoleNodeOptions,
   lock: DirectoryLock,
   { signal, waitsFor }: ConnectAttempt,
@@ -55,7 +55,8 @@ export async function hold(
   const mark = borrowed && { isBorrowed: true as const }
   let requireInPlace = (): void => {}
   // If the directory was removed, report that instead of whichever write happened to fail first.
-  const causeOf = (error: unknown): unknown => (lock.isInPlace ? error : removed(lock.path))
+  const causeOf = (error: unknown): unknown =>
+    lock.isInPlace ? error : directoryRemovedError(lock.path)
   const kept = isSole(options) ? { keepEntries: LONE_KEEP_ENTRIES } : {}
   const limits = { segmentBytes: SEGMENT_BYTES, ...kept, ...options.limits }
   const node = await startForProgram(
@@ -66,7 +67,7 @@ export async function hold(
       signal: options.signal === undefined ? signal : AbortSignal.any([signal, options.signal]),
       onWaiting: (why) => {
         waitsFor(`${starts}, which is ${why}`)
-        lock.publish({ ...mark, obstacle: WAITS + why })
+        lock.publish({ ...mark, obstacle: WAITING_PREFIX + why })
       },
     },
   ).catch(async (error: unknown) => {
@@ -76,7 +77,7 @@ export async function hold(
   })
   // Stop the node if its directory is removed. Open files would still accept writes, which a
   // restart would not find.
-  requireInPlace = () => void (lock.isInPlace || node.life.fail(removed(lock.path)))
+  requireInPlace = () => void (lock.isInPlace || node.life.fail(directoryRemovedError(lock.path)))
   const looks = setInterval(requireInPlace, IN_PLACE_MS).unref()
   node.life.atEnd('replica', () => clearInterval(looks))
   const ended = endOf(node)
@@ -97,7 +98,7 @@ export async function hold(
   }
 }
 
-export function removed(path: string): NodeError {
+export function directoryRemovedError(path: string): NodeError {
   return dataRefused(
     `${path} was removed or replaced while it was open: restart the program to open what is there now`,
   )
@@ -124,7 +125,7 @@ export async function stop(node: RunningNode): Promise<void> {
     data.disk.snapshotWanted = index
     const until = performance.now() + LAST_CHECKPOINT_MS_MAX
     while ((replica.running?.neededSnapshot ?? index) < index && performance.now() < until)
-      await sleep(LOOK_MS)
+      await sleep(POLL_INTERVAL_MS)
   }
   await node.close()
 }
@@ -134,7 +135,7 @@ export async function stop(node: RunningNode): Promise<void> {
  * wait is short, because a member may wait forever for its peers, and must report that to clients.
  */
 async function untilServing({ config, status, closed }: RunningNode, signal: AbortSignal) {
-  const limit = isAlone(config) ? [] : [sleep(MEMBERS_MS_MAX, null, { ref: false })]
+  const limit = isSingleNode(config) ? [] : [sleep(MEMBERS_MS_MAX, null, { ref: false })]
   const serving = () => Promise.race([status.readiness.connectable, closed, ...limit])
   await abortable(signal, serving).catch(() => {})
 }

@@ -16,7 +16,7 @@ export function digestsOf(options: object): Record<string, string> {
   return Object.fromEntries(digests)
 }
 
-export function differing(
+export function differingOptions(
   own: Readonly<Record<string, string>>,
   other: Readonly<Record<string, string>>,
 ): string[] {

@@ -30,7 +30,7 @@ import { BATCH_FORMAT, FIRST_BYTE } from './batch-codec.js'
 import { batchReaderOf } from './batch-reader.js'
 import { type BatchService, serveBatches } from './batch-socket.js'
 
-const LOOK_MS = 500
+const POLL_INTERVAL_MS = 500
 /** Limit on unauthenticated connections. Exceeding it closes the oldest. */
 const UNPROVEN_MAX = 64
 /**
@@ -84,7 +84,7 @@ class DirectorySocket {
   }
 
   async open(): Promise<void> {
-    this.#looks = setInterval(() => this.#look(), LOOK_MS).unref()
+    this.#looks = setInterval(() => this.#look(), POLL_INTERVAL_MS).unref()
     try {
       this.#address = addressOf(this.#dataDir)
       await this.#listen(this.#address)

@@ -15,11 +15,11 @@ import { etcdIds } from '../../server/etcd/ids.js'
 import type { NodeConfig } from '../config.js'
 import type { DataDir } from '../directory/data-dir.js'
 import { STARTS_FILE } from '../directory/files.js'
-import { membersOfFlags, type Remembered, writeMembers } from '../directory/known.js'
+import { membersAtStartup, type StoredMembership, writeMembers } from '../directory/known.js'
 import { openDirectory, openFiles } from '../directory/storage.js'
 import type { Disk } from '../host/disk.js'
 import { onDisk } from '../host/small-file.js'
-import { Life } from '../life.js'
+import { Lifecycle } from '../life.js'
 import { etcdMembers } from '../members/etcd-ids.js'
 import { raftOf } from '../protocols/raft.js'
 
@@ -61,12 +61,12 @@ export function readLogEnd(
  * Makes this copied data directory part of the new cluster. Writes the member list last, so that
  * the next startup repeats an interrupted call. Throws NodeError.
  */
-export function joinCopies(
+export function joinCopiedCluster(
   config: NodeConfig,
   copied: Relocation,
   log: Log,
   disk: Disk,
-): Promise<Remembered> {
+): Promise<StoredMembership> {
   return withDirectory(config, disk, async (dataDir) => {
     const id = clusterIdOfCopies(copied)
     // Delete the peers' startup records. Otherwise this node could reject a peer whose directory
@@ -85,7 +85,7 @@ export function joinCopies(
       // Keep the cluster token, because the member ids in the etcd API are derived from it.
       clusterToken: etcdMembers(config).token,
       initialToken: config.clusterToken,
-      members: [...membersOfFlags(config)],
+      members: [...membersAtStartup(config)],
     }
     if (!(await writeMembers(dataDir.path, found, disk)))
       throw dataRefused(`${dataDir.path}: no space left on the disk`)
@@ -97,9 +97,9 @@ export function joinCopies(
 async function withDirectory<T>(
   config: NodeConfig,
   disk: Disk,
-  use: (dataDir: DataDir, life: Life) => Promise<T>,
+  use: (dataDir: DataDir, life: Lifecycle) => Promise<T>,
 ): Promise<T> {
-  const life = new Life(SILENT, 2 * CLOSE_MS_MAX)
+  const life = new Lifecycle(SILENT, 2 * CLOSE_MS_MAX)
   try {
     const dataDir = await openDirectory(config, life, disk)
     const using = use(dataDir, life)

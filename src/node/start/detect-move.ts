@@ -19,7 +19,7 @@ import { peer } from '../../rpc/services.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import { type Route, streaming } from '../../rpc/types.js'
 import { unavailable } from '../../server/errors.js'
-import { BLANK_STATE, initRoute } from '../auto-join/init-call.js'
+import { EMPTY_INIT_STATE, initRoute } from '../auto-join/init-call.js'
 import { inquiryRoute, NO_CLUSTER } from '../auto-join/inquiry.js'
 import type { NodeConfig } from '../config.js'
 import { readIdentity } from '../directory/data-dir.js'
@@ -27,7 +27,7 @@ import {
   configuredMembers,
   isSameUrls,
   type KnownMember,
-  membersOfFlags,
+  membersAtStartup,
   ownerOf,
   sharesAddress,
   withMoves,
@@ -38,16 +38,20 @@ import { type Move, type Moves, readMoves, writeMoves } from '../directory/moves
 import type { Lock } from '../host/disk.js'
 import type { Host } from '../host/host.js'
 import { openTls } from '../host/tls.js'
-import { type LocateAccess, locateRoute, probeSeeker } from '../members/relocation/locate.js'
 import {
-  IF_COPY,
-  IF_EITHER,
+  type LocateAccess,
+  locateRoute,
+  probeRecordedAddress,
+} from '../members/relocation/locate.js'
+import {
+  COPY_ADVICE,
   judgeMove,
+  MOVE_OR_COPY_ADVICE,
   type MoveVerdict,
 } from '../members/relocation/move-verdict.js'
 import { askPeers, probeOwnAddress } from '../members/relocation/survey.js'
 import { WaitingPorts } from '../ports/waiting.js'
-import { joinCopies, readLogEnd } from './copy.js'
+import { joinCopiedCluster, readLogEnd } from './copy.js'
 
 const PAUSE_MS = 1_000
 const WARNING_MS = 60_000
@@ -77,10 +81,10 @@ export async function detectMove(
   const moves = readMoves(config.dataDir, disk)
   const { clusterId } = ownerOf(config)
   if (moves.copied?.clusterId === clusterId) {
-    const known = await joinCopies(config, moves.copied, parts.log, disk)
+    const known = await joinCopiedCluster(config, moves.copied, parts.log, disk)
     return await detectMove(given, withRemembered(config, known), parts)
   }
-  const recorded = withMoves(membersOfFlags(config), moves.pending)
+  const recorded = withMoves(membersAtStartup(config), moves.pending)
   const self = recorded.find(({ id }) => id === config.name)
   const configured = configuredMembers(given)
   const listed = recorded.map((member) => {
@@ -181,7 +185,7 @@ class MoveDetector {
     // A single-node cluster has no peers to disturb, so it may start even on a copied directory.
     if (recorded.length === 1) {
       const isHere = async () =>
-        (await probeSeeker(process, listed, this.#access)) === Sighting.SEEKER
+        (await probeRecordedAddress(process, listed, this.#access)) === Sighting.SEEKER
       return { type: 'Start', moves: atOwn === Sighting.SILENT && (await isHere()) ? listed : [] }
     }
     const others =
@@ -233,10 +237,10 @@ class MoveDetector {
     const { why: cause = 'it is asking its peers' } =
       verdict?.type === 'Start' ? {} : (verdict ?? {})
     if (verdict?.type === 'Copy')
-      return { member, what: `the data directory of ${member} is a copy`, cause, next: IF_COPY }
+      return { member, what: `the data directory of ${member} is a copy`, cause, next: COPY_ADVICE }
     const what = `${member} waits at an address that its cluster does not know`
     const isTaken = verdict?.type === 'Wait' && verdict.isTaken
-    return { member, what, cause, next: isTaken ? IF_COPY : IF_EITHER }
+    return { member, what, cause, next: isTaken ? COPY_ADVICE : MOVE_OR_COPY_ADVICE }
   }
 
   #why(): string {
@@ -269,7 +273,7 @@ class MoveDetector {
     return [
       ...routes,
       inquiryRoute(config, self.name, () => ({ ...NO_CLUSTER, clusterId })),
-      initRoute(config, self.name, () => ({ ...BLANK_STATE, knows, notReady: this.#why() })),
+      initRoute(config, self.name, () => ({ ...EMPTY_INIT_STATE, knows, notReady: this.#why() })),
     ]
   }
 
@@ -291,7 +295,9 @@ class MoveDetector {
       members: [...listed],
       whyCopy: this.#moves.whyCopy,
       notReady: this.#whyUnsure(),
-      sighting: isOther ? await probeSeeker(seeker, recorded, this.#access) : Sighting.UNSPECIFIED,
+      sighting: isOther
+        ? await probeRecordedAddress(seeker, recorded, this.#access)
+        : Sighting.UNSPECIFIED,
       copy: preparesCopy ? await this.#prepared?.catch(failed) : undefined,
     }
   }

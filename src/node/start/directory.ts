@@ -3,7 +3,13 @@ import { join } from 'node:path'
 import type { Log } from '../../base/log.js'
 import type { JoinResponse } from '../../gen/quorate/peer/v1/peer.js'
 import { diskFailed } from '../../replica/errors.js'
-import { IDENTITY_FILE, isOwnName, LOCKS, RESTORING_FOLDER, UID_FILE } from '../directory/files.js'
+import {
+  IDENTITY_FILE,
+  isQuorateFile,
+  LOCKS,
+  RESTORING_FOLDER,
+  UID_FILE,
+} from '../directory/files.js'
 import { writeMembers } from '../directory/known.js'
 import { setAside } from '../directory/set-aside.js'
 import type { Disk } from '../host/disk.js'
@@ -17,7 +23,7 @@ export function moveAside(dataDir: string, uid: string, disk: Disk, log: Log): P
   return onDisk(dataDir, async () => {
     const rank = (name: string) => [RESTORING_FOLDER, IDENTITY_FILE].indexOf(name)
     const names = (await disk.list(dataDir))
-      .filter((name) => isOwnName(name) && !LOCKS.includes(name))
+      .filter((name) => isQuorateFile(name) && !LOCKS.includes(name))
       .sort((a, b) => rank(a) - rank(b))
     if (names.length === 0) return
     const folder = await setAside(dataDir, uid, names, disk)
@@ -29,7 +35,7 @@ export function moveAside(dataDir: string, uid: string, disk: Disk, log: Log): P
  * Binds the data directory to the member that the leader has admitted. The binding takes effect
  * only with the second write, of the member list. Throws NodeError.
  */
-export async function bindTo(
+export async function bindToMember(
   dataDir: string,
   uid: string,
   { proof: _, ...admitted }: JoinResponse,

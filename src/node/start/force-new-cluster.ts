@@ -14,14 +14,19 @@ import { etcdIds } from '../../server/etcd/ids.js'
 import type { NodeConfig } from '../config.js'
 import { clusterOf, type NewCluster } from '../directory/data-dir.js'
 import { MOVES_FILE } from '../directory/files.js'
-import { membersOfFlags, type Remembered, readMembers, writeMembers } from '../directory/known.js'
+import {
+  membersAtStartup,
+  readMembers,
+  type StoredMembership,
+  writeMembers,
+} from '../directory/known.js'
 import { NO_MOVES, writeMoves } from '../directory/moves-file.js'
 import { openDirectory, openFiles, recoverCore } from '../directory/storage.js'
 import type { Disk } from '../host/disk.js'
-import { Life } from '../life.js'
+import { Lifecycle } from '../life.js'
 import { etcdMembers } from '../members/etcd-ids.js'
 import { raftOf } from '../protocols/raft.js'
-import { warnProgram, withOptionNames } from '../rules/option-check.js'
+import { warnApplication, withOptionNames } from '../rules/option-check.js'
 
 const CLUSTER_ID_BYTES = 8
 /** Maximum time to write everything to disk. */
@@ -35,8 +40,8 @@ export async function forceNewCluster(
   config: NodeConfig,
   log: Log,
   disk: Disk,
-): Promise<Remembered | null> {
-  const life = new Life(SILENT, 2 * CLOSE_MS_MAX)
+): Promise<StoredMembership | null> {
+  const life = new Lifecycle(SILENT, 2 * CLOSE_MS_MAX)
   try {
     // Race with `life.closed` to surface a disk failure, the only reason for an early shutdown.
     return await Promise.race([beginAlone(config, log, life, disk), life.closed.then(() => null)])
@@ -48,9 +53,9 @@ export async function forceNewCluster(
 async function beginAlone(
   config: NodeConfig,
   log: Log,
-  life: Life,
+  life: Lifecycle,
   disk: Disk,
-): Promise<Remembered | null> {
+): Promise<StoredMembership | null> {
   const { dataDir: path } = config
   const dataDir = await openDirectory(config, life, disk)
   const { newCluster: last } = dataDir.identity
@@ -58,7 +63,7 @@ async function beginAlone(
   if (before?.isComplete === true) {
     const text =
       '--force-new-cluster has no effect: this directory has already started a new cluster. Remove the flag'
-    if (log === SILENT) warnProgram(undefined, withOptionNames(text))
+    if (log === SILENT) warnApplication(undefined, withOptionNames(text))
     else log.warn({ cluster: before.id }, text)
     return await readMembers(path, disk)
   }
@@ -113,7 +118,7 @@ async function memberIn(
   const known = configuration.members.find(({ id }) => id === config.name)
   if (known === undefined)
     throw dataRefused(`--force-new-cluster: ${config.dataDir} has no log of a member`)
-  const peerUrls = membersOfFlags(config).find(({ id }) => id === known.id)?.peerUrls ?? []
+  const peerUrls = membersAtStartup(config).find(({ id }) => id === known.id)?.peerUrls ?? []
   const { name = known.id } = known.details ?? {}
   return { ...known, details: { name, peerUrls, promotes: false, replaces: null } }
 }

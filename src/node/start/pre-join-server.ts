@@ -7,14 +7,19 @@ import { PEER_CHANNEL } from '../../rpc/communicator/link.js'
 import { peer } from '../../rpc/services.js'
 import { type Route, streaming } from '../../rpc/types.js'
 import { unavailable } from '../../server/errors.js'
-import { BLANK_STATE, type Grant, type InitState, initRoute } from '../auto-join/init-call.js'
+import {
+  type BootstrapGrant,
+  EMPTY_INIT_STATE,
+  type InitState,
+  initRoute,
+} from '../auto-join/init-call.js'
 import { configuredPeers, inquiryRoute, NO_CLUSTER } from '../auto-join/inquiry.js'
 import type { NodeConfig } from '../config.js'
 import type { Host } from '../host/host.js'
 import type { NodeTls } from '../host/tls.js'
 import { WaitingPorts } from '../ports/waiting.js'
-import { waitsToJoin } from '../status/member-problems.js'
-import { Permit } from './permit.js'
+import { notJoinedProblem } from '../status/member-problems.js'
+import { BootstrapPermit } from './permit.js'
 
 /**
  * How long a node without data listens before it may bootstrap. Within this time, every member of
@@ -24,7 +29,7 @@ import { Permit } from './permit.js'
 const LISTEN_MS = PEER_CHANNEL.keepaliveMs + PEER_CHANNEL.keepaliveTimeoutMs + 1_000
 
 /** Evidence that a cluster exists, from this node's data directory or from an incoming call. */
-export interface Evidence {
+export interface ClusterEvidence {
   readonly clusterId: string
   readonly text: string
   /** How the operator can let the node join. Absent if that depends on the cluster's majority. */
@@ -35,17 +40,17 @@ export class PreJoinServer {
   why = 'waiting to join: asking the peers'
   /** The advice that `quorate status` shows. Default: start the other members. */
   next: string | undefined
-  evidence: Evidence | null
-  readonly permit: Permit
+  evidence: ClusterEvidence | null
+  readonly permit: BootstrapPermit
   readonly #config: NodeConfig
   readonly #ports: WaitingPorts
   #listensUntil = Number.POSITIVE_INFINITY
 
-  constructor(config: NodeConfig, evidence: Evidence | null) {
+  constructor(config: NodeConfig, evidence: ClusterEvidence | null) {
     this.#config = config
     this.#ports = new WaitingPorts(config)
     this.evidence = evidence
-    this.permit = new Permit(config)
+    this.permit = new BootstrapPermit(config)
   }
 
   /** True if members of an existing cluster would have connected by now. */
@@ -56,7 +61,7 @@ export class PreJoinServer {
   /** Opens the ports. Throws NodeError. */
   async open(tls: NodeTls, host: Host, log: Log): Promise<void> {
     const why = () => this.why
-    const problem = () => waitsToJoin(this.#config.name, this.why, this.next)
+    const problem = () => notJoinedProblem(this.#config.name, this.why, this.next)
     await this.#ports.open({ peerRoutes: this.#peerRoutes(), why, problem }, tls, host, log)
     this.#listensUntil = performance.now() + LISTEN_MS
   }
@@ -83,12 +88,12 @@ export class PreJoinServer {
     ]
   }
 
-  #forInit(grant: Grant): InitState {
+  #forInit(grant: BootstrapGrant): InitState {
     const { evidence, permit } = this
     const isGranted = evidence === null && permit.grant(grant)
     const knows = evidence === null ? '' : `${this.#config.name} knows a cluster (${evidence.text})`
     const own = { knows, isGranted, isListening: !this.hasListened, notReady: this.why }
-    return { ...BLANK_STATE, ...permit.state(), ...own }
+    return { ...EMPTY_INIT_STATE, ...permit.state(), ...own }
   }
 
   /**

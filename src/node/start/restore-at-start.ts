@@ -12,15 +12,15 @@ import { identityOf, machineCalled, maySharePast, STORE } from '../../machine/id
 import { Store } from '../../machine/kv/store.js'
 import { SessionMachine } from '../../machine/machine.js'
 import type { MachineIdentity, StateMachine } from '../../machine/state-machine.js'
-import { restoredToken } from '../auto-join/restored.js'
+import { restoredClusterToken } from '../auto-join/restored.js'
 import type { NodeConfig, Restore } from '../config.js'
-import { initialNames, membersOfFlags } from '../directory/known.js'
+import { initialNames, membersAtStartup } from '../directory/known.js'
 import { setFailedStartAside } from '../directory/set-aside.js'
 import type { Host } from '../host/host.js'
 import { backupAt } from '../restore/backup-folder.js'
 import { writeRestored } from '../restore/data-dir.js'
 import { isArchived, type RestoreOptions } from '../restore/restore.js'
-import { warnProgram } from '../rules/option-check.js'
+import { warnApplication } from '../rules/option-check.js'
 import type { StartPlan } from '../start-plan.js'
 import { restoreMember } from './restore-member.js'
 import { setUnusedStoreAside } from './unused-store.js'
@@ -43,7 +43,7 @@ export async function restoreAtStart(
     protocol,
     genesis: config.pbft?.genesis,
   }
-  const warn = (text: string) => warnProgram(log === SILENT ? undefined : log, text)
+  const warn = (text: string) => warnApplication(log === SILENT ? undefined : log, text)
   const isPlain = from.isOwnArchive !== true && !isArchived(from.path)
   const path = isPlain ? backupAt(from.path) : from.path
   // Move old files aside through `host.disk`: the caller may already hold the directory's lock, and
@@ -71,9 +71,9 @@ export async function restoreFirstMember(
 ): Promise<void> {
   const { name, dataDir, protocol } = config
   const clusterId = randomBytes(8).toString('hex')
-  const peers = membersOfFlags(config)
+  const peers = membersAtStartup(config)
   const listed = peers.filter(({ id }) => id === name)
-  const growing = { token: restoredToken(clusterId, peers.length), listed }
+  const growing = { token: restoredClusterToken(clusterId, peers.length), listed }
   const owner = { clusterId, nodeId: name, protocol }
   const target = { dataDir, members: [name], owner, growing, isLocked: true }
   const { path } = from

@@ -5,9 +5,9 @@ import { backupAt } from '../restore/backup-folder.js'
 import { type Target, writeRestored } from '../restore/data-dir.js'
 import {
   isArchived,
+  loadBackupState,
   type RestoreOptions,
-  requireNoMoment,
-  stateIn,
+  requireNoRestoreTarget,
   withBackup,
 } from '../restore/restore.js'
 
@@ -23,10 +23,12 @@ export async function restoreMember(
 ): Promise<Store | MachineBackup | null> {
   if (isArchived(from) || options.isOwnArchive === true)
     return (await import('../archive/restore.js')).restoreArchived(from, target, options)
-  requireNoMoment(from, options)
+  requireNoRestoreTarget(from, options)
   const path = backupAt(from)
   if (path !== from) options.chosen?.(path)
-  const state = await withBackup(path, options, (backup) => stateIn(backup, target, options))
+  const state = await withBackup(path, options, (backup) =>
+    loadBackupState(backup, target, options),
+  )
   await options.beforeWriting?.()
   await writeRestored(state, target)
   return state

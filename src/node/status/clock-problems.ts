@@ -19,7 +19,10 @@ export function clockProblems(node: Node): Problem[] {
   }
   const f = faultsMax(members.list.length)
   const aheadMs = replica.machine.time - life.clock.wall()
-  return [...wrongClocks(offsets, f), ...timeAhead(aheadMs, [...offsets.values()], f)]
+  return [
+    ...wrongClockProblems(offsets, f),
+    ...timeAheadProblems(aheadMs, [...offsets.values()], f),
+  ]
 }
 
 /**
@@ -27,7 +30,11 @@ export function clockProblems(node: Node): Problem[] {
  * still after the clocks are set back. `aheadMs` is relative to this replica's clock, which may
  * itself be slow, so more than f clocks must confirm it.
  */
-export function timeAhead(aheadMs: number, offsets: readonly ClockOffset[], f: number): Problem[] {
+export function timeAheadProblems(
+  aheadMs: number,
+  offsets: readonly ClockOffset[],
+  f: number,
+): Problem[] {
   const leads = offsets.map(({ ms, errorMs }) => aheadMs - ms - errorMs).sort((a, b) => b - a)
   const confirmedMs = Math.min(aheadMs, leads[f] ?? 0)
   if (confirmedMs <= AHEAD_MS_MAX) return []
@@ -46,7 +53,10 @@ export function timeAhead(aheadMs: number, offsets: readonly ClockOffset[], f: n
  * Reports each clock that certainly differs from more than f others, and so from a correct clock.
  * Neither slow links nor f replicas that report a false time can get a correct clock reported.
  */
-export function wrongClocks(offsets: ReadonlyMap<string, ClockOffset>, f: number): Problem[] {
+export function wrongClockProblems(
+  offsets: ReadonlyMap<string, ClockOffset>,
+  f: number,
+): Problem[] {
   return [...offsets].flatMap(([member, own]) => {
     const differences = [...offsets.values()]
       .filter(

@@ -40,7 +40,7 @@ interface Stored extends StoredIncident {
 }
 
 /** The outcome of writing an incident file. `too-soon`: the last one is under ten minutes old. */
-export type Written = 'written' | 'too-soon' | 'no-space'
+export type WriteOutcome = 'written' | 'too-soon' | 'no-space'
 
 /** Returns a name such as `2026-03-01T021507Z-election-n2.incident`. */
 export function fileNameOf(wallMs: number, reason: Reason, node: string): string {
@@ -88,7 +88,7 @@ export class IncidentFolder {
   }
 
   /** Writes a file frame by frame in the thread pool. Calls `take` only if a write is allowed. */
-  async write(name: string, take: () => readonly Frame[]): Promise<Written> {
+  async write(name: string, take: () => readonly Frame[]): Promise<WriteOutcome> {
     const [stored, space] = [await this.list(), await statfs(this.#dataDir)]
     if (isTooSoon(stored)) return 'too-soon'
     if (!this.#fits(0, space)) return 'no-space'
@@ -113,7 +113,7 @@ export class IncidentFolder {
   }
 
   /** A synchronous `write`, for an exiting process whose event loop has stopped. */
-  writeNow(name: string, frames: readonly Frame[]): Written {
+  writeNow(name: string, frames: readonly Frame[]): WriteOutcome {
     const names = existsSync(this.#path) ? readdirSync(this.#path).filter(isIncidentName) : []
     const stored = newestFirst(names.map((one) => storedOf(one, statSync(join(this.#path, one)))))
     const bytes = sizeOfFrames(frames)

@@ -15,7 +15,7 @@ import type { Clock } from '../../replica/surroundings.js'
 import type { IncidentSource } from '../../server/incident-service.js'
 import { type NodeConfig, RECORDER_BYTES } from '../config.js'
 import type { Host } from '../host/host.js'
-import type { Life } from '../life.js'
+import type { Lifecycle } from '../life.js'
 import { fileNameOf, IncidentFolder } from './incident-folder.js'
 
 /** An incident file also covers this many election timeouts after the incident. */
@@ -40,7 +40,7 @@ interface Unwritten {
 export interface IncidentParts {
   readonly config: Pick<NodeConfig, 'name' | 'dataDir' | 'limits' | 'timing'>
   readonly log: Log
-  readonly life: Pick<Life, 'atEnd'> & { readonly clock: Pick<Clock, 'now' | 'wall'> }
+  readonly life: Pick<Lifecycle, 'atEnd'> & { readonly clock: Pick<Clock, 'now' | 'wall'> }
   /** The store, whose CORRUPT alarm is an incident. Null for a custom state machine. */
   readonly kv: Pick<KvMachine, 'alarms'> | null
   readonly host: Pick<Host, 'isProcess'>

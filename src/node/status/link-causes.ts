@@ -8,8 +8,8 @@ import {
   REFUSED,
 } from '../../rpc/link.js'
 
-export const NOT_CALLED = 'it responds, but no connection of its own arrives'
-export const OPEN_OWN_PORT =
+export const NO_INBOUND_CONNECTION = 'it responds, but no connection of its own arrives'
+export const OPEN_PEER_PORT_ADVICE =
   "check that the others can reach this node's peer port: its firewall, --listen-peer-urls, its name in DNS and its certificate. If it has moved and the members have never changed, the others still dial its former address: restart them with the new --initial-cluster"
 
 interface LinkCause {
@@ -40,7 +40,7 @@ export function linkCause(
   })
   const openPort = `let the members reach the peer port of ${member}: check its firewall and --listen-peer-urls`
   const start = `start ${member}; its log says why it exited. If its machine is lost, replace the member (docs/recovery.md)`
-  if (reason === NOT_AT_ADDRESS) return known(NOT_CALLED, OPEN_OWN_PORT)
+  if (reason === NOT_AT_ADDRESS) return known(NO_INBOUND_CONNECTION, OPEN_PEER_PORT_ADVICE)
   if (isRefused)
     return known(
       'the handshake is refused',

@@ -6,7 +6,7 @@ import type { Node } from '../node.js'
 /** The election timeouts to wait before reporting, as a replica may enter a view slightly late. */
 const GRACE = 2
 
-export class LoneView {
+export class LoneViewChangeDetector {
   #asked: { readonly view: number; readonly since: number } | null = null
 
   note(node: Node, now: number): void {

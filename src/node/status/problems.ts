@@ -15,14 +15,14 @@ import type { Node } from '../node.js'
 import { clientListProblems } from './client-list-problems.js'
 import { clockProblems } from './clock-problems.js'
 import { dataProblems } from './data-problems.js'
-import { LoneView } from './lone-view.js'
-import { Laggards, memberProblems, Newcomers } from './member-problems.js'
+import { LoneViewChangeDetector } from './lone-view.js'
+import { LaggingFollowers, memberProblems, NewMemberTracker } from './member-problems.js'
 import { overloadProblems } from './overload-problems.js'
 import { securityProblems } from './security-problems.js'
 import { slowPrimaryProblems } from './slow-primary.js'
-import { bootstrapSet, SecondCluster } from './start-problems.js'
+import { bootstrapFlagProblems, SecondClusterDetector } from './start-problems.js'
 
-const LOOK_MS = 2_000
+const POLL_INTERVAL_MS = 2_000
 
 /** The kinds of problems that other parts of the node report through `note`. */
 type Noted = Extract<
@@ -31,12 +31,12 @@ type Noted = Extract<
 >
 
 export class Problems {
-  readonly secondCluster: SecondCluster
+  readonly secondCluster: SecondClusterDetector
   readonly #node: Node
   readonly #noted = new Map<Noted, Problem>()
-  readonly #laggards = new Laggards()
-  readonly #loneView = new LoneView()
-  readonly #newcomers = new Newcomers()
+  readonly #laggards = new LaggingFollowers()
+  readonly #loneView = new LoneViewChangeDetector()
+  readonly #newcomers = new NewMemberTracker()
   /** The problems at the last check, by key. */
   #logged = new Map<string, Problem>()
   #onBegin: (warning: string) => void = () => {}
@@ -44,7 +44,7 @@ export class Problems {
 
   constructor(node: Node) {
     this.#node = node
-    this.secondCluster = new SecondCluster(node)
+    this.secondCluster = new SecondClusterDetector(node)
   }
 
   /** Returns the current problems, the critical ones first. */
@@ -61,7 +61,7 @@ export class Problems {
       ...(node.data.archiver?.problems() ?? []),
       ...overloadProblems(node),
       ...securityProblems(node),
-      ...bootstrapSet(node),
+      ...bootstrapFlagProblems(node),
       ...this.secondCluster.problems(),
       ...this.#noted.values(),
     ].sort(bySeverity)
@@ -88,7 +88,7 @@ export class Problems {
 
   tick(now: number): void {
     if (now < this.#lookAt) return
-    this.#lookAt = now + LOOK_MS
+    this.#lookAt = now + POLL_INTERVAL_MS
     this.#newcomers.note(this.#node, now)
     this.#laggards.note(this.#node, now)
     this.#loneView.note(this.#node, now)

@@ -114,7 +114,7 @@ interface Sample extends Backlog {
 }
 
 /** Estimates when a member will have caught up, from its recent speed. */
-export class CatchUp {
+export class CatchUpEstimator {
   #samples: readonly Sample[] = []
 
   /** Samples the backlog. Call this at each tick, with the monotonic time in ms. */

@@ -2,7 +2,7 @@
  * Detects a member that knows of committed entries and makes no progress. It still hears its leader,
  * so its watches would otherwise go silent without an error.
  */
-import type { Running } from '../local-replica.js'
+import type { RunningReplica } from '../local-replica.js'
 import { entriesBehind } from '../requests/health.js'
 
 /** After this many election timeouts, a disk sync counts as hung, and the member as stalled. */
@@ -25,7 +25,7 @@ export class StallDetector {
     this.#electionTimeoutMs = electionTimeoutMs
   }
 
-  tick(running: Running, now: number): void {
+  tick(running: RunningReplica, now: number): void {
     const { machine, snapshots, delays } = running
     // Exclude the time during which the process was paused.
     const activeMs = now - delays.loopMsTotal(now)

@@ -4,7 +4,7 @@ import { BackupError } from '../../../src/machine/backup/bolt-reader.js'
 import { Store } from '../../../src/machine/kv/store.js'
 import type { ChangeBatch } from '../../../src/node/archive/journal.js'
 import { collect } from '../../../src/node/archive/objects.js'
-import { HistoryLost, readPiece, writePiece } from '../../../src/node/archive/piece.js'
+import { HistoryCompactedError, readPiece, writePiece } from '../../../src/node/archive/piece.js'
 
 const span = (bytes: Uint8Array) => ({ bytes, from: 0, to: bytes.length })
 
@@ -60,5 +60,5 @@ it('ends if the rest of its changes is compacted meanwhile', () => {
   const { store, blocks } = written([[60_000], [60_000], [60_000], [60_000]])
   blocks.next()
   store.compact(store.revision)
-  expect(() => [...blocks]).toThrow(HistoryLost)
+  expect(() => [...blocks]).toThrow(HistoryCompactedError)
 })

@@ -5,8 +5,8 @@ import {
   type Branch,
   backupName,
   branchName,
-  type Point,
   pieceName,
+  type RestorePoint,
 } from '../../../src/node/archive/names.js'
 import type { ObjectStore } from '../../../src/node/archive/objects.js'
 import { writePiece } from '../../../src/node/archive/piece.js'
@@ -35,13 +35,13 @@ export class Written {
     return this.#add(branchName({ ...branch, ...more }), [])
   }
 
-  backup(wrong: Partial<Point> = {}): string {
+  backup(wrong: Partial<RestorePoint> = {}): string {
     return this.#add(backupName(this.id, this.#point(wrong)), [backupOf(this.store.machine)])
   }
 
   /** Makes a revision, and writes its piece. */
   piece(
-    { type = 'Exact', ...wrong }: Partial<Point & Pick<ChangeBatch, 'type'>> = {},
+    { type = 'Exact', ...wrong }: Partial<RestorePoint & Pick<ChangeBatch, 'type'>> = {},
     change: () => unknown = () => this.store.put({ key: `k${this.#now()}` }),
   ): string {
     change()
@@ -57,7 +57,7 @@ export class Written {
     return this.#add(name, writePiece(name, this.#journal, revision - 1, [batch]))
   }
 
-  #point(wrong: Partial<Point> = {}): Point {
+  #point(wrong: Partial<RestorePoint> = {}): RestorePoint {
     const { revision, hash } = this.#journal.state
     return { revision, hash, sequence: revision, index: revision, time: this.#now(), ...wrong }
   }

@@ -3,13 +3,13 @@ import { describe, expect, it } from 'vitest'
 import { SILENT } from '../../../src/base/log.js'
 import type { AnyChange } from '../../../src/consensus/member-change.js'
 import { autoJoinRoutes } from '../../../src/node/auto-join/admission.js'
-import { callInit, ONLY_ASKS } from '../../../src/node/auto-join/init-call.js'
+import { callInit, NO_GRANT } from '../../../src/node/auto-join/init-call.js'
 import {
-  type Answer,
-  Inquirer,
+  InquiryClient,
+  type InquiryFields,
+  type InquiryReply,
   inquiryRoute,
   NO_CLUSTER,
-  type Question,
 } from '../../../src/node/auto-join/inquiry.js'
 import { watchForRemoval } from '../../../src/node/auto-join/left-behind.js'
 import type { RaftNode } from '../../../src/node/protocols/raft-membership.js'
@@ -89,14 +89,17 @@ function memberOf(stage: Stage, more: Given) {
 async function serving(stage: Stage, given: Given = {}) {
   const { node, seen } = memberOf(stage, given)
   await stage.serve('n1', ...autoJoinRoutes(node))
-  const inquirer = new Inquirer(stage.joining(), 'n3', stage.access.way)
-  return { changes: seen.changes, ask: (question: Question) => inquirer.ask(at('n1'), question) }
+  const inquirer = new InquiryClient(stage.joining(), 'n3', stage.access.way)
+  return {
+    changes: seen.changes,
+    ask: (question: InquiryFields) => inquirer.ask(at('n1'), question),
+  }
 }
 
 describe('a member that is asked', { tags: ['slow'] }, () => {
   const ADDED = { id: 'n3', uid: OTHER_UID, details: DETAILS }
 
-  it.each<[string, Given, Question, Partial<Answer>]>([
+  it.each<[string, Given, InquiryFields, Partial<InquiryReply>]>([
     ['no cluster while it forms one', { formed: false }, APPLIES, { clusterId: '' }],
     [
       'its cluster as soon as it is added',
@@ -135,7 +138,7 @@ describe('a member that is asked', { tags: ['slow'] }, () => {
   it('tells init that there is a cluster as soon as it is added', () =>
     staged(async (stage) => {
       await serving(stage, { formed: false, isAdded: true })
-      const answer = await callInit(at('n1'), ONLY_ASKS, stage.access)
+      const answer = await callInit(at('n1'), NO_GRANT, stage.access)
       expect(answer).toMatchObject({ knows: 'n1 is a member of a cluster', plan: '' })
     }))
 })
@@ -221,7 +224,7 @@ describe('an inquiry', { tags: ['slow'] }, () => {
         return NO_CLUSTER
       })
       await stage.serve('n1', certificate === '' ? route : calledWith(certificate, route))
-      const inquirer = new Inquirer(configWith(ofCaller), name, stage.access.way)
+      const inquirer = new InquiryClient(configWith(ofCaller), name, stage.access.way)
       const answer = await inquirer.ask(at('n1'), {})
       expect(typeof answer === 'string' ? ifError : 'answered').toBe(expected)
     }),
@@ -231,7 +234,7 @@ describe('an inquiry', { tags: ['slow'] }, () => {
     staged(async (stage) => {
       const slowly = () => stage.cluster.sleep(4_000).then(() => NO_CLUSTER)
       await stage.serve('n1', inquiryRoute(stage.joining(), 'n1', slowly))
-      const inquirer = new Inquirer(stage.joining(), 'n3', stage.access.way)
+      const inquirer = new InquiryClient(stage.joining(), 'n3', stage.access.way)
       expect(await inquirer.ask(at('n1'), {})).toBeTypeOf('string')
       expect(await inquirer.ask(at('n1'), APPLIES)).toMatchObject({ name: 'n1' })
     }))
@@ -241,7 +244,7 @@ describe('a member without a leader', { tags: ['slow'] }, () => {
   const LED = { clusterId: 'c', leaderEndpoint: at('n2') }
   const FORMING = { formed: false }
 
-  it.each<[string, string, Given, Partial<Answer>]>([
+  it.each<[string, string, Given, Partial<InquiryReply>]>([
     ['is out', 'its cluster has removed it', {}, { clusterId: 'c', wasRemoved: true }],
     ['stays', 'its cluster still has it', {}, LED],
     ['stays', 'another cluster has removed its id', {}, { clusterId: 'd', wasRemoved: true }],

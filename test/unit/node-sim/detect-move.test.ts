@@ -12,8 +12,8 @@ import {
   type Relocation,
   Sighting,
 } from '../../../src/gen/quorate/peer/v1/peer.js'
-import { callInit, ONLY_ASKS } from '../../../src/node/auto-join/init-call.js'
-import { Inquirer } from '../../../src/node/auto-join/inquiry.js'
+import { callInit, NO_GRANT } from '../../../src/node/auto-join/init-call.js'
+import { InquiryClient } from '../../../src/node/auto-join/inquiry.js'
 import type { NodeConfig } from '../../../src/node/config.js'
 import { readIdentity } from '../../../src/node/directory/data-dir.js'
 import { withRemembered } from '../../../src/node/directory/known.js'
@@ -298,9 +298,9 @@ describe('a member whose settings name another address', { tags: ['slow'] }, () 
     staged(async (stage) => {
       const settings = stage.joining()
       await start(stage, { settings })
-      const inquirer = new Inquirer(settings, 'n2', stage.access.way)
+      const inquirer = new InquiryClient(settings, 'n2', stage.access.way)
       expect(await inquirer.ask(at('n1'), {})).toMatchObject({ clusterId: 'c' })
-      expect(await callInit(at('n1'), ONLY_ASKS, stage.access)).toMatchObject({
+      expect(await callInit(at('n1'), NO_GRANT, stage.access)).toMatchObject({
         knows: 'n1 has the data of a member',
       })
     }))

@@ -2,12 +2,12 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { Byzantine } from '../../../src/node/protocols/byzantine.js'
+import { ByzantineSwitches } from '../../../src/node/protocols/byzantine.js'
 import { ByzantineReplica } from '../../../src/node/protocols/byzantine-replica.js'
 
 it('counts Byzantine actions from when the behaviour was enabled', () => {
   let acted = 0
-  const byzantine = new Byzantine(['silent'])
+  const byzantine = new ByzantineSwitches(['silent'])
   byzantine.add({ kind: 'silent', isOn: false, set: () => {}, acted: () => acted })
   byzantine.set(['silent'])
   acted = 3

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
-import { CatchUp } from '../../../src/node/status/readiness.js'
+import { CatchUpEstimator } from '../../../src/node/status/readiness.js'
 
 function left(...samples: readonly (readonly [at: number, entries: number, bytes?: number])[]) {
-  const catchUp = new CatchUp()
+  const catchUp = new CatchUpEstimator()
   for (const [at, entries, bytes = null] of samples)
     catchUp.note(at, { entries, snapshotBytes: bytes })
   return catchUp.msLeft

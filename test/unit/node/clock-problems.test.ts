@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest'
-import { timeAhead, wrongClocks } from '../../../src/node/status/clock-problems.js'
+import { timeAheadProblems, wrongClockProblems } from '../../../src/node/status/clock-problems.js'
 
 /** As n1 sees them. */
 function problemsOf(offsets: readonly number[], errorMs: number) {
   const clocks = offsets.map(
     (ms, i) => [`n${i + 1}`, { ms, errorMs: i === 0 ? 0 : errorMs }] as const,
   )
-  return wrongClocks(new Map(clocks), 1).map(({ member, cause }) => `${member}: ${cause}`)
+  return wrongClockProblems(new Map(clocks), 1).map(({ member, cause }) => `${member}: ${cause}`)
 }
 
 it.each([
@@ -29,6 +29,8 @@ it.each([
   ['no peer reports its time', 60_000, [0], []],
 ])('a replica judges the agreed time when %s', (_, aheadMs, offsets, expected) => {
   const clocks = offsets.map((ms) => ({ ms, errorMs: 0 }))
-  const durations = timeAhead(aheadMs, clocks, 1).map(({ cause }) => /\d+ \w+/.exec(cause)?.[0])
+  const durations = timeAheadProblems(aheadMs, clocks, 1).map(
+    ({ cause }) => /\d+ \w+/.exec(cause)?.[0],
+  )
   expect(durations).toEqual(expected)
 })

@@ -1,5 +1,9 @@
 import { expect, test } from 'vitest'
-import { connectionsFor, descriptorsMax, rejections } from '../../../src/node/host/descriptors.js'
+import {
+  connectionLimitsFor,
+  descriptorsMax,
+  rejectionReporter,
+} from '../../../src/node/host/descriptors.js'
 
 test.each([
   // The usual limits of a login and of a service.
@@ -9,7 +13,7 @@ test.each([
   [Number.POSITIVE_INFINITY, { clients: 65_536, peers: 256, probes: 64 }],
   [128, { clients: 16, peers: 16, probes: 8 }],
 ])('of %d descriptors some are reserved for files', (descriptors, limits) => {
-  expect(connectionsFor(descriptors)).toEqual(limits)
+  expect(connectionLimitsFor(descriptors)).toEqual(limits)
 })
 
 test('reads the limit of this process', () => {
@@ -23,7 +27,7 @@ test('counts each rejected connection, and warns once a minute', () => {
   const log = { info() {}, error() {}, warn: (fields: object) => warned.push(fields) }
   const metrics = { rejected: () => () => count++ }
   const port = { port: 'client', connectionsMax: 9, advice: '' } as const
-  const onRejected = rejections({ log, metrics }, port, () => now)
+  const onRejected = rejectionReporter({ log, metrics }, port, () => now)
   for (now = 0; now <= 60_000; now += 20_000) onRejected()
   expect(count).toBe(4)
   expect(warned).toEqual([

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { SILENT } from '../../../src/base/log.js'
 import { createNode, type SoleNodeOptions } from '../../../src/index.js'
-import { BRANCHES_FILE, isOwnName } from '../../../src/node/directory/files.js'
+import { BRANCHES_FILE, isQuorateFile } from '../../../src/node/directory/files.js'
 import { makeDirectory } from '../../../src/node/host/small-file.js'
 import { folderWith } from '../../support/disk-steps.js'
 
@@ -52,7 +52,7 @@ it('rewrites each file that is deleted under a running node', {
   const names = readdirSync(options.dataDir).filter((name) => !name.endsWith('.tmp'))
   await first.close()
   expect(names).toContain(BRANCHES_FILE)
-  expect(names.filter((name) => !isOwnName(name))).toEqual([])
+  expect(names.filter((name) => !isQuorateFile(name))).toEqual([])
   await Promise.all(
     names.map(async (name) => {
       const own = { dataDir: folderWith(), archive: folderWith() }

@@ -17,7 +17,7 @@ import { descriptorsMax } from '../../../src/node/host/descriptors.js'
 import { realDisk } from '../../../src/node/host/disk.js'
 import { writeRestored } from '../../../src/node/restore/data-dir.js'
 import { writeWhole } from '../../../src/node/restore/write-backup.js'
-import { takeAsOwner } from '../../../src/node/shared/directory.js'
+import { lockAsOwner } from '../../../src/node/shared/directory.js'
 import { folderWith, observe } from '../../support/disk-steps.js'
 import { lacks } from '../../support/facilities.js'
 
@@ -89,9 +89,9 @@ it.skipIf(lacks('file modes'))(
     await (await DirectoryLock.take(dir)).release()
     vi.spyOn(process as Required<NodeJS.Process>, 'geteuid').mockReturnValue(0)
     overrideStats('statSync', { uid: 4711 })
-    await expect(takeAsOwner(dir, {})).rejects.toThrow('4711')
+    await expect(lockAsOwner(dir, {})).rejects.toThrow('4711')
     overrideStats('fstatSync', { uid: 4711 })
-    await (await takeAsOwner(dir, {}))!.release()
+    await (await lockAsOwner(dir, {}))!.release()
     expect(fs.readdirSync(dir)).toEqual(['node.lock'])
   },
 )

@@ -15,8 +15,8 @@ import { setFailedStartAside } from '../../../src/node/directory/set-aside.js'
 import { realDisk } from '../../../src/node/host/disk.js'
 import { toConfig } from '../../../src/node/node-options.js'
 import { writeRestored } from '../../../src/node/restore/data-dir.js'
-import { clusterIdOfCopies, joinCopies } from '../../../src/node/start/copy.js'
-import { bindTo, moveAside } from '../../../src/node/start/directory.js'
+import { clusterIdOfCopies, joinCopiedCluster } from '../../../src/node/start/copy.js'
+import { bindToMember, moveAside } from '../../../src/node/start/directory.js'
 import { DISK_FAILED } from '../../../src/replica/errors.js'
 import { afterEachCrash, folderWith, observe, stepsOf } from '../../support/disk-steps.js'
 
@@ -80,7 +80,8 @@ it('a node that was admitted never has its members without its uid', async () =>
     clusterToken: 't',
     initialToken: 't',
   }
-  const bind = (dir: string) => bindTo(dir, 'uid', { ...ids, members: [], proof: EMPTY }, realDisk)
+  const bind = (dir: string) =>
+    bindToMember(dir, 'uid', { ...ids, members: [], proof: EMPTY }, realDisk)
   for await (const dir of afterEachCrash(folderWith, bind))
     expect(namesIn(dir)).not.toContain('members.json')
 })
@@ -148,7 +149,7 @@ it('a copy of a copy joins its new cluster after a crash, and forgets the starts
     })
     const known = await readMembers(dataDir)
     const config = known === null ? given : withRemembered(given, known)
-    await joinCopies(config, copiedBy(share, ownerOf(config).clusterId), SILENT, realDisk)
+    await joinCopiedCluster(config, copiedBy(share, ownerOf(config).clusterId), SILENT, realDisk)
   }
   const prepare = async () => {
     const dir = folderWith()

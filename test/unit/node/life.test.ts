@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest'
 import { SILENT } from '../../../src/base/log.js'
-import { Life } from '../../../src/node/life.js'
+import { Lifecycle } from '../../../src/node/life.js'
 import { diskFailed } from '../../../src/replica/errors.js'
 
 const STAGES = ['leave', 'replica', 'ports', 'files', 'lock'] as const
 
 function lived() {
-  const life = new Life(SILENT, 60_000)
+  const life = new Lifecycle(SILENT, 60_000)
   const ran: string[] = []
   for (const stage of STAGES.toReversed()) life.atEnd(stage, () => ran.push(stage))
   return { life, ran }
@@ -57,7 +57,7 @@ it('closes what is opened after a failure', async () => {
 })
 
 it('keeps the directory locked while a slow disk still writes, but does not wait for it', async () => {
-  const life = new Life(SILENT, 10)
+  const life = new Lifecycle(SILENT, 10)
   const { end, ended } = later()
   let isLocked = true
   life.atEnd('files', () => ended)

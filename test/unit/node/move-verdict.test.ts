@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { Sighting } from '../../../src/gen/quorate/peer/v1/peer.js'
 import {
   judgeMove,
-  type Peer,
+  type ProbedPeer,
   type ProbeResults,
 } from '../../../src/node/members/relocation/move-verdict.js'
 
@@ -18,7 +18,7 @@ const RECORDED = members('old', 'old', 'old')
 const ALL_NEW = members('new', 'new', 'new')
 
 /** By default a member that has stayed, serves, and finds nothing at the former address of n1. */
-const peer = (id: string, more: Partial<Peer> = {}): Peer => ({
+const peer = (id: string, more: Partial<ProbedPeer> = {}): ProbedPeer => ({
   ...{ id, name: id, isAtListed: true, isAtRecorded: true, waits: false, serves: true },
   ...{ hasAddresses: true, sighting: Sighting.SILENT, members: RECORDED, ...more },
 })

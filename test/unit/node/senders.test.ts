@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import type { Request } from '../../../src/consensus/contract.js'
 import { encodeFeatures, FEATURES, READABLE, releaseOf } from '../../../src/consensus/features.js'
 import { encodeAnswer } from '../../../src/machine/answers.js'
-import { Senders } from '../../../src/node/requests/senders.js'
+import { SendersFeatureGate } from '../../../src/node/requests/senders.js'
 import type { SubmitDone, SubmitOutcome } from '../../../src/replica/driver/outcomes.js'
 
 const opening: Request = { session: 0, seq: 7, ackedThrough: 0, command: new Uint8Array(0) }
@@ -12,7 +12,7 @@ const enabling = { command: encodeFeatures(['senders']), enables: true }
 const DONE: SubmitOutcome = { type: 'Answer', bytes: Uint8Array.of(0) }
 
 function setup({ isNew = false, formedBy = '', mayEnable = true, first = DONE } = {}) {
-  const senders = new Senders(
+  const senders = new SendersFeatureGate(
     () => ({ isNew: isNew || undefined, formedBy: formedBy || undefined }),
     () => (mayEnable ? null : 'n2 runs an earlier release'),
   )
@@ -46,7 +46,7 @@ it('an upgraded cluster can go back until the upgrade is finished, or a user nee
 })
 
 it('a request that follows the end of the upgrade in the log names its sender', () => {
-  const senders = new Senders(
+  const senders = new SendersFeatureGate(
     () => ({}),
     () => null,
   )

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { SILENT } from '../../../src/base/log.js'
 import type { Checkpoint } from '../../../src/consensus/pbft/messages.js'
-import { findDivergence, hasEnded } from '../../../src/node/data/divergence.js'
+import { findDivergence, isDivergenceResolved } from '../../../src/node/data/divergence.js'
 import { MachineHashes } from '../../../src/node/data/machine-hashes.js'
 import { divergenceOf } from '../../../src/node/protocols/pbft-divergence.js'
 
@@ -39,7 +39,7 @@ it.each<[string, Known, string[], boolean]>([
   ['has left', { n1: { 9: 'a' } }, [], true],
 ])('whether a divergence has ended if its member %s', (_, known, more, expected) => {
   const found = { members: ['n3'], equalAt: 0, differsAt: 5 }
-  expect(hasEnded(found, hashesOf(known), ['n1', 'n2', ...more])).toBe(expected)
+  expect(isDivergenceResolved(found, hashesOf(known), ['n1', 'n2', ...more])).toBe(expected)
 })
 
 /** Applies entries of 1 ms each. The state is wrong from `wrongFrom` on, and one result at `wrongAt`. */

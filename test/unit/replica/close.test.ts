@@ -1,13 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, it } from 'vitest'
 import { SILENT } from '../../../src/base/log.js'
-import { Life } from '../../../src/node/life.js'
+import { Lifecycle } from '../../../src/node/life.js'
 import { closeLog } from '../../../src/replica/storage.js'
 import type { Wal } from '../../../src/wal/wal.js'
 import { appendBatch, memory, opened } from '../wal/support.js'
 
 function closing(wal: Wal, graceMs: number): Promise<void> {
-  return new Promise((done) => closeLog(wal, { graceMs, clock: new Life(SILENT).clock }, done))
+  return new Promise((done) => closeLog(wal, { graceMs, clock: new Lifecycle(SILENT).clock }, done))
 }
 
 /** A descriptor that is closed twice may belong to another file by then. */

@@ -10,7 +10,7 @@ import type { SnapshotMeta } from '../../../src/consensus/contract.js'
 import { lieAboutParts } from '../../../src/consensus/fault-injection/byzantine/lie-about-parts.js'
 import { nativeHasher } from '../../../src/node/directory/storage.js'
 import { nodeFileSystem } from '../../../src/node/host/file-system.js'
-import { Life } from '../../../src/node/life.js'
+import { Lifecycle } from '../../../src/node/life.js'
 import { Snapshots } from '../../../src/replica/snapshots.js'
 import { CUTTING } from '../../../src/replica/state-transfer/cutter.js'
 import { FETCHER_LIMITS } from '../../../src/replica/state-transfer/fetcher.js'
@@ -58,7 +58,7 @@ async function newRig({ cutting = SMALL, sourceTimeoutMs = PATIENT_MS } = {}): P
   const stores = new Map<string, SnapshotStore>()
   const faulty = new Set<string>()
   const random = seededRandom(1)
-  const life = new Life(SILENT)
+  const life = new Lifecycle(SILENT)
   let ended: (why: string | null) => void = () => {}
   for (const id of IDS) {
     const folder = join(root, id)

@@ -4,9 +4,9 @@ import { Sighting } from '../../../gen/quorate/peer/v1/peer.js'
 import { isSameUrls, type KnownMember, sharesAddress } from '../../directory/known.js'
 import type { Move } from '../../directory/moves-file.js'
 
-export const IF_COPY =
+export const COPY_ADVICE =
   'To make a cluster of copies, list only the copies in --initial-cluster, and run `quorate relocate copy` (docs/backups.md#rehearse-a-restore)'
-export const IF_EITHER =
+export const MOVE_OR_COPY_ADVICE =
   'If the members have moved, and never run at their former addresses again, run `quorate relocate moved`. If these are copies, run `quorate relocate copy` (docs/members.md#members-that-move)'
 
 export type MoveVerdict =
@@ -21,7 +21,7 @@ export type MoveVerdict =
   | { readonly type: 'Wait'; readonly why: string; readonly isTaken: boolean }
 
 /** Another member of the same cluster that has responded to a Locate call. */
-export interface Peer {
+export interface ProbedPeer {
   readonly id: NodeId
   readonly name: string
   /** Whether the peer responded at the address in this node's settings. */
@@ -44,7 +44,7 @@ export interface ProbeResults {
   readonly listed: readonly KnownMember[]
   /** What this node found when it probed its own recorded address. */
   readonly atOwn: Sighting
-  readonly peers: readonly Peer[]
+  readonly peers: readonly ProbedPeer[]
   /** True if a release before 0.5.0 responds at another member's address. */
   readonly hasEarlierPeer: boolean
   /** True if a member connected to this process before this round of probes began. */
@@ -92,7 +92,7 @@ export function judgeMove(found: ProbeResults): MoveVerdict {
 }
 
 /** Returns why the peers in `named` cannot confirm this node's move, or null if they can. */
-function whyNot(found: ProbeResults, named: readonly Peer[]): string | null {
+function whyNot(found: ProbeResults, named: readonly ProbedPeer[]): string | null {
   const { self, recorded, listed, peers } = found
   if (named.length > 0 && found.hasEarlierPeer) return needsUpdate(found)
   if (named.some(({ serves }) => serves)) return null
