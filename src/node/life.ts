@@ -11,7 +11,7 @@ export const CLOSE_GRACE_MS = 300
 type Stage =
   /** Transfers leadership, and lets calls in flight finish. Skipped after a failure. */
   | 'leave'
-  /** Stops the replica, immediately after a failure. Afterwards nothing is sent or served. */
+  /** Stops the replica at once. Afterwards nothing is sent or served. */
   | 'replica'
   | 'ports'
   | 'files'

@@ -147,7 +147,7 @@ export class Journal implements StoreFollower {
     this.#records = 0
   }
 
-  /** Whether the store once had this restore point's keys. Null if that history was compacted. */
+  /** Whether the store once had this restore point's keys. Null if its history is too short. */
   hasHad({ revision, hash }: RestorePoint): boolean | null {
     if (revision > this.store.revision) return false
     if (revision < this.store.oldestKept) return null

@@ -22,7 +22,7 @@ export class ArchivePoller {
     this.#objects = objects
   }
 
-  /** Lists the archive's branches and backups. `own` is this leader's current branch. */
+  /** Lists the archive. `own` is the branch that has this store's newest restore point. */
   async survey(isComplete: boolean, own?: string): Promise<Survey> {
     const { last } = this
     const known = [

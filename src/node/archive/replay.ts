@@ -73,7 +73,7 @@ export function lineageHeadsText(lineages: readonly Lineage[]): string {
   return lineages.map(({ branch, head }) => `${branch.id} ends at ${pointText(head)}`).join('; ')
 }
 
-/** Returns `backup` and the incremental uploads that follow it, up to the next backup. */
+/** Returns `backup` and the incremental uploads that follow it, up to the next backup, if any. */
 export async function chainFrom(
   objects: ObjectStore,
   lineage: Lineage,

@@ -23,7 +23,7 @@ export interface WriterState {
 
 export interface ResumePosition {
   readonly lineage: Lineage
-  /** True if this cluster wrote the newest restore point, false if it was only restored from it. */
+  /** True if this cluster wrote the history's last upload, false if it restored that history. */
   readonly isOwn: boolean
   /** True if incremental uploads can resume from the history's newest restore point. */
   readonly hasHead: boolean

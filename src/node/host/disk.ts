@@ -49,7 +49,7 @@ export interface Lock {
   release(): Promise<void>
   /** Recreates and locks a deleted lock file, and returns whether that succeeded. */
   renew?(): boolean
-  /** Whether another process has opened the files despite the lock. Absent if impossible. */
+  /** Whether another process has opened the files despite the lock. If absent, none can. */
   isTakenOver?(): boolean
   /** Sets the function that is called after each check that finds a takeover. */
   onTakeover?(listener: () => void): void

@@ -95,7 +95,7 @@ export function defaultQuota(memoryBytes: number, heapBytes = heapMax()): number
   return Math.floor(Math.max(QUOTA_BYTES_MIN, bytes))
 }
 
-/** Returns how much memory the store's pages may take, even while all keys are being deleted. */
+/** Returns the limit on the memory that the store's pages would need if all keys were deleted. */
 export function pageBytesMax(memoryBytes: number, heapBytes = heapMax()): number {
   return Math.max(spaceFor(memoryBytes, heapBytes), memoryBytes / 3)
 }

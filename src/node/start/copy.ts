@@ -69,8 +69,8 @@ export function joinCopiedCluster(
 ): Promise<StoredMembership> {
   return withDirectory(config, disk, async (dataDir) => {
     const id = clusterIdOfCopies(copied)
-    // Delete the peers' startup records. Otherwise this node could reject a peer whose directory
-    // was copied earlier as outdated.
+    // Delete the peers' startup records. Otherwise a peer would be rejected as outdated if its
+    // directory was copied before the original's last restart.
     const starts = dataDir.file(STARTS_FILE)
     if (await disk.exists(starts)) await onDisk(starts, () => disk.remove(starts))
     const before = dataDir.identity.newCluster
