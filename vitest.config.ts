@@ -18,7 +18,7 @@ const FIRST_STEPS = ['test/process/{dev,terminal}.test.ts']
 /** These replace the timers of their process, so they share no worker with tests that use real ones. */
 const NODE_SIM = ['test/unit/node-sim/*.test.ts']
 /** Checks latencies, so nothing else may run beside it. */
-const CHECK_PERF = ['test/interop/check-perf.test.ts']
+const CHECK_PERF = ['test/suites/interop/check-perf.test.ts']
 /** The documented recoveries that the tutorial's cluster cannot show: a halted 0.6.0, and a custom machine. */
 const PBFT_RECOVERIES = ['test/process/{pbft-malformed-batch,embedded-backups}.test.ts']
 
@@ -66,7 +66,7 @@ const PROJECTS: Record<string, TestUserConfig> = {
   alone: {},
 }
 
-/** These take hours or need other programs. One takes part only if the command names it or its folder. */
+/** The projects in test/suites. Each runs only if the command names it or its folder. */
 const SUITES: Record<string, typeof PROJECTS> = {
   chaos: { chaos: {} },
   soak: { soak: { disableConsoleIntercept: true } },
@@ -74,7 +74,7 @@ const SUITES: Record<string, typeof PROJECTS> = {
   archive: { archive: {} },
   browser: { browser: {} },
   grpc: { grpc: {} },
-  parties: { parties: { bail: 1, include: ['test/parties/*.test.ts', ...PBFT_RECOVERIES] } },
+  parties: { parties: { bail: 1, include: ['test/suites/parties/*.test.ts', ...PBFT_RECOVERIES] } },
   migrations: { migrations: {} },
   proxies: { proxies: {} },
   model: { model: { disableConsoleIntercept: true } },
@@ -88,7 +88,7 @@ const SUITES: Record<string, typeof PROJECTS> = {
 
 const maxWorkers = /--max-?workers[ =](\S+)/i.exec(command)?.[1]
 const named = Object.entries(SUITES).filter(([name]) =>
-  new RegExp(`(--project[ =]|test/)${name}`).test(command),
+  new RegExp(`(--project[ =]|test/suites/)${name}`).test(command),
 )
 
 export default defineConfig({
@@ -112,7 +112,7 @@ export default defineConfig({
         test: {
           ...shared,
           name,
-          include: [`test/${name}/**/*.test.ts`],
+          include: [`${name in SUITES ? 'test/suites' : 'test'}/${name}/**/*.test.ts`],
           sequence: { groupOrder },
           ...own,
           // A project's own value would override the flag.

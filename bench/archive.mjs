@@ -1,6 +1,6 @@
 // `node bench/archive.mjs [lost] [cpu] [memory] [--rounds 3] [--puts 100000] [--megabytes 1000]`, after a build, on Linux.
 //
-// A lone `quorate serve` with an archive in MinIO on loopback (test/archive/minio.mjs).
+// A lone `quorate serve` with an archive in MinIO on loopback (test/suites/archive/minio.mjs).
 //   lost    it is killed under writes, and restored without its disk: the age of the oldest write that is lost
 //   cpu     its CPU for a put of 256 bytes from 100 callers, with and without an archive in turns
 //   memory  its peak of resident memory with a large store, with and without an archive, and that of a restore
@@ -14,7 +14,7 @@ import { parseArgs } from 'node:util'
 import { LocalCluster } from '../dist/cli/local/cluster.js'
 import { EtcdClient, op } from '../dist/client/index.js'
 import { Store } from '../dist/machine/kv/store.js'
-import { startMinio } from '../test/archive/minio.mjs'
+import { startMinio } from '../test/suites/archive/minio.mjs'
 import { treeCpuMeter } from './support/cpu.mjs'
 import { median, report } from './support/report.mjs'
 

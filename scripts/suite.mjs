@@ -48,7 +48,7 @@ switch (suite) {
     if (files.length === 0 || !files.every(isOtherFile))
       install('postgresql', 'patroni', 'python3-etcd')
     vitest(filters)
-    if (filters.length < args.length) process.exitCode = node('test/interop/etcd-suite.mjs')
+    if (filters.length < args.length) process.exitCode = node('test/suites/interop/etcd-suite.mjs')
     break
   }
   case 'take-over': {

@@ -15,7 +15,8 @@ const SUITES = {
   'README.md': ({ file }) => file !== undefined,
   'docs/tutorial.md': ({ file }) => file !== undefined,
   'docs/four-parties.md': () => true,
-  'docs/tables/stacks.md': ({ file }) => read('test/projects/stacks.mjs').includes(`'${file}'`),
+  'docs/tables/stacks.md': ({ file }) =>
+    read('test/suites/projects/stacks.mjs').includes(`'${file}'`),
   'docs/tables/testing.md': (block, all) =>
     block === all.find(({ page, language }) => page === block.page && language === 'js'),
 }

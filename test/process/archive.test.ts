@@ -1,4 +1,4 @@
-/** The archive in a folder, with real nodes. test/archive has the same against a server of S3. */
+/** The archive in a folder, with real nodes. test/suites/archive has the same against a server of S3. */
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'

@@ -1,5 +1,5 @@
-/** A sample of the cells in test/contract that need a real directory. */
-import { onRealSite } from '../contract/real-site.js'
-import { testCells } from '../contract/run.js'
+/** A sample of the cells in test/suites/contract that need a real directory. */
+import { onRealSite } from '../suites/contract/real-site.js'
+import { testCells } from '../suites/contract/run.js'
 
 testCells(onRealSite, ({ promise, way }) => promise === 'values' && way === 'lone command')

@@ -1,4 +1,4 @@
-/** What nodes report as wrong. test/troubles makes each problem, and checks the alerts too. */
+/** What nodes report as wrong. test/suites/troubles makes each problem, and checks the alerts too. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'

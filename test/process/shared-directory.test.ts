@@ -227,7 +227,7 @@ describe('a take-over', () => {
     tags: 'long',
   }, async () => {
     const suite = [
-      join(CHECKOUT, 'test/tables/take-overs.mjs'),
+      join(CHECKOUT, 'test/suites/tables/take-overs.mjs'),
       '--rounds=3',
       '--freeze-ms=500',
       '--timeout-ms=100000',

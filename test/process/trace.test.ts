@@ -10,7 +10,10 @@ import type { CommandTrace } from '../../src/replica/trace/trace.js'
 import { type ClusterOptions, quorate, testCluster } from './support/cluster.js'
 
 const DELAY_MS = 300
-const execArgv = ['--require', join(import.meta.dirname, '../browser/support/node-faults.cjs')]
+const execArgv = [
+  '--require',
+  join(import.meta.dirname, '../suites/browser/support/node-faults.cjs'),
+]
 
 let cluster: LocalCluster
 

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
-import { CELLS } from '../contract/cells.js'
+import { CELLS } from '../suites/contract/cells.js'
 
 /** Returns the rows of the table under a heading. Each field is split at its commas. */
 function tableOf(heading: string): string[][][] {

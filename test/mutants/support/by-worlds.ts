@@ -25,7 +25,10 @@ export async function byWorld(root: string, world: string): Promise<Verdict> {
 }
 
 export async function byTwins(root: string): Promise<Verdict> {
-  const printed = await output(root, `test/twins/run.mjs --count ${TWINS_SCENARIOS} --jobs 1`)
+  const printed = await output(
+    root,
+    `test/suites/twins/run.mjs --count ${TWINS_SCENARIOS} --jobs 1`,
+  )
   const violations = /^violations: (.*)/m.exec(printed)?.[1]
   const line = `${TWINS_SCENARIOS} scenarios of Twins: ${violations ?? 'no violation'}`
   return { passed: violations !== undefined, line }

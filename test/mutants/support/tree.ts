@@ -11,7 +11,7 @@ export class Tree {
   constructor(root: string) {
     this.root = root
     const filter = (path: string) => !/\.(map|d\.ts)$/.test(path)
-    for (const name of ['dist', 'package.json', 'test/twins'])
+    for (const name of ['dist', 'package.json', 'test/suites/twins'])
       cpSync(join(REPOSITORY, name), join(root, name), { recursive: true, filter })
     symlinkSync(join(REPOSITORY, 'node_modules'), join(root, 'node_modules'), 'junction')
   }

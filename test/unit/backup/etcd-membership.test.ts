@@ -1,4 +1,4 @@
-/** Finding etcd's members. Directories that etcd itself has written are in test/take-over. */
+/** Finding etcd's members. Directories that etcd itself has written are in test/suites/take-over. */
 import { expect, it } from 'vitest'
 import { EMPTY } from '../../../src/base/bytes.js'
 import { crc32c } from '../../../src/base/crc32c.js'

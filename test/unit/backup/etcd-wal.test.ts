@@ -1,4 +1,4 @@
-/** Reading etcd's log. Logs that etcd itself has written are in test/interop/take-over.test.ts. */
+/** Reading etcd's log. Logs that etcd itself has written are in test/suites/interop/take-over.test.ts. */
 import { BinaryWriter } from '@bufbuild/protobuf/wire'
 import { expect, it } from 'vitest'
 import { crc32c } from '../../../src/base/crc32c.js'

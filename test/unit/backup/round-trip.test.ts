@@ -1,4 +1,4 @@
-/** A store written as a file of etcd and read back. test/interop reads such files with etcd's own tools. */
+/** A store written as a file of etcd and read back. test/suites/interop reads such files with etcd's own tools. */
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { BackupError } from '../../../src/machine/backup/bolt-reader.js'

@@ -1,9 +1,9 @@
 /** The checks of the chaos suite detect what they are made for. */
 import { describe, expect, test } from 'vitest'
 import { LocalProcess } from '../../../src/cli/local/process.js'
-import type { HistoryLine, OpType } from '../../chaos/support/history.js'
-import { judgeLists } from '../../chaos/support/lists.js'
-import { judgeLog } from '../../chaos/support/verdict.js'
+import type { HistoryLine, OpType } from '../../suites/chaos/support/history.js'
+import { judgeLists } from '../../suites/chaos/support/lists.js'
+import { judgeLog } from '../../suites/chaos/support/verdict.js'
 
 /** `[process, type, value]` of appends, or of reads where the value is a list's text after `=`. */
 function history(...events: [process: number, type: OpType, what: string][]): HistoryLine[] {

@@ -1,7 +1,7 @@
 /** Each shape of a partition blocks the links that its name says. */
 import { describe, expect, test } from 'vitest'
 import { seededRandom } from '../../../src/base/random.js'
-import { type Blocks, SHAPES, type ShapeName } from '../../chaos/support/shapes.js'
+import { type Blocks, SHAPES, type ShapeName } from '../../suites/chaos/support/shapes.js'
 
 const FIVE = ['n1', 'n2', 'n3', 'n4', 'n5']
 const seeds = Array.from({ length: 20 }, (_, seed) => seed)

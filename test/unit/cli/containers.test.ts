@@ -1,4 +1,4 @@
-/** What can be checked of the image and of deploy/compose.yaml without running them (test/deploy). */
+/** What can be checked of the image and of deploy/compose.yaml without running them (test/suites/deploy). */
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { parse } from 'yaml'

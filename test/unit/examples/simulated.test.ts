@@ -8,7 +8,7 @@ import * as priorities from '../../../examples/priorities/priorities.js'
 import * as paced from '../../../examples/rate-limit/paced-jobs.js'
 import * as limit from '../../../examples/rate-limit/rate-limit.js'
 import * as seats from '../../../examples/seats/seats.js'
-import { retried } from '../../tables/simulated/support.ts'
+import { retried } from '../../suites/tables/simulated/support.ts'
 
 const seeds = process.env.QUORATE_TESTS === 'all' ? 100 : 3
 

@@ -1,8 +1,8 @@
-/** The quick part of test/contract. */
+/** The quick part of test/suites/contract. */
 
 import { describe } from 'vitest'
-import { isSimulable, testCells } from '../../contract/run.js'
-import { onSimulatedSite } from '../../contract/simulated-site.js'
+import { isSimulable, testCells } from '../../suites/contract/run.js'
+import { onSimulatedSite } from '../../suites/contract/simulated-site.js'
 
 const SLOW = {
   raft: ['readiness', 'learner', 'quota', 'compaction'],

@@ -8,7 +8,7 @@ import {
   type Tables,
   table,
 } from '../../../src/tables/index.js'
-import { PROGRAMS } from '../../tables/simulated/programs.ts'
+import { PROGRAMS } from '../../suites/tables/simulated/programs.ts'
 import { failureOf, layout, type Options, only, simulate } from './support.js'
 
 describe('a failure', () => {

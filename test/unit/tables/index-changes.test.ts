@@ -217,7 +217,7 @@ describe('a full store', () => {
 })
 
 describe('a writer of 0.4.0', () => {
-  /** Commits as that release does with a plain `set`. test/tables/releases.mjs has the real one. */
+  /** Commits as that release does with a plain `set`. test/suites/tables/releases.mjs has the real one. */
   async function oldWriter(store: SharedStore) {
     const { ID: lease } = await store.grant(600)
     const receipt = `/tables/~writers/${lease}`

@@ -1,4 +1,4 @@
-/** The model of test/model against three instances on one store in memory. */
+/** The model of test/suites/model against three instances on one store in memory. */
 import { expect, it } from 'vitest'
 import {
   type Answer,
@@ -9,8 +9,8 @@ import {
   layoutOf,
   type Release,
   SHORT_MS,
-} from '../../model/program.ts'
-import { PREFIX, replay } from '../../model/replay.ts'
+} from '../../suites/model/program.ts'
+import { PREFIX, replay } from '../../suites/model/replay.ts'
 import { SharedStore, warnings } from './support.js'
 
 const ROUNDS = process.env.QUORATE_TESTS === 'all' ? 600 : 30

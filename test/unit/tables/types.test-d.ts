@@ -1,6 +1,6 @@
 /**
  * The types of tables. Nothing here runs: `npm run check` compiles it, and fails on a wrong type and on an
- * expected error that does not come. test/projects/tables.mjs adds other schema libraries and compilers.
+ * expected error that does not come. test/suites/projects/tables.mjs adds other schema libraries and compilers.
  */
 import { expectTypeOf, test } from 'vitest'
 import { z } from 'zod'

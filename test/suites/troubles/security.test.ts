@@ -1,0 +1,79 @@
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, it } from 'vitest'
+import { Authority, writePair } from '../../support/certificates.js'
+import { alertsNow, prepared, recovers, run, started, statusNames } from './signs.js'
+
+it('a store left open', async () => {
+  const cluster = await started()
+  const root = ['--user', 'root:secret']
+  for (const step of ['user add root:secret', 'role add app', 'auth enable'])
+    expect(await run(cluster, ...step.split(' '))).toMatchObject({ code: 0 })
+  await run(cluster, 'auth', 'disable', ...root)
+  const file = join(cluster.root, 'password')
+  writeFileSync(file, 'secret\n', { mode: 0o600 })
+  for (const node of cluster.nodes)
+    await node.restart({ flags: ['--initial-root-password-file', file] })
+  await statusNames(cluster, {
+    what: /authentication is disabled, so every client can read and write/,
+    cause: /a password for root is configured/,
+    next: /quorate auth enable/,
+  })
+  expect(await alertsNow(cluster)).toEqual(['QuorateStoreOpen'])
+  await expect.poll(() => cluster.node('n3').log).toContain('"problem":"store-open"')
+  await run(cluster, 'auth', 'enable')
+  await recovers(cluster, ...root)
+})
+
+it('a PBFT cluster with listed clients and no users', async () => {
+  const cluster = await started({ protocol: 'pbft', parties: true })
+  const root = cluster.flagsOf('root')
+  expect(await run(cluster, 'auth', 'disable', ...root)).toMatchObject({ code: 0 })
+  await statusNames(cluster, {
+    what: /without a key/,
+    cause: /authentication is disabled/,
+    next: /enable authentication/,
+  })
+  expect(await alertsNow(cluster, { holdMinutes: 70 })).toEqual(['QuorateOpenToReads'])
+  await run(cluster, 'auth', 'enable', ...root)
+  await recovers(cluster)
+})
+
+it('members need no proof', async () => {
+  const cluster = await started({ secret: true, flags: ['--peer-auth', 'optional'] })
+  await statusNames(cluster, { what: /without the secret/, cause: /--peer-auth/, next: /remove/ })
+  expect(await alertsNow(cluster, { holdMinutes: 70 })).toEqual(['QuorateProofOptional'])
+})
+
+it('a certificate that was not renewed', async () => {
+  const cluster = await prepared({ nodes: 1 })
+  const authority = await Authority.make()
+  const renew = async (days: number) =>
+    writePair(cluster.root, 'peer', await authority.issue({ days }))
+  const { certFile, keyFile } = await renew(3.5)
+  const peerUrl = cluster.node('n1').peerUrl.replace('http', 'https')
+  cluster.node('n1').start({
+    flags: [
+      ...['--peer-cert-file', certFile, '--peer-key-file', keyFile],
+      ...['--listen-peer-urls', peerUrl, '--initial-advertise-peer-urls', peerUrl],
+      ...['--initial-cluster', `n1=${peerUrl}`],
+    ],
+  })
+  await statusNames(cluster, { what: /expires in 3 days/, cause: /not renewed/, next: /renew it/ })
+  expect(await alertsNow(cluster)).toEqual(['QuorateCertificateEnds'])
+  await renew(100)
+  await recovers(cluster)
+})
+
+it('a PBFT replica that contradicts itself', async () => {
+  const cluster = await started({ protocol: 'pbft', flags: ['--enable-fault-injection'] })
+  const primary = await cluster.primary()
+  await cluster.client.setByzantine(cluster.endpoint(primary), ['equivocate'])
+  await cluster.until('evidence', async () => {
+    await Promise.all(['a', 'b', 'c'].map((key) => cluster.client.put(key, 'value')))
+    return (await cluster.status()).some(({ pbft }) => pbft!.suspicions.length > 0) || null
+  })
+  const what = new RegExp(`${primary} is faulty`)
+  await statusNames(cluster, { what, cause: /contradict/, next: /who had its key/ })
+  expect(await alertsNow(cluster)).toContain('QuorateFaultyReplica')
+})
