@@ -26,6 +26,7 @@ const pages = [
   ...readdirSync(root).filter((file) => file.endsWith('.md')),
   ...below('docs', /\.md$/),
   'scenarios/README.md',
+  'test/README.md',
   'test/mutants/README.md',
 ]
 for (const page of pages) checkPage(page)
@@ -52,7 +53,6 @@ if (problems.length > 0) {
 
 function checkPage(page) {
   const text = readFileSync(join(root, page), 'utf8')
-  const generated = page.startsWith('test/')
   // The changelog also names what was removed.
   if (page !== 'CHANGELOG.md')
     for (const problem of new Set(unknownNames(text))) problems.push(`${page}: ${problem}`)
@@ -63,9 +63,8 @@ function checkPage(page) {
     if (line.startsWith('```')) inCode = !inCode
     if (inCode || line.startsWith('    ')) return
     const inTable = line.startsWith('|')
-    if (!inTable && !generated && line.length > COLUMNS_MAX)
-      problems.push(`${where}: ${line.length} columns`)
-    if (!generated && HISTORY.test(line)) problems.push(`${where}: tells history: ${line.trim()}`)
+    if (!inTable && line.length > COLUMNS_MAX) problems.push(`${where}: ${line.length} columns`)
+    if (HISTORY.test(line)) problems.push(`${where}: tells history: ${line.trim()}`)
     for (const [, target] of line.matchAll(/\]\(([^)\s]+)\)/g)) checkLink(page, where, target)
   })
 }

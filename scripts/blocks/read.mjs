@@ -16,7 +16,8 @@ export function readBlocks() {
     readdirSync(join(ROOT, folder), { recursive: true }).map(
       (name) => `${folder}/${name.replaceAll('\\', '/')}`,
     )
-  return [...readdirSync(ROOT), ...['docs', 'examples', 'deploy', 'scenarios'].flatMap(below)]
+  const folders = ['docs', 'examples', 'deploy', 'scenarios']
+  return [...readdirSync(ROOT), ...folders.flatMap(below), 'test/README.md']
     .filter((path) => path.endsWith('.md') && !path.includes('node_modules'))
     .flatMap((page) => blocksOf(page, readFileSync(join(ROOT, page), 'utf8')))
 }
