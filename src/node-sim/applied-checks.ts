@@ -2,7 +2,7 @@
 import type { NodeMark } from './marks.js'
 import type { Plan } from './plan.js'
 
-/** Returns each conditional check of this plan, and whether its situation occurred. */
+/** Returns each conditional check of this run, and whether the situation that it needs occurred. */
 export function appliedChecks(
   { protocol, load, tokens, hasSecret, changesMembers }: Plan,
   marks: ReadonlyMap<string, number>,

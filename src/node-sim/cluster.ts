@@ -38,7 +38,7 @@ export const ROOT: User = { name: 'root', password: 'first' }
 export const QUOTA_BYTES: number = 512 * 1024
 /** This path cannot exist, so a node that uses the real disk by mistake fails. */
 export const DATA_DIR = '/dev/null/data'
-/** Machines for members that are added. Clients know their addresses from the start. */
+/** Number of machines for added members. Clients know their addresses from the start. */
 export const SPARE_MACHINES = 3
 const TOKEN = 'simulated'
 /** The time limit for each step of the recovery after the faults have ended. */
@@ -98,7 +98,7 @@ export class Cluster {
     return this.machineOf(n).slice(0, 57)
   }
 
-  /** Returns a stopped member on machine `n`. `initial` lists its initial cluster's machines. */
+  /** Creates a stopped member on machine `n`. `initial` lists its initial cluster's machines. */
   newMember(n: number, initial: readonly number[], more: Partial<NodeConfig> = {}): Member {
     const { runtime, network, plan } = this
     const [machine, name] = [this.machineOf(n), this.nameOf(n)]
@@ -174,10 +174,10 @@ export class Cluster {
     return new EtcdClient(this.clientOptions(machine, user))
   }
 
-  /** A client of `quorate.v1`. */
+  /** Returns a client of the native `quorate.v1` API. */
   quorate(machine: string, keyring?: Keyring, signer?: Signer): Client {
     const cluster = { clusterId: this.id, replicas: this.#replicas }
-    // The client discovers the endpoints of added replicas.
+    // List only the initial replicas. The client discovers those that are added.
     const endpoints = cluster.replicas.map((_, at) => `${this.machineOf(at + 1)}:${CLIENT_PORT}`)
     return new Client({
       ...this.clientOptions(machine, ROOT),
@@ -188,7 +188,7 @@ export class Cluster {
     })
   }
 
-  /** Returns a client that has loaded its PBFT module, which takes real time. */
+  /** Returns a native client once its PBFT module is imported, which takes real time. */
   async loadedQuorate(machine: string, keyring?: Keyring, signer?: Signer): Promise<Client> {
     await this.sleep(0)
     const client = this.quorate(machine, keyring, signer)
@@ -249,7 +249,7 @@ export class Cluster {
   }
 }
 
-/** Returns the result of a request, or the error that a client may get. */
+/** Returns a request's result, or its error if clients must expect that error. Throws any other. */
 export async function attempt<T>(request: () => Promise<T>): Promise<T | ClientError | RpcError> {
   try {
     return await request()

@@ -1,6 +1,6 @@
 /**
- * Callers abandon long and large reads, while the store is compacted and leaders change. What is
- * answered must be one revision of the history, and afterwards no member may hold anything for them.
+ * Callers abandon long and large reads, while the store is compacted and leaders change. Each
+ * response must match one revision, and afterwards no member may hold resources for those reads.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { latin1Decode } from '../base/latin1.js'
@@ -20,9 +20,9 @@ import type { Member } from './member.js'
 import { COSTLY_READS } from './plan.js'
 
 const PREFIX = '/c/'
-/** With one key in a step, a range over all of them is long. */
+/** The store reads one key per step, so a range over all these keys takes many steps. */
 const KEYS = Array.from({ length: 120 }, (_, at) => `${PREFIX}${100 + at}`)
-/** Together the values make a large response. */
+/** Pads each value, so that a range over all keys has a large response. */
 const PADDING = ' '.repeat(600)
 const STEP_MS = 0.2
 const READERS = 5
@@ -78,7 +78,7 @@ export class CostlyReads {
     while (await cluster.pause(300)) await attempt(() => client.compact(cluster.history.revision))
   }
 
-  /** Takes the budget of a member for a while, as clients do that do not read. */
+  /** Exhausts a member's memory budget for reads for a while, as clients do that stop reading. */
   async #takeBudgets(): Promise<void> {
     const cluster = this.#cluster
     while (await cluster.pause(500)) {
@@ -135,7 +135,10 @@ export class CostlyReads {
     return true
   }
 
-  /** Both ranges must have the revision of the transaction, also after a restart. */
+  /**
+   * Lists the keys twice in one transaction. Both ranges must have the transaction's revision, even
+   * if the read is restarted.
+   */
   async #listTwice(client: EtcdClient, timeoutMs: number): Promise<true> {
     const floor = this.#cluster.history.highest
     const all = op.get(PREFIX, { prefix: true })

@@ -1,6 +1,6 @@
 /**
- * Makes cryptography take simulated time. It is most of a PBFT replica's CPU time, so the other
- * work stays free.
+ * Makes cryptography take simulated time. It is most of a PBFT replica's CPU time, so other work is
+ * not charged.
  */
 import { createHash } from 'node:crypto'
 import { equalBytes } from '../base/bytes.js'

@@ -23,7 +23,7 @@ export class MachineDisk implements Disk {
   /** The write bandwidth for snapshots, and for the log. */
   snapshotBytesPerMs: number = Number.POSITIVE_INFINITY
   logBytesPerMs: number = Number.POSITIVE_INFINITY
-  /** The size from which free space is computed, or null if the disk never fills. */
+  /** The disk's capacity, from which free space is computed, or null if it never fills. */
   capacityBytes: number | null = null
   /** The time of the last rename (ms). */
   renamedAt: number | null = null
@@ -92,7 +92,7 @@ export class MachineDisk implements Disk {
     return this.files.paths().some((one) => `${one}/`.startsWith(`${withSlashes(path)}/`))
   }
 
-  /** An empty subdirectory is not listed. */
+  /** Lists a directory's entries. Empty subdirectories are omitted. */
   async list(directory: string): Promise<string[]> {
     await this.#takes('list')
     return this.listNow(directory)
@@ -123,7 +123,10 @@ export class MachineDisk implements Disk {
     return paths.reduce((sum, path) => sum + (this.files.content(path)?.length ?? 0), 0)
   }
 
-  /** A machine runs one process at a time, but that process may start several nodes in turn. */
+  /**
+   * Locks the data directory. Only an earlier node of the same process can still hold the lock,
+   * because a machine runs one process at a time.
+   */
   async lock(directory: string): ReturnType<NonNullable<Disk['lock']>> {
     await this.#takes('open')
     if (this.#lockedBy === this.process) throw dataRefused(`${directory} is in use`)

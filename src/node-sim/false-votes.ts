@@ -36,7 +36,7 @@ export class FalseVotes {
   readonly #struck: Map<string, number>
   readonly #client: Signer = nodeSuite.signer(randomBytes(32))
   readonly #correct: readonly Member[]
-  /** Without a retention, the correct replicas compact only when the store is full. */
+  /** Whether correct replicas compact periodically, instead of only when the store is full. */
   readonly #hasRetention: boolean
   /** The keys with which the faulty replica signs. */
   readonly #keys: Key[] = []
@@ -105,7 +105,7 @@ export class FalseVotes {
     await cluster.until('a write is refused for space', isRefused)
     cluster.mark('no-space')
 
-    // A write with an unknown outcome may commit after the first deletion.
+    // Delete until nothing is left: a write with an unknown outcome may commit after a deletion.
     const isDrained = async () => (await client.del('/large')).deleted === 0 && (await succeeds())
     await cluster.until('the store drains by itself', isDrained, 2_000)
     cluster.mark(this.#hasRetention ? 'drained-by-retention' : 'drained-when-full')
@@ -119,7 +119,7 @@ export class FalseVotes {
     })
   }
 
-  /** The faulty replica has no quota or retention, so it casts no votes besides these. */
+  /** Casts the faulty replica's false votes. Without quota or retention, it casts no others. */
   async #lie(): Promise<void> {
     const cluster = this.#cluster
     const style = cluster.one('greedy', 'withholding', 'changing')
@@ -158,7 +158,7 @@ export class FalseVotes {
     this.#cluster.mark('vote-forged')
   }
 
-  /** The faulty party gets a new key and keeps the old one, so it holds f+1 keys. */
+  /** Replaces the faulty replica's key. Its owner keeps the old one, and so holds f+1 keys. */
   async #replaceKey(client: Client): Promise<void> {
     const cluster = this.#cluster
     const numbers = cluster.members.map((_, at) => at + 1)
@@ -199,7 +199,7 @@ export class FalseVotes {
     })()
   }
 
-  /** Returns any maintenance that the settings and the load do not justify. Votes are ignored. */
+  /** Describes any maintenance that the settings and the load do not justify, or returns null. */
   #unwanted({ alarms, compactRevision, space }: KvMachine): string | null {
     const isSmall = this.#phase === 'small'
     if (isSmall && alarms.length > 0) return 'the alarm'

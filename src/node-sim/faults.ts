@@ -5,7 +5,10 @@ import { hangNames } from './lost-names.js'
 import type { Member } from './member.js'
 import type { NodeFault } from './plan.js'
 
-/** Exceeds the request timeout, and the time for which a leaderless member delays connections. */
+/**
+ * The longest fault. It exceeds the request timeout, and the time for which a leaderless member
+ * delays connections.
+ */
 const LASTS_MS_MAX = 7_000
 
 interface Strike {
@@ -26,7 +29,7 @@ const FAULTS: { readonly [K in NodeFault]: (strike: Strike) => void } = {
       down({ cluster, member, ms }, () => member.kill('power'))
     }
   },
-  // The shutdown deadline does not hold for a suspended process.
+  // Do not suspend a member that is stopping, as it would miss its shutdown deadline.
   suspend: ({ member, ms }) => {
     if (!member.isStopping) member.process?.suspend(ms)
   },
@@ -52,7 +55,7 @@ const FAULTS: { readonly [K in NodeFault]: (strike: Strike) => void } = {
   'hanging-name': ({ cluster, member, ms }) => hangNames(cluster, member, ms),
 }
 
-/** `struck` counts the faults by kind. */
+/** Injects random faults until the fault phase ends, and counts them by kind in `struck`. */
 export async function strikeUntilHealed(
   cluster: Cluster,
   struck: Map<string, number>,

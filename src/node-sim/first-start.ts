@@ -29,7 +29,7 @@ export class FirstStart {
   readonly #struck: Map<string, number>
   readonly #numbers: readonly number[]
 
-  /** Replaces the members of the cluster, none of which has started. */
+  /** Replaces the cluster's unstarted members by members that bootstrap from a majority. */
   constructor(cluster: Cluster, struck: Map<string, number>) {
     this.#cluster = cluster
     this.#struck = struck
@@ -107,8 +107,8 @@ export class FirstStart {
     }
     impostor.mayEnd = true
     impostor.start()
-    // If the peers' lists are outdated, only a leader can reject the impostor. There may be no
-    // leader while the real member is down.
+    // Limit the wait. If the peers' member lists are outdated, only a leader can reject the
+    // impostor, and there may be none while the real member is down.
     const until = world.now + LATE_MS_MAX
     while (impostor.process !== null && world.now < until) await cluster.sleep(20)
     const { error } = impostor

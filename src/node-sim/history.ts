@@ -9,7 +9,7 @@ import { check } from '../sim/checkers/violation.js'
 export interface Change {
   readonly revision: number
   readonly key: string
-  /** Null: deleted. */
+  /** The new value, or null if the key was deleted. */
   readonly value: string | null
 }
 
@@ -34,9 +34,9 @@ export class History {
   /** Called for each change when it becomes known. */
   readonly listeners: Set<(change: Change) => void> = new Set()
   readonly #byKey = new Map<string, Change[]>()
-  /** For each value from `newValue`, the revision that wrote it, or else the state of its write. */
+  /** For each value from `newValue`: the revision that wrote it, or the status of its request. */
   readonly #values = new Map<string, number | 'sent' | 'rejected'>()
-  /** Checks that wait for their revision. */
+  /** Checks that are deferred until the history reaches their revision. */
   #waiting: { readonly revision: number; readonly judge: () => void }[] = []
 
   newValue(): string {

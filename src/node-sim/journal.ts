@@ -6,11 +6,11 @@ import type { ApplyContext, MachineIdentity, StateMachine } from '../machine/sta
 /** Observes everything that any member applies, including replays after a restart. */
 export interface JournalWitness {
   advanced(context: ApplyContext, code: MachineIdentity): void
-  /** `line` is also the result of the command. */
+  /** Called for each applied command. `line` is its journal line, and also its result. */
   applied(command: string, line: string, version: number): void
 }
 
-/** A command consists of an id and the minimum version that it needs. */
+/** Whether a command is valid in this version. Its text is "ID needs MINIMUM_VERSION". */
 export function isValid(command: string, version: number): boolean {
   return Number(/^\d+ needs (\d+)$/.exec(command)?.[1]) <= version
 }

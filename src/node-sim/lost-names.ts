@@ -11,7 +11,7 @@ import type { Member } from './member.js'
 /** The lookup timeout with glibc's defaults: two attempts of 5 s. */
 const TIMEOUT_MS = 10_000
 const LOOKUP_MS_MAX = 100
-/** The share of eligible runs that lose hosts. That scenario doubles the length of a run. */
+/** The share of eligible runs that test lost hosts, which doubles the length of a run. */
 const LOSS_RATE = 0.4
 
 /** Resolves once the cluster has accepted a write, and fails the run if that takes too long. */
@@ -26,7 +26,7 @@ export function hangNames(cluster: Cluster, { machine }: Member, ms: number): vo
   const end = network.dns.silence((host) => isAll || isOfMember(host), timeoutMs)
   world.after(ms, end)
   cluster.faultsEndAt = Math.max(cluster.faultsEndAt, world.now + ms + REST_MS)
-  // Only new connections look up a name, so some existing ones are reset.
+  // Reset some connections, because only new connections look up a name.
   for (const stream of [...network.streams])
     if (isOfMember(stream.remote.replace(/:\d+$/, '')) && !stream.isConnecting && world.chance(0.5))
       stream.reset()
@@ -65,7 +65,8 @@ async function loseHosts(cluster: Cluster, write: Write): Promise<void> {
     member.kill('process')
     network.off.add(member.machine)
   }
-  // A name's first lookup cannot know that it will hang. Later ones must not fill the pool.
+  // Wait until the lost names have timed out once. The first lookup cannot know that it will hang,
+  // but later ones must not fill the thread pool.
   await cluster.sleep(TIMEOUT_MS + REST_MS + world.int(3_000, 5_000))
   const askedAt = world.now
   await network.dns.poolOf({ ...staying, process: staying.process }).lookUp('database')

@@ -42,12 +42,12 @@ export interface MemberSetup {
 export class Member {
   readonly label: string
   readonly machine: string
-  /** A change takes effect at the next start. */
+  /** The member's settings. A change takes effect at the next start. */
   config: NodeConfig
   readonly disk: MachineDisk
-  /** Null while the member is down. */
+  /** The member's process, or null while it is down. */
   process: SimProcess | null = null
-  /** Null until the process has opened its ports. */
+  /** The running node, or null until the process has opened its ports. */
   node: RunningNode | null = null
   /** Whether faults may target this member, and restart it afterwards. */
   isSupervised = true
@@ -62,12 +62,12 @@ export class Member {
   prepare: ((process: SimProcess) => Promise<void>) | null = null
   /** Called with the node of each process once it has opened its ports. */
   onNode: ((node: RunningNode) => void) | null = null
-  /** A change takes effect at the next start. */
+  /** The node's memory limit. A change takes effect at the next start. */
   memoryBytes: number = MEMORY_BYTES
   powerLosses = 0
-  /** The number of leadership transfers that its slow syncs have caused. */
+  /** The number of leadership transfers that this member's slow syncs have caused. */
   slowDiskTransfers = 0
-  /** PBFT: how often a timeout has made it leave a view. */
+  /** PBFT only: how often a timeout has made this replica leave a view. */
   viewTimeouts = 0
   /** The error with which the last process exited. */
   error: NodeError | null = null
@@ -97,7 +97,7 @@ export class Member {
     return `http://${this.machine}:${PEER_PORT}`
   }
 
-  /** Starts the member unless it is running. `heir` is an existing process that hosts it. */
+  /** Starts the member unless it is running, in the existing process `heir` or in a new one. */
   start(heir?: SimProcess): void {
     if (this.process !== null) return
     const { world } = this.#runtime
@@ -113,7 +113,7 @@ export class Member {
     process.after(0, () => void this.#live(process).catch(this.#runtime.fail))
   }
 
-  /** `kill -9`, or a power loss. */
+  /** Simulates SIGKILL or a power loss. */
   kill(how: 'process' | 'power'): void {
     const { process, disk } = this
     if (process === null) return
@@ -130,7 +130,7 @@ export class Member {
     disk.process = null
   }
 
-  /** SIGTERM. */
+  /** Simulates SIGTERM, and checks that the process exits in time. */
   stop(): void {
     const { process, node } = this
     const mayWait = this.config.autoJoin !== undefined
@@ -179,7 +179,7 @@ export class Member {
     return null
   }
 
-  /** As in `serve`, an auto-join process starts a new node when its member has been rejected. */
+  /** Whether the process starts a new node, as `serve` does for a rejected auto-join member. */
   #joinsAnew(): boolean {
     const isOut = this.node?.dataDir.identity.refused !== undefined
     const hasFailed = this.error !== null && this.error.exitCode !== DATA_REFUSED
@@ -218,7 +218,7 @@ export class Member {
         tell(fields, message)
         if ('differsAt' in fields)
           fail(new Violation('same-store', `${this.label}: ${message} ${JSON.stringify(fields)}`))
-        // An RPC handler has thrown something other than a gRPC status.
+        // Fail the run if an RPC handler has thrown something other than a gRPC status.
         if ('err' in fields && 'path' in fields) fail(fields.err)
       },
     }

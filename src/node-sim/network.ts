@@ -41,7 +41,7 @@ export class SimNetwork implements Links {
   /** DNS overrides. Any other host name resolves to the machine of the same name. */
   readonly hosts: Map<string, string> = new Map()
   readonly dns: SimDns
-  /** By `machine:port`. */
+  /** The listening ports, by `machine:port`. */
   readonly #ports = new Map<string, SimPort>()
   /** The links that are cut, each in one direction. */
   readonly #cuts = new Set<{ readonly from: string; readonly to: string }>()
@@ -64,7 +64,7 @@ export class SimNetwork implements Links {
       dial: ({ authority }, onOpen) => {
         const stream = new SimStream(this, owner, authority)
         const host = authority.slice(0, authority.lastIndexOf(':'))
-        // The address of a machine is its name in brackets.
+        // A host in brackets stands for an IP address, and needs no DNS lookup.
         if (host.startsWith('[')) {
           this.#connect(stream, host.slice(1, -1), onOpen)
           return stream

@@ -117,7 +117,7 @@ export class Operator {
       await attempt(() => this.#quorate.transferLeadership(name))
       cluster.mark('addition-missed')
     })
-    // The first change waits until the leader has heard from every member.
+    // Limit the absence: the first membership change waits until the leader has heard every member.
     await Promise.race([leads, cluster.sleep(ABSENT_MS_MAX)])
     absent.isSupervised = true
     absent.start()
@@ -155,7 +155,7 @@ async function withoutToken(cluster: Cluster, member: Member): Promise<void> {
   cluster.mark('token-needed')
 }
 
-/** Starts a member whose disk has lost synced data, twice. It must exit before it serves. */
+/** Checks that a member whose disk has lost synced data exits before it serves, on two starts. */
 async function requireRefusal(cluster: Cluster, member: Member, why: string): Promise<true> {
   cluster.world.tell(() => `operator: starts ${member.label} ${why}`)
   giveUp(cluster, member)
@@ -175,10 +175,10 @@ async function requireRefusal(cluster: Cluster, member: Member, why: string): Pr
   return true
 }
 
-// Each of the following faults returns whether the member has to be replaced.
+// Wipes the member's disk. Returns whether it did, in which case the member must be replaced.
 
 async function wipe(cluster: Cluster, member: Member): Promise<boolean> {
-  // Without another initial member, it would wait forever for the peers in its flags.
+  // Skip the last initial member: it would wait forever for the peers that its flags list.
   if (!cluster.members.some((one) => one !== member && one.config.joins !== true)) return false
   member.kill('process')
   member.disk.files.wipe()
@@ -207,7 +207,7 @@ async function restoreCopy(cluster: Cluster, member: Member): Promise<boolean> {
   return true
 }
 
-/** The disk loses what was appended to the log in the last second, although it was synced. */
+/** Drops the last second of the member's synced log. Returns true if it must be replaced. */
 async function loseLogEnd(cluster: Cluster, member: Member): Promise<boolean> {
   for (let tries = 0; tries < 3; tries++)
     if (await loseSecond(cluster, member)) {
@@ -218,7 +218,10 @@ async function loseLogEnd(cluster: Cluster, member: Member): Promise<boolean> {
   return false
 }
 
-/** Returns false, and changes nothing, if the commit mark would not reveal the loss. */
+/**
+ * Kills the member and reverts its log by a second. Returns false, and changes nothing, if the
+ * commit mark would not reveal the loss.
+ */
 async function loseSecond(cluster: Cluster, member: Member): Promise<boolean> {
   const { process, node, disk } = member
   const { files } = disk

@@ -28,7 +28,7 @@ export const MOVES = 'moves'
 export const ARCHIVE = 'archive'
 export const SECOND_WRITER = 'second-writer'
 export const FALSE_VOTES = 'false-votes'
-/** The same for shared-watches.ts. */
+/** The fault name that selects the workload of shared-watches.ts. */
 export const SHARED_WATCHES = 'shared-watches'
 export const ADVERSARY = 'adversary'
 export const OVERLOAD = 'overload'
@@ -91,9 +91,9 @@ export interface Plan {
 
 export interface Wishes {
   readonly protocol: ProtocolName
-  /** Null: as drawn. */
+  /** The number of members, or null to let the seed choose. */
   readonly nodes: number | null
-  /** Null: as drawn. */
+  /** The kinds of faults, or null to let the seed choose. */
   readonly faults: readonly string[] | null
   /** Selects the tables workload, which no seed draws. */
   readonly tables?: boolean
@@ -146,7 +146,10 @@ export function withProgress(plan: Plan): Plan {
   return { ...plan, load: 'progress', network, timing: { ...plan.timing, tickMs: 50 } }
 }
 
-/** Avoids short ticks, small buffers and long names, which only slow these runs down. */
+/**
+ * Plans the `reads` workload, without the short ticks, small buffers and long names that would only
+ * slow it down.
+ */
 export function withReads(plan: Plan, nodes: number | null): Plan {
   const isCostly = plan.members === 5 && plan.nameLength > 0
   return {
@@ -164,7 +167,7 @@ export function withReads(plan: Plan, nodes: number | null): Plan {
 
 export function withAutoJoin(plan: Plan, wished: readonly string[]): Plan {
   const faults = NODE_FAULTS.filter((kind) => wished.includes(kind))
-  // The cluster needs periods without faults to admit a node.
+  // Halve the fault rate: the cluster needs periods without faults to admit a node.
   const faultMs = 2 * plan.faultMs
   // Short ticks and small buffers would only slow these runs down.
   const timing = { ...plan.timing, tickMs: 50 }
@@ -181,7 +184,7 @@ export function withAutoJoin(plan: Plan, wished: readonly string[]): Plan {
   }
 }
 
-/** By default there are three members: one could not lose its disk, and five are slow. */
+/** Plans `moves`, mostly with three members: one could not lose its disk, and five are slow. */
 export function withMoves(plan: Plan, wished: readonly string[], nodes: number | null): Plan {
   const usual = withAutoJoin(plan, wished)
   const members = Math.max(3, nodes ?? (plan.nameLength === 0 ? plan.members : 3))
@@ -190,7 +193,7 @@ export function withMoves(plan: Plan, wished: readonly string[], nodes: number |
   return { ...usual, load: 'sparse', members, timing, network, tokens: null, nameLength: 0 }
 }
 
-/** Draws a subset of the requested faults. */
+/** Plans the `archive` workload, with a random subset of the requested faults. */
 export function withArchive(plan: Plan, random: RandomState, nodes: number | null): Plan {
   return {
     ...plan,
@@ -206,13 +209,13 @@ export function withArchive(plan: Plan, random: RandomState, nodes: number | nul
   }
 }
 
-/** This workload creates its own nodes and faults. Long ticks make minutes of waiting cheap. */
+/** Plans `second-writer`, which creates its own nodes and faults. Long ticks make waiting cheap. */
 export function withWriters(plan: Plan, random: RandomState): Plan {
   const timing = { electionTimeoutMs: 5_000, heartbeatMs: 500, tickMs: 500 }
   return { ...withArchive(plan, random, 0), load: 'writers', faults: [], tokens: null, timing }
 }
 
-/** The run tests a client, so one member is often enough. Snapshots would only cost time. */
+/** Plans `shared-watches`. It tests a client, so it mostly has one member and few snapshots. */
 export function withSharedWatches(plan: Plan, random: RandomState, nodes: number | null): Plan {
   const usual = withArchive(plan, random, nodes ?? pick(random, [1, 1, 3]))
   return { ...usual, load: 'shared-watches', tokens: plan.tokens, snapshotEntries: 10_000 }
@@ -224,13 +227,13 @@ export function withFalseVotes(plan: Plan, random: RandomState): Plan {
   return { ...withArchive(plan, random, null), load: 'votes', network, snapshotEntries }
 }
 
-/** The adversary needs a running cluster, so the members start together. */
+/** Plans the `adversary` workload. It needs a running cluster, so the members start together. */
 export function withAdversary(plan: Plan, random: RandomState): Plan {
   const snapshotEntries = pick(random, [8, 32, 10_000])
   return { ...withArchive(plan, random, null), load: 'adversary', lateMsMax: 0, snapshotEntries }
 }
 
-/** Only the load may explain a timeout, so there are no faults and the timing is the default. */
+/** Plans `overload` with no faults and the default timing, so that only load explains a timeout. */
 export function withOverload(plan: Plan, random: RandomState): Plan {
   const latencyMs = pick(random, [1, 10, 40])
   const bufferBytes = 1024 * pick(random, [512, 4_096])
@@ -255,7 +258,7 @@ export function withOverload(plan: Plan, random: RandomState): Plan {
   }
 }
 
-/** Seven replicas cost three times as much as four, so few seeds draw them. */
+/** Plans `starvation`. Seven replicas cost three times as much as four, so few seeds draw them. */
 export function withStarvation(plan: Plan, random: RandomState, nodes: number | null): Plan {
   const members = nodes ?? pick(random, [4, 4, 4, 4, 4, 4, 4, 7])
   return { ...withOverload(plan, random), load: 'starvation', members }

@@ -6,7 +6,7 @@ export function withSlashes(path: string): string {
   return path.replaceAll('\\', '/')
 }
 
-/** Accepts either separator, and stores names with slashes. */
+/** An in-memory file system that accepts either path separator, and stores names with slashes. */
 export class PortableFiles extends MemoryFileSystem {
   override mkdir(path: string, done: Done<void>): void {
     super.mkdir(withSlashes(path), done)

@@ -20,7 +20,10 @@ export async function checkReadiness(cluster: Cluster, member: Member): Promise<
   }
 }
 
-/** Over PBFT, any Q-1 peers include one with this index. A Byzantine peer may report 0. */
+/**
+ * Returns the commit index that the member must learn from its peers before it is ready. With PBFT,
+ * any Q-1 peers include one that has this index, even if a Byzantine peer reports 0.
+ */
 function committedWithout({ members, plan }: Cluster, member: Member): number {
   const indices = members
     .filter((one) => one !== member)

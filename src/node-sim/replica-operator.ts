@@ -20,13 +20,13 @@ import { CLIENT_PORT, type Member, PEER_PORT } from './member.js'
 import { giveUp } from './operator.js'
 import { showUnordered } from './unordered-change.js'
 
-/** Long enough for all peers to reconnect and see the false change. */
+/** How long an uncommitted key change is advertised, so that all peers reconnect and see it. */
 const SHOWN_MS = 1_000
 
 export class ReplicaOperator {
   readonly #cluster: Cluster
   readonly #initial: PbftKeys
-  /** The keys of the newest cluster file. */
+  /** The replicas' keys, as the newest cluster file lists them. */
   readonly #keys: ReplicaKeys
 
   constructor(cluster: Cluster) {
@@ -44,7 +44,7 @@ export class ReplicaOperator {
     const member = await this.#giveKey(client, n, members[n - 1])
     if (world.chance(0.3)) return
     await wipe(cluster, member)
-    // A lost replica would block upgrades of the state machine's version.
+    // Replace the wiped replica, since a lost one would block upgrades of the state machine.
     if (!cluster.isOver || plan.load === 'journal') await this.#giveKey(client, n)
   }
 
@@ -82,7 +82,10 @@ export class ReplicaOperator {
     return { signer, change: { ...body, signatures } }
   }
 
-  /** Advertises an uncommitted change. A replica that accepts it exits, which fails the run. */
+  /**
+   * Advertises a signed but uncommitted key change. A replica that accepts it exits, which fails
+   * the run.
+   */
   async #signOnly(): Promise<void> {
     const cluster = this.#cluster
     const { world, members } = cluster
@@ -98,7 +101,10 @@ export class ReplicaOperator {
     await end()
   }
 
-  /** Resolves with the new replica once it is ready. `former` misses the change, then restarts. */
+  /**
+   * Starts a replica with a new key, and resolves once it is ready. The replica that it replaces
+   * (`former`) misses the change, restarts, and must exit.
+   */
   async #giveKey(client: Client, n: number, former?: Member): Promise<Member> {
     const cluster = this.#cluster
     const { members } = cluster
@@ -128,7 +134,7 @@ export class ReplicaOperator {
     members.push(member)
     void probe(cluster, member)
     member.start()
-    // Peers may record a start that is killed before the replica has joined.
+    // Sometimes kill the replica before it has joined, when peers may have recorded its start.
     await cluster.sleep(cluster.world.exponential(150))
     if (cluster.world.chance(0.5)) member.kill('process')
     member.start()
@@ -153,7 +159,7 @@ function isReady({ node }: Member): boolean {
   return node?.status.notReady() === null
 }
 
-/** Wipes the disk, and starts the replica in isolation before it reconnects. It must never run. */
+/** Wipes a replica's disk and restarts it, first isolated, then connected. It must never run. */
 async function wipe(cluster: Cluster, member: Member): Promise<void> {
   const { world, network, members } = cluster
   world.tell(() => `operator: starts ${member.label} with an empty disk`)

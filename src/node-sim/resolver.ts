@@ -5,7 +5,7 @@ import type { World } from '../sim/world.js'
 import type { SimProcess } from './runtime.js'
 import { type StreamOwner, systemError } from './stream.js'
 
-/** Half of Node's four threads. */
+/** The number of concurrent lookups per process: half of Node's four pool threads. */
 const POOL_SIZE = 2
 const ANSWER_MS = 0.5
 
@@ -88,7 +88,7 @@ export class LookupPool {
     this.#dns = dns
   }
 
-  /** As `dns.lookup`. A machine's address is its name. */
+  /** Simulates `dns.lookup`. A machine's address is its name. */
   lookUp(host: string): Promise<readonly string[]> {
     check(!this.#hosts.has(host), 'one-lookup', () => `${host} is looked up twice at a time`)
     this.#hosts.add(host)

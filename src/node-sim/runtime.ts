@@ -91,7 +91,7 @@ export class Runtime {
 
 export class SimProcess {
   isAlive = true
-  /** Multiplies the durations that `compute` gets. With 0, computing takes no time. */
+  /** Multiplies the durations passed to `compute`. With 0, computing takes no time. */
   slowdown = 0
   /** The duration of one turn of the event loop. */
   readonly turnMs = 0.01
@@ -110,7 +110,7 @@ export class SimProcess {
     this.#wallOffsetMs = wallOffsetMs
   }
 
-  /** Monotonic ms since its start. */
+  /** The process's monotonic clock: ms since it started. */
   get now(): number {
     return Math.max(this.#runtime.world.now, this.#busyUntil) - this.#startedAt
   }
@@ -134,7 +134,7 @@ export class SimProcess {
     else if (this.#runQueue.push(task) === 1) this.#runtime.world.after(0, this.#runNext)
   }
 
-  /** Rounded up to the resolution of the world's clock. */
+  /** How much longer the CPU is busy, rounded up to the resolution of the simulated clock. */
   get #busyMs(): number {
     return Math.max(0, Math.ceil(1_024 * (this.#busyUntil - this.#runtime.world.now)) / 1_024)
   }

@@ -26,13 +26,13 @@ const PADDING = ' '.repeat(8_500)
 const IDLE_KEY = '/w/idle'
 const KEYS = ['/w/a', '/w/b', '/w/c']
 const LASTING_MAX = 12
-/** Enough for a stream to notice that it is lost, and for the heartbeat of the next one. */
+/** Time for the client to notice a dead watch stream, and to get a heartbeat on its replacement. */
 const HEARTBEATS_MS = 22_000
 
 interface Follower {
   readonly prefix: string
   readonly watch: Watch
-  /** It has delivered its events up to this revision. */
+  /** The revision up to which the watch has delivered its events. */
   revision: number
 }
 
@@ -43,7 +43,7 @@ export class SharedWatches {
   readonly #writer: EtcdClient
   /** The open watches. */
   readonly #followers = new Set<Follower>()
-  /** No compaction has asked for a later revision. */
+  /** The highest revision for which a compaction was requested. */
   #compacted = 0
   #streams = 0
   #mayBeCompacted = true
@@ -78,7 +78,8 @@ export class SharedWatches {
     const { history, world } = cluster
     await cluster.sleep(Math.max(0, cluster.faultsEndAt - world.now))
     await this.#catchUp([...KEYS, LARGE_KEY, IDLE_KEY])
-    // Now no watch is behind, and only the heartbeat can move them past these revisions.
+    // Test that idle watches survive a compaction. None is behind now, and only the stream's
+    // heartbeat can advance them past the writes to other keys.
     this.#follow(IDLE_KEY, history.revision)
     this.#mayBeCompacted = false
     await this.#catchUp(['/other', '/other'])
@@ -164,7 +165,7 @@ export class SharedWatches {
     )
   }
 
-  /** Watches the revisions after this one. The consumer starts to read after `backlog` events. */
+  /** Watches from revision `after` + 1. The consumer starts once `backlog` events are waiting. */
   #follow(prefix: string, after: number, backlog = 0): Follower {
     const watch = this.#client.watch(prefix, {
       prefix: true,
@@ -209,7 +210,7 @@ export class SharedWatches {
     cluster.mark('watch-compacted')
   }
 
-  /** Observes the client's watch streams. Only a new token justifies a second one. */
+  /** Counts the client's watch streams. Only a new token justifies a second one. */
   #counted(channel: Channel): Channel {
     const cluster = this.#cluster
     const open = channel.stream.bind(channel)
@@ -220,7 +221,7 @@ export class SharedWatches {
       check(isShared, 'one-stream', () => `a client has ${this.#streams} watch streams`)
       if (this.#streams > 1) cluster.mark('watch-stream-added')
       const [cancel, write] = [stream.cancel.bind(stream), stream.write.bind(stream)]
-      // The client cancels every stream that it leaves.
+      // Count a stream as closed when it is cancelled, which the client does for every stream.
       stream.cancel = () => {
         this.#streams--
         cancel()

@@ -33,7 +33,7 @@ export interface Links {
 }
 
 interface Piece {
-  /** Null marks the end of the stream. */
+  /** The chunk's bytes, or null for the end of the stream. */
   readonly bytes: Buffer | null
   readonly arrivesAt: number
 }
@@ -117,7 +117,7 @@ export class SimStream implements ByteStream {
     if (this.isClosed) return
     this.isClosed = true
     this.#links.streams.delete(this)
-    // The kernel still sends the bytes that it has buffered.
+    // Close gracefully, because the kernel still sends the bytes that it has buffered.
     this.end()
     this.owner.process.after(0, () => {
       for (const callback of this.#onClose) callback(error ?? null)
@@ -138,7 +138,7 @@ export class SimStream implements ByteStream {
     for (const end of [this, this.#peer]) if (end !== null) end.#isDropped = true
   }
 
-  /** Both ends get an error, and the bytes in flight are lost. */
+  /** Resets the connection: both ends get an error, and the bytes in flight are lost. */
   reset(): void {
     this.drop()
     for (const end of [this, this.#peer]) end?.destroy(systemError('ECONNRESET'))

@@ -63,7 +63,7 @@ export async function showUnordered(
   }
 }
 
-/** Returns no proof, or one whose checkpoints are all signed with this member's key. */
+/** Returns no proof of the change, or a forged one that only this member's key has signed. */
 function falseProofs(cluster: Cluster, { config }: Member, change: KeyChange): EpochProof[] {
   const end = { change, state: toHex(randomBytes(32)) }
   const digest = toHex(nodeSuite.digest(lastStateBytes(end)))

@@ -1,7 +1,7 @@
 /** A machine's uplink. Its connections share the bandwidth equally, as TCP flows do. */
 import type { World } from '../sim/world.js'
 
-/** The time for which one connection holds the link. */
+/** How long one connection may send before the next gets its turn. */
 const PACKET_MS = 4
 
 interface Packet {

@@ -16,7 +16,7 @@ export interface Asked {
   readonly bytes: Uint8Array
   readonly recorded: { readonly outcome: 'pending' | 'ok' | 'failed' | 'unknown' }
   told(): string
-  /** The result of the machine's `apply`, for a command. */
+  /** Receives the result: for a command, the bytes that the state machine's `apply` returned. */
   answered(bytes: Uint8Array): void
   failed(): void
   unknown(): void
@@ -25,12 +25,12 @@ export interface Asked {
 export interface Load {
   /** Draws an operation. It starts when the returned function is called, which may never happen. */
   next(client: number): () => Asked
-  /** Draws an operation that must succeed in a healthy cluster. */
+  /** Draws a write that must succeed in a healthy cluster, to test for progress. */
   last(client: number): () => Asked
   counts(): { readonly ok: number; readonly failed: number; readonly unknown: number }
   /** If true, clients keep reading after the load has ended. */
   readonly readsOn?: boolean
-  /** Whether most runs finish the upgrade immediately, since it changes the state's format. */
+  /** Whether most runs enable all features at once, because that changes the state's format. */
   readonly upgradesEarly?: boolean
   /**
    * Whether the state no longer changes without requests, for example because all leases have
@@ -39,15 +39,15 @@ export interface Load {
   isSettled?(): boolean
   /** Checks the run and throws a Violation. Returns the number of undecided histories. */
   judge(final: StateMachine): number
-  /** Checks only the history, for runs whose replicas may have lost their state. */
+  /** Checks only the clients' history, for runs whose replicas may have lost their state. */
   judgeHistory(): number
-  /** The operations of the simulator's own machine, to be written to a file. */
+  /** The recorded ledger operations, which `quorate sim --history` writes to a file. */
   readonly operations: readonly Recorded[]
 }
 
-/** A node as seen by clients that read its own state. */
+/** A node as seen by clients that read from that node's local state. */
 export interface Member {
-  /** Null if the node cannot respond now. */
+  /** The node's running process, or null if the node cannot respond now. */
   readonly life: MemberLife | null
 }
 
@@ -55,7 +55,7 @@ export interface MemberLife {
   readonly machine: StateMachine
   /** Whether the node may serve its local state (replica/driver/serving.ts). */
   caughtUp(): boolean
-  /** A linearizable read. A node that fails never calls back. */
+  /** Waits until a linearizable read is allowed. A node that fails never calls back. */
   read(deadlineMs: number, done: ReadDone): void
 }
 
@@ -65,9 +65,9 @@ export interface Application {
     world: World,
     options: WorkloadOptions,
     swarm: SwarmOptions,
-    /** Absent: clients do not read from single nodes. */
+    /** The nodes that clients may read from directly. Absent: there are no such reads. */
     members?: readonly Member[],
   ): Load
-  /** Called when a node's machine has changed. Throws a Violation. */
+  /** Called when a node's state machine has changed. Throws a Violation if a check fails. */
   inspect?(node: NodeId, machine: StateMachine): void
 }

@@ -1,9 +1,9 @@
 /**
- * Decides which disks may lose what. Normally a good copy of everything remains, so the cluster
- * must recover. Either each block of log indices has one node that may lose it, or one node may
- * lose everything including its snapshots, which cover the blocks of all. In hopeless runs anything
- * may be lost, and nodes may refuse to start. In protocols where a replica that forgets counts as
- * faulty, only the `frail` ones may lose something, and may lose everything.
+ * The fault atlas decides which disks may lose which data. Normally a good copy of everything
+ * remains, so the cluster must recover. Either each block of log indices has one node that may lose
+ * it, or one node may lose everything, including its snapshots, which span all blocks. In
+ * `hopeless` runs any data may be lost, and nodes may refuse to start. In PBFT a replica that loses
+ * data counts as faulty, so only the `frail` nodes may lose data, and they may lose all of it.
  *
  * While members change, a node that may lose a block keeps that permission until it is removed. The
  * others have a copy then, as a majority of the remaining members has acknowledged its removal.
@@ -17,7 +17,7 @@ import { derived, STREAM, streamOf } from './streams.js'
 const BLOCK_INDICES = 8
 /** Pseudo block number that stands for the whole disk. */
 const SOLE = -1
-/** Smaller clusters have no redundant copy to lose. */
+/** Smaller clusters never lose data, because they have no redundant copy. */
 const NODES_MIN = 3
 
 export class Atlas {
@@ -28,14 +28,14 @@ export class Atlas {
   readonly #frail: ReadonlySet<NodeId> | null
   /** Whether one node may lose everything, and the others nothing. */
   readonly #hasSole: boolean
-  /** The node that may lose a block, or everything (SOLE). */
+  /** Maps a block number to the one node that may lose it. Key SOLE stands for all data. */
   readonly #owners = new Map<number, NodeId>()
 
   readonly #committed: () => number
 
   /**
-   * `committed`: all entries up to this index were on a majority once. Later ones may have a single
-   * copy.
+   * `committed` returns the index up to which all entries were once stored on a majority. Later
+   * entries may have only one copy.
    */
   constructor(
     seed: number,
@@ -71,16 +71,14 @@ export class Atlas {
     return this.#frail?.has(id) ?? (this.#hasSole && this.#ownerOf(SOLE) === id)
   }
 
-  /**
-   * Whether the node may lose the entries of these indices. There are none if `from` is above
-   * `through`.
-   */
+  /** Whether the node may lose the entries `from`..`through`. The range may be empty. */
   mayLose(id: NodeId, from: number, through: number): boolean {
     if (this.mayLoseAll(id)) return true
     if (this.#members.voters.length < NODES_MIN) return false
     if (this.#frail !== null || this.#hasSole) return false
-    // A record without entries is a vote, which the next shape record repeats, or a snapshot
-    // reference, which it does not. If a majority lost those, the snapshotted state would be lost.
+    // Never lose a record without entries. It may be a vote, which the log's next metadata record
+    // repeats, or a snapshot reference, which is not repeated. If a majority lost their snapshot
+    // references, the state in the snapshots would be lost.
     if (from > through) return false
     if (through > this.#committed()) return false
     for (let block = blockOf(from); block <= blockOf(through); block++)

@@ -14,22 +14,22 @@ import type { SwarmOptions } from './swarm.js'
 export interface SimByzantine<M extends { readonly type: string }, R, C extends Core<M, R>> {
   core(core: C): Core<M, R>
   records(records: R[]): R[]
-  /** Returns null to send the client no response. */
+  /** Returns the response that the replica sends to the client, or null to send none. */
   answer(answer: Uint8Array): Uint8Array | null
   part(part: Uint8Array): Uint8Array
 }
 
 export interface ByzantineSetup {
   readonly id: NodeId
-  /** The other Byzantine replicas, with which it may cooperate. */
+  /** The other Byzantine replicas, with which this replica may collude. */
   readonly partners: ReadonlySet<NodeId>
-  /** Called each time it deviates from the protocol. */
+  /** Called each time the replica deviates from the protocol. */
   acted(): void
 }
 
 type ByzantineReplicas = ReadonlyMap<NodeId, BehaviourName>
 
-/** Draws up to `max` nodes, each with an enabled behaviour. Returns none if none is enabled. */
+/** Draws up to `max` Byzantine nodes, each with one of the behaviours that `swarm` enables. */
 export function drawByzantine(
   seed: number,
   ids: readonly NodeId[],
@@ -41,7 +41,7 @@ export function drawByzantine(
   const drawn = new Map<NodeId, BehaviourName>()
   if (kinds.length === 0 || max === 0) return drawn
   const r = streamOf(seed, STREAM.liars)
-  // Most behaviours only matter for a primary, so one of the first is chosen more often.
+  // Most behaviours only matter for a primary, so prefer the primaries of the first views.
   const order = nextInt(r, 0, 2) === 0 ? shuffled(r, ids) : shuffled(r, ids.slice(0, max + 1))
   for (const id of order.slice(0, nextInt(r, 1, max))) drawn.set(id, pick(r, kinds))
   return drawn

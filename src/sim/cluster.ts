@@ -29,19 +29,19 @@ import type { SwarmOptions } from './swarm.js'
 import { readAt } from './unordered-reads.js'
 import type { World } from './world.js'
 
-/** A node with the first epoch of its key. */
+/** A node's context, and the first PBFT epoch in which the node's key is valid. */
 interface KeyHolder<M extends { readonly type: string }, R, O, C extends Core<M, R>> {
   readonly since: number
   readonly context: NodeContext<M, R, O, C>
 }
 
-/** Replaces a checker for nodes that are not checked. */
+/** A protocol checker that does nothing, for Byzantine and replaced nodes. */
 const UNSEEN = { started: () => {}, stepped: () => {}, synced: () => {}, sent: () => {} }
 
 export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M, R>> {
   /** The nodes that clients use. It is updated at once when members change. */
   readonly listed: NodeId[]
-  /** Includes removed nodes, and those that were added. */
+  /** All nodes of the run, including those that were added or removed during it. */
   readonly nodes: SimNode<M, R, O, C>[]
   readonly network: Network
   readonly clientApi: ClientApi
@@ -59,14 +59,14 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
   readonly membership: Membership
   readonly #swarm: SwarmOptions
   readonly #counts: FaultCounts
-  /** Number of nodes that must know the leader. */
+  /** Returns how many nodes must know the leader for the cluster to count as having one. */
   readonly #led: () => number
   /** Creates a node. `since` is the first epoch of its key. */
   readonly #newNode: (self: Member, index: number, since?: number) => SimNode<M, R, O, C>
   /** The replicas' keys, if they change during the run. */
   readonly keys: ChangingKeys<M, R, O, C> | null
   readonly #holders = new Map<SimNode<M, R, O, C>, KeyHolder<M, R, O, C>>()
-  /** Replicas that were replaced by others with the same id. */
+  /** Old replicas, each replaced by a new replica with the same id and a new key. */
   readonly #former: SimNode<M, R, O, C>[] = []
   readonly #shown = new ShownChecker()
   readonly #byId = new Map<NodeId, SimNode<M, R, O, C>>()
@@ -107,7 +107,8 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
       peerOf: (sender, to) => this.#peerOf(sender, to),
     })
     this.protocolChecker = sim.newChecker()
-    // Runs after the callback of the restored machine, and before a turn proposes further requests.
+    // Defer the check to the end of the event. It then runs after the restore's callback, and
+    // before the driver proposes further requests.
     const checker = new ClusterChecker((id) => world.atEndOfEvent(() => this.#checkRestored(id)))
     const appended = new AppendedRequests()
     const shown = this.#shown
@@ -118,7 +119,7 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
     this.membership = new Membership([...ids])
     this.faulty = drawFaulty(world.seed, ids, sim.liarsMax?.(ids.length) ?? null, swarm)
     const { frail } = this.faulty
-    // The remaining nodes may include faulty ones, which need not know the leader.
+    // Subtract the faulty nodes from this count below, because they need not know the leader.
     const led = () =>
       sim.quorumIsLed === true ? sim.quorum(this.membership.voters.length) : swarm.nodes
     const faultyFirst = this.faulty.ids.size
@@ -233,8 +234,8 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
   }
 
   /**
-   * Starts a replica with a new key and an empty disk. A former one with this id continues with its
-   * key, unchecked.
+   * Starts a replica with a new key and an empty disk. An existing replica with the same id keeps
+   * running with its old key, and is no longer checked.
    */
   replace(self: Member, since: number, kind: BehaviourName | null): void {
     const { id } = self
@@ -318,7 +319,7 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
     }
   }
 
-  /** Returns the replica with the id `to` that shares mutually accepted keys with the sender. */
+  /** Returns the new or replaced replica `to` whose key the sender accepts, and vice versa. */
   #peerOf(sender: SimNode<M, R, O, C> | undefined, to: NodeId): SimNode<M, R, O, C> | undefined {
     const node = this.#byId.get(to)
     if (this.keys === null || sender === undefined || node === undefined) return node
@@ -329,14 +330,14 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
     return holders.find((one) => acceptsKeyOf(sender, one) && acceptsKeyOf(one, sender))
   }
 
-  /** A new replica learns the key changes up to its own from its operator. */
+  /** The epoch that a node knows. The operator tells a new replica the epoch of its key. */
   #epochOf(node: SimNode<M, R, O, C>): number {
     const since = this.#holders.get(node)?.since ?? 0
     const { status } = node
     return status === null ? since : Math.max(since, this.keys?.epochOf(status) ?? 0)
   }
 
-  /** Whether these nodes run, have read their disks, and no disk is stalled. */
+  /** Whether all of these nodes are running and recovered, with no stalled disk. */
   isUp(ids: ReadonlySet<NodeId>): boolean {
     return this.#nodesOf(ids).every(
       ({ alive, paused, core, machine, disk }) =>
@@ -349,8 +350,8 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
   }
 
   /**
-   * Whether these nodes run and know the same leader, which is one of them. With some protocols a
-   * quorum is enough.
+   * Whether these nodes are up and agree on a leader, which is one of them or a faulty node. With
+   * PBFT it is enough that a quorum agrees.
    */
   isLed(ids: ReadonlySet<NodeId>): boolean {
     if (!this.isUp(ids)) return false
@@ -384,7 +385,7 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
     return this.nodes.find(({ id }) => id === first)
   }
 
-  /** Whether no client is waiting for a response from these nodes. */
+  /** Whether these nodes have no pending client requests or reads. */
   isIdle(ids: ReadonlySet<NodeId>): boolean {
     return this.#nodesOf(ids).every((node) => {
       const status = node.driver?.status()
@@ -406,7 +407,7 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
     return this.isLed(ids) && this.isEqual(ids)
   }
 
-  /** Whether all committed entries are applied everywhere, with equal states. */
+  /** Whether these nodes have applied all committed entries and have equal states. */
   isEqual(ids: ReadonlySet<NodeId>): boolean {
     const states = new Set<string>()
     const commits = new Set<number>()
@@ -414,8 +415,8 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
       if (status === null || machine === null) return false
       const { commitIndex, appliedIndex, lastIndex } = status
       commits.add(commitIndex).add(appliedIndex)
-      // Votes of a Byzantine replica, or of one that has become mute, can open indices that are
-      // never committed.
+      // Compare log lengths only without faulty replicas. The votes of a Byzantine replica, or of
+      // one that later lost its data, can open log slots that are never committed.
       if (this.faulty.ids.size === 0) commits.add(lastIndex)
       states.add(`${machine.ledger.hash()} ${machine.fullHash()}`)
     }
@@ -431,8 +432,8 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
   }
 
   /**
-   * Like the signed replies of a real node: every subscribed client gets the reply, whichever node
-   * it used.
+   * Sends an executed entry's results to all subscribed clients, whichever node they sent their
+   * requests to, as a real PBFT node does with its signed replies.
    */
   #answered(id: NodeId, entry: Entry, answers: readonly Uint8Array[]): void {
     if (this.#onReply === null) return
@@ -453,7 +454,10 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
     this.#onReply?.({ replica: id, since, view, session, seq, answer: sentAnswer })
   }
 
-  /** A client acknowledges a result only after its command has ended, so it must not be waiting. */
+  /**
+   * Checks that no client still waits for a request that was rejected as already acknowledged. A
+   * client acknowledges a result only after its command has completed.
+   */
   #checkRefused(id: NodeId, request: RequestId): void {
     check(
       !this.isAwaited(request),
@@ -463,7 +467,7 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
     )
   }
 
-  /** Restoring a snapshot must end all appended requests. Only unproposed ones may keep waiting. */
+  /** Checks that restoring a snapshot completed all proposed requests. Queued ones may wait. */
   #checkRestored(id: NodeId): void {
     const status = this.#byId.get(id)?.driver?.status()
     if (status === undefined) return

@@ -37,7 +37,7 @@ export class Connections<M extends { readonly type: string }, R, O, C extends Co
     this.#parts = parts
   }
 
-  /** Simulates a handshake in both directions with each peer that runs and can be reached. */
+  /** Simulates the handshake of node `by` with each running, reachable peer. */
   greet(by: NodeId, greeted: (greeting: Greeting) => void): void {
     const { nodes, network } = this.#parts
     for (const peer of nodes.values()) {
@@ -51,7 +51,7 @@ export class Connections<M extends { readonly type: string }, R, O, C extends Co
     }
   }
 
-  /** Connects a started node with all peers, so that each learns of the other's start. */
+  /** Connects a started node to all peers. Both sides record the other's incarnation. */
   announce(id: NodeId): void {
     const { nodes, network } = this.#parts
     const node = nodes.get(id)
@@ -61,7 +61,7 @@ export class Connections<M extends { readonly type: string }, R, O, C extends Co
       if (peer !== node)
         network.send(id, peer.id, EMPTY, () => {
           if (node.identity.start !== life || peer.core === null || peer.hasForeignDisk) return
-          // Another replica has taken its place since.
+          // The peer was replaced while the message was in flight.
           if (nodes.get(peer.id) !== peer) return
           peer.identity.recordStartOf(node.identity)
           if (node.core !== null) node.identity.recordStartOf(peer.identity)
@@ -89,7 +89,7 @@ export class Connections<M extends { readonly type: string }, R, O, C extends Co
     })
   }
 
-  /** Flips bits after the frame's checksum was verified, as faulty memory or a proxy could. */
+  /** May flip a bit in one piece, as bad memory or a proxy could after the checksum check. */
   damaged(pieces: readonly Uint8Array[]): readonly Uint8Array[] {
     const { world, counts, disturbance } = this.#parts
     const at = world.int(0, Math.max(0, pieces.length - 1))

@@ -1,13 +1,17 @@
-/** ~ (damage is => (corruption is */
+/**
+ * Caches decoded messages. The sender decodes each message to check that it is decodable, and the
+ * same bytes go to several nodes. Sharing is safe: sent bytes are never changed (corruption is
+ * applied to a copy), and cores do not change messages.
+ */
 
-/** The oldest message is removed first, and decoded again if it still arrives. */
+/** Size of the cache. The oldest message is evicted, and is decoded again if it arrives later. */
 const KNOWN_MAX = 1_024
 
 export function decodedOnce<M>(
   decode: (bytes: Uint8Array) => M | null,
 ): (bytes: Uint8Array) => M | null {
   const messages = new Map<Uint8Array, M | null>()
-  // A ring in the order of insertion. Finding the oldest in the Map would take longer with each
+  // The cache's keys, in a ring by age. Finding the Map's oldest key would get slower with each
   // deletion.
   const known: Uint8Array[] = []
   let oldest = 0

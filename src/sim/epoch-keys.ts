@@ -1,6 +1,6 @@
 /**
- * The replicas and keys of PBFT in a run with changes. Each epoch after the first one begins with
- * a change of one replica. A key is known by its replica and its first epoch.
+ * Tracks PBFT's replicas and keys in a run with membership changes. Each epoch after the first
+ * begins with a change of one replica. A key is identified by its replica and its first epoch.
  */
 import { EMPTY, equalBytes } from '../base/bytes.js'
 import { utf8Encode } from '../base/utf8.js'
@@ -26,7 +26,7 @@ interface Changed {
 
 export class EpochKeys {
   readonly #clusterId: string
-  /** By epoch. */
+  /** The ids of the replicas in each epoch. */
   readonly #replicas: (readonly NodeId[])[]
   readonly #changes: Changed[] = []
 
@@ -35,12 +35,12 @@ export class EpochKeys {
     this.#replicas = [[...replicas]]
   }
 
-  /** Returns the replicas of an epoch. A future epoch has the latest ones. */
+  /** Returns the replicas of an epoch, or the latest replicas if the epoch is in the future. */
   static replicasIn(keys: EpochKeys, epoch: number): readonly NodeId[] {
     return keys.#replicas[Math.min(epoch, keys.#replicas.length - 1)] ?? []
   }
 
-  /** Returns the replicas that were changed after the first epoch, up to the second. */
+  /** Returns the replicas that were changed after epoch `from`, up to epoch `through`. */
   static changedBetween(keys: EpochKeys, from: number, through: number): NodeId[] {
     return keys.#changes.slice(from, through).map(({ replica }) => replica)
   }
@@ -79,8 +79,8 @@ export class EpochKeys {
   }
 
   /**
-   * Returns a change to another key that only the Byzantine replicas have signed. The other
-   * signatures are those of the valid change.
+   * Forges a change that installs a different key. Only the Byzantine `signers` sign it. The other
+   * signatures are copied from the valid change.
    */
   forged(valid: KeyChange, signers: ReadonlySet<NodeId>): KeyChange {
     const { replica, epoch } = valid
@@ -92,7 +92,7 @@ export class EpochKeys {
     return { ...body, signatures }
   }
 
-  /** Returns why an honest replica rejects the request, or null. */
+  /** Returns why a correct replica rejects this key change, or null for any other request. */
   problem({ enables, command }: Pick<Request, 'enables' | 'command'>): string | null {
     const change = enables === true ? decodeKeyChange(command) : null
     if (change === null) return null
@@ -122,12 +122,12 @@ export class EpochKeys {
   }
 }
 
-/** Returns the request that orders a change. */
+/** Wraps a key change in a request that can be submitted for ordering. */
 export function keyChangeRequest(change: KeyChange, seq: number): Request {
   return { session: 0, seq, ackedThrough: 0, command: encodeKeyChange(change), enables: true }
 }
 
-/** `since`: the first epoch of the key. */
+/** Names the key that a replica has had since epoch `since`. */
 export function keyName(replica: NodeId, since: number): string {
   return since === 0 ? replica : `${replica}#${since}`
 }

@@ -16,7 +16,7 @@ export interface FakeKeys {
   sign(bytes: Uint8Array): Uint8Array
 }
 
-/** Returns the common digest and the signing function of one replica. */
+/** Returns the digest function, which all replicas share, and the signing function of `id`. */
 export function fakeKeys(id: string): FakeKeys {
   const name = utf8Encode(id)
   return { digest: fakeDigest, sign: (bytes) => hash(bytes, name) }
@@ -30,7 +30,7 @@ export function fakeVerify(id: string, bytes: Uint8Array, signature: Uint8Array)
   return equalBytes(hash(bytes, nameOf(id)), signature)
 }
 
-/** The complete suite, with keys and signatures of the real lengths. */
+/** A fake implementation of the whole crypto suite, with keys and signatures of real length. */
 export const fakeSuite: Suite = {
   digest: fakeDigest,
   mac: (key, bytes) => hash(bytes, key),
@@ -51,7 +51,7 @@ export const fakeSuite: Suite = {
   },
 }
 
-/** Encoded names. There are few, and each signature needs one. */
+/** Caches the UTF-8 bytes of signers' names. There are few, and each verification needs one. */
 const NAMES = new Map<string, Uint8Array>()
 const NAMES_MAX = 256
 

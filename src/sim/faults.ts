@@ -94,7 +94,7 @@ export type FaultGroup = keyof typeof BY_GROUP
 export type FaultKind = (typeof BY_GROUP)[FaultGroup][number]
 
 /**
- * Declares a kind that was added after 0.5.0. The public type FaultKind cannot grow, because
+ * Declares a fault kind that was added after 0.5.0. The public type FaultKind cannot grow, because
  * applications that list all of its names would no longer compile.
  */
 function laterKind(name: string): FaultKind {
@@ -109,12 +109,12 @@ export const WALL_CLOCK: Readonly<Record<'behind' | 'ahead' | 'stopped', FaultKi
   stopped: laterKind('wall-clock-stopped'),
 }
 export const WALL_CLOCK_KINDS: readonly FaultKind[] = Object.values(WALL_CLOCK)
-/** The group `time`. It affects only PBFT, which uses wall clocks. */
+/** The fault kinds of the group `time`. They affect only PBFT, which uses wall clocks. */
 export const TIME_KINDS: readonly FaultKind[] = [...WALL_CLOCK_KINDS, LINKS_SLOW]
 
 const ALL_GROUPS = { ...BY_GROUP, byzantine: [...BYZANTINE_KINDS, WRONG_TIME], time: TIME_KINDS }
 
-/** The kinds of each group, in their order. */
+/** The fault kinds in each group. */
 export const FAULT_GROUPS: { readonly [group in FaultGroup]: readonly FaultKind[] } = ALL_GROUPS
 
 export const FAULT_KINDS: readonly FaultKind[] = Object.values(FAULT_GROUPS).flat()
@@ -136,7 +136,7 @@ export class FaultCounts {
     return this.#counts.get(kind) ?? 0
   }
 
-  /** Counts all but Byzantine behaviour, which is permanent. */
+  /** Number of injected faults, not counting Byzantine behaviour, which is continuous. */
   get total(): number {
     let sum = 0
     for (const [kind, count] of this.#counts) if (behaviourOf(kind) === null) sum += count

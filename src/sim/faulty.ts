@@ -10,9 +10,9 @@ import { STREAM, streamOf } from './streams.js'
 import { DAMAGES, type SwarmOptions } from './swarm.js'
 
 export interface Faulty {
-  /** All faulty nodes. They are not checked. */
+  /** All faulty nodes: the Byzantine replicas, and those whose disks may lose synced data. */
   readonly ids: Set<NodeId>
-  /** With key changes a Byzantine replica can become a correct one, and another one Byzantine. */
+  /** The Byzantine replicas and their behaviours. Key changes can add and remove entries. */
   readonly byzantine: Map<NodeId, BehaviourName>
   /**
    * The nodes whose disks may lose synced data. If null, the fault atlas (atlas.ts) decides for all
@@ -21,7 +21,7 @@ export interface Faulty {
   readonly frail: ReadonlySet<NodeId> | null
 }
 
-/** `max`: f, or null if the protocol tolerates no such faults. */
+/** Draws the faulty nodes. `max` is f, or null if the protocol tolerates only crashes. */
 export function drawFaulty(
   seed: number,
   ids: readonly NodeId[],

@@ -1,6 +1,6 @@
 /**
- * A seed and the changes to its drawn options, as plain data that can be sent to another process or
- * put into a link.
+ * Describes a simulator run as plain data: a seed, and overrides of the options that it draws. A
+ * job can be sent to another process or encoded in a URL.
  */
 
 import type { BehaviourName } from '../consensus/fault-injection/byzantine/index.js'
@@ -20,14 +20,14 @@ export interface Job {
   readonly seed: number
   readonly protocol: SimProtocolName
   readonly machine: SimMachineName
-  /** Number of nodes. Null: as drawn. */
+  /** Number of nodes, or null to let the seed choose. */
   readonly nodes: number | null
-  /** Null: as drawn. Otherwise only these, and none if it is empty. */
+  /** The only fault kinds to inject (none if empty), or null to let the seed choose. */
   readonly faults: readonly string[] | null
   readonly forMs: number
-  /** The Byzantine replicas and their behaviour. Null: as drawn. */
+  /** The Byzantine replicas and their behaviours, or null to let the seed choose. */
   readonly liars: readonly (readonly [NodeId, BehaviourName])[] | null
-  /** Reduce limits in some of the seeds. */
+  /** Shrink queue, batch and session limits, so that the run reaches them. */
   readonly smallLimits?: boolean
   /** Members change during the run, whatever the seed draws. */
   readonly memberChanges?: boolean
@@ -55,7 +55,7 @@ function etcdApplicationOf(protocol: SimProtocolName): Application {
   return etcdApplication({ wallClock: protocol === 'pbft' })
 }
 
-/** Applies the job to the drawn options. */
+/** Overrides the options that the seed drew with those that the job sets. */
 function adjusted(whole: SwarmOptions, job: Job): SwarmOptions {
   const swarm = job.smallLimits === true ? withSmallLimits(whole, job) : whole
   // The cluster must contain all Byzantine replicas.
@@ -70,7 +70,8 @@ function adjusted(whole: SwarmOptions, job: Job): SwarmOptions {
   const wanted = new Set<string>(job.faults)
   const kinds = new Set(FAULT_KINDS.filter((kind) => wanted.has(kind)))
   const rotsAtEnd = kinds.has('snapshot-rot')
-  // A replica that only falsifies times executes correctly. Other seeds spend f on wrong clocks.
+  // If wrong times are the only Byzantine fault, let odd seeds draw Byzantine replicas, even with
+  // etcd's store: they still execute correctly. Even seeds keep their f faults for wrong clocks.
   const lies = [...kinds].filter((kind) => behaviourOf(kind) !== null)
   if (job.liars === null && lies.join() === WRONG_TIME && job.seed % 2 === 1) drawn.liars = null
   return { ...drawn, nodes, kinds, faultFree: kinds.size === 0, memberChanges: false, rotsAtEnd }

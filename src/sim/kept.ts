@@ -14,11 +14,11 @@ export interface Kept {
 
 export const ALL_KEPT: Kept = { strikes: null, messages: null, operations: null }
 
-/** The selected events that occurred in a run. */
+/** The faults and operations that occurred in a run, which shrinking can then remove. */
 export interface Happened {
   /** The numbers of the faults that were injected. */
   readonly strikes: readonly number[]
-  /** The messages that got a network fault: `n1>n2#0` is the first from n1 to n2. */
+  /** The messages that suffered a network fault. `n1>n2#0` is the first from n1 to n2. */
   readonly messages: readonly string[]
   /** The numbers of the clients' operations, counted from 0. */
   readonly operations: readonly number[]

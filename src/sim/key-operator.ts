@@ -18,20 +18,20 @@ import type { ChangingKeys } from './protocol.js'
 import { STREAM, streamOf } from './streams.js'
 import { exponential, type World } from './world.js'
 
-/** Mean interval between checks (ms). */
+/** Mean interval at which the operator polls the cluster (ms). */
 const PAUSE_MS = 500
 /** Delay before an incomplete change is submitted again (ms). */
 const AGAIN_MS = 3_000
 const CHANGES_MAX = 8
-/** Share of the changes for which a Byzantine replica also proposes a forged one. */
+/** Share of the key changes for which a Byzantine replica also proposes a forged change. */
 const FORGED_SHARE = 0.3
 const BYZANTINE_SHARE = 0.5
-/** Share of the runs in which replicas are added and removed, and of such changes in those runs. */
+/** Share of the runs that resize the cluster, and of their changes that add or remove a replica. */
 const RESIZING_SHARE = 0.2
 const RESIZE_SHARE = 0.85
-/** Probability that a cluster which has grown shrinks next, or the other way round. */
+/** Probability that resizing reverses direction, from growing to shrinking or back. */
 const TURN_SHARE = 0.2
-/** Share of the added replicas that get the name of a removed one. */
+/** Share of the added replicas that reuse the name of a removed replica. */
 const FORMER_NAME_SHARE = 0.5
 const REPLICAS_MIN = 4
 const REPLICAS_MAX = 7
@@ -43,14 +43,14 @@ export class KeyOperator<M extends { readonly type: string }, R, O, C extends Co
   readonly #cluster: Cluster<M, R, O, C>
   readonly #keys: ChangingKeys<M, R, O, C>
   readonly #random: RandomState
-  /** The change that is not complete yet. */
+  /** The key change in progress, if any. */
   #change: KeyChange | null = null
-  /** The last epoch that has begun. Perhaps only the replica that was replaced knew it. */
+  /** The last epoch that has begun. Remembered because only the replaced replica may know it. */
   #epoch = 0
   #orderedMs = 0
   /** For each new replica, the index of the change that admitted it. */
   readonly #admittedAt = new Map<NodeId, Index>()
-  /** Behaviours of Byzantine replicas that were replaced by correct ones. */
+  /** Behaviours of Byzantine replicas that were replaced or removed, for new replicas to reuse. */
   readonly #behaviours: BehaviourName[] = []
   readonly #resizes: boolean
   #grows = true
@@ -78,8 +78,9 @@ export class KeyOperator<M extends { readonly type: string }, R, O, C extends Co
   }
 
   /**
-   * A new replica counts as faulty until it has the state that its epoch began with, so no other may
-   * be stopped before. An older state is not enough:
+   * Whether no change is pending, and each new replica has the state that its epoch began with.
+   * Until then the new replica counts as faulty, so no other may be stopped. An older state is not
+   * enough:
    * 1. n1 is faulty and n4 cut off. n1, n2 and n3 execute up to 24, where n1 is replaced.
    * 2. The new n1 fetches a snapshot at 19, and n2 stops.
    * 3. Only n3 has the state. It cannot prove the batches for which n1 sent invalid signatures.
@@ -117,10 +118,11 @@ export class KeyOperator<M extends { readonly type: string }, R, O, C extends Co
   }
 
   /**
-   * A correct replica that is replaced counts as faulty until the new one has its state. Where f are
-   * faulty already, only one of those may be replaced:
+   * Returns the replicas that may be replaced. A replaced correct replica counts as faulty until
+   * its successor has the state. So if f are already faulty, only a faulty replica may be replaced:
    * 1. n3 is faulty and n4 cut off. n1, n2 and n3 sign a state.
-   * 2. n1 is replaced. Of the correct replicas only n2 has the state, and cannot prove it to others.
+   * 2. n1 is replaced. Of the correct replicas only n2 has the state, and cannot prove it to
+   *    others.
    */
   #replaceable(replicas: readonly NodeId[]): readonly NodeId[] {
     const { faulty } = this.#cluster
@@ -153,7 +155,8 @@ export class KeyOperator<M extends { readonly type: string }, R, O, C extends Co
     const replicas = EpochKeys.replicasIn(this.#keys.keys, epoch)
     const { kind, replica } = this.#draw(replicas)
     const others = this.#sound.filter(({ id }) => id !== replica)
-    // A replica that is behind, perhaps only after a crash, needs peers whose keys it knows.
+    // Wait until the other correct replicas have stored this epoch. A replica that is behind, even
+    // if only after a crash, needs peers whose keys it knows.
     if (!others.every((node) => this.#hasStored(node, epoch))) return
     const signers = shuffled(
       r,
@@ -179,7 +182,7 @@ export class KeyOperator<M extends { readonly type: string }, R, O, C extends Co
     return keyChangeRequest(change, nextInt(this.#random, 1, 0x7fffffff))
   }
 
-  /** Sends the request to one of these replicas that is running. */
+  /** Submits the request to a random running replica among `to`. */
   #submit(request: Request, to: ReadonlySet<NodeId>): void {
     const running = this.#cluster.nodes.filter(({ id, driver }) => to.has(id) && driver !== null)
     if (running.length === 0) return
@@ -200,7 +203,7 @@ export class KeyOperator<M extends { readonly type: string }, R, O, C extends Co
       check(voters.join() === replicas.join(), 'key-change', () => `${node.id} counts ${voters}`)
       if (node.core !== null) this.#admittedAt.set(replica, this.#keys.beganAt?.(node.core) ?? 1)
     }
-    // The epoch has begun, even if every replica that knows it fails.
+    // Remember that the epoch has begun, in case every replica that knows it fails.
     this.#epoch = epoch
     if (isRemoved && !this.#isRemovalKnown(replicas, epoch)) return
     const behaviour = this.#nextBehaviour(change, replicas.length)
@@ -213,7 +216,10 @@ export class KeyOperator<M extends { readonly type: string }, R, O, C extends Co
     if (!this.#begins) this.#cluster.endFormer()
   }
 
-  /** A removed replica stops once f+1 others report its removal. Byzantine ones do so at once. */
+  /**
+   * Whether f+1 replicas report the removal, which stops the removed replica. Faulty replicas are
+   * assumed to report it at once.
+   */
   #isRemovalKnown(replicas: readonly NodeId[], epoch: number): boolean {
     const { nodes, faulty } = this.#cluster
     const sayIt = nodes.filter(
@@ -223,7 +229,7 @@ export class KeyOperator<M extends { readonly type: string }, R, O, C extends Co
     return sayIt.length > faultsMax(replicas.length)
   }
 
-  /** Returns null for a correct replica or a removal. `n` is the current number of replicas. */
+  /** Draws the new replica's Byzantine behaviour, or null. `n` is the number of replicas. */
   #nextBehaviour(change: KeyChange, n: number): BehaviourName | null {
     const { replica } = change
     const { ids, byzantine, frail } = this.#cluster.faulty

@@ -1,5 +1,5 @@
 /**
- * The operations of the simulator's clients on its own state machine. Every written value is
+ * The clients' operations on the ledger, the simulator's own state machine. Every written value is
  * unique.
  */
 

@@ -9,7 +9,7 @@ import type { StateMachine } from '../machine/state-machine.js'
 
 /** Changes a register or a list. */
 export type LedgerCommand =
-  /** Returns the previous value. */
+  /** Writes the register and returns its previous value. */
   | { readonly type: 'Write'; readonly key: number; readonly value: number }
   /** Writes if the register contains `expected`. Returns the previous value. */
   | {
@@ -18,7 +18,7 @@ export type LedgerCommand =
       readonly expected: number
       readonly value: number
     }
-  /** Returns the length including the item. */
+  /** Appends to the list and returns its new length. */
   | { readonly type: 'Append'; readonly key: number; readonly value: number }
 
 /** Reads a register or a list. */
@@ -48,7 +48,7 @@ export function decodeCommand(command: Uint8Array): LedgerCommand | null {
   return tag === COMMAND_TAGS.Cas ? { type: 'Cas', key, expected: r.varint(), value } : null
 }
 
-/** A short description, such as `x=7`. */
+/** Describes an operation in a few characters, such as `x=7`. */
 export function operationWords(operation: LedgerCommand | LedgerQuery): string {
   const { type, key } = operation
   const register = key === 1 ? 'x' : `x${key}`
@@ -65,12 +65,12 @@ export function operationWords(operation: LedgerCommand | LedgerQuery): string {
   }
 }
 
-/** The result of Write, Cas, Append and Get. */
+/** Decodes the result of Write, Cas, Append and Get. */
 export function decodeNumber(answer: Uint8Array): number {
   return new Reader(answer).varint()
 }
 
-/** The result of List. */
+/** Decodes the result of List. */
 export function decodeList(answer: Uint8Array): number[] {
   const r = new Reader(answer)
   const out: number[] = []
@@ -82,7 +82,7 @@ export function decodeList(answer: Uint8Array): number[] {
 export class Ledger implements StateMachine {
   #registers = new Map<number, number>()
   #lists = new Map<number, number[]>()
-  /** A sum over the contents, which can be updated with each change. */
+  /** The state's hash: a sum over all values, so that each change can update it cheaply. */
   #sum = 0
 
   apply(command: Uint8Array): Uint8Array {

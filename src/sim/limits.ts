@@ -1,6 +1,6 @@
 /**
- * Limits that production keeps so large that no run would reach them. Each is reduced in a share of
- * the seeds, independent of the others, to test what happens when it is reached.
+ * Shrinks the limits that are so large in production that no run would reach them. Each limit is
+ * reduced in a share of the seeds, independently of the others.
  */
 import { chance, nextInt, pick, type RandomState } from '../base/random.js'
 import type { BehaviourName } from '../consensus/fault-injection/byzantine/index.js'
@@ -16,9 +16,9 @@ import { STREAM, streamOf } from './streams.js'
 import type { SwarmOptions } from './swarm.js'
 
 export interface SimLimits {
-  /** The limits are reduced. Two extra phases then measure recovery (run/recovery.ts). */
+  /** Whether the limits are reduced. Two extra phases then measure recovery (run/recovery.ts). */
   readonly areSmall: boolean
-  /** Every injected fault leaves a batch that only one replica has prepared (PREPARED_BY_ONE). */
+  /** Whether every injected fault leaves behind a PBFT batch that only one replica has prepared. */
   readonly preparesAlone: boolean
   /** Time to transfer a snapshot, in addition to the network's latency. */
   readonly snapshotMs: number
@@ -26,15 +26,15 @@ export interface SimLimits {
   readonly pieceMs?: number
   readonly machine: MachineLimits
   /**
-   * Clients know when a session expires. Otherwise they assume production's time, and an earlier
-   * expiry looks to them like a clock that jumped.
+   * Whether clients know the shortened idle timeout of sessions. Otherwise they assume production's
+   * timeout, and an earlier expiry looks to them like a clock jump.
    */
   readonly isIdleKnown: boolean
   /** Number of clients that share a key, and so own the same sessions. */
   readonly clientsPerKey: number
   readonly kv: KvLimits
   readonly watch: WatchLimits
-  /** The other limits that differ from production. */
+  /** Overrides of production's limits for the driver and the two cores. */
   readonly driver: Partial<Limits>
   readonly raft: Partial<RaftOptions>
   readonly pbft: Partial<PbftOptions>
@@ -54,7 +54,7 @@ export const PRODUCTION_LIMITS: SimLimits = {
   pbft: {},
 }
 
-/** Pages of a simulated store: a few cells fill one, so a hundred versions make a deep tree. */
+/** Tiny pages for a simulated store, so that a hundred versions already make a deep B-tree. */
 export const SMALL_PAGES: Pick<KvLimits, 'pageBytes' | 'pageFileBytes'> = {
   pageBytes: 256,
   pageFileBytes: 2_048,
@@ -78,23 +78,22 @@ export function replicaLimits(swarm: SwarmOptions): ReplicaLimits {
 }
 
 const SMALL_SHARE = 0.25
-/** Size of most commands' results. */
+/** Typical size of a command's result. */
 const ANSWER_BYTES = 3
 
 /**
- * Share of the seeds in which a transfer takes so long that followers fall behind again meanwhile.
+ * Share of the seeds in which a snapshot transfer is so slow that the receiver falls behind again.
  */
 const SLOW_SNAPSHOT_SHARE = 0.5
 const SLOW_SNAPSHOT_TIMEOUTS = 3
 /** Share of the seeds in which a node writes its snapshots slowly: a piece in each tick. */
 const SLOW_WRITING_SHARE = 0.25
-/** Share of the Raft seeds in which two pending requests make a node batch further ones. */
+/** Share of the Raft seeds in which a node starts batching at only two pending requests. */
 const BUSY_SHARE = 0.4
 /**
- * Share of the PBFT seeds that lead to a NEW-VIEW with two certificates for one index
- * (PREPARED_BY_ONE). Of six replicas, four can continue without the primary and the disconnected
- * one, which four or five replicas could not. All are correct, and there are nearly always batches
- * in progress.
+ * Share of the PBFT seeds that provoke a NEW-VIEW with two prepared certificates for one index.
+ * They use six replicas, so that a quorum remains without the primary and one disconnected replica.
+ * All replicas are correct, and there are nearly always batches in progress.
  */
 const PREPARED_BY_ONE_SHARE = 0.15
 const MESSAGES_LOST = 0.01
@@ -102,13 +101,13 @@ const THINK_MS = 100
 const SIX_REPLICAS = {
   nodes: 6,
   latencyMs: 5,
-  // Checkpoints are far apart, since certificates below a stable one are dropped.
+  // Keep checkpoints far apart, since certificates below a stable checkpoint are dropped.
   keepEntries: 20,
   liars: new Map<string, BehaviourName>(),
   kinds: new Set<FaultKind>(['leader-left-behind', 'message-lost']),
 }
 
-/** Possible values of a reduced limit. */
+/** For each limit in T, the small values that a seed may draw for it. */
 type Small<T> = { readonly [limit in keyof T]?: readonly T[limit][] }
 
 const DRIVER: Small<Limits> = {
@@ -180,8 +179,8 @@ const MACHINE: Small<MachineLimits> = {
 }
 
 /**
- * Returns the same run with reduced limits, slow transfers in some seeds, and batches prepared by
- * one replica in others.
+ * Returns the options of the same run with reduced limits. Some seeds also get slow snapshot
+ * transfers, or PBFT batches that only one replica prepares.
  */
 export function withSmallLimits(
   swarm: SwarmOptions,
@@ -206,8 +205,8 @@ function drawLimits(seed: number, swarm: SwarmOptions): SimLimits {
   const { clients, inflightMax } = swarm.workload
   const r = streamOf(seed, STREAM.limits)
   const clientsPerKey = nextInt(r, 1, 3)
-  // As in production, a client may have half as many concurrent requests. Each needs a session, and
-  // a second one while it is replaced.
+  // As in production, a session keeps twice as many responses as a client has requests in flight.
+  // Each client needs one session, and a second while it replaces the first.
   const sessions: Small<MachineLimits> = {
     sessionAnswersMax: [2 * inflightMax],
     sessionAnswerBytesMax: [ANSWER_BYTES * inflightMax, 4 * ANSWER_BYTES * inflightMax],
@@ -215,8 +214,8 @@ function drawLimits(seed: number, swarm: SwarmOptions): SimLimits {
     ownerSessionsMax: [2 * clientsPerKey, 2 * clientsPerKey + 1],
   }
   const raft = some(r, RAFT)
-  // While a leader sends a snapshot it keeps the log after it, up to a limit in bytes. A small
-  // limit would be exceeded before the transfer ends.
+  // Make transfers slow only if `keepBytes` is not reduced. A leader keeps the log after a snapshot
+  // that it sends only up to that limit, which a slow transfer would exceed.
   const keepsLog = raft.keepBytes === undefined
   const isSlow = keepsLog && chance(r, SLOW_SNAPSHOT_SHARE)
   const writesSlowly = chance(streamOf(seed, STREAM.limits, 2), SLOW_WRITING_SHARE)

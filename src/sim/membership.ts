@@ -1,5 +1,5 @@
 /**
- * The members of a run at each moment, by id: the newest configuration that a node has known to be
+ * Tracks the cluster's current members: those of the newest configuration that any node has seen
  * committed.
  */
 import type { CoreStatus } from '../consensus/contract.js'
@@ -15,23 +15,23 @@ export class Membership {
     this.#members = new Set(initial)
   }
 
-  /** During a joint configuration these are the voters of its smaller half. */
+  /** The current voters. In a joint configuration, the smaller of its two voter sets. */
   get voters(): readonly NodeId[] {
     return this.#voters
   }
 
-  /** Whether it is a voter or a learner, or is being removed. */
+  /** Whether the node is a voter or a learner, or is being removed. */
   has(id: NodeId): boolean {
     return this.#members.has(id)
   }
 
-  /** PBFT: the operator has completed a change. */
+  /** Sets the members when the operator has completed a change of PBFT's replicas. */
   changeTo(replicas: readonly NodeId[]): void {
     this.#voters = replicas
     this.#members = new Set(replicas)
   }
 
-  /** Call this after each step, because a later configuration may hide the committed one. */
+  /** Call this after each step of a node, or a later configuration may hide a committed one. */
   stepped({ configuration, configuredAt = 0, commitIndex }: CoreStatus): void {
     if (configuredAt <= this.#since || configuredAt > commitIndex) return
     const { voters, votersOutgoing, members } = configuration

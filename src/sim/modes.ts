@@ -1,4 +1,4 @@
-/** The named ways to run the simulator. CI, planted bugs and tests all take theirs from this table. */
+/** The named ways to run the simulator. CI, mutants and tests select their runs from this table. */
 import { WALL_CLOCK_KINDS } from './faults.js'
 import type { Job } from './job.js'
 

@@ -20,10 +20,10 @@ import type { World } from './world.js'
 export interface Disturbance {
   slowMachineMs: number
   slowDiskMs: number
-  /** Raft: a node whose syncs take half an election timeout longer. */
+  /** Raft only: the node whose syncs take half an election timeout longer, if any. */
   slowDiskOf?: NodeId | undefined
   snapshotFails: number
-  /** Probability that a bit of a sent piece is flipped. */
+  /** Probability that a bit flips in a snapshot, or in a part of one, while it is sent. */
   snapshotFlips: number
 }
 
@@ -39,21 +39,21 @@ export interface NodeContext<M extends { readonly type: string }, R, O, C extend
   readonly protocolChecker: ProtocolChecker<C, M, R>
   /** The initial members. */
   readonly members: readonly Member[]
-  /** Whether an empty log starts with these members, instead of getting them from a leader. */
+  /** Whether an empty log is bootstrapped with `members`. If false, a leader sends them. */
   readonly formsLog: boolean
   readonly membership: Membership
   /** Identifies the node's data directory. */
   readonly uid: string
-  /** Peers may reject what it signs: it is Byzantine, or its key is not valid in its epoch. */
+  /** Whether peers may reject this node's signatures: it is Byzantine, or its key has changed. */
   readonly mayBeRejected: boolean
   /** The node's behaviour if it is Byzantine, otherwise null. */
   readonly byzantine: SimByzantine<M, R, C> | null
   /** Whether the node may refuse to start, because corruption can leave nothing to start from. */
   readonly mayRefuse: boolean
-  /** One of its own snapshots may be missing or replaced. */
+  /** Whether faults may delete or replace one of this node's snapshot files. */
   readonly mayLoseSnapshots: boolean
   isRunning(id: NodeId): boolean
-  /** The priorities of the running nodes that offer to lead. */
+  /** By node: the leader priority with which a running node offers to take over leadership. */
   readonly offers: Map<NodeId, number | null>
   send(from: NodeId, to: NodeId, bytes: Uint8Array): void
   sendSnapshot(
@@ -62,10 +62,10 @@ export interface NodeContext<M extends { readonly type: string }, R, O, C extend
     sent: SentSnapshot,
     done: (end: SnapshotDelivery) => void,
   ): void
-  /** Sends a request for a snapshot part, or its response, subject to the usual message faults. */
+  /** Sends a request for a part of a snapshot, subject to the usual message faults. */
   requestPart(by: NodeId, from: NodeId, bytes: Uint8Array): void
   sendPart(from: NodeId, to: NodeId, bytes: Uint8Array): void
-  /** Returns what a source sends instead of a part, or null for nothing. */
+  /** Returns the snapshot part that `source` really sends, perhaps corrupted, or null for none. */
   partToSend(source: NodeId, part: Uint8Array | null): { readonly part: Uint8Array | null } | null
   readonly disturbance: Disturbance
   readonly effort: Effort
@@ -73,13 +73,13 @@ export interface NodeContext<M extends { readonly type: string }, R, O, C extend
   struck(kind: FaultKind): void
   stepped(status: CoreStatus): void
   noted(event: string): void
-  /** The node's machine rejects the request, because the client has acknowledged its result. */
+  /** Reports that the state machine rejected a request as already acknowledged by its client. */
   refused(id: NodeId, request: RequestId): void
-  /** The node has executed the entry and notifies the clients. */
+  /** Reports that the node has executed the entry, so that clients get its results. */
   answered(id: NodeId, entry: Entry, answers: readonly Uint8Array[]): void
   /** The node's process has exited, so its operating system closes the connections. */
   closeConnections(id: NodeId): void
-  /** A restarted node connects to its peers. */
+  /** Connects a node that has just started to its peers. */
   announce(id: NodeId): void
   /** Exchanges handshakes with every peer that can be reached. */
   greet(by: NodeId, greeted: (greeting: Greeting) => void): void

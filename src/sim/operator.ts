@@ -13,12 +13,12 @@ import { STREAM, streamOf } from './streams.js'
 import { DAMAGES, type SwarmOptions } from './swarm.js'
 import { exponential, type World } from './world.js'
 
-/** Mean interval between checks (ms). */
+/** Mean interval at which the operator polls the cluster (ms). */
 const PAUSE_MS = 150
 const VOTERS_MAX = 5
 /**
- * If a disk may be damaged, the others must be a majority. Two Raft voters stop if one has the only
- * copy of an uncommitted entry and loses it (docs/internals/decisions/0004).
+ * With disk corruption, the intact voters must be a majority. Two Raft voters stop if one has the
+ * only copy of an uncommitted entry and loses it (docs/internals/decisions/0004).
  */
 const VOTERS_MIN_WITH_DAMAGE = 3
 /** Maximum number of nodes in a run, including removed ones. */
@@ -29,7 +29,7 @@ export class Operator<M extends { readonly type: string }, R, O, C extends Core<
   readonly #cluster: Cluster<M, R, O, C>
   readonly #random: RandomState
   readonly #votersMin: number
-  /** The newest configuration of a leader, and the end of its log at that time. */
+  /** The leader's newest configuration, and its last log index when that was first observed. */
   #seen: Pick<CoreStatus, 'configuration' | 'lastIndex'> | null = null
   /** True during the fault phase. Afterwards the operator only completes changes. */
   #begins = true
@@ -52,13 +52,13 @@ export class Operator<M extends { readonly type: string }, R, O, C extends Core<
     this.#begins = false
   }
 
-  /** Whether all changes are complete: all members are running, and no other nodes. */
+  /** Whether all changes are complete, and the running nodes are exactly the members. */
   get isSettled(): boolean {
     const configuration = this.#committed(this.#leader?.status)
     if (configuration === null) return false
     if (configuration.members.some(({ details }) => details?.promotes === true)) return false
     const living = this.#cluster.nodes.filter(({ refused }) => !refused)
-    // A deposed leader may not know of a change that its successor has begun.
+    // Require a single term: a deposed leader may not know of a change that its successor began.
     const term = this.#leader?.status?.term
     if (living.some(({ status }) => status?.term !== term)) return false
     const isMember = (id: NodeId) => configuration.members.some((one) => one.id === id)
@@ -108,9 +108,9 @@ export class Operator<M extends { readonly type: string }, R, O, C extends Core<
     for (const { id } of status.configuration.members)
       if (!this.#cluster.nodes.some((node) => node.id === id)) this.#cluster.add(id)
     for (const node of this.#cluster.nodes) {
-      // The leader may be deposed and not know a newer member.
+      // Require a recorded removal: a deposed leader may simply not know a newer member.
       if (node.refused || !hasRemoved(status, node.id)) continue
-      // Removed nodes may continue for a while because they do not know yet.
+      // Let a removed node that does not know of its removal keep running for a while.
       if (
         !this.#begins ||
         (node.status !== null && hasRemoved(node.status, node.id)) ||

@@ -34,8 +34,8 @@ import { DAMAGES, type SwarmOptions } from './swarm.js'
 const CLUSTER_ID = 'sim'
 const BATCH_REQUESTS_MIN = 16
 /**
- * A view change contains a certificate for each index of the window, and every start reads the
- * whole log.
+ * Caps the checkpoint interval to keep runs fast. A view change contains a certificate for each
+ * index of the window, and every restart reads the whole log.
  */
 const INTERVAL_MAX = 12
 const SNAPSHOT_INDICES_MAX = 100
@@ -46,18 +46,15 @@ const WAITING_REQUESTS_MAX = 128
  * longer timeout.
  */
 const LEADER_MS = 60_000
-/** Extension of the fault phase until enough operations have succeeded (ms). */
+/** How much the fault phase may be extended if too few operations have succeeded (ms). */
 const LONGER_MS = 5_000
-/**
- * Mostly the smallest cluster that tolerates one faulty replica, and sometimes the smallest for
- * two.
- */
+/** The cluster sizes to draw from: mostly the smallest for f = 1, sometimes that for f = 2. */
 const SIZES = [4, 4, 4, 4, 4, 4, 4, 4, 4, 4, 4, 4, 4, 5, 6, 7] as const
-/** Share of the seeds with faults that have Byzantine replicas. */
+/** Among the seeds with faults, the share that has Byzantine replicas. */
 const BYZANTINE_SHARE = 0.7
-/** Share of the seeds with under f Byzantine replicas in which others may lose synced data. */
+/** Share of the seeds in which disks may lose synced data, if under f replicas are Byzantine. */
 const FRAIL_SHARE = 0.5
-/** Drawn separately, so that they can be combined with any other behaviour. */
+/** These Byzantine faults are drawn separately, so that they combine with any other behaviour. */
 const APART: readonly FaultKind[] = [
   'byzantine-hollow-commits',
   'byzantine-twins',
@@ -67,8 +64,8 @@ const APART: readonly FaultKind[] = [
 const APART_SHARE = 0.15
 const DRAWN_KINDS = BYZANTINE_KINDS.filter((kind) => !APART.includes(kind))
 /**
- * With two of four replicas down there is no progress, and three round trips are easily
- * interrupted, so there is more time between strikes.
+ * Faults are this many times rarer than with Raft. With two of four replicas down there is no
+ * progress, and PBFT's three phases are easily interrupted.
  */
 const NEMESIS_FACTOR = 2
 /**
@@ -78,8 +75,8 @@ const NEMESIS_FACTOR = 2
 const BURST_FACTOR = 3
 const THINK_FACTOR = 2
 /**
- * Faults of state transfer only matter if other replicas repeatedly fall behind by more than a
- * window.
+ * The faults of a run that tests state transfer. They make replicas repeatedly fall behind by more
+ * than a window, without which wrong snapshot parts would not matter.
  */
 const LAGGING: readonly FaultKind[] = [
   'byzantine-wrong-parts',
@@ -88,9 +85,9 @@ const LAGGING: readonly FaultKind[] = [
   'process-killed',
 ]
 const SHORT_MEMORY = { keepEntries: 1, snapshotEntries: 5 }
-/** Long and frequent outages with enough requests meanwhile. */
+/** Long, frequent outages on a fast network, so that a replica misses many requests. */
 const LONG_ABSENCE = { outageMsMax: 3_000, latencyMs: 1, nemesisMsMean: 400 }
-/** View changes have several KiB, and every segment begins with one. */
+/** Log segments are larger than with Raft, as each begins with a view change of several KiB. */
 const SEGMENT_FACTOR = 4
 
 type PbftSim = SimProtocol<Message, WalRecord, Options, Pbft>
@@ -138,8 +135,8 @@ export const pbftSim: PbftSim = {
       pipelineIndices: Math.max(4, Math.min(16, swarm.inflightMessagesMax)),
       unpreparedIndices: swarm.inflightMessagesMax < 8 ? 1 : 4,
       lockstepClientsMin: swarm.awaitsClients === true ? 2 : DEFAULT_OPTIONS.lockstepClientsMin,
-      // An index takes three round trips and syncs, so single requests would be slower than the
-      // clients.
+      // Enforce a minimum batch size. An index takes three phases and syncs, so ordering requests
+      // one by one could not keep up with the clients.
       batchRequestsMax: Math.max(
         BATCH_REQUESTS_MIN,
         Math.min(DEFAULT_OPTIONS.batchRequestsMax, swarm.entryRequestsMax),
@@ -148,7 +145,7 @@ export const pbftSim: PbftSim = {
       requestTicks: 2 * swarm.electionTicks,
       viewChangeTicks: 2 * swarm.electionTicks,
       viewChangeTicksMax: 8 * swarm.electionTicks,
-      // Short enough to end within a run.
+      // Keep a primary's trial period and tenure short enough to end within a run.
       trialTicks: 4 * swarm.electionTicks,
       tenureTicks: 16 * swarm.electionTicks,
       statusTicks: statusTicksOf(swarm.heartbeatTicks),
@@ -164,12 +161,12 @@ export const pbftSim: PbftSim = {
   },
   leaderMs: LEADER_MS,
   longerMs: LONGER_MS,
-  // A replica that left a view alone cannot rejoin it until the next one. It executes committed
-  // requests, but does not vote.
+  // Only a quorum must know the primary. A replica that left a view alone executes committed
+  // requests, but cannot vote until the next view.
   quorumIsLed: true,
   snapshotHashing: {
     newHasher: () => new FakeHasher(),
-    // Small, so that a few KB are divided into many parts on several levels.
+    // Small chunks, so that a snapshot of a few KB has many parts and a deep hash tree.
     cutting: { chunkBytesMin: 128, chunkBytesMax: 1_024, bits: 8, fanOut: 4 },
   },
   fitted,
@@ -178,7 +175,8 @@ export const pbftSim: PbftSim = {
   sceptical: true,
   isMute: ({ state }) => state.mute,
   marks: PBFT_MARKS,
-  // ~ the answers => the responses
+  // Allows for a Status to each other replica, and the responses. A replica that left its view
+  // alone is also sent the NEW-VIEW again.
   idleMessagesMax: ({ nodes, heartbeatTicks }, ticks) =>
     8 * nodes * (nodes - 1) * (1 + ticks / statusTicksOf(heartbeatTicks)),
   entriesIn: batchesIn,
@@ -213,7 +211,7 @@ function admitted(message: Message, keys: EpochKeys): Message | null {
 
 function fitted(drawn: SwarmOptions, seed: number): SwarmOptions {
   const kinds = new Set(drawn.kinds)
-  // The primary is determined by the view.
+  // PBFT has no leadership transfer, because the view determines the primary.
   kinds.delete('leadership-transferred')
   const r = streamOf(seed, STREAM.fit)
   const nodes = pick(r, SIZES)
@@ -260,16 +258,16 @@ function isSigned(statement: Statement, keys: EpochKeys): boolean {
 }
 
 /**
- * MAC-authenticated commits may prove nothing to a lagging replica. A real host checks this before
- * it sends them.
+ * Whether the message may be sent. A real host sends a CommittedBatch only if all its commits have
+ * valid signatures, since commits that were accepted by their MACs prove nothing to others.
  */
 function isShowable(message: Message, keys: EpochKeys): boolean {
   return message.type !== 'CommittedBatch' || message.commits.every((one) => isSigned(one, keys))
 }
 
 /**
- * Whether a COMMIT has a valid MAC but an invalid signature. A host counts it by its MAC (decision
- * 14). The simulator never detects it.
+ * Whether a COMMIT has a valid MAC but an invalid signature. A real host accepts it by its MAC
+ * (docs/internals/decisions/0010), so the simulator delivers it too.
  */
 function isHollow(commit: Commit, keys: EpochKeys): boolean {
   const { sender, epoch, signature } = commit

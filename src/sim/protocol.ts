@@ -1,4 +1,4 @@
-/** What the simulator needs to know about a protocol besides the contract: options and checks. */
+/** The interface through which the simulator configures and checks a consensus protocol. */
 
 import type { Core, CoreStatus, Protocol } from '../consensus/contract.js'
 import type { BehaviourName } from '../consensus/fault-injection/byzantine/index.js'
@@ -22,7 +22,7 @@ export interface ChangingKeys<M extends { readonly type: string }, R, O, C exten
   beganAt?(core: C): Index | undefined
 }
 
-/** Absent in protocols that were written for an earlier release. */
+/** Methods for detecting lost data. Protocols written for an earlier release may lack them. */
 type OfLostData<R> = Pick<
   Protocol<never, R, never>,
   'hasLostEnd' | 'hasLostBeginning' | 'withoutSnapshots'
@@ -42,27 +42,27 @@ export interface SimProtocol<
     }
   } & Partial<OfLostData<R>>
   options(swarm: SwarmOptions): O
-  /** Present if members change by signed commands. Otherwise a leader adds and removes them. */
+  /** Creates the run's keys, if members change by signed commands and not through a leader. */
   newKeys?(replicas: readonly NodeId[]): ChangingKeys<M, R, O, C>
   /** True if the agreed time follows the replicas' wall clocks instead of the leader's clock. */
   readonly wallClock: boolean
-  /** How much longer the fault phase may last if too little has happened in it. */
+  /** How much the fault phase may be extended if too few operations have succeeded (ms). */
   readonly longerMs?: number
   /**
    * Maximum time without a leader in a healthy quorum (ms). Default: the time of several elections.
    */
   readonly leaderMs?: number
-  /** The protocol only promises that a quorum knows the leader, not all nodes. */
+  /** Whether the protocol only guarantees that a quorum knows the leader, not all nodes. */
   readonly quorumIsLed?: boolean
-  /** Hash for snapshots. Without it they are not fetched in parts. */
+  /** How snapshots are split and hashed. Absent: snapshots are not fetched in parts. */
   readonly snapshotHashing?: Hashing
-  /** Adapts the drawn options, which suit Raft, to this protocol. */
+  /** Adapts the options that a seed drew, which suit Raft, to this protocol. */
   fitted?(drawn: SwarmOptions, seed: number): SwarmOptions
-  /** Creates a Byzantine replica. Absent: all are correct. */
+  /** Creates a Byzantine replica. Absent: the protocol does not tolerate any. */
   newByzantine?(kind: BehaviourName, about: ByzantineSetup): SimByzantine<M, R, C>
   /** Number of faulty nodes that the protocol tolerates. */
   liarsMax?(n: number): number
-  /** Whether the core does not vote, because it may have forgotten its promises. */
+  /** Whether the core has stopped voting, because its disk may have lost earlier votes. */
   isMute?(core: C): boolean
   /** Whether clients compare the replies of several replicas instead of trusting one. */
   readonly sceptical?: boolean
@@ -72,11 +72,11 @@ export interface SimProtocol<
    * Maximum number of messages that an idle cluster sends in this many ticks. Absent: unlimited.
    */
   idleMessagesMax?(swarm: SwarmOptions, ticks: number): number
-  /** Number of entries that a node which is behind gets in one round trip. Absent: many. */
+  /** Number of entries that a lagging node receives per round trip. Absent: many. */
   entriesUnderWay?(swarm: SwarmOptions): number
   /** Returns the indices of the log entries in a message. */
   entriesIn?(message: M): readonly Index[]
-  /** Number of nodes that can continue without the rest. */
+  /** The size of a quorum among `n` nodes. */
   quorum(n: number): number
   newChecker(): ProtocolChecker<C, M, R>
   /** Observes Byzantine replicas without checking them. */

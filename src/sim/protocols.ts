@@ -8,16 +8,14 @@ import { runSeed } from './run/run.js'
 import { type Attempt, attempt } from './shrink/attempt.js'
 import type { Recipe } from './shrink/recipe.js'
 
-/**
- * Three round trips per command and many signatures make a simulated second slower than with Raft.
- */
+/** Shorter than with Raft: PBFT's three phases and signatures take longer to simulate. */
 const PBFT_FAULTY_MS = 10_000
 
-/** A protocol in the simulator, without its types. */
+/** One of the simulator's protocols, with its message and state types hidden. */
 export interface Simulated {
   /** Default duration of faults (ms of simulated time). */
   readonly forMs: number
-  /** The situations that a long run must reach. */
+  /** Descriptions, by name, of the situations that a long run of many seeds must cover. */
   readonly marks: { readonly [mark: string]: string }
   /** Runs one seed, as `quorate sim --seed` does. */
   runSeed(options: RunOptions): SeedReport

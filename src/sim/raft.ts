@@ -16,8 +16,9 @@ import type { SimProtocol } from './protocol.js'
 import type { SwarmOptions } from './swarm.js'
 
 /**
- * Uncommitted requests allowed per in-flight entry. A pipeline of one entry per round trip needs
- * about ten seconds for them. With more, even a healthy cluster would not respond within a minute.
+ * Uncommitted requests allowed per in-flight entry. A pipeline of one entry per round trip commits
+ * this many in about ten seconds. With more, even a healthy cluster would not respond within a
+ * minute.
  */
 const UNCOMMITTED_OF_ONE = 256
 
@@ -53,7 +54,7 @@ export const raftSim: SimProtocol<Message, WalRecord, Options, Raft> = {
   }),
   wallClock: false,
   marks: RAFT_MARKS,
-  // ~ its answer => its response
+  // Allows for a heartbeat to each follower and its response, doubled because clocks differ.
   idleMessagesMax: ({ nodes, heartbeatTicks }, ticks) =>
     2 * 2 * (nodes - 1) * (1 + ticks / heartbeatTicks),
   entriesIn: (message) =>

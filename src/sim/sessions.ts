@@ -1,4 +1,4 @@
-/** ~ answers => responses */
+/** Decodes the session machine's responses for simulated clients. */
 
 import { assert } from '../base/assert.js'
 import { EMPTY } from '../base/bytes.js'
@@ -44,7 +44,7 @@ export function isExpired(answer: Uint8Array | undefined): boolean {
   return answer?.length === 1 && answer[0] === ANSWER_TAG.SessionExpired
 }
 
-/** Returns the machine's result of a command. */
+/** Unwraps a successful session response, and returns the state machine's result. */
 export function contentOf(bytes: Uint8Array): Uint8Array {
   const answer = decodeAnswer(bytes)
   assert(answer?.type === 'Ok', 'an answer that the session machine did not give')

@@ -4,7 +4,7 @@
  */
 import { nextUint32, type RandomState, seededRandom } from '../base/random.js'
 
-/** The generators' ids. Changing a number changes the history of every seed. */
+/** The id of each random generator. Changing an id changes the history of every seed. */
 export const STREAM = {
   strikeTimes: 1,
   strike: 2,
@@ -27,7 +27,7 @@ export const STREAM = {
 
 export type Stream = (typeof STREAM)[keyof typeof STREAM]
 
-/** `part` distinguishes generators of the same purpose, such as those of each link. */
+/** Creates a seed's generator for one purpose. `part` separates instances, such as links. */
 export function streamOf(seed: number, stream: Stream, part = 0): RandomState {
   const state = seededRandom(seed)
   state.a ^= Math.imul(stream, 0x9e3779b1)
@@ -37,8 +37,8 @@ export function streamOf(seed: number, stream: Stream, part = 0): RandomState {
 }
 
 /**
- * Derives the `part`-th number from a drawn one, so that many decisions about a message need only
- * one draw.
+ * Derives the `part`-th pseudo-random number from `draw`, so that many decisions about a message
+ * consume only one draw.
  */
 export function derived(draw: number, part: number): number {
   let h = (draw + Math.imul(part, 0x9e3779b9)) | 0
@@ -47,7 +47,7 @@ export function derived(draw: number, part: number): number {
   return (h ^ (h >>> 16)) >>> 0
 }
 
-/** Derives a number from a name. */
+/** Hashes a name to a number, for use as the `part` of `streamOf`. */
 export function partOf(name: string): number {
   let h = 0x811c9dc5
   for (let i = 0; i < name.length; i++) h = Math.imul(h ^ name.charCodeAt(i), 0x01000193)

@@ -24,7 +24,7 @@ export interface SwarmOptions {
   readonly kinds: ReadonlySet<FaultKind>
   /** The Byzantine replicas and their behaviour. Null: up to f, drawn from the enabled kinds. */
   readonly liars: ReadonlyMap<NodeId, BehaviourName> | null
-  /** Nodes that send wrong parts of snapshots. Never drawn, only set explicitly. */
+  /** Nodes that send wrong parts of snapshots. Seeds never draw any: only a caller sets this. */
   readonly lyingSources: ReadonlySet<NodeId>
   readonly nodes: number
   readonly tickMs: number
@@ -47,9 +47,9 @@ export interface SwarmOptions {
   readonly entryRequestsMax: number
   readonly appendEntriesMax: number
   readonly inflightMessagesMax: number
-  /** Whether nodes forward clients' requests to the leader instead of naming it. */
+  /** Whether nodes forward clients' requests to the leader, instead of redirecting the client. */
   readonly forwards: boolean
-  /** Time without requests after which a session expires (agreed ms). */
+  /** Idle time after which a session expires, in ms of the cluster's replicated clock. */
   readonly sessionIdleMs: number
   /** Reduced limits. Absent: those of production. */
   readonly limits?: SimLimits
@@ -57,25 +57,25 @@ export interface SwarmOptions {
   readonly operationsMin: number
   /** Whether members are added and removed during the faults. With PBFT they also get new keys. */
   readonly memberChanges?: boolean
-  /** Whether a PBFT primary waits for the clients of a batch even if they are only two. */
+  /** Whether a PBFT primary delays a batch for the previous batch's clients, even for just two. */
   readonly awaitsClients?: boolean
-  /** Whether a disk may also lose just the end of the log instead of everything. */
+  /** Whether a wiped disk may lose only the tail of its log, instead of everything. */
   readonly losesLogEnds?: boolean
-  /** Whether snapshot files rot on all nodes after the other faults (run/rotting.ts). */
+  /** Whether snapshot files are corrupted on all nodes after the other faults (run/rotting.ts). */
   readonly rotsAtEnd?: boolean
-  /** Raft only: the priority of each node, by position. Default: 0. */
+  /** Raft only: each node's priority for becoming the leader, by position. Default: 0. */
   readonly leaderPriorities?: readonly number[]
-  /** Raft: whether a transfer of leadership also makes the successor's disk slow, until the next. */
+  /** Raft only: whether a leadership transfer slows the new leader's disk, until the next one. */
   readonly slowsLeaders?: boolean
-  /** Numbers of strikes that are drawn but not executed. For shrinking. */
+  /** The numbers of the faults that are drawn but not injected. Used to shrink a failing run. */
   readonly mutedStrikes: ReadonlySet<number>
-  /** Periods in which messages have no faults. For shrinking. */
+  /** Periods in which messages have no faults. Used to shrink a failing run. */
   readonly mutedLinkWindows: readonly LinkWindow[]
-  /** Selects single events. For shrinking. */
+  /** The faults, message faults and operations that are executed. Used to shrink a failing run. */
   readonly kept: Kept
 }
 
-/** The other kinds concern only PBFT. */
+/** The fault kinds that any seed may draw. Byzantine and time faults concern only PBFT. */
 const DRAWN_KINDS = FAULT_KINDS.filter(
   (kind) => behaviourOf(kind) === null && !TIME_KINDS.includes(kind),
 )
@@ -92,7 +92,7 @@ export const DAMAGES: ReadonlySet<FaultKind> = new Set<FaultKind>([
   'misdirected-write',
   'snapshot-rot',
 ])
-/** Smaller clusters have no redundant copy to lose. */
+/** Smaller clusters get no disk corruption, because they have no redundant copy. */
 const NODES_MIN_FOR_DAMAGE = 3
 const OUTAGES: readonly FaultKind[] = [
   'process-killed',
@@ -149,7 +149,7 @@ export function drawSwarm(seed: number): SwarmOptions {
   }
   return {
     ...drawn,
-    // Both rely on a last good copy.
+    // Membership changes and lost log tails both require that a good copy of the data remains.
     memberChanges: chance(r, MEMBER_CHANGES_SHARE) && !hopeless,
     losesLogEnds: chance(r, LOST_LOG_ENDS_SHARE) && !hopeless,
     awaitsClients: chance(r, 1 / 3),
@@ -160,7 +160,7 @@ export function drawSwarm(seed: number): SwarmOptions {
   }
 }
 
-/** Returns the same seed with changing members. Then a last good copy always remains. */
+/** Returns the options with membership changes on. Corruption then always spares a good copy. */
 export function withMemberChanges(swarm: SwarmOptions): SwarmOptions {
   return { ...swarm, memberChanges: true, hopeless: false }
 }
@@ -170,7 +170,7 @@ function mayDraw(kind: FaultKind, nodes: number, hopeless: boolean): boolean {
   return hopeless || nodes >= NODES_MIN_FOR_DAMAGE
 }
 
-/** Sets the strength of each kind that is not in `kinds` to zero. */
+/** Returns the options with a probability of zero for each fault that `swarm.kinds` lacks. */
 export function masked(swarm: SwarmOptions): SwarmOptions {
   const { kinds, link, workload } = swarm
   const rate = (kind: FaultKind, drawn: number) => (kinds.has(kind) ? drawn : 0)

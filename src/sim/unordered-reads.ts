@@ -18,7 +18,10 @@ interface ReadNode {
   readUnordered(request: Request, reply: (read: UnorderedAnswer | null) => void): void
 }
 
-/** `accomplices` are the nodes whose response a Byzantine node copies. Empty for a correct node. */
+/**
+ * Sends an unordered read to a node. A Byzantine node responds from the state of the most outdated
+ * of `accomplices`. For a correct node the list is empty.
+ */
 export function readAt(
   node: ReadNode,
   { request, accomplices }: { request: Request; accomplices: readonly ReadNode[] },

@@ -32,12 +32,12 @@ export interface WorkloadOptions {
   readonly attemptTimeoutMs: number
   readonly paddingBytesMax: number
   readonly clientLatencyMs: number
-  /** Probabilities per request and reply. */
+  /** Probabilities that a request, or a reply, is lost. */
   readonly requestLost: number
   readonly replyLost: number
-  /** Probability that a request reaches another node. */
+  /** Probability that a request reaches a different node than the client intended. */
   readonly requestStrayed: number
-  /** Probabilities that a request or response arrives very late, or again that much later. */
+  /** Probabilities that a request or reply arrives very late, or again after a long delay. */
   readonly requestLate: number
   readonly requestTwice: number
   readonly replyLate: number
@@ -52,17 +52,17 @@ const BUSY_MS_MAX = 2_500
 const CALM_MS_MAX = 4_000
 /** Think time multiplier in quiet periods. */
 const CALM_FACTOR = 8
-/** Think time multiplier when only the number of responses matters. */
+/** Think time multiplier while the run only waits for enough operations to succeed. */
 const HURRIED_FACTOR = 1 / 4
-/** Share of the seeds with an upgrade. */
+/** Share of the seeds in which a client enables all features at a random time. */
 const UPGRADED_SHARE = 0.125
 const EARLY_SHARE = 0.75
-/** Latest start of the upgrade's last step, and how long its client waits for it (ms). */
+/** The latest time at which a client enables all features, and that request's timeout (ms). */
 const UPGRADE_MS_MAX = 10_000
 /** Maximum number of pending operations per client. */
 const UNANSWERED_MAX = 12
 
-/** An operation of the load, or one that only the workload starts. */
+/** A started client operation: one that the load drew, or the request that enables features. */
 type Operated = Omit<Asked, 'type'> & { readonly type: Operation['kind'] }
 
 interface Chance {
@@ -89,7 +89,7 @@ export class Workload {
   readonly #clientApi: ClientApi
   readonly #nodes: readonly NodeId[]
   readonly #session: SimSessionCodec
-  /** The clients accept what f+1 replicas agree on. */
+  /** Whether clients wait for f+1 matching replies (PBFT), instead of trusting one node. */
   readonly #sceptical: boolean
   readonly #clientsPerKey: number
   readonly #clients: ClientState[] = []
@@ -156,7 +156,7 @@ export class Workload {
     this.#world.after(ms, () => this.#wave())
   }
 
-  /** In some seeds an upgrade is finished during the run. */
+  /** In some seeds, schedules the request that enables all features, which ends an upgrade. */
   #upgrade(): void {
     const r = streamOf(this.#world.seed, STREAM.upgrade)
     const [client] = this.#clients
@@ -183,7 +183,7 @@ export class Workload {
     this.#issuing = false
   }
 
-  /** Each other client starts one more operation and waits this long. Returns them by client. */
+  /** Starts one write with timeout `ms` on each client not in `except`. Returns them by client. */
   askOnce(ms: number, except: ReadonlySet<number>): ReadonlyMap<number, Asked['recorded']> {
     const asked = new Map<number, Asked['recorded']>()
     for (const client of this.#clients)
@@ -192,7 +192,7 @@ export class Workload {
     return asked
   }
 
-  /** Lets the clients write in turn. */
+  /** Starts a write with timeout `ms` on the next client, in round-robin order. */
   write(ms: number): void {
     const client = this.#clients[this.#writes++ % this.#clients.length]
     if (client !== undefined) this.#ask(client, this.load.last(client.number), ms)
@@ -294,13 +294,13 @@ export class Workload {
     this.#carry(arrived, this.#replyFaults)
   }
 
-  /** A load balancer or an outdated address may lead to another node. */
+  /** Returns the node that a request reaches. A load balancer or stale address may misroute it. */
   #reached(meant: NodeId): NodeId {
     if (!this.#strikes('request-strayed', this.#options.requestStrayed)) return meant
     return this.#nodes[this.#world.int(0, this.#nodes.length - 1)] ?? meant
   }
 
-  /** Calls `arrive` after the latency, or much later. Returns true if it arrives again. */
+  /** Calls `arrive` after the latency, or much later. Returns true if it will be called twice. */
   #carry(arrive: () => void, { late, twice }: DeliveryFaults): boolean {
     const lateMs = this.#strikes(late.kind, late.p) ? this.#lateMs() : 0
     this.#world.after(this.#latency() + lateMs, arrive)

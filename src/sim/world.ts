@@ -15,7 +15,7 @@ interface WorldEvent {
 export class World {
   readonly seed: number
   readonly random: RandomState
-  /** ms since the beginning, with a resolution of 1/1024. */
+  /** Simulated time since the start of the run, in ms with a resolution of 1/1024. */
   #now = 0
   #order = 0
   /** A binary heap with the earliest event first. */
@@ -26,7 +26,7 @@ export class World {
   /** Receives a description of each event, for a human-readable replay of a seed. */
   readonly #write: ((line: string) => void) | null
 
-  /** Also describes the inputs and effects of the cores. */
+  /** Whether the trace also includes every input and effect of the cores. */
   readonly tracing: boolean
 
   constructor(
@@ -53,7 +53,7 @@ export class World {
     return this.#events
   }
 
-  /** Hash of all facts that `mark` has added. */
+  /** Hash of the run so far: of all events that were passed to `mark`. */
   get hash(): number {
     return this.#hash >>> 0
   }
@@ -63,7 +63,7 @@ export class World {
     this.#push({ at: this.#now + Math.round(ms * 1_024) / 1_024, order: this.#order++, run })
   }
 
-  /** Runs a check at the end of the current event, before others of the same time. */
+  /** Runs a check at the end of the current event, before other events with the same time. */
   atEndOfEvent(check: () => void): void {
     this.#atEnd.push(check)
   }
@@ -87,12 +87,12 @@ export class World {
     return nextInt(this.random, min, max)
   }
 
-  /** Exponentially distributed with this mean, in ms, and at most eight times the mean. */
+  /** Draws an exponentially distributed delay (ms), capped at eight times the mean. */
   exponential(meanMs: number): number {
     return exponential(this.random, meanMs)
   }
 
-  /** Adds a fact to the hash of the run. */
+  /** Mixes an event and the current time into the run's hash. */
   mark(kind: number, a: number, b: number, bytes?: Uint8Array): void {
     let h = this.#hash
     h = Math.imul(h ^ kind, 0x01000193)
@@ -103,7 +103,7 @@ export class World {
     this.#hash = h
   }
 
-  /** `line` is only called if the run is traced. */
+  /** Writes a line to the trace. `line` is called only if the run is traced. */
   tell(line: () => string): void {
     this.#write?.(`${this.#now.toFixed(3).padStart(11)} ${line()}`)
   }
@@ -144,12 +144,12 @@ export class World {
   }
 }
 
-/** Exponentially distributed with this mean, in ms, and at most eight times the mean. */
+/** Draws an exponentially distributed delay (ms), capped at eight times the mean. */
 export function exponential(random: RandomState, meanMs: number): number {
   return spread(nextUint32(random), meanMs)
 }
 
-/** Like `exponential`, but from a given uniform 32-bit number. */
+/** Maps a uniform 32-bit number to an exponential delay (ms), capped at eight times the mean. */
 export function spread(draw: number, meanMs: number): number {
   const u = ((draw >>> 16) + 1) / 0x1_0000
   return Math.min(-Math.log(u) * meanMs, 8 * meanMs)

@@ -32,7 +32,7 @@ export class Adversary {
   readonly #onSent: () => void
   readonly #mutator: Mutator
   readonly #corpus = new Map<Message['type'], Message[]>()
-  /** The share of outgoing messages that are mutated. With few, it stays the primary longer. */
+  /** The share of sent messages that are mutated. With few, the adversary stays primary longer. */
   readonly #mutatedShare: number
   #controlled: { readonly member: Member; readonly forger: Forger; readonly send: Send } | null =
     null
@@ -108,7 +108,7 @@ export class Adversary {
     for (const to of targets) send(to, bytes)
   }
 
-  /** Returns the decoded message. */
+  /** Adds a message to the corpus and returns it decoded, or returns null if it is malformed. */
   #record(bytes: Uint8Array): Message | null {
     const message = decode(bytes)
     if (message !== null) this.#keep(message)
@@ -150,7 +150,7 @@ export class Adversary {
   }
 }
 
-/** Replaces how each process of the member sends its consensus messages. */
+/** Wraps the function through which each process of the member sends its consensus messages. */
 function intercept(member: Member, around: (send: Send) => Send): void {
   member.onNode = ({ communicator }) => {
     communicator.send = around(communicator.send.bind(communicator))

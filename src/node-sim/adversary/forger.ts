@@ -55,7 +55,7 @@ export class Forger {
     return { ...request, auth: makeAuth(signer.publicKey, signature) }
   }
 
-  /** Signs from the inside out, since a signature or a digest covers those that are nested in it. */
+  /** Signs a message from the inside out, since a signature or digest covers the nested ones. */
   #signed(value: unknown): unknown {
     if (Array.isArray(value)) return value.map((item) => this.#signed(item))
     if (!isRecord(value)) return value

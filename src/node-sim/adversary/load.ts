@@ -23,11 +23,14 @@ import { ReplicaOperator } from '../replica-operator.js'
 import { Adversary } from './adversary.js'
 import { Parties } from './parties.js'
 
-/** The keys that the adversary's client may write, in the runs in which it is a user. */
+/** The key prefix that the adversary's client may write, in runs that grant it permissions. */
 const OWN_PREFIX = '/adversary/'
 /** Progress requires several consecutive writes, as one may succeed between two view changes. */
 const WRITES_IN_A_ROW = 3
-/** Final bursts, sent when the corpus is largest and no restart can hide their effect. */
+/**
+ * The number of final message bursts, sent when the corpus is largest and no restart can hide their
+ * effect.
+ */
 const LAST_BURSTS = 80
 const RECORDER_BYTES = 256 * 1024
 
@@ -44,7 +47,7 @@ export class AdversaryLoad {
     const { members, world } = cluster
     const count = () => void struck.set(ADVERSARY, (struck.get(ADVERSARY) ?? 0) + 1)
     this.#cluster = cluster
-    // The first two are the primaries of most runs.
+    // Prefer the first two replicas, which are the primaries in most runs.
     this.#faulty = cluster.one(...members, ...members.slice(0, 2))
     this.#correct = members.filter((one) => one !== this.#faulty)
     this.#parties = new Parties(cluster, this.#correct)
@@ -115,7 +118,7 @@ export class AdversaryLoad {
     this.#checkPermissions()
   }
 
-  /** A new epoch voids a pending change, so the parties make one change at a time. */
+  /** Makes signed administrative changes one at a time, as a new epoch voids a pending change. */
   async #govern(client: Client): Promise<void> {
     const cluster = this.#cluster
     if (cluster.world.chance(0.2)) {
@@ -136,7 +139,7 @@ export class AdversaryLoad {
       }
   }
 
-  /** The attack continues after the other faults have ended, as long as the faulty node runs. */
+  /** Sends mutated messages for as long as the faulty node runs, even after other faults end. */
   async #attack(): Promise<void> {
     const cluster = this.#cluster
     const pauseMs = cluster.one(60, 200)
@@ -158,7 +161,10 @@ export class AdversaryLoad {
     })
   }
 
-  /** A request that can never be executed ends one view after the other, even if writes succeed. */
+  /**
+   * Waits until view changes stop. A request that can never be executed would cause them forever,
+   * even if writes succeed.
+   */
   async #requireStableView(): Promise<void> {
     const cluster = this.#cluster
     const views = () => this.#correct.map(({ node }) => node?.replica.term).join()
@@ -188,7 +194,7 @@ export class AdversaryLoad {
     while (await cluster.pause(500)) await attempt(cluster.one(...calls))
   }
 
-  /** A fault may interrupt this, which only leaves the adversary with fewer permissions. */
+  /** Grants the adversary's client its key prefix. It is harmless if a fault interrupts this. */
   async #grantOwnPrefix(): Promise<void> {
     const root = this.#etcd('operator')
     const [key, rangeEnd] = [utf8Encode(OWN_PREFIX), utf8Encode(`${OWN_PREFIX}~`)]
@@ -202,13 +208,13 @@ export class AdversaryLoad {
     })
   }
 
-  /** Begins an epoch. The adversary gets the new key, and keeps the messages of the old epoch. */
+  /** Replaces the faulty replica's key. The adversary gets it, and keeps its old messages. */
   async #replaceKey(client: Client): Promise<void> {
     const cluster = this.#cluster
     const numbers = cluster.members.map((_, at) => at + 1)
     const n = cluster.members.indexOf(this.#faulty) + 1
     const operator = new ReplicaOperator(cluster)
-    // The clients stop when the faults end, even if all replicas were down until then.
+    // Also stop waiting when the faults end: the clients stop then, even if nothing succeeded.
     await cluster.until(
       'a request succeeds',
       () => cluster.isOver || cluster.history.operations.ok > 0,
@@ -223,7 +229,7 @@ export class AdversaryLoad {
     cluster.mark('member-replaced')
   }
 
-  /** An etcd client trusts its endpoint, so it connects only to correct replicas. */
+  /** Returns an etcd client. It trusts its endpoint, so it connects only to correct replicas. */
   #etcd(machine: string): EtcdClient {
     const endpoints = this.#correct.map(({ endpoint }) => endpoint)
     return new EtcdClient({ endpoints, dial: this.#cluster.dialFrom(machine) })

@@ -7,7 +7,7 @@ import { chance, nextInt, pick, type RandomState, shuffled } from '../../base/ra
 
 /** The number of values that are kept for each field name and shape. The oldest is evicted. */
 const SAMPLES_MAX = 16
-/** The largest padding exceeds the size limit of a request. */
+/** Lengths by which a byte field is padded. The largest exceeds the size limit of a request. */
 const PADDING_BYTES = [1, 16, 8 * 1024, 3 * 1024 * 1024]
 /** Each run draws a weight for each field name, so that it tests a few fields in depth. */
 const FIELD_WEIGHTS = [1, 1, 1, 8]
@@ -15,7 +15,7 @@ const FIELD_WEIGHTS = [1, 1, 1, 8]
 export class Mutator {
   readonly #random: RandomState
   readonly #weights = new Map<string, number>()
-  /** By field name, and then by shape, so that common values do not displace rare ones. */
+  /** Observed values by field name and shape, so that common ones do not displace rare ones. */
   readonly #samples = new Map<string, Map<string, unknown[]>>()
   readonly #observed = new WeakSet<object>()
 
@@ -36,7 +36,7 @@ export class Mutator {
     for (const [name, part] of Object.entries(value)) this.observe(part, name)
   }
 
-  /** False for an object that `mutate` has changed, at any depth. */
+  /** Whether the object was observed as it is, and not changed by `mutate` at any depth. */
   isOriginal(value: object): boolean {
     return this.#observed.has(value)
   }

@@ -20,7 +20,7 @@ import type { Cluster } from '../cluster.js'
 import type { Member } from '../member.js'
 
 const ROLE_PREFIX = 'change-'
-/** Gives every key all permissions, and succeeds in any state. */
+/** The command that forgeries carry. It disables authentication, and succeeds in any state. */
 const FORBIDDEN = [encodeCommand(CommandTag.AUTH_DISABLE, EMPTY)]
 
 export class Parties {
@@ -29,7 +29,7 @@ export class Parties {
   readonly #cluster: Cluster
   readonly #signers: readonly Member[]
   readonly #correct: readonly Member[]
-  /** Oldest first. */
+  /** The genuine changes that were signed so far, oldest first. */
   readonly #signed: AdminChange[] = []
   #appliedCount = 0
 
@@ -39,7 +39,10 @@ export class Parties {
     this.#signers = correct.slice(0, quorum(cluster.members.length))
   }
 
-  /** Each change replaces the previous one's role, so a lost or repeated change is detectable. */
+  /**
+   * Signs and submits a change. It replaces the previous change's role, so a lost or repeated
+   * change is detectable.
+   */
   async applyChange(client: Client): Promise<void> {
     const cluster = this.#cluster
     const number = this.#appliedCount + 1
@@ -60,7 +63,7 @@ export class Parties {
     cluster.mark('signed-change-applied')
   }
 
-  /** Returns a genuine change, or a forbidden one that passes all checks but one. */
+  /** Returns a replayed change, or a forged one that passes all checks but one. */
   forgery(faulty: Member): Uint8Array {
     const cluster = this.#cluster
     const signers = this.#signers
@@ -68,7 +71,7 @@ export class Parties {
     const own = present(this.#sign(wanted, [faulty]).signatures[0])
     const genuine = this.#signed.length > 0 ? cluster.one(...this.#signed) : null
     const forgeries: (() => AdminChange)[] = [
-      // Always the same signers, or the adversary could collect a quorum from several forgeries.
+      // One signature short of a quorum. The signers never vary, or forgeries could be combined.
       () => this.#sign(wanted, [faulty, ...signers.slice(2)]),
       () => ({ ...wanted, signatures: signers.map(() => own) }),
       () => ({

@@ -31,7 +31,7 @@ export class Archiving {
   readonly #leases: string[] = []
   #revision = 1
 
-  /** Call this before the members start. */
+  /** Configures the members' archive, so create it before they start. */
   constructor(cluster: Cluster, struck: Map<string, number>) {
     this.#cluster = cluster
     this.#struck = struck
@@ -130,7 +130,7 @@ export class Archiving {
   /** Deletes all objects while no client writes, and expects the leader to refill the archive. */
   async #empty(): Promise<void> {
     const cluster = this.#cluster
-    // The leader inspects twice per retention period, so only a short one is quick enough.
+    // The leader checks the bucket twice per retention period, so skip runs with a long period.
     if (this.#keepMs > 6_000) return
     this.#bucket.objects.clear()
     const isBack = async () => {

@@ -7,7 +7,7 @@ import { check, Violation } from '../../sim/checkers/violation.js'
 import { frozen, type SimBucket } from './bucket.js'
 import { restoreIn, writesIn } from './instance.js'
 
-/** A lineage that `snapshot list` shows, and the writes in its newest state. */
+/** A history in the archive, as `snapshot list` shows it, and the writes in its newest state. */
 export interface ListedLineage extends Lineage {
   readonly writes: readonly number[]
 }

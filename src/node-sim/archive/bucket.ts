@@ -30,9 +30,9 @@ export class SimBucket {
   isFull = false
   /** Extra latency in each direction. */
   latencyMs = 0
-  /** Called after a request is executed, before its response is sent. */
+  /** Called after the bucket has executed a request, before it sends the response. */
   onRequest: (process: SimProcess) => void = () => {}
-  /** Pages are small, so that the bucket often changes during a listing. */
+  /** Keys per page of a listing. Few, so that the bucket often changes during a listing. */
   pageKeys = 4
   readonly #runtime: Runtime
 
@@ -75,7 +75,7 @@ export class SimBucket {
   }
 }
 
-/** Returns a copy of these objects that responds immediately. */
+/** Returns a bucket with a copy of these objects, which responds immediately and never fails. */
 export function frozen(objects: ReadonlyMap<string, Uint8Array>): ObjectStore {
   return new BucketClient(
     new Map(objects),

@@ -155,7 +155,7 @@ export function newJournal(): Journal {
   return new Journal({ name: 'journal', version: 1 }, { advanced() {}, applied() {} })
 }
 
-/** Returns null if the archive is empty. Throws NodeError. */
+/** Rebuilds a state from the archive, or returns null if it is empty. Throws NodeError. */
 export async function restoreIn(
   objects: ObjectStore,
   from: Partial<Restore>,

@@ -36,7 +36,10 @@ export const AUTO_JOIN_FAULTS = [
 ] as const
 type Kind = (typeof AUTO_JOIN_FAULTS)[number]
 
-/** Long enough for connections to time out, and for a replacement after that. */
+/**
+ * Maximum lifetime of a duplicate node or a partition. It suffices for connections to time out and
+ * for the member to be replaced.
+ */
 const DOUBLED_MS_MAX = 14_000
 /** The maximum wait for a fault's trigger condition. The bootstrap takes the longest. */
 const WAIT_MS_MAX = 12_000
@@ -152,7 +155,7 @@ export class AutoJoin {
     }
   }
 
-  /** Runs `init` again by mistake, perhaps with most disks lost. One member keeps its directory. */
+  /** Reruns `quorate init`, perhaps with most disks lost. It must not form a new cluster. */
   async #repeatInit(at: Member): Promise<void> {
     const fleet = this.#fleet
     fleet.inits++
@@ -275,7 +278,7 @@ export class AutoJoin {
     const { leaving, unwanted } = this.#checks
     const [staying, others] = [fleet.machines.slice(0, size), fleet.machines.slice(size)]
     const added = staying.filter((one) => !this.#wanted.includes(one))
-    // One of the present members has to stay.
+    // Skip a resize that would keep none of the current members.
     if (added.length === size) return
     if (added.length > 0) this.#strike('scaled-up', added)
     if (size < fleet.size) this.#strike('scaled-down', fleet.peers.slice(size))

@@ -17,7 +17,7 @@ import { type Member, PEER_PORT } from '../member.js'
 import { JOINING_MACHINES } from '../plan.js'
 import type { JoinChecks } from './checks.js'
 
-/** The range of times for which a cluster stays without its majority. */
+/** The shortest and longest time that a cluster lacks a majority before a volume is restored. */
 const LOST_MS = [3_000, 15_000] as const
 
 export interface Volume {
@@ -39,7 +39,7 @@ export class Fleet {
   readonly #taken = new Set<Volume>()
   #doubles = 0
 
-  /** Replaces the members of the cluster, none of which has started. */
+  /** Replaces the cluster's members, which have not started, by auto-join machines. */
   constructor(cluster: Cluster, checks: JoinChecks) {
     this.#cluster = cluster
     this.#checks = checks
@@ -68,7 +68,7 @@ export class Fleet {
     return { initialCluster: peers, autoJoin: { peers, bootstraps: this.bootstraps } }
   }
 
-  /** Returns a node of the same name on a new machine. */
+  /** Creates a duplicate of a member: a node with the same name on a new machine. */
   newDouble(of: Member, hasOwnAddress: boolean): Member {
     const cluster = this.#cluster
     const n = this.machines.length + ++this.#doubles
@@ -107,7 +107,7 @@ export class Fleet {
       return { outcome: null, message: error.message }
     })
     cluster.world.tell(() => `init at ${at.label}: ${result.message}`)
-    // The command's permits stay valid for a while after it exits.
+    // Keep counting the command, since the bootstrap permits that it granted outlive it.
     void cluster.sleep(GRANT_MS).then(() => this.inits--)
     return result.outcome
   }
@@ -155,7 +155,7 @@ export class Fleet {
     for (const configuration of this.#deciding()) {
       const ids = members.map(({ disk }) => voterOf(configuration, identityOf(disk)))
       if (voteResult(configuration, (id) => ids.includes(id)) === 'won') continue
-      // A member and its successor cannot both have the machine.
+      // Skip volumes whose machine runs another voter: a member and its successor cannot share one.
       const names = members.filter((_, at) => ids[at] !== null).map(({ config }) => config.name)
       return [...this.#taken].find(
         ({ identity, from }) =>

@@ -1,4 +1,4 @@
-/** Clients that hold leases, locks and leaderships. Each must last until its loss is reported. */
+/** Clients that hold leases, locks and elected roles. Each must last until its loss is reported. */
 import { utf8Encode } from '../../base/utf8.js'
 import type { EtcdClient } from '../../client/etcd/client.js'
 import type { Lease } from '../../client/etcd/lease.js'
@@ -87,7 +87,7 @@ export class Contest {
     this.#cluster.mark(kind === 'lock' ? 'lock-held' : 'elected')
   }
 
-  /** Returns null if the wait times out. */
+  /** Takes the lock or wins the election with the client library. Returns null on a timeout. */
   async #byClient(client: EtcdClient): Promise<Holder | null> {
     const waiting = new AbortController()
     void this.#cluster.sleep(WAIT_MS_MAX).then(() => waiting.abort())

@@ -1,4 +1,7 @@
-/** Clients of the journal. Every response and replay must match the first application. */
+/**
+ * Clients of the journal state machine. Every response and replay must match what the first member
+ * to apply the command produced.
+ */
 import { EMPTY } from '../../base/bytes.js'
 import { utf8Decode, utf8Encode } from '../../base/utf8.js'
 import type { Client } from '../../client/client.js'
@@ -16,7 +19,7 @@ export class JournalClients implements JournalWitness {
   /** The journal line of each command, in log order. */
   readonly #lines = new Map<string, string>()
   readonly #notExecuted = new Set<string>()
-  /** The highest line count in any response. */
+  /** The highest number of journal lines that any response has reported. */
   #known = 0
   #lastId = 0
 
@@ -45,7 +48,7 @@ export class JournalClients implements JournalWitness {
     this.#lines.set(command, first)
   }
 
-  /** Runs until the faults end. */
+  /** Runs one client until the faults end. */
   async work(machine: string): Promise<void> {
     const cluster = this.#cluster
     const client = await cluster.loadedQuorate(machine)
@@ -59,7 +62,7 @@ export class JournalClients implements JournalWitness {
       )()
   }
 
-  /** Returns whether the write was acknowledged. */
+  /** Submits a command that needs this version. Returns whether it was acknowledged. */
   async write(client: Client, needs: number): Promise<boolean> {
     const { history, world } = this.#cluster
     const command = `${++this.#lastId} needs ${needs}`

@@ -38,7 +38,10 @@ export async function write(
   return answer instanceof Error ? answer : null
 }
 
-/** Returns the key's revision, or null if the read fails. `floor` is the oldest valid revision. */
+/**
+ * Reads and checks a key. Returns its revision, or null if the read fails. `floor` is the oldest
+ * revision that the read may see.
+ */
 async function read(
   { history }: Cluster,
   key: string,
@@ -147,13 +150,13 @@ export async function watchKey(cluster: Cluster, client: EtcdClient): Promise<vo
   }
 }
 
-/** Compacts the revisions that the history has recorded, and saves backups. */
+/** Periodically compacts the revisions that the observer has recorded, and downloads backups. */
 export async function maintain(cluster: Cluster, client: EtcdClient): Promise<void> {
   while (await cluster.pause(4_000)) {
     const compacted = await attempt(() => client.compact(cluster.history.revision))
     if (!(compacted instanceof Error)) cluster.mark('compacted')
     if (cluster.world.chance(0.7)) continue
-    // The client verifies the checksum.
+    // Just read the backup, since the client verifies its checksum.
     const saving = attempt(async () => {
       for await (const _ of client.snapshot(cluster.one(...cluster.members).endpoint));
       cluster.mark('backup-saved')

@@ -19,7 +19,7 @@ const GO_OPENING = Buffer.concat([PREFACE, Buffer.of(0, 0, 0, 4, 0, 0, 0, 0, 0)]
 const LEADERLESS_MS = 5_000
 const WAITED = /etcdserver: (request timed out|no leader)$/
 
-/** Runs until the faults end or the member leaves the cluster. */
+/** Checks one member's status responses, until the faults end or the member leaves the cluster. */
 export async function probe(cluster: Cluster, member: Member): Promise<void> {
   const client = cluster.etcd('probe')
   let told = { revision: 0, powerLosses: 0 }

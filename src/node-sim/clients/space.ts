@@ -5,17 +5,17 @@ import { check } from '../../sim/checkers/violation.js'
 import { attempt, type Cluster, QUOTA_BYTES } from '../cluster.js'
 import { write } from './keys.js'
 
-/** Exceeds the delay after which a member clears its alarm. */
+/** How long the NOSPACE alarm is observed. It exceeds the delay after which a member clears it. */
 const WATCHED_MS = 13_000
-/** The capacity of a small disk beyond the reserve. */
+/** The capacity of a small disk, beyond the space that a node keeps in reserve. */
 const DISK_BYTES = 448 * 1024
 const BULK_BYTES = 32 * 1024
-/** Enough to fill the log while the second snapshot is written. */
+/** The number of bulk writes: enough to fill the log while the second snapshot is written. */
 const BULK_WRITES = 400
 /** At this rate the second snapshot takes about 8 s, which exceeds a write's timeout. */
 const SNAPSHOT_BYTES_PER_MS = 1_000
 
-/** Checks that the alarm lasts while the rejected write does not fit, and clears once it does. */
+/** Fills the store. The NOSPACE alarm must last until the rejected write fits, and then clear. */
 export async function fillStore(cluster: Cluster, client: EtcdClient): Promise<void> {
   const { history, world } = cluster
   const put = () =>
@@ -68,7 +68,7 @@ export async function fillAndEmpty(cluster: Cluster, client: EtcdClient): Promis
     return errors.some((error) => error?.message.includes('space exceeded'))
   })
   for (const isLast of [false, true]) {
-    // Writes with an unknown outcome may have committed after the first deletion.
+    // Delete twice: writes with an unknown outcome may commit after the first deletion.
     const { header } = await cluster.until('the keys are deleted', () =>
       client.delete('/long/', { prefix: true }),
     )
@@ -79,7 +79,7 @@ export async function fillAndEmpty(cluster: Cluster, client: EtcdClient): Promis
       return (await put(`/emptied/${isLast}`)) === null
     })
   }
-  // A member that was cut off has not seen the compaction.
+  // Compact and defragment again if needed: a member that was cut off has missed the compaction.
   await cluster.until('the files are small again', async () => {
     if (members.every(({ disk }) => disk.bytesIn('snap') < QUOTA_BYTES / 2)) return true
     await free()

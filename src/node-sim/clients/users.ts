@@ -96,7 +96,7 @@ export async function changePasswords(cluster: Cluster, root: EtcdClient): Promi
   await ensure(cluster, 'ann becomes root', () => root.userGrantRole(ann.name, ROOT.name))
   for (let round = 1; await cluster.pause(2_000); round++)
     await as(cluster, ann, async (channel, old, { machine }) => {
-      // The member learns of the change late, but can still forward requests.
+      // Cut only the member's incoming links, so that it learns late but can forward requests.
       if (cluster.plan.faults.length > 0)
         for (const other of cluster.members)
           cluster.world.after(600, cluster.network.cut(other.machine, machine))

@@ -13,19 +13,22 @@ import { OVERLOAD } from '../plan.js'
 import { Uplink } from '../uplink.js'
 import { drawScene, intervalMsOf, type Scene } from './scene.js'
 
-/** The required throughput, as a share of the capacity or of a lower offered load. */
+/** The required throughput, as a share of what the links and disks can carry. */
 const THROUGHPUT_SHARE_MIN = { raft: 0.85, pbft: 0.7 }
-/** Bytes between the members, relative to one copy for each receiver. */
+/** The most bytes that members may exchange, relative to one copy of each value per receiver. */
 const AMPLIFICATION_MAX = { raft: 1.2, pbft: 1.5 }
 /** The digest and signature in a PREPARE or COMMIT. */
 const VOTE_BYTES = 32 + 64
 /** Throughput is measured after this warm-up, when the first requests have timed out. */
 const SETTLED_MS = 6_000
-/** Detecting an overload takes two round trips, each with up to two values from every writer. */
+/**
+ * The warm-up also lasts this many values per writer. Detecting an overload takes two round trips,
+ * each with up to two values from every writer.
+ */
 const SETTLED_VALUES = 4
-/** The minimum backlog of an overloaded cluster when the load ends. */
+/** When the load ends, an overloaded cluster has at least this much work queued. */
 const QUEUED_MS = 2_000
-/** The work in a burst. It fits into the request timeout of 5 s. */
+/** A burst contains this much work, which fits into the request timeout of 5 s. */
 const BURST_MS = 3_000
 /** After the last response, a small write has its normal latency within this time. */
 const RECOVERY_MS = 1_000
@@ -41,14 +44,14 @@ interface Writer {
 interface Write {
   readonly outcome: 'written' | 'rejected' | 'failed'
   readonly copies: number
-  /** Relative to the start of the load. */
+  /** When the write ended, relative to the start of the load. */
   readonly endedMs: number
 }
 
 export class Overload {
   readonly #cluster: Cluster
   readonly #scene: Scene
-  /** The time that the bottleneck needs for one value. */
+  /** The time that the slower of link and disk needs for one value. */
   readonly #valueMs: number
 
   constructor(cluster: Cluster, struck: Map<string, number>, scene: Scene = drawScene(cluster)) {
@@ -104,7 +107,7 @@ export class Overload {
         copies: members.length - Number(leads(member)),
       }
     }
-    // Each member opens its sessions.
+    // Write through every member first, so that each opens its sessions before the measurement.
     await Promise.all(
       members.map(writerAt).map(({ put }) => {
         const write = () => Promise.all([1, 2, 3, 4].map((byte) => put(Uint8Array.of(byte))))
@@ -166,7 +169,7 @@ export class Overload {
   }
 
   #checkBytes(writes: readonly Write[], committed: number, sentBytes: number): void {
-    // A write may commit after its timeout. The throughput check covers that case.
+    // Also count writes that committed after their timeout. The throughput check covers those.
     const written = writes.filter(({ outcome }) => outcome === 'written')
     const copies = committed * (written.reduce((sum, one) => sum + one.copies, 0) / written.length)
     const ratio = sentBytes / (copies * this.#scene.valueBytes)
@@ -174,7 +177,7 @@ export class Overload {
     this.#check('amplification', ratio <= max, `${ratio.toFixed(2)} times the necessary bytes`)
   }
 
-  /** Returns the longest latency among the writers. */
+  /** Returns the time in which all writers complete one small write. */
   async #smallWriteMs(writers: readonly Writer[]): Promise<number> {
     const cluster = this.#cluster
     const beganAt = cluster.world.now
@@ -184,7 +187,7 @@ export class Overload {
     return Math.round(cluster.world.now - beganAt)
   }
 
-  /** Returns the votes that PBFT needs for its indices. With small values they are a third of all bytes. */
+  /** Returns the bytes of PBFT's votes so far. With small values they are a third of all bytes. */
   #voteBytes(): number {
     const { members, plan } = this.#cluster
     if (plan.protocol !== 'pbft') return 0
@@ -194,8 +197,9 @@ export class Overload {
   }
 
   /**
-   * Returns the values that PBFT's view changes must send again. On a saturated link, each one abandons
-   * a proposal in flight, and each backup forwards a waiting value to the new primary.
+   * Returns the bytes of values that PBFT's view changes must resend. On a saturated link, each
+   * view change abandons a proposal in flight, and each backup forwards a waiting value to the new
+   * primary.
    */
   #rotationBytes(): number {
     const { members, plan } = this.#cluster
@@ -209,8 +213,9 @@ export class Overload {
   }
 
   /**
-   * Returns the terms, less the transfers from a leader whose saturated disk made it slow. PBFT's
-   * replicas may agree to replace a primary on a saturated link, so there it returns their timeouts.
+   * Returns a text that changes if a leader is deposed. For Raft it is the terms, less the
+   * transfers away from a slow disk. For PBFT it is the counts of timeouts, as replicas may agree
+   * to rotate a primary on a saturated link.
    */
   #terms(): string {
     const { members, plan } = this.#cluster

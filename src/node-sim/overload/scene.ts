@@ -6,7 +6,7 @@ export interface Scene {
   readonly uplinkBytesPerMs: number
   readonly diskBytesPerMs: number
   readonly valueBytes: number
-  /** The target of the writes: members through etcd's API without retries, or `Client`. */
+  /** Where the writes go: to members through etcd's API without retries, or through `Client`. */
   readonly target: 'leader' | 'follower' | 'all' | 'client'
   /** The offered load as a multiple of the capacity. A `burst` is seconds of work at once. */
   readonly load: number | 'burst'
@@ -29,7 +29,7 @@ export function drawScene(cluster: Cluster): Scene {
     diskBytesPerMs: cluster.one(2_000, 20_000, 200_000),
   }
   const target = cluster.one('leader', 'follower', 'all', 'client')
-  // Each member that has clients admits at least one value.
+  // With clients at every member, that many values are in flight, since each admits at least one.
   const atOnce = target === 'all' ? cluster.members.length : 1
   const sizes = VALUE_BYTES.filter((bytes) => {
     const ms = bytes / capacityOf(cluster, speeds)
@@ -51,11 +51,14 @@ function capacityOf(
   { members }: Cluster,
   { uplinkBytesPerMs, diskBytesPerMs }: Pick<Scene, 'uplinkBytesPerMs' | 'diskBytesPerMs'>,
 ): number {
-  // The log fills each segment with zeros before it writes records there.
+  // Halve the disk's rate: the log fills each segment with zeros before it writes records there.
   return Math.min(uplinkBytesPerMs / (members.length - 1), diskBytesPerMs / 2)
 }
 
-/** Returns the time from one commit to the next at the capacity. */
+/**
+ * Returns the time from one commit to the next at full capacity. Large values are not pipelined, so
+ * the times of their steps add up.
+ */
 export function intervalMsOf(cluster: Cluster, scene: Scene): number {
   const { valueBytes, uplinkBytesPerMs, diskBytesPerMs, target } = scene
   const ms = valueBytes / capacityOf(cluster, scene)

@@ -1,4 +1,4 @@
-/** What faulty replicas may cost the correct ones: time, views and retransmissions. */
+/** Bounds the outages, view changes and retransmissions that faulty replicas may cause. */
 import { present } from '../../base/assert.js'
 import { crc32c } from '../../base/crc32c.js'
 import { faultsMax } from '../../consensus/pbft/quorum.js'
@@ -7,11 +7,11 @@ import type { Cluster } from '../cluster.js'
 import type { Member } from '../member.js'
 
 const POLL_INTERVAL_MS = 50
-/** The budget for one peer allows 512 messages at once, and 800 more in each second. */
+/** The limit on resent messages per peer. The core allows 512 at once, and 800 more a second. */
 const RESENT_PER_SECOND_MAX = 2_000
 
-// These are in request timeouts. They repeat docs/internals/pbft.md#timeouts instead of importing
-// the core's constants, so that a wrong constant fails the checks.
+// The durations below are in request timeouts. They repeat docs/internals/pbft.md#timeouts instead
+// of importing the core's constants, so that a wrong constant fails the checks.
 /** A client broadcasts a request after half of its own timeout at the latest. */
 const CLIENT_BROADCAST = 2.5
 const WORKING_PRIMARY = 3
@@ -19,15 +19,18 @@ const IDLE_PRIMARY = 2
 const VIEW_CHANGE = 2
 const TRIAL = 30
 const LEFT_ALONE = 2
-/** Covers the messages of one view change, and the client's next write. */
+/** Extra time per faulty primary, for one view change's messages and the client's next write. */
 const MARGIN = 1.5
-/** Covers the delay with which this file sees a view begin, or a replica leave it. */
+/** Tolerance for the delay with which polling sees a view begin, or a replica leave it. */
 const OBSERVATION = 0.5
 
 export interface Conditions {
   /** The client talks to one backup only, which has to broadcast its requests. */
   readonly isThroughNode: boolean
-  /** Junk can saturate the links, so a correct primary may be rotated and the limit may double. */
+  /**
+   * Whether junk requests can saturate the links. A correct primary may then be rotated, and the
+   * timeout for a working primary may double.
+   */
   readonly hasSlowLinks: boolean
 }
 
@@ -47,8 +50,8 @@ export function outageMsMax({ plan }: Cluster, conditions: Conditions): number {
 }
 
 /**
- * Reports each view of a correct primary that a correct replica leaves early. A view may end at a
- * trial, or for a replica that has left it alone.
+ * Calls `onDeposed` whenever a correct replica leaves a correct primary's view too early. A view
+ * may end after the primary's trial period, or to bring back a replica that has left it alone.
  */
 export async function watchPrimaries(
   cluster: Cluster,
@@ -58,7 +61,7 @@ export async function watchPrimaries(
   const timeoutMs = plan.timing.electionTimeoutMs
   const correct = members.filter(({ isByzantine }) => !isByzantine)
   const viewOf = ({ node }: Member): number => node?.replica.term ?? 0
-  // The first view's trial may have begun at any time before this call.
+  // The first primary's trial period may have begun at any time before this call.
   let slackMs = world.now
   let led: { view: number; primary: Member; mayEndAt: number } | null = null
   for (; ; slackMs = 0) {
@@ -78,7 +81,7 @@ export async function watchPrimaries(
   }
 }
 
-/** Limits the identical messages that a correct replica sends to a faulty one. */
+/** Checks how often a correct replica resends identical messages to a faulty one. */
 export class Retransmissions {
   perSecondMax = 0
   readonly #cluster: Cluster

@@ -16,16 +16,16 @@ import type { Member } from '../member.js'
 
 /** The number of received and sent messages that are kept for replays. */
 const RECORDED_MAX = 256
-/** No session has this id, so the state machine rejects junk and the store does not grow. */
+/** The session of junk requests. It does not exist, so they fail and the store does not grow. */
 const JUNK_SESSION = 2 ** 40
 
 type Effects = Effect<Message, WalRecord>[]
 
-/** One way to misbehave. A delay is in ms: 0 passes, and Infinity drops. */
+/** One way for a replica to misbehave. Delays are in ms, and Infinity drops the message. */
 export interface Tactic {
   inputDelay?(input: Input<Message>): number
   sendDelay?(to: NodeId, message: Message): number
-  /** Returns the message that is sent instead. */
+  /** Returns the message to send in place of the core's own. */
   rewrite?(message: Message): Message
   tick?(): void
 }
@@ -38,7 +38,7 @@ export class FaultyCore {
   readonly #world: World
   readonly #member: Member
   readonly #step: (input: Input<Message>) => Effects
-  /** The client key of the party that owns this replica. */
+  /** The client key with which this replica's owner signs junk requests. */
   readonly #client: Voice
   #junkSeq = 0
   #delayed: { readonly dueAt: number; readonly run: () => Effects }[] = []
@@ -72,7 +72,7 @@ export class FaultyCore {
     this.#after(0, () => this.#run(input))
   }
 
-  /** Sends a message past the driver, whose flow control would withhold repeated ones. */
+  /** Sends a message without the driver, whose flow control would withhold repeated messages. */
   send(targets: readonly NodeId[], message: Message): void {
     const bytes = encodeMessage(message)
     for (const to of targets) this.#member.node?.communicator.send(to, bytes)
@@ -108,7 +108,7 @@ export class FaultyCore {
     })
   }
 
-  /** Returns no effects. Those of `run` follow in the first tick after the delay. */
+  /** Defers `run` to the first tick after the delay, and returns no effects for now. */
   #after(ms: number, run: () => Effects): Effects {
     if (Number.isFinite(ms)) this.#delayed.push({ dueAt: this.#world.now + ms, run })
     return []

@@ -24,19 +24,19 @@ import { TACTICS } from './tactics.js'
 
 /** The faulty replicas draw new tactics after this time, but not during an outage. */
 const ROUND_MS = 4_000
-/** The least that docs/sizing.md#network allows. */
+/** The lowest bandwidth per peer that docs/sizing.md#network allows. */
 const MBIT_PER_PEER_MIN = 2
 /** With this much memory the log has its default limits. */
 const MEMORY_BYTES = 4 * 1024 ** 3
 
 interface Scene extends Conditions {
-  /** The position of the first faulty replica in the order of primaries. The others follow it. */
+  /** The position of the first faulty replica in the order of primaries. Any others follow it. */
   readonly firstFaulty: number
   /** Each replica's uplink, divided by the number of its peers. */
   readonly mbitPerPeer: number
   /** Multiplies the cost of cryptography on the correct replicas. */
   readonly slowdown: number
-  /** Writes before the attack. They give the faulty replicas a log to ask for. */
+  /** The number of writes before the attack, which give faulty replicas entries to request. */
   readonly earlierWrites: number
   readonly valueBytes: number
 }
@@ -137,7 +137,7 @@ export class Starvation {
     return new ModestClient(cluster, (key, value) => client.put(key, value.padEnd(valueBytes)))
   }
 
-  /** Returns a function that ends the round. */
+  /** Draws new tactics for the faulty replicas, and returns a function that ends them. */
   #beginRound(): () => void {
     const cluster = this.#cluster
     const { world, network } = cluster

@@ -9,7 +9,7 @@ const KEY = '/modest'
 type Put = (key: string, value: string) => ReturnType<Parameters<typeof write>[2]>
 
 export class ModestClient {
-  /** An outage lasts from the start of a write until that write or a later one succeeds. */
+  /** The longest time from the start of a write until that write or a later one succeeded. */
   longestOutageMs = 0
   readonly #cluster: Cluster
   readonly #put: Put

@@ -13,10 +13,10 @@ import type { StarvationMark } from '../marks.js'
 import type { FaultyCore, Tactic } from './faulty-core.js'
 
 const NEVER = Number.POSITIVE_INFINITY
-/** Delays on either side of each timeout, in request timeouts. */
+/** The delays that tactics draw, in request timeouts. They lie on either side of each timeout. */
 const DELAYS = [0.3, 0.8, 1.7, 2.7, 3.3, 5.5, 8, 15, NEVER, NEVER]
 const JUNK_BYTES = [16, 1_000, 3_900, 20_000, 150_000, 1_400_000]
-/** These limits only keep a run cheap. Each applies to one tactic in one round. */
+/** Limits per tactic and round. They only keep a run cheap. */
 const FLOOD_MS_MAX = 1_000
 const BACKLOG_BYTES_MAX = 4_000_000
 const REPLAYED_BYTES_MAX = 2_000_000
@@ -36,9 +36,9 @@ export interface Attacker {
 }
 
 interface TacticKind {
-  /** Counts the uses of the tactic. */
+  /** The coverage mark that counts the uses of the tactic. */
   readonly mark: StarvationMark
-  /** The probability that a round includes it. It is higher if only a primary can use it. */
+  /** The probability that a round includes the tactic. Higher if only a primary can use it. */
   readonly share: number
   readonly create: (attacker: Attacker) => Tactic
 }
@@ -53,7 +53,7 @@ export const TACTICS: readonly TacticKind[] = [
   { mark: 'primary-accused', share: 0.4, create: accusePrimary },
 ]
 
-/** As the primary, it orders the requests of others late or never. */
+/** While the faulty replica is the primary, it orders the requests of others late or never. */
 function delayRequests({ cluster, core, acted, describe }: Attacker): Tactic {
   const ms = drawDelay(cluster)
   const share = cluster.one(0.5, 1, 1, 1)
@@ -69,7 +69,7 @@ function delayRequests({ cluster, core, acted, describe }: Attacker): Tactic {
   }
 }
 
-/** It sends some types of messages to some peers late or never. */
+/** The faulty replica sends some types of messages to some peers late or never. */
 function delayMessages(attacker: Attacker): Tactic {
   const { cluster, acted } = attacker
   const ms = drawDelay(cluster)
@@ -86,7 +86,7 @@ function delayMessages(attacker: Attacker): Tactic {
   }
 }
 
-/** It repeats recorded messages, and forwards the requests of recorded proposals. */
+/** The faulty replica repeats recorded messages, and forwards the requests that they contain. */
 function replay(attacker: Attacker): Tactic {
   const { cluster, core, acted } = attacker
   const targets = drawTargets(attacker)
@@ -113,7 +113,7 @@ function requestsIn(message: Message): readonly Request[] {
   return 'batch' in message ? (message.batch?.requests ?? []) : []
 }
 
-/** As the primary, it orders its own requests at a steady rate. */
+/** While the faulty replica is the primary, it orders its own requests at a steady rate. */
 function orderJunk(attacker: Attacker): Tactic {
   const { cluster, core, acted } = attacker
   const bytes = drawJunkBytes(attacker)
@@ -130,7 +130,7 @@ function orderJunk(attacker: Attacker): Tactic {
   }
 }
 
-/** It forwards a backlog of its own requests. Its targets get the same ones, or each gets others. */
+/** The faulty replica forwards a backlog of its own requests, whole or split among its targets. */
 function sendBacklog(attacker: Attacker): Tactic {
   const { cluster, core, acted } = attacker
   const targets = drawTargets(attacker)
@@ -152,7 +152,7 @@ function sendBacklog(attacker: Attacker): Tactic {
   }
 }
 
-/** It falsifies some fields of its status, and sends additional reports of that kind. */
+/** The faulty replica falsifies fields of its Status messages, and sends additional ones. */
 function reportFalsePositions(attacker: Attacker): Tactic {
   const { cluster, core, acted } = attacker
   const { world } = cluster
@@ -190,7 +190,7 @@ function reportFalsePositions(attacker: Attacker): Tactic {
   }
 }
 
-/** It leaves the view as soon as one other replica does. It may also leave once without a reason. */
+/** The faulty replica leaves the view as soon as one other does, and perhaps once for no reason. */
 function accusePrimary({ cluster, core, acted, describe }: Attacker): Tactic {
   const { state } = core
   let isUnprovoked = cluster.world.chance(0.3)

@@ -11,19 +11,19 @@ import { type Job, type Tables, table } from '../../tables/index.js'
 import type { Cluster } from '../cluster.js'
 import { optionsOf, rethrowWithoutStack, unreliable } from './sources.js'
 
-/** How often each run has finished. */
+/** The table `runs` counts how often each scheduled run of a cron job has finished. */
 const LAYOUT = { runs: table<number, [cron: string, plannedAt: number]>() }
 type Db = Tables<typeof LAYOUT>
 
 const [SPRING, AUTUMN] = [Date.UTC(2030, 2, 31, 1), Date.UTC(2030, 9, 27, 1)]
-/** Daily patterns, each with its expected run within an hour of the change, or null for none. */
+/** Daily patterns, each with its run within an hour of the daylight saving change, or null. */
 const DAILY = [
   { change: SPRING, time: '0 30 2', at: SPRING },
   { change: SPRING, time: '1 0 3', at: SPRING + 1_000 },
   { change: AUTUMN, time: '59 59 2', at: AUTUMN - 1_000 },
   { change: AUTUMN, time: '1 0 2', at: null },
 ]
-/** The frequent job's patterns overlap. It gets the last pattern after the faults. */
+/** The overlapping patterns of the frequent cron job. It gets ODD after the faults. */
 const [EACH_SECOND, EVEN, ODD] = ['* * 1-3 * * *', '*/2 * 1-3 * * *', '1-59/2 * 1-3 * * *']
 const OPTIONS = { timezone: 'Europe/Paris', claimMs: 1_500 }
 
@@ -32,7 +32,7 @@ export class Crons {
   readonly #daily: (typeof DAILY)[number]
   readonly #aheadMs: number
   readonly #started = new Set<string>()
-  /** Whether an instance has seen the daily run scheduled. */
+  /** Whether an instance has seen the daily job scheduled, in which case it must run. */
   #isPromised = false
 
   constructor(cluster: Cluster) {
@@ -41,7 +41,7 @@ export class Crons {
     this.#aheadMs = this.#daily.change - cluster.world.int(3_000, 7_000) - Date.now()
   }
 
-  /** Must be called in the instance's process. */
+  /** Runs the cron jobs on one instance. Must be called in the instance's process. */
   async serve(client: EtcdClient): Promise<void> {
     const cluster = this.#cluster
     const [db, release] = [this.#open(client), this.#open(client)]
@@ -65,7 +65,7 @@ export class Crons {
     }
     const from = db.now()
     await cluster.until('a cron runs at each time of its last pattern', async () => {
-      // An instance may still store its own pattern late, so this is repeated.
+      // Store the pattern in each round, since an instance may still overwrite it with its own.
       await db.cron('often', ODD, () => {}, OPTIONS).close()
       await sleep(500)
       const [first = 0, second, third] = (await finished('often')).slice(-3)
@@ -99,15 +99,15 @@ export class Crons {
       )
     return [
       start('often', cluster.one(EACH_SECOND, EVEN), 2),
-      // Both day-of-week fields mean every day.
+      // `*` and `0-6` both mean every day of the week.
       start('daily', `${this.#daily.time} * * ${cluster.one('*', '0-6')}`, 1_000),
     ]
   }
 
-  /** This handler deliberately ignores the job's abort signal. */
+  /** The cron job's handler. It deliberately ignores the job's abort signal. */
   async #run(db: Db, name: string, plannedAt: number, job: Job<typeof LAYOUT>): Promise<void> {
     const cluster = this.#cluster
-    // An exception in a handler would only fail the attempt, not the run.
+    // Fail the seed directly: an exception in a handler would only fail the job's attempt.
     const check = (holds: boolean, invariant: string, what: string): void => {
       if (!holds) cluster.runtime.fail(new Violation(invariant, `${job.id} ${what}`))
     }

@@ -13,7 +13,7 @@ import { attempt, type Cluster } from '../cluster.js'
 import { optionsOf, unreliable } from './sources.js'
 
 const PREFIX = '/indexes/'
-/** Exceeds the first batch of an index backfill. */
+/** The number of rows. It exceeds the first batch of an index backfill. */
 const ROWS = 24
 
 type Row = { tag?: string; team: string; note?: number }
@@ -29,7 +29,7 @@ export class Indexes {
   readonly #cluster: Cluster
   /** No layout has an index before this time. */
   readonly #firstAt: number
-  /** The duplicates of the last audit, and the revision of its list of indexes. */
+  /** The rows with equal tags at the last audit, and the index catalog's revision then. */
   #last = { revision: 0, duplicates: new Set<string>() }
 
   constructor(cluster: Cluster) {
@@ -46,14 +46,14 @@ export class Indexes {
       const db = this.#open(client, indexes)
       for (let calls = world.int(1, 8); calls > 0 && !cluster.isOver; calls--) {
         void this.#call(db, indexes).catch(this.#tolerate)
-        // All instances call simultaneously, which also overlaps with backfills.
+        // Align all instances' calls in time, so that they conflict and overlap with backfills.
         await sleep(250 - (world.now % 250) + world.exponential(5))
       }
       void db.close()
     }
   }
 
-  /** Resolves when the faults have ended. */
+  /** Seeds the table, then audits indexes and writes as an old release, until the faults end. */
   async operate(): Promise<void> {
     const cluster = this.#cluster
     const client = cluster.etcd('operator')
@@ -104,7 +104,7 @@ export class Indexes {
       return
     }
     if (name in indexes && world.chance(0.3)) return this.#query(db, name)
-    // Only a layout with the unique index writes these tags, so no two rows may ever share one.
+    // Only layouts with the unique index write the `own` tags, so no two rows may ever share one.
     const isPromised = 'tag' in indexes
     const tag = () => (isPromised && world.chance(0.6) ? `own${world.int(0, 3)}` : this.#anyTag())
     const changes = Array.from({ length: cluster.one(1, 1, 2, 6) }, () => ({

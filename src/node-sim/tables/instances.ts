@@ -41,7 +41,7 @@ export async function useTables(cluster: Cluster): Promise<void> {
   for (const process of processes) kill(cluster, process)
 }
 
-/** Resolves with the process that runs when the faults end. */
+/** Runs, kills and suspends an instance. Resolves with its process when the faults end. */
 async function supervise(cluster: Cluster, machine: string, serve: Serve): Promise<SimProcess> {
   const { world, plan } = cluster
   let process = connectFrom(cluster, machine, CLOCK_OFFSET_MS_MAX, serve)
@@ -60,7 +60,7 @@ function open(cluster: Cluster, client: EtcdClient): Db {
   return new Database(unreliable(cluster, client), LAYOUT, optionsOf(cluster), () => Date.now())
 }
 
-/** Compacts up to the newest revision, so that transactions and watches lose their revisions. */
+/** Keeps compacting the whole history, so that transactions and watches lose their revisions. */
 async function compact(cluster: Cluster): Promise<void> {
   const client = cluster.etcd('operator')
   while (await cluster.pause(1_000)) {

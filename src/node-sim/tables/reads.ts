@@ -18,7 +18,7 @@ import { type Access, accessing, LIST_TABLES, Lists, readList } from './lists.js
 import { optionsOf } from './sources.js'
 
 const LISTS = 4
-/** An instance skips new calls while it has this many open. */
+/** An instance starts no new calls while it has this many pending. */
 const OPEN_CALLS_MAX = 4
 
 type Db = Tables<typeof LIST_TABLES>
@@ -29,7 +29,7 @@ interface Instance {
   openCalls: number
 }
 
-/** Carries what a function has read before it threw. */
+/** Thrown by a transaction to abort it, with the reads that it has made. */
 class Declined {
   readonly accesses: Access[]
 
@@ -41,7 +41,7 @@ class Declined {
 export class DirectReads {
   readonly #cluster: Cluster
   readonly #lists = new Lists()
-  /** A removed member keeps its instance for as long as it runs. */
+  /** The tables instance of each member. A removed member keeps it for as long as it runs. */
   readonly #instances = new Map<Member, Instance>()
   #lastElement = 0
 
@@ -92,7 +92,10 @@ export class DirectReads {
     instance.openCalls--
   }
 
-  /** Stale reads are most likely just after a write, or when a suspended process resumes. */
+  /**
+   * Appends to a list, then makes other instances read it. Stale reads are most likely just after a
+   * write, or when a suspended process resumes.
+   */
   async #append(db: Db, list: number): Promise<void> {
     const { world } = this.#cluster
     const accesses: Access[] = [['append', list, ++this.#lastElement]]
@@ -122,7 +125,7 @@ export class DirectReads {
     return { timeoutMs: this.#cluster.one(300, 3_000) }
   }
 
-  /** Resolves with false after the errors that faults may cause. */
+  /** Records a call in the history. Resolves with false after an error that faults may cause. */
   async #record(accesses: Access[], call: Promise<Access[]>): Promise<boolean> {
     const { operations } = this.#cluster.history
     try {
@@ -181,7 +184,7 @@ export class DirectReads {
 const reading = (accesses: readonly Access[]) => (view: View<typeof LIST_TABLES>) =>
   Promise.all(accesses.map(([, list]) => readList(view, list)))
 
-/** A database that marks the node's role at each direct read. */
+/** A database that counts a coverage mark for the node's role at each read of its local store. */
 class Observed extends Database<typeof LIST_TABLES> {
   readonly #cluster: Cluster
   readonly #node: Node

@@ -12,7 +12,7 @@ export const LAYOUT = {
   ...LIST_TABLES,
   /** The balances add up to 0. An account with a balance of 0 is deleted. */
   accounts: table<number, number>(),
-  /** After the first write it has one or two rows. A phantom in `list` would break that rule. */
+  /** Has one or two rows after the first write. A phantom read in `list` would break that rule. */
   guards: table<true, number>(),
   holds: table<true, number>(),
   /** How often the job of each order has finished. */
@@ -38,12 +38,12 @@ export class Service {
   constructor(cluster: Cluster) {
     this.#cluster = cluster
     const all = [this.#useLists, this.#transfer, this.#changeGuards, this.#hold, this.#order]
-    // One operation makes up half of the load, so that its transactions conflict.
+    // Let one operation make up half of the load, so that its transactions conflict.
     const favourite = cluster.one(...all)
     this.#steps = [...all, favourite, favourite, favourite].map((step) => step.bind(this))
   }
 
-  /** Must be called in the instance's process. */
+  /** Runs an instance's callers, live query and worker. Call it in the instance's process. */
   serve(db: Db, process: SimProcess): void {
     const cluster = this.#cluster
     const instance = { process, callers: CALLERS, shown: '' }
@@ -51,7 +51,7 @@ export class Service {
     const call = async (): Promise<void> => {
       while (!cluster.isOver) {
         await this.#tolerate(cluster.one(...this.#steps)(db))
-        // All instances call simultaneously.
+        // Align all instances' calls in time, so that they conflict.
         await sleep(500 - (cluster.world.now % 500) + cluster.world.exponential(5))
       }
       instance.callers--
@@ -90,7 +90,7 @@ export class Service {
     this.#lists.check()
   }
 
-  /** Returns null after the errors that faults may cause. */
+  /** Counts a call's outcome. Returns its result, or null after an error that faults may cause. */
   async #tolerate<T>(call: Promise<T>): Promise<T | null> {
     const { operations } = this.#cluster.history
     try {
@@ -179,7 +179,7 @@ export class Service {
     this.#orders.add(id)
   }
 
-  /** This handler deliberately ignores the job's abort signal. */
+  /** The delivery job's handler. It deliberately ignores the job's abort signal. */
   async #deliver(order: number, job: Job<typeof LAYOUT>): Promise<void> {
     const cluster = this.#cluster
     await sleep(cluster.isOver ? 1 : cluster.one(1, 100, 1_000))

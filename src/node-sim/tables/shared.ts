@@ -1,6 +1,6 @@
 /**
- * Processes that share a member's directory, as with `openTables({ dataDir })`. When the holder's
- * process exits, another takes over. Their requests reach the holder at its client port.
+ * Processes that share a member's data directory, as with `openTables({ dataDir })`. One of them,
+ * the holder, runs the node, and the others use its client port. When it exits, another takes over.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { EtcdClient } from '../../client/etcd/client.js'
@@ -21,7 +21,7 @@ import { kill, optionsOf } from './sources.js'
 const PROCESSES = 2
 const LOOK_MS = 20
 
-/** Keeps the processes running, and stops or suspends the holder, until the faults end. */
+/** Restarts the processes, and stops or suspends the one with the node, until the faults end. */
 export async function share(cluster: Cluster, member: Member, service: Service): Promise<void> {
   const { world, plan } = cluster
   /** Each process with its SIGTERM handler. */
@@ -66,7 +66,7 @@ async function connectTo(
   member: Member,
   process: SimProcess,
 ): Promise<Connection | null> {
-  // A process that has just ended with its node still runs to the end of this turn.
+  // A process that has just exited with its node still runs to the end of the current event.
   if (!process.isAlive) return null
   if (member.process === null && member.isSupervised && !cluster.network.off.has(member.machine)) {
     cluster.mark('taken-over')
@@ -102,7 +102,7 @@ async function connectTo(
   return { isHolder: false, newClient, holderStore, ended, close }
 }
 
-/** Passes batches of reads between the two processes, in place of the Unix socket. */
+/** Passes batches of reads from the caller's process to the node's, in place of the Unix socket. */
 function storeOf(
   cluster: Cluster,
   node: Node,

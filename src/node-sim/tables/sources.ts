@@ -12,10 +12,10 @@ import { attempt, type Cluster } from '../cluster.js'
 import type { Member } from '../member.js'
 import { SimProcess } from '../runtime.js'
 
-/** Runs in the instance's process. */
+/** Starts the application's work on a client. Runs in the instance's process. */
 export type Serve = (client: EtcdClient, process: SimProcess) => void
 
-/** Starts a process with a clock of its own. */
+/** Starts a process with its own clock offset, and calls `serve` in it with a client. */
 export function connectFrom(
   cluster: Cluster,
   machine: string,
@@ -60,15 +60,15 @@ export function optionsOf(cluster: Cluster): TablesOptions {
   return { onError }
 }
 
-/** A dead job stores its stack, which depends on the installation's path and on `--trace`. */
+/** Strips an error's stack. A dead job would store it, and it varies with paths and `--trace`. */
 export function rethrowWithoutStack(error: unknown): never {
   if (error instanceof Error) error.stack = ''
   throw error
 }
 
 /**
- * Connection resets rarely hit a commit, so this loses the responses of some commits, and also
- * delays some of those commits. `travel` delays each Txn and each response.
+ * Wraps a client so that some commits lose their responses, and may also be delayed. Connection
+ * resets alone rarely hit a commit. `travel` delays each Txn and each response.
  */
 export function unreliable(
   cluster: Cluster,

@@ -10,7 +10,7 @@ import { check } from './violation.js'
 export class AppendedRequests {
   /** Number of proposals over all nodes, used as a clock. */
   #proposals = 0
-  /** By node, user, session and seq: when that node last appended it as a leader. */
+  /** Maps node, user, session and seq to the value of `#proposals` at the request's last append. */
   readonly #appended = new Map<string, number>()
 
   stepped(id: NodeId, input: Input<unknown>, effects: readonly Effect<unknown, unknown>[]): void {

@@ -13,13 +13,13 @@ interface Leading {
   readonly term: number
   /** Ticks since this leader was elected. */
   ticks: number
-  /** By peer: the tick at which it was last heard. */
+  /** By peer: the tick at which the leader last received a message from it. */
   readonly heard: Map<NodeId, number>
 }
 
 /**
- * A peer may become silent just after the leader has checked, and the next check is an election
- * timeout later.
+ * Election timeouts that a leader may last without a quorum. A peer may fall silent just after the
+ * leader's quorum check, and the next check is one timeout later.
  */
 const TIMEOUTS = 2
 

@@ -16,7 +16,7 @@ interface Seen {
 export class ClusterChecker {
   readonly #leaders = new Map<number, NodeId>()
   readonly #nodes = new Map<NodeId, Seen>()
-  /** By index: the only entry that was applied there, and the state after it. */
+  /** By index: the hash of the entry that was applied there, and of the state after it. */
   readonly #entries: number[] = []
   readonly #states: string[] = []
   readonly #onRestored: (id: NodeId) => void
@@ -25,7 +25,7 @@ export class ClusterChecker {
     this.#onRestored = onRestored
   }
 
-  /** A node has started, so its volatile state is new. */
+  /** Resets what is known of a node when it starts, because its volatile state is new. */
   started(id: NodeId, status: CoreStatus): void {
     this.#nodes.set(id, {
       term: status.term,

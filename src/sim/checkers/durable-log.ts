@@ -20,7 +20,7 @@ export class DurableLog {
     }
   }
 
-  /** The highest index that it had since this start. */
+  /** The highest index that was durable at any time since the node's last start. */
   get reached(): Index {
     return this.#reached
   }
@@ -40,20 +40,20 @@ export class DurableLog {
   }
 
   /**
-   * Whether the entry was ever durable, even if corrupted later. An acknowledgement at that time
-   * was correct.
+   * Whether the entry was ever durable. If so, acknowledging it was correct despite later
+   * corruption.
    */
   hadOnce(index: Index, term: number): boolean {
     return this.has(index, term) || this.#decayed.get(index) === term
   }
 
-  /** Carries over the log that the same disk had before it was corrupted. */
+  /** Remembers the entries that `former`, the log before the corruption, had and this log lacks. */
   decayedFrom(former: DurableLog): void {
     for (const [index, term] of [...former.#decayed, ...former.#terms])
       if (!this.has(index, term)) this.#decayed.set(index, term)
   }
 
-  /** ~ the damage => the corruption */
+  /** Requires corrupted entries to be on disk again, since the node has acknowledged them anew. */
   acknowledgedAgain(through: Index): void {
     for (const index of this.#decayed.keys()) if (index <= through) this.#decayed.delete(index)
   }
@@ -110,7 +110,10 @@ export class DurableLog {
     this.#last = Math.min(this.#last, through)
   }
 
-  /** Entries that the shape contradicts were replaced in the lost part. */
+  /**
+   * Applies a Lost record. Drops entries that contradict `shape`, the log's surviving metadata,
+   * because the lost records had overwritten them.
+   */
   #lost(shape: Shape): void {
     this.#cut(shape.lastIndex)
     for (const [index, term] of this.#terms) {
@@ -124,7 +127,7 @@ export class DurableLog {
   }
 }
 
-/** The record is lost, but the shape names its file and the members. */
+/** Whether the log's metadata names the snapshot file and the members, despite a lost record. */
 function namesSnapshotFile({ base, snapshot, configuration, runs }: Shape): boolean {
   const isContiguous = (runs[0]?.from ?? base.index + 1) === base.index + 1
   return snapshot !== null && isContiguous && (configuration?.index ?? base.index + 1) <= base.index

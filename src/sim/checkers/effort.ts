@@ -4,7 +4,7 @@ import type { Index, NodeId } from '../../consensus/ids.js'
 /** Totals over all nodes since the start of the run. */
 export interface Work {
   readonly messages: number
-  /** Batches appended to logs. */
+  /** Number of batches appended to logs. */
   readonly batches: number
   readonly snapshotsWritten: number
   readonly snapshotsSent: number
@@ -13,7 +13,7 @@ export interface Work {
 /** Log entries and snapshots that the watched nodes have sent each other since `watchRepeats`. */
 export interface Repeats {
   readonly entries: number
-  /** Of those, the ones that the same node had sent to the same receiver before. */
+  /** Number of entries that the same node had already sent to the same receiver. */
   readonly entriesAgain: number
   /** Snapshots that the same node had sent to the same receiver before. */
   readonly snapshotsAgain: number
@@ -25,8 +25,8 @@ export class Effort {
   #snapshotsWritten = 0
   #snapshotsSent = 0
   /**
-   * The indices of entries and, negated, of snapshots, by sender and receiver. Null while repeats
-   * are not counted.
+   * By sender and receiver: the indices of the entries sent, and the negated indices of the
+   * snapshots sent. Null until `watchRepeats` is called.
    */
   #sent: Map<string, Set<Index>> | null = null
   #watched: ReadonlySet<NodeId> = new Set()
@@ -36,7 +36,7 @@ export class Effort {
     this.#messages++
   }
 
-  /** Has an effect only while repeats are counted. */
+  /** Counts a sent log entry, once `watchRepeats` has been called. */
   sendEntry(from: NodeId, to: NodeId, index: Index): void {
     if (!this.#watches(from, to)) return
     const { entries, entriesAgain } = this.#repeats
@@ -59,8 +59,8 @@ export class Effort {
   }
 
   /**
-   * Pass only correct nodes. A Byzantine replica may request the same entry indefinitely, and they
-   * must respond, within limits.
+   * Starts counting retransmissions among `nodes`. Pass only correct nodes: a Byzantine replica may
+   * request the same entry indefinitely, and its peers must respond, within limits.
    */
   watchRepeats(nodes: ReadonlySet<NodeId>): void {
     this.#sent = new Map()
@@ -99,9 +99,7 @@ export class Effort {
   }
 }
 
-/**
- * Returns the first needless work of an idle cluster, which only has to send heartbeats, or null.
- */
+/** Describes work that an idle cluster did beyond sending heartbeats, or returns null. */
 export function needlessWork(before: Work, now: Work, messagesMax: number): string | null {
   const messages = now.messages - before.messages
   if (messages > messagesMax)

@@ -14,7 +14,7 @@ export function checkElected(
 ): void {
   const { term } = core.state
   for (const voters of voterSets(core.status().configuration)) {
-    // A candidate's own vote is only in its log.
+    // Count the leader's own vote too, which no message carries.
     const given = voters.filter((voter) => voter === id || voteOf(voter, term) === id)
     check(
       2 * given.length > voters.length,

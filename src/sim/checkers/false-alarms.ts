@@ -18,7 +18,7 @@ interface Listener {
 
 export class FalseAlarms {
   readonly #nodes = new Map<NodeId, Listener>()
-  /** By term: the nodes that have asked for it or granted it in a pre-vote. None heard a leader. */
+  /** By term: the nodes that requested or granted a pre-vote for it while they heard no leader. */
   readonly #supporters = new Map<number, Set<NodeId>>()
 
   started(id: NodeId): void {
@@ -32,7 +32,7 @@ export class FalseAlarms {
     if (input.type === 'Receive' && input.message.term === s.term) {
       const { type, term } = input.message
       if (type === 'AppendEntries') node.heard = { leader: input.from, term, at: node.ticks }
-      // A vote that is sent again makes the voter wait for the result.
+      // A repeated RequestVote makes the voter wait for the election's result, not for a leader.
       else if (type === 'RequestVote') node.heard = null
     }
     for (const effect of effects) {

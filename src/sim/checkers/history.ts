@@ -1,20 +1,18 @@
 /** The history of the clients: every operation with its start and end in real time. */
 import type { LedgerCommand, LedgerQuery } from '../ledger.js'
 
-/** A call of the simulator's own state machine. */
+/** An operation on the ledger, the simulator's own state machine. */
 export type LedgerOperation = LedgerCommand | LedgerQuery
 
 /** One call of a simulated client. */
 export interface Recorded {
   /** The requested operation. */
   readonly operation: LedgerOperation
-  /** The position of its start in the global order of all starts and ends. */
+  /** The position of the call's start in the global order of all starts and ends. */
   readonly invokedAt: number
-  /** The position of its end, in the order of `invokedAt`. */
+  /** The position of the call's end in the same order, or Infinity unless it succeeded. */
   completedAt: number
-  /**
-   * `unknown`: it may have been executed, or may still be. `failed`: it was certainly not executed.
-   */
+  /** `unknown`: the call may have been executed, or may still be. `failed`: it never will be. */
   outcome: 'pending' | 'ok' | 'failed' | 'unknown'
   /** Result of a successful Write, Cas, Append or Get. */
   number: number
@@ -55,7 +53,7 @@ export class History {
     this.#failed++
   }
 
-  /** It may take effect at any later time, so its interval never ends. */
+  /** Leaves `completedAt` infinite, because the operation may take effect at any later time. */
   unknown(recorded: Recorded): void {
     recorded.outcome = 'unknown'
     this.#unknown++

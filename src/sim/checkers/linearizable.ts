@@ -1,34 +1,39 @@
-/** ~ an answer => a response */
+/**
+ * Checks whether a register's history is linearizable, with the search of Wing and Gong. The ledger
+ * keeps the search short: values are unique, and every change returns the value that it replaced.
+ * So each value is in the register for one interval, which contains its reads and ends with the
+ * change that replaced it. Only operations without a response leave a choice.
+ */
 import type { Recorded } from './history.js'
 
 export type Verdict = 'ok' | 'violated' | 'unknown'
 
-/** Maximum number of choices for one register before the result is `unknown`. */
+/** Maximum number of search branches for one register. Beyond it the verdict is `unknown`. */
 const TRIED_MAX = 20_000
 
 interface Call {
   readonly place: number
   readonly recorded: Recorded
-  /** Infinite if the operation has no response. */
+  /** When the operation completed, or Infinity if it has no response. */
   readonly end: number
-  /** The new value; null if it only read the register. */
+  /** The value that the operation wrote, or null if it only read the register. */
   readonly writes: number | null
 }
 
 interface Register {
   /** Operations with a response, ordered by their start. */
   readonly answered: readonly Call[]
-  /** By value: the answered operations that read it, and the one that replaced it. */
+  /** By value: the completed operations that read it, and the operation that replaced it. */
   readonly readersOf: ReadonlyMap<number, readonly Call[]>
   readonly replacerOf: ReadonlyMap<number, Call>
-  /** Operations without a response whose value was read. The most urgent comes first. */
+  /** Operations without a response whose value was observed, earliest deadline first. */
   readonly unanswered: readonly Call[]
 }
 
 interface Search {
   readonly done: Uint8Array
   value: number
-  /** Answered operations that are not placed yet. */
+  /** Number of completed operations that are not linearized yet. */
   remaining: number
 }
 
@@ -48,7 +53,8 @@ export function checkRegister(operations: readonly Recorded[]): Verdict {
 }
 
 /**
- * Returns null if two operations replaced the same value, or one read a value that nobody wrote.
+ * Indexes the operations. Returns null if two replaced the same value, or one read an unwritten
+ * value.
  */
 function arrange(operations: readonly Recorded[]): Register | null {
   const answered: Call[] = []
@@ -90,7 +96,11 @@ function arrange(operations: readonly Recorded[]): Register | null {
   }
 }
 
-/** ~ an answer => a response */
+/**
+ * Returns the operations without a response that must be linearized: their value was read or
+ * replaced, perhaps by another of them. All others can come last. They are sorted by the earliest
+ * end of an operation that must follow them.
+ */
 function operationsToPlace(
   others: readonly Call[],
   known: Pick<Register, 'readersOf' | 'replacerOf'>,
@@ -100,7 +110,7 @@ function operationsToPlace(
   for (const { recorded, writes } of others)
     if (recorded.operation.type === 'Cas' && writes !== null)
       push(seekersOf, recorded.operation.expected, writes)
-  /** The values that can follow this one. */
+  /** Returns the values that can directly replace `value`. */
   const nextOf = (value: number): number[] => {
     const replaced = known.replacerOf.get(value)?.writes ?? null
     const sought = seekersOf.get(value) ?? []
@@ -120,8 +130,8 @@ function operationsToPlace(
       order.push(value)
       for (const next of nextOf(value)) visit(next)
     }
-    // Starts with the last one found. Repeats while a value's limit depends on one that was visited
-    // after it.
+    // Propagates deadlines backwards, starting with the last value found. Repeats until nothing
+    // changes, because a value's deadline may depend on a value that is visited later.
     order.reverse()
     for (let changed = true; changed; ) {
       changed = false
@@ -175,12 +185,11 @@ function explore(
   return false
 }
 
-/** Places everything that leaves no choice. Returns false if that is impossible. */
+/** Linearizes all operations whose position is forced. Returns false on a contradiction. */
 function settle(register: Register, search: Search): boolean {
   for (;;) {
     let end = earliestEnd(register, search)
-    // All reads of this value happen now, in the order of their ends, since reads do not change
-    // anything.
+    // Linearize all reads of the current value now, by completion time. Reads change nothing.
     const readers = register.readersOf.get(search.value) ?? []
     for (const reader of [...readers].sort((a, b) => a.end - b.end)) {
       if (search.done[reader.place] === 1) continue
@@ -198,7 +207,7 @@ function settle(register: Register, search: Search): boolean {
   }
 }
 
-/** An operation that started after this time cannot be next. */
+/** The earliest end of an operation that is not linearized yet. Later starts cannot be next. */
 function earliestEnd(register: Register, search: Search): number {
   let earliest = Number.POSITIVE_INFINITY
   for (const call of register.answered) {

@@ -5,8 +5,8 @@
 import type { Recorded } from './history.js'
 
 /**
- * Returns the violation, or null. `final`: the replicas' list at the end, or the known part if it
- * may be incomplete.
+ * Checks one list's history, and returns the violation or null. `final` is the replicas' list at
+ * the end, or its known prefix if `extent` is `may-end-early`.
  */
 export function checkList(
   operations: readonly Recorded[],
@@ -53,8 +53,8 @@ export function checkReads(operations: readonly Recorded[]): string | null {
 }
 
 /**
- * Each operation has a list length: an append its position, a read its length. If one started after
- * another had ended, its length must not be smaller.
+ * Checks real-time order. An append observes its position, and a read the list's length. An
+ * operation that starts after another has ended must not observe a shorter list.
  */
 function checkRealTime(
   operations: readonly Recorded[],
@@ -75,8 +75,8 @@ function checkRealTime(
     marks.push({ at: recorded.invokedAt, starts: true, length, append })
     marks.push({ at: recorded.completedAt, starts: false, length, append })
   }
-  // An append with an unknown outcome that was executed also has a start, and nobody may have read
-  // its item before.
+  // Also add the start of each executed append with an unknown outcome: nobody may have read its
+  // item before then.
   for (let i = 0; i < final.length; i++) {
     const recorded = appendOf.get(final[i] as number)
     if (recorded !== undefined && recorded.outcome !== 'ok')

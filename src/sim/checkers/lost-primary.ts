@@ -1,4 +1,7 @@
-/** Checks that closed connections end a view only if more than f honest replicas have seen them. */
+/**
+ * Checks that closed connections cause a view change only if more than f correct replicas have lost
+ * their connection to the primary.
+ */
 import type { Effect, Input } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
 import type { Message, State, WalRecord } from '../../consensus/pbft/index.js'
@@ -9,7 +12,7 @@ export class LostPrimaryChecker {
   /** By view: the honest replicas whose connection from its primary has closed. */
   readonly #closed = new Map<number, Set<NodeId>>()
 
-  /** `view`: that of the replica before the step. */
+  /** Checks one step of a replica. `view` is the replica's view before the step. */
   stepped(
     s: State,
     view: number,

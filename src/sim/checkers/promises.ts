@@ -1,6 +1,6 @@
 /**
- * The promises that are durable on a replica's disk. Keys are numbers for speed, because every sent
- * message is checked against them.
+ * Tracks the votes and view changes that are durable on a PBFT replica's disk. Keys are numbers for
+ * speed, because every sent message is checked against them.
  */
 import type { Index, NodeId } from '../../consensus/ids.js'
 import type { WalRecord } from '../../consensus/pbft/index.js'
@@ -10,7 +10,7 @@ export class Promises {
   readonly #self: NodeId
   readonly #accepted = new Map<Index, SlotId[]>()
   readonly #prepared = new Map<Index, SlotId[]>()
-  /** The views for which it has sent a VIEW-CHANGE, and those that it has entered. */
+  /** The views for which the replica has logged a VIEW-CHANGE, and those that it has entered. */
   readonly #left = new Set<number>()
   readonly #entered = new Set<number>()
 
@@ -41,8 +41,7 @@ export class Promises {
         return
       case 'Prepared':
         add(this.#prepared, record.certificate.proposed)
-        // An accepted proposal may have been removed with an older segment, but its vote is in the
-        // certificate too.
+        // Count the replica's own PREPARE too: the Accepted record may be in a deleted segment.
         for (const vote of record.certificate.prepares)
           if (vote.sender === this.#self) add(this.#accepted, vote)
         return

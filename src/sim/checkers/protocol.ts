@@ -3,16 +3,16 @@ import type { Core, Effect, Input } from '../../consensus/contract.js'
 import type { Index, NodeId } from '../../consensus/ids.js'
 
 export interface ProtocolChecker<C extends Core<M, R>, M, R> {
-  /** How often each situation in the protocol's table occurred. */
+  /** How often each coverage mark (a situation that long runs must reach) occurred. */
   readonly marks?: ReadonlyMap<string, number>
-  /** Another replica with an empty disk takes its place. Its key is valid from epoch `since` on. */
+  /** Called when a replica with an empty disk takes over `id`, with a key from epoch `since`. */
   replaced?(id: NodeId, since?: number): void
   started(id: NodeId, core: C, records: readonly R[]): void
   stepped(id: NodeId, core: C, input: Input<M>, effects: readonly Effect<M, R>[]): void
-  /** All batches up to this one (in the core's numbers) are on disk. */
+  /** Called when the node's log batches up to this number, as the core counts them, are on disk. */
   synced(id: NodeId, batch: number): void
-  /** The log up to this index is about to be deleted. */
+  /** Called before the node deletes its log up to this index. */
   released?(id: NodeId, through: Index): void
-  /** The message has left the node. */
+  /** Called when a message has left the node. */
   sent(from: NodeId, to: NodeId, message: M): void
 }

@@ -1,4 +1,7 @@
-/** Checks the properties of Raft (Figure 3 of the paper), and that promises survive a restart. */
+/**
+ * Checks the properties of Raft (Figure 3 of the paper), and that terms, votes and acknowledged
+ * entries survive a restart.
+ */
 import type { Effect, Input } from '../../consensus/contract.js'
 import type { Index, NodeId } from '../../consensus/ids.js'
 import { voterSets } from '../../consensus/quorum.js'
@@ -32,11 +35,11 @@ interface Node {
   /** Records that were written, but may not be synced yet. */
   written: { readonly batch: number; readonly records: readonly WalRecord[] }[]
   disk: DurableLog
-  /** The highest term that a message has promised, over all starts. */
+  /** The highest term of any binding message that the node has sent, across restarts. */
   promisedTerm: number
 }
 
-/** Messages that contain a promise, so their term must survive a restart. */
+/** Messages that bind their sender, whose term must therefore survive a restart. */
 const WITH_PROMISE: ReadonlySet<Message['type']> = new Set([
   'RequestVote',
   'RequestVoteReply',
@@ -49,24 +52,24 @@ const WITH_PROMISE: ReadonlySet<Message['type']> = new Set([
 export class RaftChecker implements ProtocolChecker<Raft, Message, WalRecord> {
   readonly #nodes = new Map<NodeId, Node>()
   readonly #marks = new RaftMarks()
-  /** Log Matching: by index and term, the entry and the term of the previous one. */
+  /** For Log Matching: by index and term, the entry's hash and the previous entry's term. */
   readonly #entries = new Map<string, { readonly hash: number; readonly prevTerm: number }>()
   /** By index: the term of the committed entry, and the term in which it was first committed. */
   readonly #committed: number[] = [0, 1]
   readonly #committedIn: number[] = [0, 0]
-  /** All logs begin with the same first entry. */
+  /** The highest index committed anywhere. Starts at 1, since all logs share the first entry. */
   #committedThrough = 1
-  /** By node and term: the candidate that got its vote, over all starts. */
+  /** By voter and term: the candidate that got the vote, across restarts. */
   readonly #votes = new Map<string, NodeId>()
   readonly #leaders = new Set<string>()
-  /** By node the number of its starts, and by incarnation the number of that start. */
+  /** How often each node has started, and which of those starts each incarnation belongs to. */
   readonly #starts = new Map<NodeId, number>()
   readonly #startOf = new Map<string, number>()
-  /** By node, start and term: the highest index that it acknowledged. */
+  /** By node, start number and term: the highest index that the node has acknowledged. */
   readonly #acknowledged = new Map<string, Index>()
-  /** By leader, term and peer: the newest start of that peer from which the leader has heard. */
+  /** By leader, term and peer: the number of the peer's newest start that the leader has heard. */
   readonly #heard = new Map<string, number>()
-  /** By leader, term, peer and session: the match index of the leader. */
+  /** By leader, term, peer and replication session: the leader's match index for the peer. */
   readonly #matches = new Map<string, Index>()
   readonly #quorum = new CheckQuorum()
   readonly #alarms = new FalseAlarms()
@@ -115,8 +118,8 @@ export class RaftChecker implements ProtocolChecker<Raft, Message, WalRecord> {
     const { state } = core
     const wrong = checkState(state) ?? checkTransition(node.before, state)
     if (wrong !== null) throw new Violation('raft-state', `${id}: ${wrong}`)
-    // A snapshot covers only committed entries, even if another node counted the copies. It may
-    // have been received, or a lost one may be requested.
+    // A node may learn a commit index from a snapshot that it receives, or from a request for a
+    // lost one. Another node counted those copies, so the own-term rule does not apply.
     const mayLearnCommit = input.type === 'Receive' && input.message.type === 'FetchEntries'
     if (mayLearnCommit && state.commitIndex > node.before.commitIndex)
       check(
@@ -151,10 +154,7 @@ export class RaftChecker implements ProtocolChecker<Raft, Message, WalRecord> {
     return this.#marks.counts
   }
 
-  /**
-   * The log up to this index is deleted, so a record on this disk must name a snapshot that covers
-   * it.
-   */
+  /** Checks that a durable snapshot covers the log up to the index that is being deleted. */
   released(id: NodeId, through: Index): void {
     const disk = this.#nodes.get(id)?.disk
     check(
@@ -197,7 +197,8 @@ export class RaftChecker implements ProtocolChecker<Raft, Message, WalRecord> {
   }
 
   /**
-   * A match index must not exceed what the peer's newest known start has acknowledged in this term.
+   * Checks that the leader's match index for a peer does not exceed what the peer acknowledged in
+   * this term, in the newest incarnation that the leader knows.
    */
   #checkMatch(
     id: NodeId,
@@ -211,8 +212,7 @@ export class RaftChecker implements ProtocolChecker<Raft, Message, WalRecord> {
     const stale = round < progress.sessionRound
     const match = progress.matchIndex
     const heardKey = `${id}:${term}:${peer}`
-    // A response to a message sent before the peer's restart was noticed says nothing about either
-    // start.
+    // Ignore a response to a message that the leader sent before it noticed the peer's restart.
     const heard = stale ? 0 : (this.#startOf.get(`${peer}:${incarnation}`) ?? 0)
     const newest = Math.max(this.#heard.get(heardKey) ?? 0, heard)
     this.#heard.set(heardKey, newest)
@@ -222,7 +222,8 @@ export class RaftChecker implements ProtocolChecker<Raft, Message, WalRecord> {
       'match-of-a-start',
       () => `${id} counts ${peer} for ${match}; its present start acknowledged ${acknowledged}`,
     )
-    // A message of another start, even an older one, begins a new session with a new count.
+    // The match index rises only within a replication session. A message from another incarnation
+    // of the peer, even an older one, begins a new session.
     const matchKey = `${heardKey}:${progress.sessionRound}`
     const before = this.#matches.get(matchKey) ?? 0
     check(
@@ -307,7 +308,8 @@ export class RaftChecker implements ProtocolChecker<Raft, Message, WalRecord> {
       const term = termAt(log, index)
       if (term === null) continue
       for (const voters of voterSets(configurationOf(core.state))) {
-        // ~ damaged => corrupted
+        // Counts what was synced to each disk. Entries that were corrupted later had been
+        // acknowledged correctly.
         const holders = voters.filter((one) => this.#nodes.get(one)?.disk.hadOnce(index, term))
         check(
           2 * holders.length > voters.length,

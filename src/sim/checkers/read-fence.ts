@@ -12,7 +12,7 @@ import { check } from './violation.js'
 export class ReadFenceChecker {
   /** By epoch: the last index that an honest replica has executed. */
   readonly #executed = new Map<number, Index>()
-  /** By replica: its fence after its last step. */
+  /** By replica: its read fence (the oldest state it would serve) after its last step. */
   readonly #fences = new Map<NodeId, ReadFence | null>()
   /** By replica: the first epoch in which clients accept its key. */
   readonly #since = new Map<NodeId, number>()

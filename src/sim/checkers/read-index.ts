@@ -8,10 +8,7 @@ import type { Index, NodeId } from '../../consensus/ids.js'
 import { check } from './violation.js'
 
 export class ReadIndexChecker {
-  /**
-   * By node, and by the read's number since its start: the commit index of the cluster when the
-   * read started.
-   */
+  /** By node and read number: the cluster's commit index when the read started. */
   readonly #asked = new Map<NodeId, Map<number, Index>>()
 
   started(id: NodeId): void {

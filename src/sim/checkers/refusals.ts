@@ -6,7 +6,7 @@ import { type ClientOutcome, OPENING, type ReplyOutcome } from '../../consensus/
 import { check } from './violation.js'
 
 export class Refusals {
-  /** By operation: its attempts without a definite rejection. */
+  /** By operation: the attempts that have not been definitely rejected. */
   readonly #open = new Map<number, Set<number>>()
 
   sent(id: number, attempt: number): void {
@@ -16,7 +16,7 @@ export class Refusals {
     else attempts.add(attempt)
   }
 
-  /** Called before the client receives the outcome. */
+  /** Records the outcome of one attempt. Call it before the client receives that outcome. */
   heard(id: number, attempt: number, { type }: ReplyOutcome): void {
     if (type === 'NotLeader' || type === 'Overloaded' || type === 'Unreachable')
       this.#open.get(id)?.delete(attempt)

@@ -1,7 +1,7 @@
 /**
  * Checks how long a PBFT replica lets its oldest request wait in one view (TOCS 2002 §4.5.2, and
- * PROTOCOL 19). That request is at the front of its flow. The checker counts ticks itself, while the
- * replica hears from Q replicas and is not catching up.
+ * PROTOCOL 19). The oldest request is always first in its sender's queue. The checker counts ticks
+ * itself, while the replica hears from a quorum and is not catching up.
  */
 import { requestKey } from '../../consensus/auth.js'
 import type { Effect, Input } from '../../consensus/contract.js'
@@ -16,24 +16,27 @@ import { isCatchingUp, isReplica, type State, type Waiting } from '../../consens
 import { check } from './violation.js'
 
 interface Wait {
-  /** Compared by object: a request that was executed and is sent again starts a new wait. */
+  /** The timed request. Compared by identity, so a resent request starts a new wait. */
   readonly oldest: Waiting
   readonly view: number
   ticks: number
   /** The part of `ticks` since the replica last accepted or executed a batch. */
   stalledTicks: number
-  /** Consecutive overdue ticks without a vote. A trial's end withdraws the vote for one tick. */
+  /**
+   * Consecutive overdue ticks without a vote against the primary. One is allowed, because the end
+   * of the primary's trial period withdraws the vote for a tick.
+   */
   ticksWithoutVote: number
   timeoutTicks: number
 }
 
-/** For one start of one replica. */
+/** Checks the request timer of one replica, from one start to the next. */
 export class RequestTimerChecker {
   #wait: Wait | null = null
   #ticks = 0
-  /** By peer, the tick at which it was last heard. */
+  /** By peer: the tick at which this replica last received a message from it. */
   readonly #heardAt = new Map<NodeId, number>()
-  /** The replicas whose messages counted before this step. */
+  /** The replicas whose messages this replica accepted before the current step. */
   #peers: readonly NodeId[]
   #lastExecuted: Index
 
@@ -68,7 +71,7 @@ export class RequestTimerChecker {
     for (const [peer, at] of this.#heardAt)
       if (this.#ticks - at <= s.options.statusTicks && s.replicas.includes(peer)) heard++
     if (heard < quorum(s.replicas.length)) return false
-    // No other primary would speed up the snapshot before a membership change.
+    // Waiting for the snapshot before a membership change is exempt: no new primary would help.
     return !isCatchingUp(s) && !isTrailing(s) && !isWaitingForSnapshot(s)
   }
 }

@@ -6,7 +6,7 @@ import type { WalRecord } from '../../consensus/raft/records.js'
 import type { DurableLog } from './durable-log.js'
 import { check } from './violation.js'
 
-/** The state before the restart. */
+/** A node's durable log and unsynced writes before its restart. */
 interface Former {
   readonly disk: DurableLog
   readonly written: readonly { readonly records: readonly WalRecord[] }[]

@@ -6,10 +6,10 @@ import type { Index, NodeId } from '../../consensus/ids.js'
 import { check } from './violation.js'
 
 export class ShownChecker {
-  /** The oldest state that each node may still expose. */
+  /** By node: the lowest applied index that it may still expose to clients. */
   readonly #least = new Map<NodeId, Index>()
 
-  /** A client could read the state of this index now. */
+  /** Records that a client could now read the node's state at this applied index. */
   shows(id: NodeId, index: Index): void {
     const least = this.#least.get(id) ?? 0
     check(
@@ -20,7 +20,7 @@ export class ShownChecker {
     this.#least.set(id, index)
   }
 
-  /** `committed`: the commit index that was certainly on its disk. */
+  /** Lets the node's exposed state fall back to `committed`, its durable commit index. */
   losesPower(id: NodeId, committed: Index): void {
     this.#least.set(id, Math.min(committed, this.#least.get(id) ?? 0))
   }

@@ -22,7 +22,7 @@ export function checkStickiness(
     'pre-vote-term',
     () => `${id} went to term ${term} for a pre-vote of ${from}: nobody has begun it`,
   )
-  // A vote in the current term may be sent again.
+  // Requests of the current term are exempt, because a node may repeat its vote.
   if (!before.hearsLeader || message.term <= before.term) return
   if (!asked && (message.type !== 'RequestVote' || message.transfer)) return
   const granted = effects.some(

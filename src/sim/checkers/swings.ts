@@ -5,15 +5,15 @@ import type { State } from '../../consensus/raft/state.js'
 import { check } from './violation.js'
 
 /**
- * In election timeouts. Both are far below the rule's limits, because they are counted in ticks and
- * a suspended node misses many ticks.
+ * In election timeouts: the minimum time as leader before a handover, and before a slow leader
+ * leads again. Both are far below the real limits, because a suspended node misses many ticks.
  */
 const LEAD_MIN = 1
 const REST_MIN = 100
 
 interface Node {
   ticks: number
-  /** The last tick at which it was not the leader or was transferring leadership. */
+  /** The last tick at which the node was not the leader, or began a leadership transfer. */
   ledSince: number
   slowAt: number
 }

@@ -10,30 +10,30 @@ export interface SimClient {
     readonly id: number
     readonly type: Operation['kind']
     readonly bytes: Uint8Array
-    /** Simulated time (ms). */
+    /** When the operation times out, in simulated ms. */
     readonly deadline: number
   }): void
   tick(now: number): void
   readonly isIdle: boolean
-  /** ~ the answer => the response */
+  /** Whether the client still waits for the response to this command. */
   awaits(request: RequestId): boolean
-  /** Receives a replica's reply to a request of this client that was sent to another replica. */
+  /** Offers the client a reply that a replica broadcast. `number` identifies the request. */
   heard?(reply: ReplicaReply, number: string): void
 }
 
 export interface ReplicaReply {
   readonly replica: NodeId
-  /** The first epoch of the key that has signed it. Absent: the first. */
+  /** The first epoch of the key that signed this reply. Default: 0. */
   readonly since?: number
   readonly view: number
   readonly session: number
   readonly seq: number
   readonly answer: Uint8Array
-  /** Present if it answers a query that was not ordered. */
+  /** The replica's epoch, present only in the reply to an unordered read. */
   readonly readEpoch?: number
 }
 
-/** A node as clients reach it. `deadlineMs` is the remaining time of the operation. */
+/** The calls that clients make to nodes. `deadlineMs` is the operation's remaining time. */
 export interface ClientApi {
   command(
     to: NodeId,
@@ -51,23 +51,23 @@ export interface ClientApi {
   read(to: NodeId, request: Request, reply: (answer: ReplicaReply | null) => void): void
   /** Subscribes to the replies of all replicas, for clients that do not trust a single one. */
   listen(onReply: (reply: ReplicaReply) => void): void
-  /** Absent: the replicas and their keys stay the same. */
+  /** Lets clients follow key changes. Absent if the replicas and their keys stay the same. */
   readonly epochs?: ClientEpochs
 }
 
-/** What a PBFT client can verify of the epochs. */
+/** How a simulated PBFT client learns of changes to the replicas and their keys. */
 export interface ClientEpochs {
   /** Returns the first epoch of the key that the replica has in this epoch. */
   since(replica: NodeId, epoch: number): number
   /** Returns a replica that is in a later epoch, if any. */
   ahead(epoch: number): NodeId | undefined
-  /** Returns what the replica can prove to a client that knows this epoch. */
+  /** Returns the client input with the replica's proof of all key changes after `epoch`. */
   after(epoch: number, replica: NodeId): PbftClientInput
 }
 
 export type SimSessionCodec = SessionCodec & {
   readonly content: (answer: Uint8Array) => Uint8Array
-  /** ~ this answer => this response */
+  /** Whether a correct state machine can return this response to an executed command. */
   readonly isContent: (answer: Uint8Array) => boolean
 }
 
@@ -75,11 +75,9 @@ export type SimSessionCodec = SessionCodec & {
 export interface ClientHost {
   readonly clientApi: ClientApi
   now(): number
-  /**
-   * Calls `ask` when the request arrives, if it does. Returns true if it arrives more than once.
-   */
+  /** Calls `ask` when the request arrives, unless it is lost. Returns true if it is duplicated. */
   deliverRequest(to: NodeId, ask: (reached: NodeId) => void): boolean
-  /** Calls `arrived` when the reply arrives, if it does. */
+  /** Calls `arrived` when the reply reaches the client, unless it is lost. */
   deliverReply(arrived: () => void): void
   done(id: number, outcome: ClientOutcome): void
 }

@@ -34,7 +34,7 @@ export class ScepticalClient implements SimClient {
   readonly #auth: Uint8Array
   #askAt = 0
 
-  /** `key`: number of its key, which several clients may share. */
+  /** `options.key` is the number of the client's signing key, which several clients may share. */
   constructor(
     options: PbftClientOptions & { readonly session: SimSessionCodec; readonly key: number },
     host: ClientHost,
@@ -73,7 +73,7 @@ export class ScepticalClient implements SimClient {
     this.#host.deliverReply(() => {
       const { epoch } = this.#state
       if (epochOf(view) > epoch) this.#askForEpochs(replica)
-      // Otherwise its signature is invalid for this client.
+      // Drop a reply unless it is signed with the key that the client's epoch has for the replica.
       if ((epochs?.since(replica, epoch) ?? 0) === since) this.#step({ type: 'Reply', ...reply })
     })
   }
@@ -138,7 +138,7 @@ export class ScepticalClient implements SimClient {
     const signed = { ...request, auth: this.#auth }
     this.#host.deliverRequest(to, (reached) =>
       this.#host.clientApi.command(reached, signed, HELD_MS, (outcome) => {
-        // The result arrives through the replies of all replicas.
+        // Ignore a direct result: the client gets it from the replies that all replicas broadcast.
         if (outcome.type === 'Answer') return
         this.#host.deliverReply(() => this.#step({ type: 'Refused', session, seq, told: true }))
       }),

@@ -64,8 +64,7 @@ export class TrustingClient implements SimClient {
         this.#step({ type: 'Reply', attempt, id, outcome })
       })
     let copies = 1
-    // If the network duplicated the request, a rejection is passed on only when no copy can be
-    // accepted any more.
+    // If the network duplicated the request, pass on a rejection only once all copies are rejected.
     const answered = (outcome: ReplyOutcome) => {
       if (!isRefusal(outcome) || --copies === 0) reply(outcome)
     }

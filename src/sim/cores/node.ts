@@ -1,7 +1,7 @@
 /**
- * Runs a bare core according to the host contract: a durable message is sent only after all earlier
- * batches are on disk. Small worlds, Twins, scenarios and the tests of both protocols extend it
- * with their own state machine and network.
+ * Runs a bare core according to the host contract: a message that depends on the disk is sent only
+ * after all earlier batches are synced. The model checker, Twins, scenarios and the tests of both
+ * protocols extend it with their own state machine and network.
  */
 import type { Core, Effect, Input } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
@@ -10,9 +10,9 @@ import type { NodeId } from '../../consensus/ids.js'
 export interface Batch<R> {
   readonly batch: number
   readonly records: readonly R[]
-  /** The log's shape after this batch, for disk corruption tests. */
+  /** The log's encoded metadata (its shape) after this batch, for disk corruption tests. */
   readonly shape?: Uint8Array
-  /** The disk can read neither the batch nor its shape. */
+  /** Whether the batch is corrupt, so that neither its records nor its metadata can be read. */
   damaged?: boolean
 }
 
@@ -30,12 +30,12 @@ export abstract class CoreNode<M, R, C extends Core<M, R>> {
   readonly id: NodeId
   /** The synced batches, oldest first. They survive a crash. */
   disk: Batch<R>[]
-  /** Written but not synced, oldest first. */
+  /** The batches that are written but not synced, oldest first. */
   unsynced: Batch<R>[] = []
   held: Held<M>[] = []
-  /** Number of starts. */
+  /** How often the node has started. */
   starts = 0
-  /** False: batches wait for `sync`. */
+  /** Whether each step syncs its batches at once. If false, they wait for a call of `sync`. */
   autoSync = true
   protected running: C | null = null
 
@@ -61,13 +61,13 @@ export abstract class CoreNode<M, R, C extends Core<M, R>> {
   /** Returns the core that this start recovers from the disk. */
   protected abstract recover(): { readonly core: C; readonly effects: readonly Effect<M, R>[] }
 
-  /** The message leaves the node. */
+  /** Hands a message to the network. */
   protected abstract send(to: NodeId, message: M): void
 
   /** Carries out an effect that does not concern the disk or the network. */
   protected abstract perform(effect: OtherEffect<M, R>): void
 
-  /** Overridden by nodes that check what is written. */
+  /** Converts a Persist effect to a batch. Subclasses override it to check what is written. */
   protected batchOf({ batch, records }: Persist<R>): Batch<R> {
     return { batch, records }
   }
@@ -81,7 +81,7 @@ export abstract class CoreNode<M, R, C extends Core<M, R>> {
     if (this.autoSync) this.sync()
   }
 
-  /** Ends the process. The oldest `keep` of the unsynced batches are on disk. */
+  /** Kills the node. The oldest `keep` unsynced batches survive on disk. */
   crash(keep = 0): void {
     this.disk.push(...this.unsynced.slice(0, keep))
     this.unsynced = []
@@ -96,7 +96,7 @@ export abstract class CoreNode<M, R, C extends Core<M, R>> {
     return effects
   }
 
-  /** Overridden by nodes that check what the core does. */
+  /** Passes an input to the core. Subclasses override it to check each step. */
   protected stepCore(input: Input<M>): Effect<M, R>[] {
     return this.core.step(input)
   }

@@ -10,7 +10,7 @@ export type Happening =
       readonly from: string
       readonly to: string
       readonly label: string
-      /** False if it was lost; `atMs` is then the time at which it was sent. */
+      /** False if the message was lost. `atMs` is then the time at which it was sent. */
       readonly arrived: boolean
       readonly weight: Weight
     }
@@ -22,7 +22,7 @@ export type Happening =
       readonly life: 'begins' | 'ends' | null
       readonly weight: Weight
     }
-  /** A fault, a response to a client, or the end. */
+  /** A note across all nodes: a fault, a response to a client, or the end of the run. */
   | {
       readonly kind: 'note'
       readonly atMs: number
@@ -38,12 +38,12 @@ export interface Diagram {
   readonly leftOut: number
 }
 
-/** Returns the last and most important events, at most `max`, in their order. */
+/** Selects at most `max` events to draw, preferring important and recent ones. */
 export function chosen(all: readonly Happening[], max: number): readonly Happening[] {
   const places = all.map((_, place) => place)
   const ofWeight = (weight: Weight) => places.filter((place) => all[place]?.weight === weight)
   const kept: number[] = []
-  // Older events are kept if they are important, but not only older ones.
+  // Give the most important events at most half of the rows, so that recent details also fit.
   kept.push(...last(ofWeight(3), Math.ceil(max / 2)))
   for (const weight of [2, 1] as const) kept.push(...last(ofWeight(weight), max - kept.length))
   kept.sort((a, b) => a - b)

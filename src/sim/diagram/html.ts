@@ -18,7 +18,7 @@ svg { display: block } text { font: 11px ui-monospace, Menlo, Consolas, monospac
 .failure-text { fill: #fff; font-weight: 700 } .dot { fill: #1b1f24 } .dot-ends { fill: #d9534f }
 .dot-begins { fill: #2e8540 } .under { stroke: #fff; stroke-width: 4; paint-order: stroke }`
 
-/** `title` and `lines` are shown above the picture. */
+/** Renders the diagram as an HTML page, with `title` and `lines` above the picture. */
 export function diagramHtml(
   diagram: Diagram,
   { title, lines }: { readonly title: string; readonly lines: readonly string[] },
@@ -45,7 +45,7 @@ ${parts.join('\n')}
 `
 }
 
-/** The part in which a node is down is dotted. */
+/** Draws a node's vertical line, which is dotted while the node is down. */
 function lifeline({ happenings }: Diagram, node: string, x: number): string {
   const lives = happenings.flatMap((one, row) =>
     one.kind === 'local' && one.node === node && one.life !== null ? [{ row, life: one.life }] : [],
@@ -93,7 +93,7 @@ function arrow(
     ? `<path class="head" d="M${tip} ${y} l${-way * 9} -4 v8 z"/>`
     : `<path class="cross" d="M${tip - 5} ${y - 5} l10 10 m0 -10 l-10 10"/>`
   const line = `<line class="${one.arrived ? 'arrow' : 'arrow lost'}" x1="${a}" y1="${y}" x2="${tip}" y2="${y}"/>`
-  // Avoids the cross of a message that was lost on its way to the left.
+  // Indent a lost message's label, to clear the cross at the tip of a leftward arrow.
   const at = Math.min(a, b) + (one.arrived ? 14 : 60)
   const text = `<text class="under${weak}" x="${at}" y="${y - 4}">${escaped(one.label)}</text>`
   return `<g class="${weak.trim()}">${line}${head}</g>${text}`

@@ -7,7 +7,7 @@ import { messageWords, noteWords, type Plain, plain, recordsWords } from './word
 
 /** Default number of rows in a picture. */
 export const ROWS_MAX = 46
-/** Number of events to keep. At twice as many, the first half is dropped. */
+/** Number of events to keep. When there are twice as many, the older half is dropped. */
 const REMEMBERED = 20_000
 
 export class DiagramOfTrace {
@@ -54,7 +54,7 @@ export class DiagramOfTrace {
       this.#add({ kind: 'note', atMs, label: text, tone: 'fault', weight: 2 })
   }
 
-  /** The run has failed or ended. */
+  /** Adds a final note that says how the run failed or ended. */
   end(atMs: number, label: string): void {
     this.#add({ kind: 'note', atMs, label, tone: 'failure', weight: 3 })
   }
@@ -133,8 +133,8 @@ export class DiagramOfTrace {
   }
 
   /**
-   * A message is shown where it arrives, so the entry for its sending is removed. It is usually
-   * among the last.
+   * Removes a message's send event once it arrives, as it is drawn only at its arrival. The event
+   * is usually recent, so the search starts at the end.
    */
   #remove(place: Happening): void {
     const at = this.#happenings.lastIndexOf(place)
@@ -142,7 +142,7 @@ export class DiagramOfTrace {
   }
 }
 
-/** Converts `client: {"type":"Write","key":1,"value":7} ok`. */
+/** Strips the JSON syntax from a line like `client: {"type":"Write","key":1,"value":7} ok`. */
 function clientWords(text: string): string {
   return text.replace(/[{}"]/g, '').replace('type:', '').replace(/,/g, ' ')
 }

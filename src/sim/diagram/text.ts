@@ -20,7 +20,7 @@ export function diagramText(diagram: Diagram): string[] {
   if (leftOut > 0)
     lines.push(`${''.padStart(TIME_WIDTH)}(${leftOut} lines before and between are left out)`)
   lines.push(columns.head())
-  // The first event of a node shows whether it is running at first.
+  // A node whose first event is a start is drawn as down until then.
   for (const node of nodes) if (isDeadAtFirst(diagram.happenings, node)) columns.alive.delete(node)
   for (const happening of diagram.happenings) lines.push(columns.row(happening))
   return lines

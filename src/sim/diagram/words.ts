@@ -38,7 +38,7 @@ export function messageWords(message: Plain): { readonly label: string; readonly
   }
 }
 
-/** Describes a note that matters for finding a fault, and returns null for others. */
+/** Describes a core's note if it helps with debugging, and returns null otherwise. */
 export function noteWords(note: Plain): { readonly label: string; readonly weight: Weight } | null {
   const event = String(note.event)
   const term = note.term === undefined ? '' : ` t${note.term}`
@@ -74,7 +74,7 @@ function placeOf(value: unknown): string {
   return at === null ? '?' : `${at.index}/t${at.term}`
 }
 
-/** Lists the numbers, strings and booleans of the first level. */
+/** Lists up to three top-level fields whose values are numbers, strings or booleans. */
 function restWords(value: Plain): string {
   const words = Object.entries(value).flatMap(([name, one]) => {
     if (['type', 'term', 'incarnation'].includes(name)) return []

@@ -19,7 +19,7 @@ export interface Corruptible {
   readonly records: readonly DurableRecord[]
 }
 
-/** Returns a human-readable description. */
+/** Corrupts one of the allowed records, and returns a description for the trace. */
 export function corrupt(how: Corruption, disk: Corruptible, random: RandomState): string {
   // Prefer the log's tail, which holds most of the entries that are not yet committed.
   const newest = chance(random, 0.5) ? disk.allowed.slice(-NEWEST) : disk.allowed
@@ -34,7 +34,7 @@ export function corrupt(how: Corruption, disk: Corruptible, random: RandomState)
   }
 }
 
-/** Flips some bits of this part. */
+/** Flips a few random bits in a byte range of a file. */
 export function flipBits(
   fs: MemoryFileSystem,
   stretch: { readonly path: string; readonly at: number; readonly size: number },
@@ -60,10 +60,7 @@ function rot({ fs, records }: Corruptible, record: DurableRecord, random: Random
   return `${path} rots at ${at}: batch ${record.batch}`
 }
 
-/**
- * The record, or the part of it in one sector, was never written. It contains the zeros of the new
- * segment.
- */
+/** Simulates a lost write: zeroes the record, or the part of it in one sector. */
 function leaveStale({ fs }: Corruptible, record: DurableRecord, random: RandomState): string {
   const { path, at, size } = record
   let from = at
@@ -78,7 +75,7 @@ function leaveStale({ fs }: Corruptible, record: DurableRecord, random: RandomSt
   return `${path} was never written from ${from} to ${to}: batch ${record.batch}`
 }
 
-/** Overwrites the record with the bytes of another one. */
+/** Simulates a misdirected write: overwrites the record with another record's bytes. */
 function misdirect(
   { fs, records }: Corruptible,
   record: DurableRecord,

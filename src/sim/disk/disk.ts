@@ -32,21 +32,21 @@ export type CrashKind = 'process' | 'power'
 
 export interface DiskCopy {
   readonly files: DiskImage
-  /** The number of starts, which a node keeps on its disk as well. */
+  /** How often the node has started. A real node also keeps this count on its disk. */
   readonly starts: number
 }
 
 export interface DiskOptions {
   readonly nodeId: string
   readonly syncMs: () => number
-  /** Additional time of calls other than a sync. */
+  /** Mean extra latency of file system calls other than syncs (ms). */
   readonly callMs?: () => number
   readonly segmentBytes: number
   /** Time between two pieces of a snapshot that is written or read back. */
   readonly pieceMs?: number | undefined
   /** Whether the next piece of a snapshot hits a full disk. */
   readonly isSnapshotRefused?: () => boolean
-  /** A call has failed because of an injected fault. */
+  /** Called when a file system call fails because of an injected fault. */
   readonly onInjected: (kind: FaultKind) => void
   /** Runs a callback when the process is not suspended. */
   readonly awake: (task: () => void) => void
@@ -55,14 +55,14 @@ export interface DiskOptions {
 const DIRECTORY = 'data'
 const MARK_PATH = `${DIRECTORY}/${COMMIT_FILE}`
 const SNAPSHOT_PATH = `${DIRECTORY}/${SNAPSHOT_FOLDER}`
-/** Time of every call but a sync, which only goes to the system's cache. */
+/** Base latency of a file system call. Only syncs go beyond the page cache and take longer. */
 const CALL_MS = 0.02
 
 export class SimDisk {
   readonly #world: World
   readonly #options: DiskOptions
   readonly faults: MediumFaults
-  /** ~ damaged => corrupt */
+  /** Number of starts that found the newest snapshot corrupt. */
   lostSnapshots = 0
   readonly #fs: MemoryFileSystem
   readonly #identity: Identity
@@ -74,7 +74,7 @@ export class SimDisk {
   /** Whether the disk was ever corrupted. */
   #damaged = false
   #hasLostEnd = false
-  /** False after a crash. What is left of the process's last call then has no effect. */
+  /** False after a crash, so that the dead process's remaining file system calls have no effect. */
   #isInUse = false
 
   constructor(world: World, options: DiskOptions) {
@@ -83,7 +83,8 @@ export class SimDisk {
     const { nodeId } = options
     this.#identity = { clusterId: 'sim', nodeId, uid: `uid-${nodeId}` }
     this.faults = new MediumFaults(() => world.now, options.onInjected)
-    // Checked before the call: a short write uses the remaining space, and only the next one fails.
+    // Whether the disk was full before the current write. A short write uses up the remaining
+    // space, and only the next write fails.
     let full = false
     this.#fs = new MemoryFileSystem({
       writes: (_path, length) => {
@@ -126,13 +127,17 @@ export class SimDisk {
     openStorage(setup, consensus, { ...around, clock: { ...clock, ...slow } }, (storage) => {
       if (storage instanceof NodeError) return around.events.failed(storage)
       this.#checkOpened(storage)
-      // A power loss during this write would destroy the mark, the only evidence of the lost tail.
+      // Keep the commit mark if the log has lost its tail. It is the only evidence of the loss, and
+      // a power loss while it is rewritten would destroy it.
       if (!this.#hasLostEnd) this.#beginMark(storage)
       done(this.#followed(storage))
     })
   }
 
-  /** Unless the process dies during the write, the next start must find the same mark. */
+  /**
+   * Rewrites the commit mark for this start, and checks that the next start would find the same
+   * mark, unless the process died during the write.
+   */
   #beginMark({ commitFile }: Storage<unknown>): void {
     commitFile.begin()
     const { found } = commitFile
@@ -175,7 +180,7 @@ export class SimDisk {
           return wal.isRemoving
         },
         append: (batch, payload, about) => {
-          // Its record confirms everything that is synced by now.
+          // The batch's record will confirm all batches that are synced by now.
           this.#syncedAtWrite.set(batch, this.#durableBatch)
           wal.append(batch, payload, about)
         },
@@ -259,17 +264,17 @@ export class SimDisk {
     return snapshot === undefined ? [] : judgeFiles(this.#fs, SNAPSHOT_PATH, snapshot)
   }
 
-  /** ~ Damages => Corrupts */
+  /** Corrupts one or more files that a snapshot needs. Returns a description of each. */
   rotFilesOf(snapshot: SnapshotFile | undefined, random: RandomState): string[] {
     const some = shuffled(random, this.filesOf(snapshot)).slice(0, pick(random, [1, 1, 2, 8]))
     return some.flatMap(({ path }) => rotFile(this.#fs, path, random) ?? [])
   }
 
-  /** Corrupts any log record, including the last one. Returns null if there is none. */
+  /** Corrupts a random log record, perhaps the last. Returns null if the log has none. */
   rotLog(random: RandomState): { readonly path: string; remains(): boolean } | null {
     const fs = this.#fs
     const all = durableRecords(this.#segments(), this.#identity)
-    // Recovery does not need the seals.
+    // Skip seal records: recovery does not need them, so corrupting one tests nothing.
     const records = all.filter(({ kind }) => kind !== 'seal')
     if (records.length === 0) return null
     const record = pick(random, records)
@@ -280,7 +285,7 @@ export class SimDisk {
       return { path, remains: () => fs.durableContent(path) !== null }
     }
     fs.spoil(path, record.at, 1)
-    // ~ mends => repairs
+    // The next record may be written to the same sector, which repairs it.
     const isMended = () => fs.content(path) !== null && !fs.isSpoiled(path)
     return { path, remains: () => !isMended() && fs.durableContent(path) !== null }
   }
@@ -306,7 +311,7 @@ export class SimDisk {
     return { files: this.#fs.snapshotImage(), starts: this.#starts }
   }
 
-  /** Replaces the contents by an old backup. Later promises of this disk do not count any more. */
+  /** Replaces the contents by a backup, and stops requiring the batches that were synced since. */
   restoreImage({ files, starts }: DiskCopy): void {
     this.#fs.restoreImage(files)
     this.#starts = starts

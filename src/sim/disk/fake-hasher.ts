@@ -1,7 +1,4 @@
-/**
- * Replaces SHA-256 where no replica is Byzantine. The real one would take a tenth of the run's
- * time.
- */
+/** A cheap checksum in place of SHA-256, which would take a tenth of a run's time. */
 import { crc32c } from '../../base/crc32c.js'
 import type { Hasher } from '../../base/sha256.js'
 

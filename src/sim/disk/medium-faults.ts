@@ -1,19 +1,19 @@
-/** Faults of disk calls: errors, a full disk, and stalls. Consulted for each call. */
+/** Injects faults into file system calls: errors, a full disk, and stalls. */
 import type { Operation } from '../../wal/memory-file-system.js'
 import type { FaultKind } from '../faults.js'
 
-/** Calls that need space. */
+/** The file system calls that fail on a full disk. */
 const GROWS: ReadonlySet<Operation> = new Set(['write', 'create', 'mkdir'])
 
 export class MediumFaults {
   readonly #now: () => number
   /** Reports an injected fault that makes a call fail. */
   readonly #onInjected: (kind: FaultKind) => void
-  /** Number of calls until one fails. Null: none is going to fail. */
+  /** Number of calls until the injected I/O error, or null if none is scheduled. */
   #callsLeft: number | null = null
   /** Remaining space, or null if there is plenty. */
   #bytesLeft: number | null = null
-  /** The call during which the process is killed, or null. */
+  /** The scheduled crash: `die` is called during the `left`-th next `operation`. */
   #fatal: { readonly operation: Operation; left: number; readonly die: () => void } | null = null
   #stalledUntilMs = 0
   #heldUntilMs = 0
@@ -23,7 +23,7 @@ export class MediumFaults {
     this.#onInjected = onInjected
   }
 
-  /** Makes the n-th call from now fail. Null: none. */
+  /** Makes the `calls`-th file system call from now fail with EIO. Null cancels that. */
   breakAfter(calls: number | null): void {
     this.#callsLeft = calls
   }
@@ -32,12 +32,12 @@ export class MediumFaults {
     return this.#callsLeft !== null || this.#fatal !== null
   }
 
-  /** Calls `die` during the n-th call of this kind from now. Null: none. */
+  /** Calls `die` during the `left`-th next call of `operation`. Null cancels that. */
   dieAt(fatal: { operation: Operation; left: number; die: () => void } | null): void {
     this.#fatal = fatal
   }
 
-  /** Counts a call of this kind. */
+  /** Counts a file system call, and kills the process if `dieAt` selected this call. */
   called(operation: Operation): void {
     const fatal = this.#fatal
     if (fatal === null || fatal.operation !== operation || --fatal.left > 0) return
@@ -50,7 +50,7 @@ export class MediumFaults {
     this.#bytesLeft = bytes
   }
 
-  /** Delays all calls made before this time until then. */
+  /** Delays every file system call until simulated time `ms`. */
   stallUntil(ms: number): void {
     this.#stalledUntilMs = ms
   }

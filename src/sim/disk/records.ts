@@ -23,11 +23,11 @@ export interface DurableRecord {
   readonly batch: number
   readonly lastIndex: number
   /**
-   * Whether it is a shape or mark that describes the log. False if it closes a batch whose own
-   * shape was lost.
+   * Whether the record holds the log's metadata. False if it closes a batch whose metadata was
+   * lost.
    */
   readonly describesLog: boolean
-  /** The first entry that it lists, if it had no room for the terms before. Otherwise 0. */
+  /** The first index whose term the metadata lists, if it had no room for earlier terms. Else 0. */
   readonly listsFrom: number
 }
 
@@ -66,16 +66,25 @@ function firstListed(payload: Uint8Array): number {
   return shape !== null && first > shape.base.index + 1 ? first : 0
 }
 
-/** ~ damaged => corrupted */
+/**
+ * A record that may be corrupted, with the range of log indices that would be lost. The range is
+ * empty if `from` is above `through`.
+ */
 export interface Damageable {
   readonly record: DurableRecord
   readonly from: number
   readonly through: number
-  /** The loss cannot be described by indices, for example because the log was truncated there. */
+  /** True if no index range describes the loss, for example because the log was truncated there. */
   readonly uncertain: boolean
 }
 
-/** ~ Damage closer => Corruption closer */
+/**
+ * Returns the records that may be corrupted. Each is followed on disk by a complete batch, a record
+ * that confirms that batch, and a record of the log's metadata. Corruption closer to the end can
+ * look like a torn write, or leaves no description of what was lost. `syncedBatch` is the last
+ * batch reported as synced. `syncedAtWrite` maps each batch to the last one synced when it was
+ * written.
+ */
 export function damageable(
   records: readonly DurableRecord[],
   syncedBatch: number,
@@ -84,8 +93,7 @@ export function damageable(
   let confirmed = 0
   let isDescribed = false
   let lastSafe = -1
-  // Searches from the end for the last record that is followed by a confirmed batch and a
-  // description.
+  // Searches backwards for the last record that precedes a confirmed batch and a metadata record.
   for (let i = records.length - 1; i >= 0; i--) {
     const record = records[i] as DurableRecord
     isDescribed ||= record.describesLog && record.batch <= syncedBatch
@@ -103,7 +111,7 @@ export function damageable(
     const { lastIndex } = record
     if (i <= lastSafe) {
       const from = lastIndex === 0 ? 1 : highest + 1
-      // Earlier entries are kept only if the next description has one of them.
+      // Earlier entries survive only if the next metadata record lists the term of one of them.
       const losesEarlier = lastIndex !== 0 && listedAfter(records, i) > highest
       const uncertain = (lastIndex !== 0 && lastIndex <= highest) || i === 0 || losesEarlier
       out.push({ record, from, through: lastIndex, uncertain })

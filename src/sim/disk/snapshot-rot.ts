@@ -34,7 +34,7 @@ export interface JudgedFile {
   readonly isIntact: boolean
 }
 
-/** Returns the snapshot's own file and, if that is intact, its files of pages. */
+/** Checks the snapshot's main file and, if that is intact, the page files that it lists. */
 export function judgeFiles(fs: MemoryFileSystem, dir: string, of: SnapshotFile): JudgedFile[] {
   const own = `${dir}/${snapshotName(of.index)}`
   const content = intactContent(fs, own, of)

@@ -15,11 +15,14 @@ export interface Record {
   completedAt: number
   readonly invokedMs: number
   outcome: 'pending' | 'ok' | 'failed' | 'unknown'
-  /** Null if it was rejected or not answered. */
+  /** The decoded response, or null if the request was rejected or got no response. */
   answer: CheckedAnswer | null
 }
 
-/** `stale`: reads that may return any earlier state. Throws a Violation. */
+/**
+ * Checks all responses against the store's changes, and throws a Violation. The `stale` reads may
+ * return any earlier state.
+ */
 export function judgeAnswers(
   records: readonly Record[],
   changes: readonly Change[],
@@ -30,7 +33,7 @@ export function judgeAnswers(
   checkReads([...records, ...stale], changes)
 }
 
-/** Every value must be written by one request. */
+/** Checks that each value was written at most once, and as its response reported. */
 function checkWrites(records: readonly Record[], changes: readonly Change[]): void {
   const made = new Map<string, Change>()
   for (const change of changes) {
@@ -55,7 +58,7 @@ function checkWrites(records: readonly Record[], changes: readonly Change[]): vo
   }
 }
 
-/** A request sent after a response must see at least its revision, and write a later one. */
+/** Checks that a request sent after a response reads at least that revision, or writes above it. */
 function checkRevisionOrder(records: readonly Record[]): void {
   const ends = records.filter(({ answer }) => answer !== null)
   const steps = [
@@ -81,7 +84,7 @@ function checkRevisionOrder(records: readonly Record[]): void {
   }
 }
 
-/** A move reads the state before its own revision. */
+/** The revision by which reads are sorted. A `move` transaction reads just before its own. */
 function readRevision({ operation, answer }: Record): number {
   return (answer?.revision ?? 0) - (operation.f === 'move' ? 0.5 : 0)
 }

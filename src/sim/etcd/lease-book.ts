@@ -13,7 +13,7 @@ const TTL_MS_MIN = 2_000
 export class LeaseBook {
   readonly #leases = new Map<string, Entry>()
   readonly #keys = new Map<string, string>()
-  /** How long a lease that is granted or renewed now outlasts its TTL. */
+  /** How long a lease that is granted or renewed now outlasts its TTL (ms). */
   graceMs = 0
 
   /** Ids of the leases, in the order in which they expire. */
@@ -32,7 +32,7 @@ export class LeaseBook {
     this.#leases.set(id, { ttlMs, deadline: time + ttlMs + this.graceMs })
   }
 
-  /** Returns the seconds granted, or 0 if the lease does not exist or has expired. */
+  /** Renews a lease. Returns its TTL in seconds, or 0 if it does not exist or has expired. */
   keepAlive(id: string, time: number): number {
     const lease = this.#leases.get(id)
     if (lease === undefined || lease.deadline <= time) return 0
@@ -40,7 +40,7 @@ export class LeaseBook {
     return lease.ttlMs / 1_000
   }
 
-  /** Returns whole seconds, or -1 if the lease does not exist or has expired. */
+  /** Returns the lease's remaining whole seconds, or -1 if it does not exist or has expired. */
   left(id: string, time: number): number {
     const lease = this.#leases.get(id)
     return lease === undefined || lease.deadline <= time
@@ -56,12 +56,12 @@ export class LeaseBook {
     this.#leases.delete(id)
   }
 
-  /** Returns the lease's keys in their order. */
+  /** Returns the keys attached to the lease, sorted. */
   keysOf(id: string): readonly string[] {
     return [...this.#keys].flatMap(([key, lease]) => (lease === id ? [key] : [])).sort()
   }
 
-  /** Sets the lease of a key ('0': none). Null: the key was deleted. */
+  /** Records a key's lease. `lease` is '0' for none, or null if the key was deleted. */
   wrote(key: string, lease: string | null): void {
     if (lease === null || lease === '0') this.#keys.delete(key)
     else this.#keys.set(key, lease)

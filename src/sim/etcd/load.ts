@@ -21,7 +21,7 @@ import { Truth } from './truth.js'
 import { WatchClients } from './watch-clients.js'
 
 const KEYS = ['k1', 'k2', 'k3', 'k4', 'k5', 'k6']
-/** Only the end of its lease deletes this key. */
+/** The key of a lock. Only the expiry or revocation of its lease deletes it. */
 const LOCK = 'lock'
 const TTL_S_MAX = 5
 /** Number of leases that a client remembers. */
@@ -30,17 +30,17 @@ const LEASES_MAX = 4
 const HISTORY_MIN = 30
 
 export interface EtcdSimOptions {
-  /** The agreed time follows the nodes' wall clocks, as over PBFT. */
+  /** Whether the cluster's replicated clock follows the nodes' wall clocks, as with PBFT. */
   readonly wallClock: boolean
 }
 
-/** An entry has the time of the tick before it, so a lease can begin this many ticks early. */
+/** An entry carries the time of the previous tick, so a lease can begin this many ticks early. */
 const EARLY_TICKS = 2
 
-/** These faults also make the agreed time jump, and with it the end of leases. */
+/** These faults can make Raft's replicated clock run ahead, which expires leases early. */
 const RUNAWAY: readonly FaultKind[] = ['clock-leapt', 'clock-drifted']
 
-/** Keeps the expected contents of the store, so create a new one for each run. */
+/** Creates the key-value workload for one run. It tracks the store's expected contents. */
 export function etcdApplication(options: EtcdSimOptions): Application {
   const truth = new Truth()
   let world: World | null = null
@@ -68,7 +68,7 @@ export function etcdApplication(options: EtcdSimOptions): Application {
   }
 }
 
-/** The part of its TTL that a holder must not rely on: agreed time may outrun simulated time. */
+/** The part of a lease's TTL that its holder must not rely on, in case clocks run fast. */
 interface Margin {
   readonly driftMax: number
   readonly earlyMs: number
@@ -79,7 +79,10 @@ function raftMargin({ kinds, clockDriftMax, tickMs }: SwarmOptions): Margin | nu
   return { driftMax: clockDriftMax, earlyMs: EARLY_TICKS * tickMs }
 }
 
-/** Clock jumps may hit any number of replicas, and a membership change may lower f. */
+/**
+ * Returns null if leases have no guarantee: clock jumps may hit more than f replicas, and a
+ * membership change may lower f below the number of wrong clocks.
+ */
 function pbftMargin({ kinds, memberChanges }: SwarmOptions): Margin | null {
   if (kinds.has('clock-leapt')) return null
   if (memberChanges === true && WALL_CLOCK_KINDS.some((kind) => kinds.has(kind))) return null
@@ -88,16 +91,16 @@ function pbftMargin({ kinds, memberChanges }: SwarmOptions): Margin | null {
 
 interface LoadSetup extends EtcdSimOptions {
   readonly members: readonly Member[]
-  /** Null if clock faults void every guarantee. */
+  /** The safety margin of lease holders, or null if clock faults void every lease guarantee. */
   readonly margin: Margin | null
-  /** In seconds. */
+  /** The longest TTL that clients request, in seconds. */
   readonly ttlMax: number
 }
 
 /** A lease as its holder knows it. */
 interface Held {
   readonly ttl: number
-  /** When the last successful request to grant or renew it was sent. */
+  /** When the holder sent its last successful request to grant or renew the lease. */
   sinceMs: number
 }
 
@@ -149,8 +152,8 @@ class EtcdLoad implements Load {
   }
 
   /**
-   * No lease is renewed any more, and all have expired. But if the clocks of more than f replicas
-   * jump ahead and back, the agreed time stands still until they are there again.
+   * Whether all leases have expired. Always true if the clocks of more than f replicas may jump
+   * ahead and back, because the replicated clock then stands still until they catch up.
    */
   isSettled(): boolean {
     const { wallClock, margin } = this.#setup
@@ -158,8 +161,8 @@ class EtcdLoad implements Load {
   }
 
   /**
-   * Called when all other nodes are known to have the state of `final`, except for those that
-   * refused to start because of their disk.
+   * Checks the final revision and the history. Called when all nodes are known to have the state of
+   * `final`, except those that refused to start because of their disk.
    */
   judge(final: StateMachine): number {
     const revision = final instanceof ObservedKv ? final.kv.revision : null
@@ -197,7 +200,7 @@ class EtcdLoad implements Load {
     return { f: 'compact', revision: Math.max(2, this.#truth.revision - HISTORY_MIN) }
   }
 
-  /** Ids whose order differs from the order of the grants. */
+  /** Draws a random lease id, so that the order of ids differs from the order of grants. */
   #newLease(client: number): string {
     const mine = this.#mine.get(client) ?? []
     const id = String(this.#world.int(0, 1_000_000) * 10_000 + this.#unique)
@@ -246,7 +249,10 @@ class EtcdLoad implements Load {
     }
   }
 
-  /** `shortMs` is how early the cluster may expire a lease that this request grants or renews. */
+  /**
+   * Updates what clients know from a response. `shortMs` is how early the cluster may expire a
+   * lease that this request grants or renews.
+   */
   #learn({ operation, answer, invokedMs }: Record, bytes: Uint8Array, shortMs: number): void {
     if (answer === null) return
     if ((operation.f === 'put' || operation.f === 'swap') && answer.wrote)
@@ -261,7 +267,10 @@ class EtcdLoad implements Load {
     if (held !== undefined && isAlive(bytes)) held.sinceMs = Math.max(held.sinceMs, sinceMs)
   }
 
-  /** After a successful renewal, a client holds the lease for its TTL from the request's start. */
+  /**
+   * How much longer the holder believes that its lease lasts: the TTL from the start of the last
+   * successful renewal, minus the safety margin.
+   */
   #believedMs(id: string): number {
     const held = this.#held.get(id)
     const { margin } = this.#setup
@@ -280,7 +289,7 @@ function another(key: string, distance: number): string {
   return KEYS[(KEYS.indexOf(key) + distance) % KEYS.length] ?? 'k1'
 }
 
-/** A renewal response has one TTL after its header. 0 means that the lease does not exist. */
+/** Whether a renewal succeeded. Its response ends with the TTL, which is 0 for a missing lease. */
 function isAlive(bytes: Uint8Array): boolean {
   return bytes[bytes.length - 1] !== 0
 }

@@ -1,9 +1,9 @@
-/** The clients that have taken one lock, each with a lease, and what they believe. */
+/** Checks mutual exclusion: at most one client may believe that it holds the lock. */
 import { check } from '../checkers/violation.js'
 
 export class LockHolders {
   readonly #leases = new Set<string>()
-  /** Their clients have begun to revoke them. */
+  /** The leases that their holders have begun to revoke. */
   readonly #released = new Set<string>()
 
   took(lease: string): void {
@@ -14,7 +14,7 @@ export class LockHolders {
     this.#released.add(lease)
   }
 
-  /** Throws a Violation if two holders believe that their leases last. */
+  /** Throws a Violation if two lock holders both believe that their leases are still valid. */
   check(isBelieved: (lease: string) => boolean): void {
     const holders = [...this.#leases].filter((id) => !this.#released.has(id) && isBelieved(id))
     check(holders.length < 2, 'lock-twice', () => `leases ${holders.join(' and ')} hold one lock`)

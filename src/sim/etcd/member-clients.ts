@@ -1,6 +1,6 @@
 /**
- * Clients that read from a single member, like requests of etcd's API: ranges, or transactions of
- * ranges, linearizable or with the member's own state.
+ * Clients that read from a single member, as through etcd's API. They send ranges or read-only
+ * transactions, either linearizable or serializable.
  */
 
 import { RangeRequest, TxnRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
@@ -23,7 +23,7 @@ const THINK_MS_MEAN = 60
 const DEADLINE_MS = 2_000
 
 export interface MemberReads {
-  /** `isStale`: the read may return any earlier state. */
+  /** Records the start of a read. If `isStale`, the read may return any earlier state. */
   started(operation: KvOperation, isStale: boolean): Record
   ended(record: Record): void
 }

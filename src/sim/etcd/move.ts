@@ -61,7 +61,7 @@ export function resultsOf(responses: readonly ResponseOp[]): readonly string[] {
   })
 }
 
-/** Returns the expected results of a move at this revision. */
+/** Returns the expected result of each step of a `move` transaction at this revision. */
 export function expectedResults(
   { key, to, value }: Move,
   { revision, before }: { readonly revision: number; readonly before: ReadonlyMap<string, Change> },

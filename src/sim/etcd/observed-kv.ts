@@ -21,7 +21,7 @@ const HUB_MS = 0.05
 /** Maximum time until all watches have received a change (ms). */
 const DELIVERY_MS_MAX = 10
 
-/** So that a checkpoint takes several writes, between which pages change and power is lost. */
+/** Small chunks split a checkpoint into writes, between which pages change or power fails. */
 const CHUNK_BYTES_MAX = 2_048
 
 export interface SimClock {
@@ -62,7 +62,7 @@ export class ObservedKv implements StateMachine, PagedMachine {
     return result
   }
 
-  /** Changes must be delivered soon, not only when something else causes a delivery. */
+  /** Checks that watches get a new revision promptly, not only when a later event flushes it. */
   #expectDelivery(): void {
     const { revision } = this.kv
     if (revision === this.#due) return

@@ -1,6 +1,7 @@
 /**
- * The versions as objects in the heap: a history for each key, and a list of changes. It has nothing
- * in common with the pages but its interface, and the simulator and the tests compare the two.
+ * A reference implementation of the store's version index, with heap objects: a history for each
+ * key, and a list of changes. It shares only its interface with the paged implementation. The
+ * simulator and the tests compare the two.
  */
 import { assert, present } from '../../base/assert.js'
 import type { Span } from '../../base/bytes.js'
@@ -22,10 +23,10 @@ const ITEM_SEED = 0x51
 type Hashed = Version & { readonly a: number; readonly b: number }
 
 export class ReferenceVersions implements Versions {
-  /** None of them is empty. */
+  /** The versions of each key, oldest first. No list is empty. */
   readonly #histories = new Map<string, Hashed[]>()
   readonly #sorted: string[] = []
-  /** All versions, by position. */
+  /** All versions, ordered by revision and sub-revision. */
   #log: Hashed[] = []
   #released = -1
   #sum = { a: 0, b: 0 }
@@ -106,7 +107,7 @@ export class ReferenceVersions implements Versions {
     this.#add({ key, ...at, ...GONE }, null)
   }
 
-  /** Computes the sum by its definition. */
+  /** Recomputes the hash from scratch, over the versions that survive the compaction. */
   compact(revision: number): void {
     this.#sum = { a: 0, b: 0 }
     for (const version of this.#log) if (!this.#isGarbage(version, revision)) this.#count(version)
@@ -153,7 +154,7 @@ export class ReferenceVersions implements Versions {
     if (value !== null) hasher.bytes(value)
     hasher.finish()
     const before = this.get(key, mod - 1)
-    // A copy, so that no version keeps all earlier ones.
+    // Copy the previous version without its link, so that no version retains all earlier ones.
     const copy = before === null ? null : versionOf(before, before.value)
     const added = { ...versionOf(fields, value, copy), a: hasher.a, b: hasher.b }
     if (!this.#histories.has(key)) {

@@ -1,4 +1,4 @@
-/** ~ answers => responses */
+/** The key-value requests of simulated clients, in a form that responses can be checked against. */
 
 import { latin1Decode, latin1Encode } from '../../base/latin1.js'
 import {
@@ -47,15 +47,12 @@ export type KvOperation =
   | { readonly f: 'revoke' | 'keep-alive' | 'time-to-live'; readonly id: string }
   | { readonly f: 'compact'; readonly revision: number }
 
-/** ~ an answer => a response */
+/** The part of a response that can be checked against the history. */
 export interface CheckedAnswer {
   readonly revision: number
-  /**
-   * The result of a read, as `key=value@mod` for each key or for the steps of a move. Null if there
-   * was none.
-   */
+  /** What was read: `key=value@mod` for each key, or a result per step of a `move`. Else null. */
   readonly read: readonly string[] | null
-  /** ~ answer => response */
+  /** Whether the request changed the store, according to the response. */
   readonly wrote: boolean
 }
 
@@ -107,7 +104,7 @@ export function encodeOperation(operation: KvOperation): {
   }
 }
 
-/** Returns null if it was rejected, which means that nothing was changed. */
+/** Decodes a response. Returns null if the request was rejected and so changed nothing. */
 export function decodeAnswer(operation: KvOperation, result: Uint8Array): CheckedAnswer | null {
   if (result[0] !== 0) return null
   const bytes = result.subarray(1)
@@ -133,7 +130,7 @@ export function decodeAnswer(operation: KvOperation, result: Uint8Array): Checke
       return { revision: revisionOf({ header }), read: resultsOf(responses), wrote: true }
     }
     default:
-      // The header is the first field in all of them.
+      // Decode only the header, which is the first field of every response type.
       return { revision: revisionOf(TxnResponse.decode(bytes)), read: null, wrote: false }
   }
 }
@@ -142,7 +139,7 @@ export function decodeRange(response: Uint8Array): CheckedAnswer {
   return readOf(RangeResponse.decode(response))
 }
 
-/** ~ answer => response */
+/** Decodes the response to a transaction with a single range. */
 export function decodeRangeTxn(bytes: Uint8Array): CheckedAnswer | null {
   const { header, responses } = TxnResponse.decode(bytes)
   const first = responses[0]?.response

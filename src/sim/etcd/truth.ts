@@ -29,7 +29,7 @@ import { ReferenceVersions } from './reference-versions.js'
 export interface Change {
   readonly revision: number
   readonly key: string
-  /** Null if it was deleted. */
+  /** The new value, or null if the key was deleted. */
   readonly value: string | null
   readonly version: number
   readonly create: number
@@ -45,7 +45,7 @@ const EVENTS_MAX = 100_000
 const LIST = encodeCommand(CommandTag.LEASE_LEASES, LeaseLeasesRequest.encode({}).finish())
 
 export class Truth {
-  /** All changes in their order. */
+  /** All changes to the store, ordered by revision. */
   readonly changes: Change[] = []
   readonly #book = new LeaseBook()
   /** The machine that applied the newest entry first. */
@@ -53,12 +53,12 @@ export class Truth {
   #index = 0
   #restores = 0
   limits: KvLimits = KV_LIMITS
-  /** Mirrors the leading machine. Created at the first entry, when the limits are known. */
+  /** A store without pages that applies the same entries. Created once the limits are known. */
   #reference: KvMachine | null = null
-  /** Called with each expired lease, in the order of time. */
+  /** Called with the id of each lease that expires, in the order of expiry. */
   onExpired: (lease: string) => void = () => {}
 
-  /** Whether PBFT now guarantees the full TTL. */
+  /** Whether leases now get PBFT's grace period, which guarantees their full TTL. */
   hasGrace = false
 
   get leases(): number {
@@ -69,7 +69,7 @@ export class Truth {
     return this.changes[this.changes.length - 1]?.revision ?? 1
   }
 
-  /** The time has advanced to that of an entry. */
+  /** Checks the leases that expire when the store's time advances to that of a new entry. */
   advanced(kv: KvMachine, context: ApplyContext): void {
     const { index, time } = context
     if (index <= this.#index) return
@@ -135,8 +135,8 @@ export class Truth {
   }
 
   /**
-   * A checkpoint's hash is stored, not computed from its pages. Every other time they are all read
-   * to check it; the other times they stay on disk until the node needs them.
+   * Verifies a restored checkpoint's pages against its hash, which is stored and not computed.
+   * Every second restore skips this, so that pages stay on disk until the node needs them.
    */
   restored(kv: KvMachine): void {
     if (++this.#restores % 2 === 0) return

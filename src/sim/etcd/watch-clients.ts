@@ -1,4 +1,8 @@
-/** ~ promises => guarantees */
+/**
+ * Clients with watches, each on one member and served by the real code (etcd/watch-stream.ts). From
+ * time to time a client resumes on another member, after the last revision that it received. All
+ * events are kept and checked against the guarantees of a watch.
+ */
 import { present } from '../../base/assert.js'
 import { latin1Decode, latin1Encode } from '../../base/latin1.js'
 import { checkWatches } from '../../check/watch.js'
@@ -12,13 +16,13 @@ import type { World } from '../world.js'
 import { ObservedKv } from './observed-kv.js'
 import type { Change } from './truth.js'
 
-/** How long a client stays with a member (ms). */
+/** Mean time before a client moves its watch to a random member (ms). */
 const STAY_MS_MEAN = 700
 /** Interval of progress requests and notifications (ms). */
 const NOTICE_MS_MEAN = 300
 const DELETE = 1
 
-/** The watched ranges, one for each client. An `end` of '' means no end. */
+/** The watched ranges, one per client. An `end` of '' is unbounded, and null means one key. */
 const WATCHED: readonly { readonly key: string; readonly end: string | null }[] = [
   { key: '\0', end: '' },
   { key: '\0', end: '' },
@@ -29,7 +33,7 @@ const WATCHED: readonly { readonly key: string; readonly end: string | null }[] 
 interface Client {
   readonly number: number
   readonly range: { readonly key: string; readonly end: string | null }
-  /** Name of the current watch, which is new for each one. */
+  /** A unique name for the client's current watch. */
   name: string
   /**
    * The client has received all changes up to this revision. Null if it does not know a revision.
@@ -59,7 +63,7 @@ export class WatchClients {
     for (const client of this.#clients) this.#move(client)
   }
 
-  /** Throws a Violation. */
+  /** Stops the watches and checks their events against `changes`. Throws a Violation. */
   judge(changes: readonly Change[]): void {
     for (const client of this.#clients) client.stop()
     const events = changes.map(eventOf)
@@ -124,12 +128,12 @@ export class WatchClients {
     this.#world.after(this.#world.exponential(NOTICE_MS_MEAN), notice)
   }
 
-  /** `start`: first revision, or null for changes from now on. */
+  /** Records a watch response. `start` is the watch's first revision, or null for "from now". */
   #receive(client: Client, start: number | null, response: WatchResponse): void {
     const { header, events, created, canceled } = response
     const revision = header?.revision ?? 0
     if (canceled) {
-      // Its revision was compacted, so it starts anew.
+      // The watch's revision was compacted, so the next watch starts from the current revision.
       client.receivedThrough = null
       client.stop()
       return

@@ -1,16 +1,13 @@
-/** What the search needs to know about a protocol besides the contract. */
+/** The interface through which the model checker drives and checks a consensus protocol. */
 
 import type { Shared } from '../../base/plain.js'
 import type { Core, Input, Protocol } from '../../consensus/contract.js'
 import type { Index, NodeId } from '../../consensus/ids.js'
 
-/**
- * The fixed time of all clocks. Agreed time does not advance, so entries differ only by position
- * and content.
- */
+/** The fixed time of all clocks, so that log entries differ only by position and content. */
 export const NOW_MS = 1
 
-/** Limited events. Each is counted over the whole path. */
+/** The kinds of event that may occur only a limited number of times on one path of the search. */
 export const BUDGETS = [
   'crashes',
   'drops',
@@ -24,7 +21,7 @@ export const BUDGETS = [
 export type Budget = (typeof BUDGETS)[number]
 export type Budgets = { readonly [B in Budget]: number }
 
-/** A linearizable read waits, was rejected, or has seen the entries up to an index. */
+/** The state of a linearizable read. A number is the last log index that the read has seen. */
 export type ReadState = 'waiting' | 'rejected' | Index
 
 /** A timer that may fire at any time. `arm` sets the core's counters just before the Tick. */
@@ -46,7 +43,7 @@ export interface Adapter<M extends { readonly type: string }, R, O, C extends Co
   }
   readonly options: O
   readonly members: readonly NodeId[]
-  /** The record that formed the cluster, identical on every disk. */
+  /** The log record that bootstraps the cluster, identical on every disk. */
   readonly bootstrap: R
   readonly shared: Shared
   readonly timers: readonly Timer<C>[]
@@ -54,29 +51,32 @@ export interface Adapter<M extends { readonly type: string }, R, O, C extends Co
   stateOf(core: C): object
   coreOf(state: object): C
   /**
-   * Replaces the state by a representative of all states that no future step can distinguish.
-   * Batches are renumbered relative to the last one on disk, and the caller does the same with its
-   * own. Returns the number that became 0.
+   * Normalizes the core's state, so that states which no future step can distinguish become equal.
+   * Batches are renumbered relative to the last one on disk. Returns the batch number that became
+   * 0, so that the caller can renumber its own batches.
    */
   normalise(core: C): number
-  /** Called before this input, to account for the time that has passed. */
+  /** Adjusts the core before it gets an input, as if any needed time had passed. */
   beforeStep(core: C, input: Input<M>): void
-  /** Returns fewer records that lead to the same state, also if others are appended later. */
+  /** Returns a shorter log that recovers to the same state, even if records are appended later. */
   compact(id: NodeId, records: readonly R[]): readonly R[]
   mayPropose(core: C): boolean
-  /** Returns what to propose instead of a client's request. Absent or null: a request. */
+  /** Returns an input to use in place of client request `seq`, or null to propose the request. */
   proposal?(seq: number): Input<M> | null
 
   /** Checks one step or start of a node. Returns the violation or null. */
   checkStep(before: C | null, after: C): string | null
-  /** Checks that the message's promises are on the sender's disk. Returns the violation or null. */
+  /**
+   * Checks that the votes or entries that a message vouches for are on disk. Returns a violation or
+   * null.
+   */
   checkLeaving(id: NodeId, to: NodeId, message: M, disk: readonly R[]): string | null
-  /** Computes what the checks need to know about a node. */
+  /** Extracts the facts about one node that the cluster-wide invariants need. */
   factsOf(core: C, disk: readonly R[], reads: readonly ReadState[]): F
   readonly noGhost: G
-  /** Returns the ghost state (path history) after a step of node `at`, or the violation. */
+  /** Checks the invariants after node `at` stepped. Returns the new ghost state or a violation. */
   judge(ghost: G, facts: readonly F[], at: number): G | string
-  /** `to[i]`: the new position of node i. */
+  /** Permutes the nodes in the ghost state. `to[i]` is the new position of node i. */
   renameGhost(ghost: G, to: readonly number[]): G
 
   describeMessage(message: M): string

@@ -1,20 +1,23 @@
 /**
- * Where a search begins. A short walk of the real cores from the new cluster leads to an
- * interesting state, which saves the search this depth.
+ * Builds the state from which a search begins. A short script drives the real cores from a new
+ * cluster to an interesting state, so that the search need not reach that depth itself.
  */
 import { assert, present } from '../../base/assert.js'
 import type { Core } from '../../consensus/contract.js'
 import type { Move, Worlds } from './worlds.js'
 
-/** Nodes are given by their position. Messages to or from nodes outside `among` are lost. */
+/**
+ * One step of the setup script. Nodes are given by position. Messages to or from nodes outside
+ * `among` are lost.
+ */
 export type Stage =
   | { readonly type: 'timer'; readonly at: number; readonly name: string }
   | { readonly type: 'propose'; readonly at: number }
-  /** Until no message is in flight and everything is on disk. */
+  /** Delivers messages and syncs disks until nothing is in flight or unsynced. */
   | { readonly type: 'settle'; readonly among: readonly number[] }
   /**
-   * The timer fires, and the nodes continue until this one accepts proposals. It may fire again,
-   * since a node that was disconnected has to learn the current term. Messages in flight at the end
+   * Fires timer `name` at node `at`, and runs until that node accepts proposals. The timer may fire
+   * again, since a disconnected node must first learn the current term. Messages still in flight
    * are lost.
    */
   | {

@@ -3,17 +3,17 @@ import { present } from '../../base/assert.js'
 import { BUDGETS, type Budget, type Budgets } from './adapter.js'
 
 export interface Bounds extends Budgets {
-  /** Elections after the first term. */
+  /** Maximum number of new terms that elections may begin during the search. */
   readonly terms: number
-  /** Messages in flight. Steps that would send more are not taken. */
+  /** Maximum number of messages in flight. Steps that would exceed it are not taken. */
   readonly flights: number
 }
 
-/** Packs all budgets into one number with four bits each. */
+/** Bits per event budget. All budgets are packed into one 32-bit number. */
 const BITS = 4
 export const BUDGET_MAX = 2 ** BITS - 1
 
-/** The largest budgets. */
+/** Every event budget at its maximum. */
 export const FULL: Budgets = {
   crashes: BUDGET_MAX,
   drops: BUDGET_MAX,
@@ -40,7 +40,7 @@ export function budgetLeft(packed: number, budget: Budget): number {
   return (packed >>> shiftOf(budget)) & BUDGET_MAX
 }
 
-/** Expects that some of the budget is left. */
+/** Returns the packed budgets with one unit of `budget` used. That budget must not be zero. */
 export function spend(packed: number, budget: Budget): number {
   return packed - (1 << shiftOf(budget))
 }

@@ -1,4 +1,4 @@
-/** A search of one world, which can be continued in steps. */
+/** Starts the model checker on one Raft or PBFT scenario. The caller advances the search. */
 import { walk } from './begin.js'
 import type { PbftWorld } from './pbft/list.js'
 import { PbftWorlds } from './pbft/worlds.js'
@@ -16,9 +16,9 @@ export interface Exploration {
 }
 
 export interface ExploreOptions {
-  /** Also check that the disk contains what each sent message promises. Default true. Raft only. */
+  /** Raft only: check that votes and entries are on disk before they are sent. Default true. */
   readonly promises?: boolean
-  /** Merge worlds that differ only in the names of nodes. Default true. */
+  /** Whether to merge states that differ only in the names of nodes. Default true. */
   readonly symmetry?: boolean
 }
 
@@ -32,7 +32,7 @@ export function exploreRaft(world: RaftWorld, options: ExploreOptions = {}): Exp
     ...(appendEntriesMax === undefined ? {} : { appendEntriesMax }),
     ...(change === undefined ? {} : { change }),
   })
-  // A configuration lists the nodes in order, and a failover has turns. Renaming would change both.
+  // Membership changes and failover both depend on the order of the nodes, so renaming is unsound.
   const symmetry = change === undefined && !disconnects && options.symmetry !== false
   const worlds = new Worlds(adapter, bounds, { ...options, symmetry })
   return new Search(worlds, walk(worlds, begin))
@@ -46,7 +46,7 @@ export function explorePbft(world: PbftWorld, options: ExploreOptions = {}): Exp
     : new Walks(worlds, first, world.walksFrom)
 }
 
-/** Leads to the state in which a search begins, by moves that are described as in a path. */
+/** Returns the state after `moves`, which are worded as in a counterexample's path. */
 function beginWith(worlds: PbftWorlds, moves: readonly string[]): Int32Array {
   let world = worlds.initial()
   for (const wanted of moves) {

@@ -7,7 +7,7 @@ export class Interned<T> {
     return this.#items.length
   }
 
-  /** Numbers start at 1, so that 0 can mean none. */
+  /** Returns the text's number, and calls `make` if it is new. Numbers start at 1; 0 is none. */
   number(text: string, make: () => T): number {
     const known = this.#numbers.get(text)
     if (known !== undefined) return known

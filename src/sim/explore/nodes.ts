@@ -1,7 +1,7 @@
 /**
- * Interned nodes, each with its core, disk and gate. A step depends only on the node and its input,
- * so the real core executes it once and the result is memoised. A search of millions of worlds then
- * only looks up numbers.
+ * Interns node states, each with its core, disk and held messages. A step depends only on the node
+ * and its input, so the real core executes it once and the result is memoised. A search of millions
+ * of cluster states then only looks up numbers.
  */
 import { present } from '../../base/assert.js'
 import { encodePlain, renamePlain } from '../../base/plain.js'
@@ -12,7 +12,7 @@ import { Interned } from './interned.js'
 import { type Flight, type NodeEvent, type Setting, WorldNode } from './world-node.js'
 
 export interface Step {
-  /** Number of the resulting node, or 0 after a violation. */
+  /** The interned number of the node's new state, or 0 after a violation. */
   readonly node: number
   readonly sent: readonly number[]
   readonly broken: string | null
@@ -26,9 +26,9 @@ interface Known<M extends { readonly type: string }, R, O, C extends Core<M, R>,
   readonly timers: readonly number[]
   readonly proposes: boolean
   readonly unsynced: number
-  /** The number of this node under each renaming, once it was needed. */
+  /** Caches this node state's number under each permutation of the node names. */
   readonly renamed: number[]
-  /** The steps executed so far, by the code of the event. */
+  /** Caches the steps from this state, by the event's number (`codeOf`). */
   readonly steps: Map<number, Step>
 }
 
@@ -72,7 +72,7 @@ export class Nodes<M extends { readonly type: string }, R, O, C extends Core<M, 
     return this.#flights.at(number)
   }
 
-  /** The members as they start with the record that formed the cluster. */
+  /** Returns the interned state of each member right after the cluster's bootstrap. */
   initial(): number[] {
     const { members, bootstrap, compact } = this.#adapter
     return members.map((id, at) => {
@@ -100,7 +100,7 @@ export class Nodes<M extends { readonly type: string }, R, O, C extends Core<M, 
     return step
   }
 
-  /** Whether it was renamed in every way before. */
+  /** Whether this node state has been interned under every permutation of the node names. */
   isNodeRenamed(number: number): boolean {
     return this.#nodes.at(number).renamed.length === this.#renamings.length
   }
@@ -140,7 +140,7 @@ export class Nodes<M extends { readonly type: string }, R, O, C extends Core<M, 
     return new Map(members.map((id, at) => [id, present(members[present(to[at])])]))
   }
 
-  /** Returns the number of the representative of all nodes that no future step can distinguish. */
+  /** Normalizes the node's state and returns its interned number. */
   #intern(node: WorldNode<M, R, O, C, F, G>): number {
     node.normalise()
     const { at, starts, disk, unsynced, held, reads, core } = node
@@ -171,7 +171,7 @@ export class Nodes<M extends { readonly type: string }, R, O, C extends Core<M, 
   }
 }
 
-/** Returns a small number for each event: below 64 for the node's own, above for deliveries. */
+/** Returns a small number for each event: below 64 for local events, above for deliveries. */
 function codeOf(event: NodeEvent): number {
   switch (event.type) {
     case 'timer':

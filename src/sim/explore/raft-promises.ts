@@ -1,6 +1,6 @@
 /**
- * The properties of Raft (Figure 3 of the paper), checked over all nodes of a world and the history
- * of its path.
+ * The properties of Raft (Figure 3 of the paper), checked over all nodes of a cluster state and the
+ * history of the path to it.
  */
 import type { NodeId } from '../../consensus/ids.js'
 import type { Message } from '../../consensus/raft/messages.js'
@@ -11,24 +11,22 @@ export interface RaftFacts {
   readonly term: number
   readonly leads: boolean
   readonly commitIndex: number
-  /** The log in memory from index 1 on: the terms, and terms and contents as text. */
+  /** The in-memory log from index 1 on: each entry's term, and each entry encoded as text. */
   readonly terms: readonly number[]
   readonly log: readonly string[]
   /** The synced part of the log. */
   readonly durable: readonly string[]
-  /**
-   * Positions of the voters in the current configuration, and in the previous one if it is joint.
-   */
+  /** The voters' positions: one list, or two for a joint configuration. */
   readonly voters: readonly (readonly number[])[]
   readonly reads: readonly ReadState[]
 }
 
 export interface RaftGhost {
-  /** By term: position of its leader. */
+  /** By term: the position of the node that led it. */
   readonly leaders: readonly (number | null)[]
   /** From index 2 on: the committed entry, and the term in which it was first committed. */
   readonly committed: readonly { readonly entry: string; readonly inTerm: number }[]
-  /** By node and number of a read: the last index that was committed when it began. */
+  /** By node and read number: the last index that was committed when the read began. */
   readonly reads: readonly (readonly number[])[]
 }
 
@@ -40,7 +38,7 @@ export function renameGhost(ghost: RaftGhost, to: readonly number[]): RaftGhost 
   return { ...ghost, leaders, reads: to.map((_, at) => ghost.reads[to.indexOf(at)] ?? []) }
 }
 
-/** Checks a step of node `at`. The other nodes have not changed. */
+/** Checks the invariants after node `at` stepped. Returns the new ghost state or a violation. */
 export function judge(
   ghost: RaftGhost,
   facts: readonly RaftFacts[],
@@ -147,8 +145,8 @@ function logMatching(facts: readonly RaftFacts[], at: number): string | null {
 }
 
 /**
- * What a message promises (term, vote or entries) must be on the sender's disk when it is sent. A
- * later term on the disk may have replaced it.
+ * Checks that a message's term, vote or entries are on the sender's disk when it is sent, unless a
+ * later term on the disk has replaced them.
  */
 export function checkLeaving(
   id: NodeId,

@@ -1,4 +1,4 @@
-/** Describes Raft's messages and nodes in the steps of a path. */
+/** Describes Raft's messages and nodes for the steps of a counterexample. */
 
 import type { Message, Raft } from '../../consensus/raft/index.js'
 import type { EntryId, LogEntry } from '../../consensus/raft/messages.js'
@@ -32,7 +32,7 @@ export function describeCore({ state }: Raft): string {
   return `${role.type} of term ${term}, log ${entries(log.entries.slice(1))}, commit ${commitIndex}`
 }
 
-/** Index and term, as 3/2. */
+/** Formats an entry's index and term, such as `3/2`. */
 function place(id: EntryId): string {
   return `${id.index}/${id.term}`
 }

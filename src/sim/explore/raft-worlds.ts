@@ -1,4 +1,4 @@
-/** The worlds that `quorate explore --protocol raft` searches, and the purpose of each. */
+/** The scenarios ("worlds") that `quorate explore --protocol raft` searches. */
 import type { Stage } from './begin.js'
 import type { Bounds } from './bounds.js'
 import type { WorldChange } from './raft.js'
@@ -7,16 +7,16 @@ export interface RaftWorld {
   readonly name: string
   readonly about: string
   readonly bounds: Bounds
-  /** Steps from the new cluster, whose nodes are in term 1 and have the first entry. */
+  /** The setup script. It starts from a new cluster, whose nodes are in term 1 with one entry. */
   readonly begin: readonly Stage[]
   /** Number of elections in `begin`. */
   readonly termsBegun: number
   readonly appendEntriesMax?: number
-  /** Present if the first proposal changes the members. */
+  /** The membership change that the first proposal requests, if any. */
   readonly change?: WorldChange
-  /** Whether a closed connection may take the place of a timeout. */
+  /** Whether the leader's connections may close, as an alternative to an election timeout. */
   readonly disconnects?: boolean
-  /** Maximum number of states. */
+  /** The search stops after this many states. */
   readonly statesMax: number
   /** Whether the search must reach every state within the limits. */
   readonly whole: boolean
@@ -63,7 +63,7 @@ const HALF_REPLACED: readonly Stage[] = [
   { type: 'settle', among: [0, 3] },
 ]
 
-/** The leader has appended the configuration after it, which only the new voter has received. */
+/** The leader has appended the final configuration, and only the new voter has received it. */
 const REPLACED: readonly Stage[] = [
   ...ELECTED_OF_FOUR,
   { type: 'propose', at: 0 },

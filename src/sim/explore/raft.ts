@@ -1,6 +1,6 @@
 /**
- * Adapts Raft's real core to small worlds: replaces its timers by events, and removes differences
- * that no future step can notice.
+ * Adapts Raft's real core to the model checker: replaces its timers by events, and removes
+ * differences between states that no future step can notice.
  */
 import { assert, present } from '../../base/assert.js'
 import { encodePlain } from '../../base/plain.js'
@@ -37,7 +37,7 @@ import { describeCore, describeMessage } from './raft-words.js'
 
 export type RaftAdapter = Adapter<Message, WalRecord, Options, Raft, RaftFacts, RaftGhost>
 
-/** Any numbers that are far enough apart to distinguish the events. */
+/** Arbitrary values, far enough apart that one tick fires only one of the two timers. */
 const ELECTION_TICKS = 10
 const HEARTBEAT_TICKS = 2
 
@@ -48,7 +48,7 @@ export interface RaftWorldOptions {
   readonly appendEntriesMax?: number
   /** The change that each leader's first proposal requests, instead of a client's request. */
   readonly change?: WorldChange
-  /** Whether the connection of a leader may close, whatever has become of the leader. */
+  /** Whether a follower's connection to the leader may close, even if the leader is healthy. */
   readonly disconnects?: boolean
 }
 
@@ -135,9 +135,9 @@ function changeOf(members: readonly NodeId[], change: WorldChange): MemberChange
 }
 
 /**
- * Time is not limited: any amount may have passed at one node and none at another, which is more
- * than any clock does. So a timer may fire whenever it is running, and its progress is no part of a
- * world. A leader without a majority steps down after two checks without replies in between, which
+ * Models Raft's timers as events. Any amount of time may pass at one node and none at another,
+ * which covers every real clock. So a running timer may fire at any moment, and its progress is not
+ * part of the state. A leader steps down after two quorum checks without replies in between, which
  * may also happen at any moment.
  */
 function timersOf(termMax: number): Timer<Raft>[] {
@@ -202,7 +202,7 @@ function failoverTimers(members: readonly NodeId[], termMax: number): Timer<Raft
       cost: 'timeouts',
       enabled: ({ state: { role, term } }) =>
         role.type === 'follower' && role.leader !== null && term < termMax,
-      // Within an election timeout of the last one it would change nothing.
+      // Forget the last failover, or the node would ignore this event for an election timeout.
       arm: ({ state }) => {
         state.failover = undefined
       },
@@ -227,12 +227,11 @@ function isChanging(s: State): boolean {
 }
 
 /**
- * A follower that heard from its leader within the minimum timeout ignores a request for its vote,
- * as if the message were lost. The search covers that with drops, so here the time has always
- * passed.
- *
- * A leader that reports a commit at once sends a heartbeat early. The search has those as separate
- * events, so here all followers know of the commit.
+ * Adjusts the core before a step, to skip behaviour that the search covers in another way.
+ * - A follower that recently heard from its leader ignores vote requests. That equals a dropped
+ *   message, so here the election timeout has always passed.
+ * - A leader announces a commit with an early heartbeat. Heartbeats are separate events, so here
+ *   all followers count as informed.
  */
 function beforeStep({ state }: Raft, input: Input<Message>): void {
   const type = input.type === 'Receive' ? input.message.type : null
@@ -242,19 +241,16 @@ function beforeStep({ state }: Raft, input: Input<Message>): void {
   if (state.role.type !== 'leader') return
   for (const p of state.role.progress.values()) {
     p.sentCommit = Number.MAX_SAFE_INTEGER
-    // A change needs connected members, so here all have replied recently.
+    // A membership change requires connected members, so treat all as having replied recently.
     p.wasActive = true
   }
 }
 
-/**
- * Replaces the state by its representative. Each comment explains why no step can distinguish the
- * two.
- */
+/** Normalizes the state. Each comment below explains why no step can notice the change. */
 function normalise(s: State, first: LogEntry): number {
   // Random numbers only determine election timeouts, which are events here.
   Object.assign(s.random, seededRandom(1))
-  // Each counter is set before the step that reads it.
+  // Reset the timers' counters, since each is set again before the step that reads it.
   s.electionTimeout = 2 * ELECTION_TICKS - 1
   s.electionElapsed = 0
   if (s.role.type === 'follower') for (const read of s.role.reads) read.elapsed = 0
@@ -264,19 +260,19 @@ function normalise(s: State, first: LogEntry): number {
     s.failover.elapsed = 0
     if (s.failover.turnAt !== null) s.failover.turnAt = ELECTION_TICKS
   }
-  // The clock stands still, so all entries have the same time. Only a transfer checks whether there
-  // was a tick, and there are no transfers.
+  // All entries have the same time. Only a leadership transfer checks whether the clock has ticked,
+  // and the search has no transfers.
   s.now = NOW_MS
-  // Counts the ticks until a disk is considered stalled. No disk in these worlds is that slow.
+  // `unsynced` counts the ticks until a disk is considered stalled, and no disk stalls here.
   s.unsynced = { batch: 0, ticks: 0 }
-  // Only read once that count has reached half an election timeout.
+  // `termBatch` is read only once the disk has stalled for half an election timeout.
   s.termBatch = 0
-  // No caller waits for the end of a change.
+  // No caller waits for the outcome of a membership change.
   s.endedChange = null
   s.leaderCommit = 0
-  // Set before each step that reads it.
+  // `beforeStep` sets the features before each step that reads them.
   s.features = NO_FEATURES
-  // Compared with limits of megabytes, for snapshots that a few entries never cause.
+  // This count only triggers a snapshot after megabytes, which a few entries never reach.
   s.appliedBytesSinceSnapshot = 0
   // The first entry is the same everywhere. All nodes share one object, which renaming does not
   // change.
@@ -291,20 +287,20 @@ function normalise(s: State, first: LogEntry): number {
 
 function normaliseLeader(role: State['role'] & { type: 'leader' }): void {
   role.heartbeatElapsed = 0
-  // No election timeout passes: a learner has caught up once its missing entries are in flight.
+  // No election timeout passes, so a learner counts as caught up once its entries are in flight.
   role.checkedIndex = Number.MAX_SAFE_INTEGER
   for (const p of role.progress.values()) {
-    // Both are only read by the check for a quorum, which is an event here.
+    // Only the leader's quorum check reads these two flags, and that check is an event here.
     p.recentActive = false
     p.wasActive = false
-    // Set before each step.
+    // `beforeStep` sets `sentCommit` before each step.
     p.sentCommit = 0
   }
 }
 
 /**
- * Batches are only compared with the last one on disk, and their numbers only grow. So that one
- * becomes 0.
+ * Renumbers batches so that the last one on disk is 0, and returns its old number. This is safe
+ * because batch numbers only grow, and are only compared with that batch.
  */
 function normaliseBatches(s: State): number {
   const zero = s.persistedBatch
@@ -317,17 +313,14 @@ function normaliseBatches(s: State): number {
   return zero
 }
 
-/**
- * Returns the records of the recovered state, from which recovery continues as from the original
- * ones.
- */
+/** Returns a minimal log that recovers to the same state as `records`, also after more appends. */
 function compact(
   id: NodeId,
   records: readonly WalRecord[],
   given: { readonly options: Options; readonly bootstrap: WalRecord },
 ): WalRecord[] {
   const self = { id, seed: 1, incarnation: 1 }
-  // Only a Bootstrap record implies the term in which the cluster was formed.
+  // State term 1 explicitly, since a log that lacks a Bootstrap record does not imply it.
   const formedIn = { type: 'HardState', term: 1, votedFor: null } as const
   const { state } = raft.recover([formedIn, ...records], self, given.options).core
   const { term, votedFor } = state

@@ -1,6 +1,6 @@
 /**
- * Breadth-first search from one world, so a violation is found on one of the shortest paths. It
- * runs in slices, and the caller decides when to stop, since this code has no clock.
+ * Breadth-first search of the state space, so a violation is found on a shortest path. It runs in
+ * slices, and the caller decides when to stop, since this code has no clock.
  */
 import { assert, present } from '../../base/assert.js'
 import type { Space, Tables } from './space.js'
@@ -8,17 +8,17 @@ import { Visited } from './visited.js'
 
 export interface Found {
   readonly broken: string
-  /** A line for each move from the first world. */
+  /** The counterexample: a line for each move from the initial state. */
   readonly path: readonly string[]
-  /** Number of worlds reached before. */
+  /** Number of states that were reached before the violation was found. */
   readonly states: number
 }
 
 export interface Progress extends Tables {
   readonly states: number
-  /** Number of moves tried, including those to known worlds. */
+  /** Number of moves tried, including those that led to known states. */
   readonly transitions: number
-  /** Moves to the farthest world, and the number of worlds whose moves are not tried yet. */
+  /** Number of moves to the farthest state. `open` counts the states not yet expanded. */
   readonly depth: number
   readonly open: number
   readonly tableBytes: number
@@ -33,7 +33,7 @@ export class Search<V> {
   #expanded = 0
   #transitions = 0
   #depth = 0
-  /** The first world of the current depth. */
+  /** The number of the last state at the current depth. */
   #depthEnd = 0
   #found: Found | null = null
 
@@ -51,7 +51,7 @@ export class Search<V> {
     return this.#found
   }
 
-  /** Whether every world within the limits was reached. */
+  /** Whether every state within the limits was reached, without a violation. */
   get complete(): boolean {
     return this.#found === null && this.#expanded === this.#visited.size
   }
@@ -67,7 +67,7 @@ export class Search<V> {
     }
   }
 
-  /** Tries the moves of this many further worlds. Returns false if nothing is left. */
+  /** Expands up to this many more states. Returns false when the search has ended. */
   advance(worlds: number): boolean {
     const end = Math.min(this.#visited.size, this.#expanded + worlds)
     while (this.#expanded < end && this.#found === null) this.#expand(this.#expanded)
@@ -87,7 +87,7 @@ export class Search<V> {
       this.#worlds.canonical(next, this.#canonical)
       this.#visited.add(this.#canonical, number)
     })
-    // Rows are ordered by depth. What the last world of a depth adds belongs to the next one.
+    // States are numbered by depth, so expanding the last one of a depth completes the next depth.
     if (number === this.#depthEnd && this.#visited.size - 1 > number) {
       this.#depth++
       this.#depthEnd = this.#visited.size - 1
@@ -96,8 +96,8 @@ export class Search<V> {
   }
 
   /**
-   * Returns the moves to this world with consistent names. The stored rows are renamed, but a
-   * renamed world has the same moves, so one of them always leads to the next row.
+   * Replays the path to state `last` with consistent node names. Stored states have their nodes
+   * renamed, but renaming preserves moves, so some move always leads to the next stored state.
    */
   #path(last: number, move: V): string[] {
     const rows: number[] = []
@@ -124,7 +124,7 @@ export class Search<V> {
     return lines
   }
 
-  /** Describes the first move from this world that causes a violation, using its node names. */
+  /** Describes the first move from this state that violates an invariant. */
   #lastLine(world: Int32Array, move: V): string {
     let line: string | null = null
     this.#worlds.moves(world, (candidate, _, broken) => {

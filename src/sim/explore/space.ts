@@ -1,9 +1,9 @@
 /**
- * What a search needs of a space of worlds: rows of integers, the moves between them, and
- * descriptions.
+ * The interface of a state space: cluster states ("worlds") as rows of integers, the moves between
+ * them, and their descriptions.
  */
 
-/** `next` is valid until the next call. `broken` is the property that the move violated. */
+/** Receives a move and its next state, valid until the next call. `broken` names any violation. */
 export type OnMoveOf<V> = (move: V, next: Int32Array, broken: string | null) => void
 
 export interface Tables {
@@ -16,12 +16,12 @@ export interface Tables {
 }
 
 export interface Space<V> {
-  /** Length of a row. */
+  /** Number of integers that encode one state. */
   readonly width: number
   readonly tables: Tables
   /** Calls back for every possible move, in a fixed order. */
   moves(world: Int32Array, onMove: OnMoveOf<V>): void
-  /** Writes the row that represents this world and all that differ only in names. */
+  /** Writes the canonical form that all states share which differ only in node names. */
   canonical(world: Int32Array, into: Int32Array): void
   describeMove(move: V): string
   /** Describes the move and the resulting node. */

@@ -1,11 +1,11 @@
 /**
- * Memoises check results. They depend only on the history and on each node's facts, which thousands
- * of worlds share.
+ * Memoises the results of invariant checks. They depend only on the ghost state and on each node's
+ * facts, which thousands of cluster states share.
  */
 import { present } from '../../base/assert.js'
 import { Visited } from './visited.js'
 
-/** The number of the new history, or the violation. */
+/** The interned number of the new ghost state, or the text of the violation. */
 export type Verdict = number | string
 
 export class Verdicts {

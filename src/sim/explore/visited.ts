@@ -1,6 +1,6 @@
 /**
- * Stores every reached world as a row of integers, in order. Rows are compared exactly, and hashes
- * only speed up the search, so two different worlds are never taken for the same.
+ * Stores every reached state as a row of integers, in order. Rows are compared exactly, and hashes
+ * only speed up the lookup, so two different states are never confused.
  */
 import { assert, present } from '../../base/assert.js'
 
@@ -9,7 +9,7 @@ const TABLE_ROWS_MIN = 1 << 12
 
 export class Visited {
   readonly width: number
-  /** Each row is followed by the number of its predecessor. */
+  /** Integers per stored row: the state, followed by the row number of its predecessor. */
   readonly #stride: number
   readonly #chunks: Int32Array[] = []
   /** Open addressing with row numbers plus 1, and 0 for a free slot. At most half full. */
@@ -30,7 +30,7 @@ export class Visited {
     return this.#chunks.length * CHUNK_ROWS * this.#stride * 4 + this.#table.byteLength
   }
 
-  /** Returns true if the row is new. */
+  /** Stores the row unless it is already known. Returns true if it is new. */
   add(row: Int32Array, parent: number): boolean {
     const slot = this.#slotOf(row)
     if (this.#table[slot] !== 0) return false
@@ -40,7 +40,7 @@ export class Visited {
     return true
   }
 
-  /** Returns -1 if the row is unknown. */
+  /** Returns the row's number, or -1 if it is unknown. */
   numberOf(row: Int32Array): number {
     return (this.#table[this.#slotOf(row)] as number) - 1
   }
@@ -51,7 +51,7 @@ export class Visited {
     for (let i = 0; i < this.width; i++) into[i] = chunk[from + i] as number
   }
 
-  /** Returns -1 for the first row. */
+  /** Returns the number of the row from which this one was reached, or -1 for the first row. */
   parentOf(number: number): number {
     const chunk = present(this.#chunks[Math.floor(number / CHUNK_ROWS)])
     return present(chunk[(number % CHUNK_ROWS) * this.#stride + this.width])

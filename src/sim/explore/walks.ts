@@ -1,7 +1,7 @@
 /**
- * Random walks from one world until no move is left, drawn from a seed. For spaces that are too
- * large to search completely and too deep for breadth-first search. Distinct worlds are counted
- * like in a search.
+ * Seeded random walks from one state, each until no move is left. For spaces that are too large to
+ * search completely and too deep for breadth-first search. Distinct states are counted as in a
+ * search.
  */
 import { pick, type RandomState, seededRandom } from '../../base/random.js'
 import type { Found, Progress } from './search.js'
@@ -30,7 +30,7 @@ export class Walks<V> {
     return this.#found
   }
 
-  /** A sample is never complete. */
+  /** Always false, because random walks cannot show that they reached every state. */
   get complete(): boolean {
     return false
   }
@@ -46,7 +46,7 @@ export class Walks<V> {
     }
   }
 
-  /** Walks until about this many new worlds were seen. Returns false after a violation. */
+  /** Walks until about this many more moves were made. Returns false after a violation. */
   advance(worlds: number): boolean {
     const end = this.#transitions + worlds
     while (this.#transitions < end && this.#found === null) this.#walk()

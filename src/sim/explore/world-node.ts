@@ -1,4 +1,4 @@
-/** A node of a world: the real core with its disk and the messages that wait for it. */
+/** A node in the model checker: the real core, its disk, and the messages that wait for a sync. */
 import { AssertionError, present } from '../../base/assert.js'
 import { clonePlain, encodePlain } from '../../base/plain.js'
 import type { Core, Effect, Input } from '../../consensus/contract.js'
@@ -21,12 +21,12 @@ export type NodeEvent =
   | { readonly type: 'read' }
   /** Syncs this number of batches, oldest first. */
   | { readonly type: 'sync'; readonly count: number }
-  /** Fails and restarts. The oldest `keep` of the unsynced batches are on disk. */
+  /** The node crashes and restarts. The oldest `keep` unsynced batches survive on disk. */
   | { readonly type: 'crash'; readonly keep: number }
 
 export interface Setting<M extends { readonly type: string }, R, O, C extends Core<M, R>, F, G> {
   readonly adapter: Adapter<M, R, O, C, F, G>
-  /** Whether to check that the disk contains what each sent message promises. */
+  /** Whether to check that votes and entries are on disk before a message vouches for them. */
   readonly promises: boolean
 }
 
@@ -47,7 +47,7 @@ export class WorldNode<
   G,
 > extends CoreNode<M, R, C> {
   readonly at: number
-  /** The reads of its clients, by their numbers. */
+  /** The state of each client read at this node, by the read's number. */
   reads: readonly ReadState[] = []
   readonly #setting: Setting<M, R, O, C, F, G>
   #sent: Flight<M>[] = []
@@ -77,7 +77,7 @@ export class WorldNode<
     return { node, sent, broken: node.#broken }
   }
 
-  /** Returns the same node under another name. `move` renames plain data. */
+  /** Returns a copy of this node at position `at`. `move` renames the nodes in plain data. */
   renamed(at: number, move: <T>(value: T) => T): WorldNode<M, R, O, C, F, G> {
     const node = this.#copy(at, move)
     node.disk = move(node.disk)
@@ -97,7 +97,7 @@ export class WorldNode<
     return node
   }
 
-  /** Replaces it by the representative of all nodes that no future step can distinguish. */
+  /** Normalizes this node, so that nodes which no future step can distinguish become equal. */
   normalise(): void {
     const { normalise, compact, shared } = this.#setting.adapter
     const zero = normalise(this.core)
@@ -106,7 +106,7 @@ export class WorldNode<
       this.unsynced = this.unsynced.map((one) => ({ ...one, batch: one.batch - zero }))
       this.held = this.held.map((one) => ({ ...one, batch: one.batch - zero }))
     }
-    // Messages form a set on the network, so their order here does not matter either.
+    // Sort the held messages. The network keeps no order, so their order cannot matter.
     if (this.held.length > 1) this.held = sorted(this.held, (one) => encodePlain(one, shared))
   }
 
@@ -161,7 +161,7 @@ export class WorldNode<
   protected override perform(effect: OtherEffect<M, R>): void {
     if (effect.type !== 'Apply' && effect.type !== 'Answer' && effect.type !== 'Note')
       throw new Error(`these worlds have no ${effect.type}`)
-    // No disk of a world goes back in time.
+    // A diverged log is a violation here, because the model never rolls a disk back.
     if (effect.type === 'Note' && effect.note.event === 'log-diverged')
       this.#broken ??= 'sound members: a node stops as if it had another history than its leader'
     if (effect.type !== 'Answer' || !('number' in effect.id)) return

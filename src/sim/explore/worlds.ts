@@ -1,6 +1,7 @@
 /**
- * A world: nodes, messages in flight, the remembered history and the remaining budgets. It is a row
- * of numbers: for each node, the history, the budgets, and the messages in order, with 0 for none.
+ * Raft's state space. A state ("world") is a row of numbers: one for each node, the ghost state
+ * (the path's history), the remaining event budgets, and the sorted messages in flight, padded with
+ * 0.
  */
 import { assert, present } from '../../base/assert.js'
 import { encodePlain } from '../../base/plain.js'
@@ -34,11 +35,11 @@ export class Worlds<M extends { readonly type: string }, R, O, C extends Core<M,
   readonly #ghosts = new Interned<{ readonly ghost: G; readonly renamed: number[] }>()
   /** All permutations of the nodes but the identity. */
   readonly #renamings: readonly (readonly number[])[]
-  /** For each renaming, the node that comes to a position. */
+  /** The inverse of each permutation: for each position, the node that moves there. */
   readonly #origins: readonly (readonly number[])[]
   readonly #next: Int32Array
   readonly #trial: Int32Array
-  /** Facts of each node, the history, and the node of the step. */
+  /** Scratch key for `#verdicts`: each node's facts, the ghost state, and the node that stepped. */
   readonly #judged: Int32Array
   readonly #verdicts: Verdicts
   /** Moves skipped because of the limit of messages in flight. */
@@ -76,7 +77,7 @@ export class Worlds<M extends { readonly type: string }, R, O, C extends Core<M,
     return world
   }
 
-  /** Returns the same world with the initial budgets. */
+  /** Returns a copy of the state with its event budgets reset to the search's bounds. */
   refilled(world: Int32Array): Int32Array {
     const out = Int32Array.from(world)
     out[this.#count + 1] = packBudgets(this.#bounds)
@@ -84,14 +85,14 @@ export class Worlds<M extends { readonly type: string }, R, O, C extends Core<M,
     return out
   }
 
-  /** Returns the same world with unlimited budgets, for the way to the start of a search. */
+  /** Returns a copy of the state with maximal event budgets, for a search's setup script. */
   unbounded(world: Int32Array): Int32Array {
     const out = Int32Array.from(world)
     out[this.#count + 1] = packBudgets(FULL)
     return out
   }
 
-  /** Returns the world after the first move of this kind, or null. */
+  /** Returns the state after the first move that matches `is`, or null. */
   after(world: Int32Array, is: (move: Move) => boolean): Int32Array | null {
     const found: Int32Array[] = []
     this.moves(world, (move, next, broken) => {
@@ -209,8 +210,8 @@ export class Worlds<M extends { readonly type: string }, R, O, C extends Core<M,
   }
 
   /**
-   * Keeps the order. A message that is in flight already is not added, as duplicates are a separate
-   * event.
+   * Adds a message to the state's sorted list. Returns false if the list is full. A message already
+   * in flight is not added again, as duplication is a separate event.
    */
   #insert(world: Int32Array, flight: number): boolean {
     let i = this.#count + 2
@@ -223,9 +224,9 @@ export class Worlds<M extends { readonly type: string }, R, O, C extends Core<M,
   }
 
   /**
-   * Writes the smallest row among all renamings of the nodes. This is correct, because the core
-   * only compares names for equality, except for the order in which it sends, and the network keeps
-   * no order. So a renamed world has exactly the renamed moves and violations.
+   * Writes the smallest row among all permutations of the node names. This is sound because the
+   * core only compares names for equality, except for the order in which it sends, and the network
+   * keeps no order. So a renamed state has exactly the renamed moves and violations.
    */
   canonical(world: Int32Array, into: Int32Array): void {
     into.set(world)
@@ -237,7 +238,7 @@ export class Worlds<M extends { readonly type: string }, R, O, C extends Core<M,
     }
   }
 
-  /** Whether everything in it was renamed before, so that renamings need no new numbers. */
+  /** Whether all parts of this state are interned under every permutation of the node names. */
   #isKnown(world: Int32Array): boolean {
     for (let at = 0; at < this.#count; at++)
       if (!this.nodes.isNodeRenamed(world[at] as number)) return false
@@ -247,7 +248,7 @@ export class Worlds<M extends { readonly type: string }, R, O, C extends Core<M,
     return renamed.length === this.#renamings.length
   }
 
-  /** Compares the nodes first, which nearly always decides. */
+  /** Whether the renamed state sorts after `than` by its nodes, which nearly always decide. */
   #isMore(world: Int32Array, renaming: number, than: Int32Array): boolean {
     const from = present(this.#origins[renaming])
     for (let at = 0; at < this.#count; at++) {

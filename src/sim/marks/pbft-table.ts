@@ -1,6 +1,6 @@
-/** Situations of PBFT that a long run must reach, with descriptions. */
+/** PBFT's coverage marks: the situations that a long run of many seeds must reach. */
 
-/** Reported by the core in a note of this name. */
+/** Situations that the core reports in a note of the same name. */
 export const NOTED = {
   'pre-prepare-late': "A proposal waited because its time was behind a backup's clock.",
   'pre-prepare-parked': "A proposal waited because its time was ahead of a backup's clock.",
@@ -42,7 +42,7 @@ export const NOTED = {
   'torn-tail-cut': 'A replica that started removed a record that a power loss had torn.',
 } as const
 
-/** Detected by comparing the states before and after a step. */
+/** Situations that the simulator detects by comparing the states before and after a step. */
 export const OBSERVED = {
   'prepared-carried-over':
     'A new view took over a batch that was prepared in an earlier one and not executed here.',

@@ -1,4 +1,4 @@
-/** Counts the situations of the table in each step of each correct replica. */
+/** Counts PBFT's coverage marks (pbft-table.ts) in each step of each correct replica. */
 import type { Effect, Entry, Input } from '../../consensus/contract.js'
 import type { Index, NodeId } from '../../consensus/ids.js'
 import type { Message, Pbft, WalRecord } from '../../consensus/pbft/index.js'
@@ -12,7 +12,7 @@ const MANY_BATCHES = 3
 const MANY_REQUESTS = 8
 const HIGH_VIEW = 10
 
-/** The previous state, as far as it is compared. */
+/** The fields of a replica's state that are compared before and after a step. */
 interface Before {
   view: number
   active: boolean
@@ -26,7 +26,7 @@ interface Before {
 export class PbftMarks {
   readonly counts = new Map<Mark, number>()
   readonly #replicas = new Map<NodeId, Before>()
-  /** By session and seq: the view in which it was first executed. */
+  /** By session and seq: the view in which the request was first executed. */
   readonly #ordered = new Map<string, number>()
   #orderedThrough: Index = 0
 
@@ -63,7 +63,7 @@ export class PbftMarks {
     update(before, s)
   }
 
-  /** The replica has sent a vote again that it had sent before its last start. */
+  /** Counts a vote that a replica has resent after a restart. */
   votedAgain(): void {
     this.#hit('vote-said-again')
   }
@@ -150,7 +150,7 @@ export class PbftMarks {
     }
   }
 
-  /** Called once for each index, for the replica that executes it first. */
+  /** Counts the marks of an executed entry, but only for the first replica that executes it. */
   #ordering(view: number, entry: Entry): void {
     if (entry.index <= this.#orderedThrough) return
     this.#orderedThrough = entry.index
@@ -181,7 +181,7 @@ function remembered(s: State): Before {
   }
 }
 
-/** Updates in place, since this runs after every step. */
+/** Copies the state into `before` without allocating, since this runs after every step. */
 function update(before: Before, s: State): void {
   before.view = s.view
   before.active = s.active

@@ -1,6 +1,6 @@
-/** Situations of Raft that a long run must reach, with descriptions. */
+/** Raft's coverage marks: the situations that a long run of many seeds must reach. */
 
-/** Reported by the core in a note of this name. */
+/** Situations that the core reports in a note of the same name. */
 export const NOTED = {
   'vote-denied':
     'A vote was denied to a candidate with an older log, or to a second candidate of a term.',
@@ -60,7 +60,7 @@ export const NOTED = {
     'An old copy of a disk was not used, as too few peers knew a later start to reject it.',
 } as const
 
-/** Detected by comparing the states before and after a step. */
+/** Situations that the simulator detects by comparing the states before and after a step. */
 export const OBSERVED = {
   'election-won': 'A candidate became leader.',
   'election-won-alone': 'The only member of a cluster became leader.',
@@ -106,7 +106,7 @@ export type Mark = keyof typeof NOTED | keyof typeof OBSERVED
 
 export const RAFT_MARKS: { readonly [mark in Mark]: string } = { ...NOTED, ...OBSERVED }
 
-/** Only with etcd's machine. */
+/** Situations that occur only with the key-value store (`--machine etcd`). */
 export const CHECKPOINT_MARKS = {
   'checkpoint-begun': 'A node began to write the pages that had changed.',
   'checkpoint-restored': "A node started from a checkpoint, its own or a leader's.",

@@ -1,4 +1,4 @@
-/** Counts the situations of the table in each step of every Raft node. */
+/** Counts Raft's coverage marks (raft-table.ts) in each step of every node. */
 import type { Effect, Entry, Input } from '../../consensus/contract.js'
 import type { Index, NodeId } from '../../consensus/ids.js'
 import type { Raft } from '../../consensus/raft/index.js'
@@ -16,7 +16,7 @@ const MANY_REQUESTS = 8
 const FAR_AHEAD = 20
 const OLD_TERMS = 3
 
-/** The previous state, as far as it is compared. */
+/** The fields of a node's state that are compared before and after a step. */
 interface Before {
   role: Role['type']
   transfer: boolean
@@ -24,7 +24,7 @@ interface Before {
   lastIndex: Index
   commitIndex: Index
   persistedBatch: number
-  /** The last batch that it had written as a leader. */
+  /** The last log batch that the node wrote as a leader. */
   ledThroughBatch: number
   reads: number
 }
@@ -32,7 +32,7 @@ interface Before {
 export class RaftMarks {
   readonly counts = new Map<Mark, number>()
   readonly #nodes = new Map<NodeId, Before>()
-  /** By session and seq: the term of the first entry with it. */
+  /** By session and seq: the term of the first entry that contained the request. */
   readonly #ordered = new Map<string, number>()
   #orderedThrough: Index = 0
 
@@ -140,7 +140,7 @@ export class RaftMarks {
     }
   }
 
-  /** Called once for each index, for the node that applies it first. */
+  /** Counts the marks of an applied entry, but only for the first node that applies it. */
   #ordering(s: State, entry: Entry): void {
     if (entry.index <= this.#orderedThrough) return
     this.#orderedThrough = entry.index
@@ -180,7 +180,7 @@ function remembered(s: State): Omit<Before, 'ledThroughBatch'> {
   }
 }
 
-/** Updates in place, since this runs after every step. */
+/** Copies the state into `before` without allocating, since this runs after every step. */
 function update(before: Before, s: State): void {
   const { role } = s
   before.role = role.type

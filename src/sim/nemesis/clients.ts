@@ -1,4 +1,4 @@
-/** Cuts between clients and nodes, while the nodes remain connected. */
+/** Partitions between clients and nodes, while the nodes remain connected to each other. */
 import { nextInt, pick, shuffled } from '../../base/random.js'
 import type { StrikeKind } from './strike.js'
 

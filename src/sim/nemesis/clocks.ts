@@ -1,14 +1,11 @@
-/**
- * Faults of clocks, as far as they can happen to a monotonic one: `node/clock.ts` explains why it
- * never goes back.
- */
+/** Faults of a node's monotonic clock. `node/clock.ts` explains why it never goes back. */
 import { chance, nextInt, pick } from '../../base/random.js'
 import type { FaultKind } from '../faults.js'
 import type { StruckNode } from './stage.js'
 import type { StrikeKind } from './strike.js'
 
 const LEAP_MS = [50, 2_000, 60_000, 3_600_000] as const
-/** In thousandths: from half to twice the speed. */
+/** Clock drifts in thousandths, which give from half to twice the normal speed. */
 const DRIFTS = [-500, -100, 100, 1_000] as const
 /** Maximum start value of the clock of a new process. */
 const START_MS_MAX = 1_000_000

@@ -1,4 +1,4 @@
-/** Corrupts disk contents where the atlas permits it. */
+/** Corrupts disk contents, as far as the fault atlas (atlas.ts) allows data to be lost. */
 import { chance, nextInt, type RandomState, seededRandom } from '../../base/random.js'
 import type { Corruption } from '../disk/corruption.js'
 import type { FaultKind } from '../faults.js'
@@ -19,7 +19,10 @@ function logDamage(how: Corruption): StrikeKind {
   return damaging(how, (node, stage, random) => node.disk.corrupt(how, stage.atlas, random))
 }
 
-/** Returns the first node, starting with the target, that has corruptible data. It may be down. */
+/**
+ * Creates a fault that corrupts the first node with eligible data, starting with the target. The
+ * node may be down.
+ */
 function damaging(
   kind: FaultKind,
   damage: (node: StruckNode, stage: Stage, random: RandomState) => string | null,

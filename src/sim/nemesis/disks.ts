@@ -3,7 +3,7 @@ import { nextInt, pick, seededRandom } from '../../base/random.js'
 import type { Stage, StruckNode } from './stage.js'
 import type { Outcome, Strike, StrikeKind } from './strike.js'
 
-/** Maximum number of calls before the failing one. */
+/** Maximum number of file system calls before the one that fails. */
 const CALLS_MAX = 60
 /** Maximum remaining space on a disk that fills up. */
 const ROOM_BYTES_MAX = 20_000
@@ -24,7 +24,8 @@ export const DISKS: readonly StrikeKind[] = [
           one(stage, strike, (node) => {
             node.disk.faults.breakAfter(calls)
             stage.restartAfterCrash(node, strike.durationMs, () => {
-              // Data that could still be read was only in the cache: the failed sync had lost it.
+              // Cut the power after the restart. Data that the failed sync lost is readable from
+              // the page cache until then.
               if (powerMs === 0) return
               stage.later(powerMs, () => node.kill('power'))
               stage.restartLater(node, powerMs + 1)
@@ -43,7 +44,7 @@ export const DISKS: readonly StrikeKind[] = [
         carryOut: (stage, strike) =>
           one(stage, strike, (node) => {
             node.disk.faults.limit(bytes)
-            // It restarts while the disk is still full, and again later.
+            // Restart the node while the disk is still full, and again once there is space.
             stage.restartLater(node, strike.durationMs / 2)
             stage.later(strike.durationMs, () => {
               node.disk.faults.limit(null)
@@ -75,7 +76,8 @@ export const DISKS: readonly StrikeKind[] = [
           one(stage, strike, (node) => {
             const done = node.disk.spoilSectors(seededRandom(where))
             if (done !== null) stage.world.tell(() => `${node.id}: ${done}`)
-            // Only a start reads the log. It fails until the sector is readable again.
+            // Restart the node, as only startup reads the log. It fails until the sector is
+            // repaired.
             node.kill('process')
             stage.restartLater(node, strike.durationMs / 2)
             stage.later(strike.durationMs, () => {

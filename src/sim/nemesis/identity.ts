@@ -7,7 +7,7 @@ import type { Backup } from '../node/foreign-disk.js'
 import type { Stage, StruckNode } from './stage.js'
 import type { StrikeKind } from './strike.js'
 
-/** Maximum time from the copy to a restart, and from there until the copy is used (ms). */
+/** Maximum time from a backup to the node's restart, and from then until the restore (ms). */
 const RESTART_MS_MAX = 500
 const BACKUP_MS_MAX = 3_000
 
@@ -20,7 +20,7 @@ export const IDENTITIES: readonly StrikeKind[] = [
         parameters: endFrom < 0 ? {} : { endFrom },
         carryOut: (stage, strike) => {
           const node = stage.resolve(strike.target)
-          // A single node with an empty disk simply is a new cluster.
+          // Skip single-node clusters: with an empty disk, such a node simply is a new cluster.
           if (node === null || isAlone(stage) || node.hasForeignDisk) return null
           const lost = endFrom < 0 ? null : node.loseLogEnd(seededRandom(endFrom))
           if (lost === null) exchange(stage, node, null, strike.durationMs)
@@ -38,7 +38,7 @@ export const IDENTITIES: readonly StrikeKind[] = [
     kind: 'backup-restored',
     countsItself: true,
     draw: (r) => {
-      // 0: the node does not restart, so the copy is of its latest start.
+      // With 0 the node does not restart, so the backup belongs to its latest incarnation.
       const restartMs = nextInt(r, 0, pick(r, [0, RESTART_MS_MAX, RESTART_MS_MAX]))
       const ageMs = nextInt(r, 100, BACKUP_MS_MAX)
       return {
@@ -64,9 +64,9 @@ function isAlone({ membership }: Stage): boolean {
 }
 
 /**
- * Uses the old copy only where it must be refused: so many peers know a later start that the others
- * and the copy form no quorum. Otherwise nothing could distinguish it from the original node, and
- * its promises would be lost. Such runs count as hopeless.
+ * Restores the backup, but only if the peers must reject it: those unaware of a later start, plus
+ * the restored node, form no quorum. Otherwise nothing could distinguish the backup from the real
+ * disk, and votes would be lost. That case is only counted, as `old-copy-hopeless`.
  */
 function restore(stage: Stage, node: StruckNode, backup: Backup, ms: number): void {
   if (node.hasForeignDisk) return

@@ -1,4 +1,4 @@
-/** All kinds of strikes. */
+/** The generators of all faults that the nemesis can inject. */
 import { CLIENTS } from './clients.js'
 import { CLOCKS } from './clocks.js'
 import { CORRUPTIONS } from './corruption.js'

@@ -9,7 +9,7 @@ export const LINKS: readonly StrikeKind[] = [
   {
     kind: 'link-clogged',
     draw: (r, swarm) => {
-      // One link, all links to or from a node, or every link. Each ends at its own time.
+      // Clog one link, all links to or from a node, or every link. Each recovers at its own time.
       const which = pick(r, ['one', 'into', 'out-of', 'all'] as const)
       const order = shuffled(r, indices(swarm.nodes))
       const shares = Array.from({ length: swarm.nodes }, () => nextInt(r, 50, 100))

@@ -30,7 +30,7 @@ export const MACHINES: readonly StrikeKind[] = [
   },
 ]
 
-/** Slows down all nodes. Only one such disturbance is active at a time. */
+/** Creates a fault that slows down all nodes. It is skipped while the same slowdown is active. */
 function slow(
   kind: FaultKind,
   what: 'slowDiskMs' | 'slowMachineMs',

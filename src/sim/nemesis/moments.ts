@@ -1,23 +1,23 @@
-/** Strikes timed at critical moments of an election, a leadership or a snapshot. */
+/** Faults that are timed to hit an election, a change of leader or a snapshot. */
 import { nextInt, pick } from '../../base/random.js'
 import type { NodeId } from '../../consensus/ids.js'
 import { MOMENTS } from '../node/moments.js'
 import type { Stage, StruckNode } from './stage.js'
 import type { StrikeKind } from './strike.js'
 
-/** How long a strike waits for its moment (ms). */
+/** How long a fault waits for the event that triggers it (ms). */
 const MOMENT_WAIT_MS_MAX = 5_000
 /**
- * Delay after the moment: at once, between write and sync, or after the first messages have arrived
- * (ms).
+ * Delays from the triggering event to the fault (ms): at once, between write and sync, or after the
+ * first messages have arrived.
  */
 const DELAYS_MS = [0, 0, 1, 5, 30] as const
-/** How long a deposed leader does not know about it, in election timeouts. */
+/** How long the leader is paused, and then partitioned, in election timeouts. */
 const SLEEP_TIMEOUTS = { min: 2, max: 5 } as const
 const ALONE_TIMEOUTS = { min: 1, max: 4 } as const
-/** How long only one node receives the votes of the others (ms). */
+/** How long only the primary and one backup receive votes (ms). */
 const ALONE_MS = [20, 60, 150] as const
-/** Time for the others to elect a leader, in election timeouts. It then leads for some ms. */
+/** Time for the other nodes to elect a leader, in election timeouts. It then leads for LED_MS. */
 const NEXT_LEADER_TIMEOUTS = 8
 const LED_MS = { min: 10, max: 80 } as const
 const WATCH_MS = 20
@@ -35,7 +35,7 @@ export const AT_MOMENTS: readonly StrikeKind[] = [
       return {
         parameters: { moment, act, delayMs },
         carryOut: (stage, strike) => {
-          // The first node that reaches the moment.
+          // The fault hits whichever running node reaches the triggering event first.
           const nodes = stage.nodes.filter(({ alive }) => alive)
           if (nodes.length === 0) return null
           const over = () => {
@@ -60,7 +60,7 @@ export const AT_MOMENTS: readonly StrikeKind[] = [
       }
     },
   },
-  // A leader is deposed while it is suspended. It resumes disconnected from all who know that, but
+  // The leader is deposed while it is paused. It resumes cut off from all nodes that know this, but
   // clients can reach it.
   {
     kind: 'leader-left-behind',
@@ -77,7 +77,7 @@ export const AT_MOMENTS: readonly StrikeKind[] = [
           if (leader === null || stage.network.isPartitioned) return null
           const others = stage.ids.filter((id) => id !== leader.id)
           if (others.length === 0) return null
-          // ~ answers => responses
+          // A minority stays connected to the old leader, so that it still gets some responses.
           const side = [leader.id, ...others.slice(0, friends)]
           const rest = others.slice(friends)
           separate(stage, side, rest, strike.durationMs)

@@ -1,6 +1,6 @@
 /**
- * Injects faults. Each strike is drawn from its own generator, selected by its number. So one can
- * be skipped (`mutedStrikes`) without changing the others. Each ends after a while.
+ * The nemesis injects faults ("strikes"), each for a limited time. Each is drawn from its own
+ * random generator, so one can be skipped (`mutedStrikes`) without changing the others.
  */
 import { nextInt, pick, type RandomState } from '../../base/random.js'
 import type { Core } from '../../consensus/contract.js'
@@ -24,7 +24,7 @@ import {
   type StrikePlan,
 } from './strike.js'
 
-/** Interval for restarting failed nodes after the faults. */
+/** Once the faults have ended, nodes that are down are restarted at this interval. */
 const REVIVE_MS = 200
 const SNAPSHOT_FAILS = 0.2
 const SNAPSHOT_FLIPS = 0.3
@@ -64,7 +64,7 @@ export class Nemesis<M extends { readonly type: string }, R, O, C extends Core<M
     this.#times = streamOf(world.seed, STREAM.strikeTimes)
   }
 
-  /** The executed strikes in order. */
+  /** The faults that were injected, in order. */
   get executed(): readonly ExecutedStrike[] {
     return this.#executed
   }
@@ -121,7 +121,7 @@ export class Nemesis<M extends { readonly type: string }, R, O, C extends Core<M
     this.#stayDead = new Set()
   }
 
-  /** Also restarts nodes that fail later because of earlier disk faults. */
+  /** Periodically restarts nodes that are down, since earlier disk faults can still crash them. */
   #revive(): void {
     for (const node of this.#stage.nodes)
       if (!node.alive && !this.#stayDead.has(node.id)) node.start()

@@ -13,11 +13,11 @@ type Links = readonly (readonly [NodeId, NodeId])[]
 
 interface Shape {
   readonly parameters: { readonly [name: string]: Parameter }
-  /** `ids` in random order, beginning with the target. */
+  /** Returns the links to cut. `ids` is in random order, beginning with the fault's target. */
   readonly links: (ids: readonly NodeId[]) => Links
 }
 
-/** Maximum time for which an intermittent partition is present or absent (ms). */
+/** Maximum length of each phase of a flapping partition (ms). */
 const FLAP_MS_MAX = 400
 
 export const PARTITIONS: readonly StrikeKind[] = [
@@ -128,7 +128,7 @@ function flap(
   if (links.length === 0 || network.isPartitioned) return null
   const end = world.now + strike.durationMs
   const away = () => {
-    // Another partition has begun meanwhile.
+    // Stop flapping when the time is over, or if another partition has begun meanwhile.
     if (world.now >= end || network.isPartitioned) return
     for (const [from, to] of links) network.block(from, to)
     stage.later(Math.min(awayMs, end - world.now), () => {

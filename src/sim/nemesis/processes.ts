@@ -6,7 +6,7 @@ import type { FaultKind } from '../faults.js'
 import type { Stage, StruckNode } from './stage.js'
 import type { Outcome, Strike, StrikeKind } from './strike.js'
 
-/** Maximum number of effects before the one at which a node crashes. */
+/** A `crash-at-effect` fault crashes the node within this many effects of its core. */
 const EFFECTS_MAX = 40
 /** Maximum number of crashes in a crash loop. */
 const LOOP_DEATHS_MAX = 6
@@ -29,7 +29,7 @@ const CALLS_MAX = 6
 /** Calls that only happen when a segment or snapshot is created or deleted. */
 const RARE: ReadonlySet<Operation> = new Set(['create', 'rename', 'unlink'])
 const RARE_CALLS_MAX = 3
-/** Maximum length of a long suspension, and how rare it is. */
+/** Maximum length of a long suspension (ms), and the share of the suspensions that are long. */
 const SLEEP_MS_MAX = 30_000
 const LONG_SLEEP_CHANCE = 0.1
 
@@ -102,9 +102,9 @@ export const PROCESSES: readonly StrikeKind[] = [
     kind: 'crash-loop',
     draw: (r) => {
       const deaths = nextInt(r, 2, LOOP_DEATHS_MAX)
-      // A crashed process leaves data in the cache, which the next power loss removes.
+      // Mix crashes with power losses, which drop the data that a crash left in the page cache.
       const power = Array.from({ length: deaths + 1 }, () => (chance(r, 0.5) ? 1 : 0))
-      // Some crash before their recovery has finished, some while they catch up.
+      // Short uptimes crash the node during recovery, and longer ones while it catches up.
       const lifeMs = Array.from({ length: deaths }, () =>
         nextInt(r, 0, pick(r, [1, 20, LOOP_LIFE_MS_MAX])),
       )
@@ -156,7 +156,7 @@ function die(stage: Stage, strike: Strike, node: StruckNode, how: CrashKind): vo
   stage.restartLater(node, strike.durationMs)
 }
 
-/** The power fails soon after the restart, so everything that was still in the cache is lost. */
+/** Cuts the power `lifeMs` after a restart, so that data still in the page cache is lost. */
 function losePowerLater(stage: Stage, node: StruckNode, lifeMs: number): void {
   if (lifeMs === 0) return
   stage.later(lifeMs, () => {
@@ -165,7 +165,7 @@ function losePowerLater(stage: Stage, node: StruckNode, lifeMs: number): void {
   })
 }
 
-/** Crashes and restarts the node once for each given time. */
+/** Crashes and restarts the node, and repeats that after each uptime in `loop.lifeMs`. */
 function crashRepeatedly(
   stage: Stage,
   node: StruckNode,

@@ -1,7 +1,4 @@
-/**
- * What strikes can change: the nodes, network and disturbances of a run, independent of the
- * protocol.
- */
+/** What faults can act on: the nodes, network and delays of a run, independent of the protocol. */
 
 import type { RandomState } from '../../base/random.js'
 import type { NodeId } from '../../consensus/ids.js'
@@ -23,16 +20,16 @@ import type { SwarmOptions } from '../swarm.js'
 import type { World } from '../world.js'
 import type { Target } from './strike.js'
 
-/** The part of a node that strikes need. */
+/** The operations on a node that fault injection needs. */
 export interface StruckNode {
   readonly id: NodeId
   readonly alive: boolean
   readonly paused: boolean
-  /** Whether it runs, is not suspended, and considers itself the leader. */
+  /** Whether the node is running, is not paused, and considers itself the leader. */
   readonly leads: boolean
-  /** As known to this node; 0 if it is down. */
+  /** The commit index that this node knows, or 0 if it is down. */
   readonly commitIndex: number
-  /** Whether a fault is still planned for it. */
+  /** Whether a crash or disk error is still scheduled for the node, or it is shutting down. */
   readonly armed: boolean
   readonly clock: NodeClock
   readonly disk: SimDisk
@@ -55,21 +52,21 @@ export interface StruckNode {
   transferLeadership(to: NodeId): void
 }
 
-/** The disk call during which a node crashes, the kind of crash, and its approximate delay (ms). */
+/** Schedules a crash of kind `how` during the `nth` disk call, after a mean delay of `msMax`. */
 export interface FatalCall {
   readonly nth: number
   readonly msMax: number
   readonly how: CrashKind
 }
 
-/** Interval for checking whether such a node has crashed. */
+/** Interval for checking whether a node's scheduled crash has happened. */
 const WATCH_MS = 100
 
 export class Stage {
   readonly world: World
   readonly swarm: SwarmOptions
   readonly counts: FaultCounts
-  /** Includes removed nodes. */
+  /** All nodes of the run, including removed ones. */
   readonly nodes: readonly StruckNode[]
   readonly membership: Membership
   readonly network: Network
@@ -77,12 +74,12 @@ export class Stage {
   readonly atlas: Atlas
   readonly quorum: (n: number) => number
   readonly noted: (event: string) => void
-  /** Whether partitions also cut off nodes that were added: only with PBFT. */
+  /** Whether partitions also cut off nodes that were added during the run. True only for PBFT. */
   readonly #cutsAdded: boolean
   /** The faulty nodes, and those whose wall clock has been wrong. */
   readonly #untrusted: Set<NodeId>
   #committedThrough = 0
-  /** False once the faults have ended, so that nothing is undone twice. */
+  /** True while faults are injected. Afterwards `later` drops tasks, to undo nothing twice. */
   active = false
 
   constructor(parts: {
@@ -93,10 +90,10 @@ export class Stage {
     readonly membership: Membership
     readonly network: Network
     readonly disturbance: Disturbance
-    /** How many of n nodes are enough to continue. */
+    /** The size of a quorum among `n` nodes. */
     readonly quorum: (n: number) => number
     readonly noted: (event: string) => void
-    /** ~ damaged => corrupted */
+    /** The nodes whose disks may be corrupted. If null, the fault atlas (atlas.ts) decides. */
     readonly frail: ReadonlySet<NodeId> | null
     readonly faulty: ReadonlySet<NodeId>
   }) {
@@ -119,7 +116,7 @@ export class Stage {
     })
   }
 
-  /** What was committed stays committed, even if no running node knows it at the moment. */
+  /** The highest commit index seen so far, even if no running node knows it at the moment. */
   #committed(): number {
     for (const { commitIndex } of this.nodes)
       this.#committedThrough = Math.max(this.#committedThrough, commitIndex)
@@ -130,7 +127,7 @@ export class Stage {
     return this.nodes.map((node) => node.id)
   }
 
-  /** Counts the node among the f faulty ones, unless f others are already counted. */
+  /** Whether the node's wall clock may be wrong. That counts it among the f faulty replicas. */
   allowWrongClock(id: NodeId): boolean {
     const { nodes } = this.swarm
     const f = Math.max(1, faultsMax(nodes))
@@ -150,7 +147,7 @@ export class Stage {
     return leaders[nth % leaders.length] ?? null
   }
 
-  /** Returns null if no node is running. */
+  /** Returns the node that a fault's target selects, or null if no node is running. */
   resolve(target: Target): StruckNode | null {
     const leader = target.rule === 'leader' ? this.leader(target.nth) : null
     if (leader !== null) return leader
@@ -165,10 +162,10 @@ export class Stage {
     return [...this.nodes.slice(first), ...this.nodes.slice(0, first)]
   }
 
-  /** The ids in random order. The target comes first if it is to be a leader. */
+  /** Returns the node ids in the drawn `order`, with the leader first if it is the target. */
   ordered(order: readonly number[], target: Target): NodeId[] {
     const ids = order.flatMap((at) => this.nodes[at]?.id ?? [])
-    // The order was drawn for the initial nodes.
+    // `order` covers only the initial nodes, so insert the added ones at random positions.
     if (this.#cutsAdded)
       for (const [i, { id }] of this.nodes.slice(order.length).entries())
         ids.splice(derived(target.nth, i) % (ids.length + 1), 0, id)
@@ -183,7 +180,7 @@ export class Stage {
     })
   }
 
-  /** For a node that may crash at any time: restarts it some time later, and calls `started`. */
+  /** Restarts the node after its scheduled crash, but not before `ms`. Then calls `started`. */
   restartAfterCrash(node: StruckNode, ms: number, started: () => void = () => {}): void {
     const watch = () => {
       if (!node.alive) {

@@ -1,6 +1,7 @@
 /**
- * A fault as data: what happens, when, to which node and for how long. All of it is drawn
- * independent of the cluster's state. The target is a rule that is applied when the strike happens.
+ * An injected fault ("strike") as data: what happens, when, to which node and for how long. All of
+ * it is drawn independently of the cluster's state. The target is a rule that selects a node when
+ * the fault is injected.
  */
 import { chance, nextInt, type RandomState } from '../../base/random.js'
 import type { NodeId } from '../../consensus/ids.js'
@@ -8,7 +9,10 @@ import type { FaultKind } from '../faults.js'
 import type { SwarmOptions } from '../swarm.js'
 import type { Stage } from './stage.js'
 
-/** The current leader if there is one, otherwise the n-th running node, counted cyclically. */
+/**
+ * Selects the node that a fault hits: the leader if the rule says so and there is one, otherwise
+ * the `nth` running node, counted cyclically.
+ */
 export interface Target {
   readonly rule: 'leader' | 'nth'
   readonly nth: number
@@ -17,46 +21,46 @@ export interface Target {
 export type Parameter = number | string | boolean | readonly number[]
 
 export interface Strike {
-  /** The first one of a run has number 0. */
+  /** The fault's number in its run, starting at 0. */
   readonly ordinal: number
   readonly atMs: number
   readonly kind: FaultKind
   readonly target: Target
-  /** Ends after this time. 0: it is immediate. */
+  /** How long the fault lasts, or 0 if it is instantaneous. */
   readonly durationMs: number
   readonly parameters: { readonly [name: string]: Parameter }
 }
 
 export interface ExecutedStrike extends Strike {
-  /** The nodes that it affected. */
+  /** The nodes that the fault affected. */
   readonly met: readonly NodeId[]
 }
 
-/** The affected nodes, or null if there was nothing to do. */
+/** The nodes that a fault affected, or null if it could not be injected. */
 export type Outcome = readonly NodeId[] | null
 
-/** The parameters of a strike of one kind, and how to execute it. */
+/** The drawn parameters of one fault, and the function that injects it. */
 export interface StrikePlan {
   readonly parameters: { readonly [name: string]: Parameter }
-  /** Replaces the duration, which is otherwise drawn up to the maximum outage. */
+  /** The fault's duration. Default: drawn up to the run's `outageMsMax`. */
   readonly durationMs?: number
   readonly carryOut: (stage: Stage, strike: Strike) => Outcome
 }
 
 export interface StrikeKind {
   readonly kind: FaultKind
-  /** Counted when the fault occurs, not when it is prepared. */
+  /** True if the fault is counted when it takes effect, not when it is scheduled. */
   readonly countsItself?: boolean
-  /** Draws all parameters; nothing is drawn later. */
+  /** Draws all parameters of one fault. Injecting it must not draw from `r`. */
   readonly draw: (r: RandomState, swarm: SwarmOptions) => StrikePlan
 }
 
-/** Draws the target: a leader in half of the cases. */
+/** Draws a fault's target, which is the leader in half of the cases. */
 export function drawTarget(r: RandomState): Target {
   return { rule: chance(r, 0.5) ? 'leader' : 'nth', nth: nextInt(r, 0, 0xffff) }
 }
 
-/** A one-line description. */
+/** Describes an injected fault in one line, for the trace. */
 export function describeStrike(strike: ExecutedStrike): string {
   const { ordinal, kind, met, durationMs, parameters } = strike
   const told = Object.entries(parameters).map(([name, value]) => ` ${name}=${String(value)}`)

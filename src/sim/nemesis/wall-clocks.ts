@@ -4,7 +4,7 @@ import { type FaultKind, WALL_CLOCK } from '../faults.js'
 import type { StrikeKind } from './strike.js'
 
 const OFF_MS = [2_000, 10_000, 3_600_000] as const
-/** Longer than a lease. */
+/** Maximum time for which a clock is wrong. It exceeds the TTL of the clients' leases. */
 const WRONG_MS_MAX = 10_000
 
 export const WALL_CLOCKS: readonly StrikeKind[] = [
@@ -13,7 +13,7 @@ export const WALL_CLOCKS: readonly StrikeKind[] = [
   wrong(WALL_CLOCK.stopped, () => ({ offMs: 0, stands: true })),
 ]
 
-/** The clock jumps when the fault begins, and again when it is set right. */
+/** Creates a wall clock fault. The clock jumps when the fault begins, and again when it ends. */
 function wrong(
   kind: FaultKind,
   draw: (r: RandomState) => { offMs: number; stands: boolean },

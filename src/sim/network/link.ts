@@ -3,14 +3,14 @@ import type { RandomState } from '../../base/random.js'
 import type { NodeId } from '../../consensus/ids.js'
 import { partOf, STREAM, streamOf } from '../streams.js'
 
-/** Probabilities per message; all zero without faults. */
+/** The probability of each fault, per message. */
 export interface LinkFaults {
   readonly lost: number
   readonly duplicated: number
-  /** Delivered again much later, perhaps after a restart of the receiver or sender. */
+  /** Probability that a message arrives again much later, perhaps after a node has restarted. */
   readonly replayed: number
   readonly replayMsMax: number
-  /** Delivered so late that others overtake it. */
+  /** Probability that a message is delayed, so that later ones overtake it. */
   readonly delayed: number
   readonly delayMsMean: number
   readonly flipped: number
@@ -26,7 +26,7 @@ export const NO_LINK_FAULTS: LinkFaults = {
   flipped: 0,
 }
 
-/** A period without faults on one link or all. */
+/** A period without message faults, on the links that match `from` and `to`, or on all. */
 export interface LinkWindow {
   readonly fromMs: number
   readonly toMs: number
@@ -41,7 +41,7 @@ export interface Link {
   blocked: boolean
   /** Messages are held until this time, then delivered in order. */
   cloggedUntilMs: number
-  /** Counts connections. Messages of an earlier one never arrive. */
+  /** The number of the link's current connection. Messages of an earlier one never arrive. */
   connection: number
   /** Number of messages sent. */
   sent: number

@@ -45,16 +45,16 @@ const PARTS_PER_COPY = 16
 const BURST_CHANCE = 0.25
 const BURST_BYTES_MAX = 16
 
-/** A message in flight, as shown to the user. */
+/** A message in flight, as the playground shows it. */
 export interface Flight {
-  /** `messageKey`, and the number of the copy if there are several. */
+  /** The message's `messageKey`, followed by the copy's number if it is a duplicate. */
   readonly key: string
   readonly from: NodeId
   readonly to: NodeId
   readonly bytes: Uint8Array
   readonly sentMs: number
   arrivesMs: number
-  /** It does not arrive before this time, in whole ms; see `Network.clog`. */
+  /** The message is held until this time, which is in whole ms as in `Network.clog`. */
   heldUntilMs: number
   /** Whether the message is lost on its way. */
   isLost: boolean
@@ -63,21 +63,21 @@ export interface Flight {
 interface Frame {
   readonly flight: Flight | null
   readonly link: Link
-  /** Its number among the messages of the link. */
+  /** The message's sequence number on its link. */
   readonly n: number
   readonly bytes: Uint8Array
-  /** The checksum that was sent with a corrupted message. Null: it is intact. */
+  /** The checksum of the original bytes if the message was corrupted, otherwise null. */
   readonly checksum: number | null
-  /** Null: it arrives even if the connection has ended. */
+  /** The connection that carries the frame, or null if it arrives even after a reset. */
   readonly connection: number | null
   readonly deliver: (bytes: Uint8Array) => void
 }
 
 export interface NetworkOptions {
   readonly mutedWindows?: readonly LinkWindow[]
-  /** Only these messages have faults. Null: all can. */
+  /** The keys of the only messages that may have faults. Null: any message may. */
   readonly kept?: ReadonlySet<string> | null
-  /** False accepts corrupted frames, for tests that show the effect. */
+  /** If false, checksums are not verified, so that tests can show the effect of corruption. */
   readonly verifies?: boolean
 }
 
@@ -89,13 +89,13 @@ export class Network {
   readonly #mutedWindows: readonly LinkWindow[]
   readonly #verifies: boolean
   readonly #kept: ReadonlySet<string> | null
-  /** Messages that had a fault. Null: not recorded. */
+  /** The keys of the messages that had a fault. Null until `recordStruck` is called. */
   #struck: Set<string> | null = null
   #blockedLinks = 0
-  /** Messages in flight by key. Null: not recorded. */
+  /** The messages in flight by key. Null until `recordFlights` is called. */
   #flights: Map<string, Flight> | null = null
   faults: LinkFaults
-  /** Messages do not overtake each other, as on a TCP connection. */
+  /** If true, messages do not overtake each other, as on a TCP connection. */
   inOrder = false
   /** Added to the latency of every message. */
   slowMs = 0
@@ -157,10 +157,10 @@ export class Network {
     return this.#blockedLinks > 0
   }
 
-  /** Delivers nothing for this time, then everything that was sent meanwhile. */
+  /** Holds back the link's messages for `ms`, then delivers everything that was sent meanwhile. */
   clog(from: NodeId, to: NodeId, ms: number): void {
     const link = this.#links.of(from, to)
-    // Whole ms, because the clock could not reach a time that is smaller than its resolution.
+    // Round up to whole ms: the clock cannot reach a time that is finer than its resolution.
     link.cloggedUntilMs = Math.max(link.cloggedUntilMs, Math.ceil(this.#world.now + ms))
   }
 
@@ -169,7 +169,7 @@ export class Network {
     for (const link of this.#links.all()) link.cloggedUntilMs = 0
   }
 
-  /** Loses all messages in flight between the two nodes, in both directions. Both notice it. */
+  /** Resets the connections between two nodes. Both notice, and messages in flight are lost. */
   reset(a: NodeId, b: NodeId): void {
     this.#links.of(a, b).connection++
     this.#links.of(b, a).connection++
@@ -178,8 +178,8 @@ export class Network {
   }
 
   /**
-   * The receiver notices it after the message that was sent last, unless the link is blocked.
-   * Delayed messages may still follow.
+   * Closes a connection. The receiver notices after the last message sent, unless the link is
+   * blocked. Delayed messages may still follow.
    */
   close(from: NodeId, to: NodeId): void {
     const link = this.#links.of(from, to)
@@ -210,7 +210,7 @@ export class Network {
     if (happens(draw, PART.replayed, faults.replayed)) {
       const ms = REPLAY_MS_MIN + fraction(derived(draw, PART.replayMs)) * faults.replayMsMax
       this.#world.after(ms, () => {
-        // A healthy network does not replay messages.
+        // Drop the replay if the faults have ended meanwhile.
         if (this.faults === NO_LINK_FAULTS) return
         this.#strike('message-replayed', link, n)
         this.#arrive({ ...frame, flight: null, connection: null })

@@ -41,7 +41,7 @@ export class ClientPort<M extends { readonly type: string }, R> {
     readonly nonce: () => number
     /** Whether a follower forwards clients' requests to the leader. */
     readonly forward: boolean
-    /** Called with each request. Pass the outcome to the returned function. */
+    /** Reports a request to a checker, and returns the function that takes its outcome. */
     readonly submitted: (request: Request) => (outcome: ReplyOutcome) => void
   }) {
     this.#life = parts.life
@@ -59,7 +59,7 @@ export class ClientPort<M extends { readonly type: string }, R> {
       const sent = isNamed ? { ...request, user } : request
       const heard = this.#submitted(sent)
       driver.submit(sent, this.#within(deadlineMs), (outcome) => {
-        // A failing node sends no more responses.
+        // Do not check the outcomes that a dying node produces, since no client receives them.
         if (this.#life.alive) heard(outcome)
         answer(outcome)
       })
@@ -68,7 +68,7 @@ export class ClientPort<M extends { readonly type: string }, R> {
     })
   }
 
-  /** Another user sends what the session's client has just sent, and what it may send next. */
+  /** Checks that another user cannot use the session, by sending its current and next seq. */
   #intrude(driver: Driver<M, R>, { ackedThrough: _, ...request }: Request): void {
     for (const seq of [request.seq, request.seq + 1]) {
       const stolen = { ...request, seq, ackedThrough: seq - 1, user: STRANGER }
@@ -101,7 +101,7 @@ export class ClientPort<M extends { readonly type: string }, R> {
     this.#admit(reply, (driver, answer) => {
       const asked = this.#within(deadlineMs)
       driver.read(asked, (outcome) => {
-        // The node failed when it answered the previous read.
+        // The node may have crashed while it served the previous read.
         if (this.#machine() === null) return
         if (outcome.type === 'Unsupported') this.#ordered(driver, query, asked, answer)
         else answer(this.#answered(query, outcome))
@@ -109,7 +109,7 @@ export class ClientPort<M extends { readonly type: string }, R> {
     })
   }
 
-  /** If single replicas are not trusted, reads are ordered like commands. */
+  /** Orders a read like a command, for protocols in which a single replica is not trusted. */
   #ordered(driver: Driver<M, R>, query: Uint8Array, asked: AskOptions, answer: Reply): void {
     // The id must be unique: two reads with the same id would share a response.
     const id = { session: 0, seq: this.#nonce(), ackedThrough: 0 }
@@ -123,7 +123,7 @@ export class ClientPort<M extends { readonly type: string }, R> {
     return { deadline: this.#now() + deadlineMs, forward: this.#forward }
   }
 
-  /** Sends no response if the node fails meanwhile or is unreachable. */
+  /** Passes a request to the driver. A node that is cut off or fails meanwhile never responds. */
   #admit(reply: Reply, ask: (driver: Driver<M, R>, answer: Reply) => void): void {
     if (!this.receivesRequests) return
     const answer: Reply = (outcome) => {

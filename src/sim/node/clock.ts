@@ -4,13 +4,13 @@
  * process, and only a restart can set it back. PBFT also reads the wall clock, which may do anything.
  */
 const DRIFT_SCALE = 1_000
-/** Remaining difference between the wall clocks of synchronized machines. */
+/** Maximum offset between the wall clocks of synchronized machines. */
 const WALL_OFF_MS_MAX = 200
 const WALL_START_MS = 1_000_000_000
 
 export class NodeClock {
   readonly #now: () => number
-  /** The value at the simulated time `#sinceMs`. */
+  /** The clock's reading at the simulated time `#sinceMs`. */
   #shownMs: number
   #sinceMs = 0
   readonly #ownDrift: number
@@ -21,7 +21,7 @@ export class NodeClock {
   /** Maps true time to the faulty wall clock's value. Null if the clock is correct. */
   #wrong: ((ms: number) => number) | null = null
 
-  /** `drift` is in thousandths. */
+  /** `drift` is the error of the clock's rate, in thousandths. */
   constructor(now: () => number, startMs: number, drift: number) {
     this.#now = now
     this.#wallOffMs = startMs % (WALL_OFF_MS_MAX + 1)
@@ -45,7 +45,7 @@ export class NodeClock {
     this.#wallLeaptMs += ms
   }
 
-  /** Sets the drift. Null: the original one. */
+  /** Sets the clock's drift in thousandths. Null restores the node's own drift. */
   drift(drift: number | null): void {
     this.#settle()
     this.#rate = 1 + (drift ?? this.#ownDrift) / DRIFT_SCALE
@@ -64,7 +64,7 @@ export class NodeClock {
   }
 
   /**
-   * The wall clock in ms. It is close to the others, except for jumps that are not corrected yet.
+   * Returns the wall clock (ms). It is close to other nodes' clocks unless a fault has moved it.
    */
   wall(): number {
     const ms = this.#wrong?.(this.#now()) ?? this.#now()

@@ -8,7 +8,7 @@ import type { DiskCopy, SimDisk } from '../disk/disk.js'
 import type { Greeting, Identity, IdentityCopy } from './identity.js'
 import type { Life } from './life.js'
 
-/** A copy of a disk that can replace it later. */
+/** A backup of a node's disk, which a fault can restore later. */
 export interface Backup {
   readonly image: DiskCopy
   readonly identity: IdentityCopy
@@ -26,7 +26,7 @@ export interface ForeignDiskParts {
   readonly refused: (mark: 'wiped-disk-refused' | 'old-copy-refused', why: string) => void
 }
 
-/** Interval of the handshakes. */
+/** Interval at which the node repeats its handshakes. */
 const GREET_MS = 20
 
 export class ForeignDisk {
@@ -48,7 +48,7 @@ export class ForeignDisk {
     return { image: disk.image(), identity: identity.copy() }
   }
 
-  /** Swaps in the copy, or an empty disk for null. The process must be down. */
+  /** Replaces the disk by the backup, or by an empty disk if null. The process must be down. */
   exchange(copy: Backup | null): void {
     const { disk, identity, incarnation } = this.#parts
     this.#own = disk.image()
@@ -80,7 +80,7 @@ export class ForeignDisk {
     identity.putBack()
   }
 
-  /** Starts the process on this disk. Once refused, it does not start again. */
+  /** Starts the process on the replaced disk, unless peers have already rejected that disk. */
   start(): void {
     const { life, after, greet, refused, identity } = this.#parts
     if (this.#refused) return

@@ -1,6 +1,7 @@
 /**
- * The identity of a data directory and the peer starts it has recorded, both durable before the
- * node communicates. Uses the production rules and checks them against the actual starts.
+ * The identity of a data directory and the peer incarnations (`Start`) that it has recorded, both
+ * durable before the node communicates. Applies the production rules for detecting old copies, and
+ * checks them against what really happened.
  */
 import type { Configuration, Member } from '../../consensus/contract.js'
 import { type Formation, newFormation, onHello } from '../../consensus/formation/formation.js'
@@ -14,7 +15,7 @@ export interface Greeting {
   /** The newest configuration in the peer's log. */
   readonly configuration: Configuration
   readonly met: readonly Start[]
-  /** The last start that the peer has heard of, by uid. Known only to the simulator. */
+  /** By uid: the true number of the latest start that the peer has seen. Only checks use it. */
   readonly lives: ReadonlyMap<string, number>
 }
 
@@ -34,12 +35,12 @@ export class Identity {
   #starts = 0
   #life = 0
   #start: Start | null = null
-  /** The start of a replaced disk. Null: the node uses its own disk. */
+  /** The startup record that the node presents while its disk is replaced, otherwise null. */
   #impostor: Start | null = null
-  /** What an empty disk learns about the cluster. */
+  /** The bootstrap state of the node while it runs on an empty disk, otherwise null. */
   #formation: Formation | null = null
 
-  /** `weakQuorum`: number of peers of which at least one is correct. */
+  /** `weakQuorum` is the smallest number of peers that includes a correct one (f+1). */
   constructor(
     self: Member,
     { members, weakQuorum }: { readonly members: readonly Member[]; readonly weakQuorum: number },
@@ -57,7 +58,7 @@ export class Identity {
     return this.#life
   }
 
-  /** Counts the start before the node communicates. */
+  /** Records a new incarnation of the node, before it communicates. */
   begin(incarnation: number): void {
     this.#life++
     this.#starts++
@@ -84,7 +85,7 @@ export class Identity {
     this.#formation = null
   }
 
-  /** Remembers a peer's start when its stream has delivered something. */
+  /** Records a peer's incarnation on contact, and checks that it is not taken for an old copy. */
   recordStartOf(peer: Identity): void {
     const { start } = peer
     if (start === null || this.#met.of(start.id) === start) return
@@ -98,13 +99,13 @@ export class Identity {
     )
   }
 
-  /** Whether it knows a later start of the directory than its copy. */
+  /** Whether this node has seen a start of the data directory that is later than the backup. */
   knowsLaterStart({ uid, life }: IdentityCopy): boolean {
     return (this.#lives.get(uid) ?? 0) > life
   }
 
   greeting(configuration: Configuration): Greeting {
-    // Copied now, as the node may learn more while the greeting is in flight.
+    // Copy the state now, as the node may learn more while the handshake is in flight.
     return { member: this.#self, configuration, met: this.#met.all, lives: new Map(this.#lives) }
   }
 
@@ -117,7 +118,7 @@ export class Identity {
     if (formation !== null) {
       const { members } = configuration
       const { type } = onHello(formation, member, { formed: true, members })
-      // Members may know different changes.
+      // The node must refuse to start, unless too few peers agree on the member list so far.
       const lists = new Set([...formation.claims.values()].map((claim) => JSON.stringify(claim)))
       const isClear = formation.claims.size >= this.#weakQuorum && lists.size === 1
       const isExpected = type === 'Refuse' || (type === 'Wait' && !isClear)

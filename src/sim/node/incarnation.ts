@@ -33,7 +33,7 @@ import type { Moments } from './moments.js'
 const SOON_MS = 0.02
 /** Probability that the time slice of a long task has expired whenever the replica checks. */
 const SLICE_ENDS = 0.75
-/** Time for the log to be marked as complete when the node stops. */
+/** Time that a stopping node has to mark its log as cleanly closed. */
 const CLOSE_GRACE_MS = 300
 
 /** The parts of a node that survive restarts. */
@@ -46,9 +46,12 @@ export interface Host<M extends { readonly type: string }, R, O, C extends Core<
   readonly identity: Identity
   readonly life: Life
   readonly moments: Moments
-  /** Called between two effects. The node may crash here. `isUnseen`: as for `kill`. */
+  /**
+   * Called between two effects, where the node may crash. `isUnseen` means that no client can have
+   * read its current state.
+   */
   boundary(isUnseen?: boolean): void
-  /** The process ends with this error. `wasRunning`: it had recovered. */
+  /** Called when the process exits with an error. `wasRunning` is false during recovery. */
   failed(error: NodeError, wasRunning: boolean): void
   ticked(): void
 }
@@ -61,13 +64,13 @@ interface Running<M extends { readonly type: string }, R, C> {
 }
 
 export class Incarnation<M extends { readonly type: string }, R, O, C extends Core<M, R>> {
-  /** Null while it reads its disk, and once it stops. */
+  /** The running replica. Null during recovery, and after the node has stopped. */
   running: Running<M, R, C> | null = null
   readonly #host: Host<M, R, O, C>
   readonly #isLiving: () => boolean
   readonly #around: Surroundings
   readonly #consensus: Consensus<M, R, C>
-  /** The records from which recovery built each candidate core. */
+  /** For each core that recovery has built, the log records that it was built from. */
   readonly #records = new WeakMap<C, readonly R[]>()
 
   /** Starts the replica. On an empty disk, an initial member first writes the bootstrap record. */
@@ -132,7 +135,7 @@ export class Incarnation<M extends { readonly type: string }, R, O, C extends Co
     running?.replica.stop()
   }
 
-  /** A peer requests a part of its snapshot. */
+  /** Serves a peer's request for a part of this node's snapshot. */
   partAsked(by: NodeId, bytes: Uint8Array): void {
     const { id, context } = this.#host
     const { snapshot, part } = PartRequest.decode(bytes)
@@ -162,7 +165,8 @@ export class Incarnation<M extends { readonly type: string }, R, O, C extends Co
     const { world, swarm } = context
     const { core } = recovered
     if (disk.hasLostEnd) {
-      // Other corruption has made it mute, so the lost entries are harmless. Its disk is restored.
+      // Recovery may succeed only if other corruption has stopped the replica from voting, which
+      // makes the lost entries harmless. The node still exits, and gets its disk back later.
       const isMute = context.sim.isMute?.(core) === true
       check(isMute, 'lost-end', () => `${id} starts with a log that has lost its end`)
       return this.#fail(dataRefused('it is mute, and its log has lost its end'))
@@ -186,7 +190,7 @@ export class Incarnation<M extends { readonly type: string }, R, O, C extends Co
         electionTimeoutMs: electionTicks * tickMs,
       },
       limits: replicaLimits(swarm),
-      // Runs with small limits measure idle work, and a late leadership transfer would count.
+      // Use no priorities with small limits: a late leadership transfer would fail the idle check.
       leaderPriority: swarm.limits?.areSmall ? 0 : swarm.leaderPriorities?.[this.#host.index],
       ...(world.tracing
         ? { trace: lineTrace<M, R>((line) => world.tell(() => `${id} ${line}`)) }
@@ -202,7 +206,7 @@ export class Incarnation<M extends { readonly type: string }, R, O, C extends Co
     if (this.#isLiving()) this.#host.failed(error, this.running !== null)
   }
 
-  /** Returns true if the node has crashed, here or before. */
+  /** Gives a scheduled crash the chance to happen. Returns true if the node is down afterwards. */
   #crashes(isUnseen = false): boolean {
     if (this.#isLiving()) this.#host.boundary(isUnseen)
     return !this.#isLiving()
@@ -237,12 +241,12 @@ export class Incarnation<M extends { readonly type: string }, R, O, C extends Co
     }
   }
 
-  /** After a crash within a turn, the rest of the turn is not executed. */
+  /** Wraps the core so that the checkers see each step. After a crash it ignores further inputs. */
   #observedCore(core: C): Core<M, R> {
     const { id, context, moments } = this.#host
     const { checker, protocolChecker, appended } = context
     const told = context.byzantine?.core(core) ?? core
-    // The status only changes with a step.
+    // Cache the status, which changes only with a step.
     let status: CoreStatus = core.status()
     return {
       step: (input) => {
@@ -295,7 +299,7 @@ export class Incarnation<M extends { readonly type: string }, R, O, C extends Co
         found: commitFile.found,
         tick: (now) => commitFile.tick(now),
         write: (mark) => {
-          // A node that begins to serve its state writes the mark before a client can see it.
+          // A crash here exposes nothing: clients can read the state only after this write.
           if (this.#crashes(true)) return
           commitFile.write(mark)
           this.#crashes()

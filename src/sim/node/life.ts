@@ -1,7 +1,7 @@
 /**
- * The lifecycle of a node's process. A run's tasks are dropped when it ends. Tasks that arrive
- * while the process is suspended run in order on resume, so timers and messages are late, as after
- * SIGSTOP.
+ * The lifecycle of a node's process. A process's pending tasks are dropped when it exits. Tasks
+ * that arrive while it is suspended run in order on resume, so timers and messages are late, as
+ * after SIGSTOP.
  */
 export class Life {
   /** Identifies a run of the process. It changes at each start and end. */
@@ -26,7 +26,7 @@ export class Life {
     this.#turn(false)
   }
 
-  /** Returns a function that reports whether the current run still continues. */
+  /** Returns a function that reports whether the process has neither exited nor restarted since. */
   witness(): () => boolean {
     const generation = this.#generation
     return () => generation === this.#generation
@@ -44,7 +44,7 @@ export class Life {
     for (const task of backlog) task()
   }
 
-  /** Wraps a task so that it only runs during the current run. */
+  /** Wraps a task so that it waits while the process is paused, and is dropped if it exits. */
   guarded(task: () => void): () => void {
     const generation = this.#generation
     const run = () => {
@@ -61,7 +61,7 @@ export class Life {
     else task()
   }
 
-  /** For disk completions. The disk itself tracks which run requested them. */
+  /** Runs a disk completion now or on resume. The disk itself drops those of exited processes. */
   whenAwake(task: () => void): void {
     if (this.#paused) this.#backlog.push(task)
     else task()

@@ -23,7 +23,7 @@ interface MachineHost {
 }
 
 export class ObservedMachine extends SessionMachine {
-  /** The replicated state machine inside it. */
+  /** The application's state machine, which the session machine wraps. */
   readonly ledger: StateMachine
   readonly #host: MachineHost
 

@@ -1,6 +1,6 @@
 /**
- * Detects critical moments of a node, such as an election, for strikes that wait for them. Most
- * faults only have an effect at such moments.
+ * Detects critical events at a node, such as an election, to trigger the faults that wait for them.
+ * Most faults only have an effect at such moments.
  */
 import type { CoreStatus } from '../../consensus/contract.js'
 
@@ -10,7 +10,7 @@ export type Moment = (typeof MOMENTS)[number]
 
 export interface Expected {
   readonly moment: Moment
-  /** Called during the step that leads to the moment, before its effects. */
+  /** Called during the step in which the awaited event occurs, before the step's effects. */
   readonly come: () => void
 }
 

@@ -27,7 +27,7 @@ import { Life } from './life.js'
 import type { ObservedMachine } from './machine.js'
 import { type Expected, Moments } from './moments.js'
 
-/** Share of the delay of slow syncs that applies to other disk calls. */
+/** While the disk is slow, calls other than syncs get this share of the extra delay. */
 const CALL_SHARE = 0.1
 /** Approximate number of pieces in a snapshot. Each may hit a full disk. */
 const SNAPSHOT_PIECES = 4
@@ -46,10 +46,10 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
   readonly #moments = new Moments()
   readonly identity: Identity
   readonly #foreign: ForeignDisk
-  /** Number of effects before it crashes, or null. */
+  /** The scheduled crash: how many effects remain before it, and its kind. Null if none. */
   #effectsLeft: { count: number; readonly how: CrashKind } | null = null
   readonly #host: Host<M, R, O, C>
-  /** Null while it is down. */
+  /** The node's current process, or null while it is down. */
   #incarnation: Incarnation<M, R, O, C> | null = null
   #refused = false
   #isLeaving = false
@@ -176,7 +176,7 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
     this.#incarnation = new Incarnation(this.#host)
   }
 
-  /** `isUnseen`: no client can have read the present state yet. */
+  /** Crashes the node. `isUnseen` means that no client can have read its current state yet. */
   kill(how: CrashKind, isUnseen = false): void {
     if (!this.alive) return
     this.#context.world.mark(4, this.#index, how === 'power' ? 1 : 0)
@@ -187,8 +187,8 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
     this.#context.offers.delete(this.id)
     if (how !== 'power') this.#context.closeConnections(this.id)
     this.disk.crash(how)
-    // The commit mark may be torn now, leaving only the possibly corrupt log to prove what was
-    // read.
+    // Allow a further regression: the power loss may have torn the commit mark, and the log, which
+    // is the only other evidence, may be corrupt.
     if (how === 'power' && this.#context.mayRefuse)
       this.#context.shown?.losesPower(this.id, this.disk.durableCommitIndex)
     this.#incarnation?.stop()
@@ -212,12 +212,12 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
     return this.#effectsLeft !== null || this.disk.faults.willFail || this.#isLeaving
   }
 
-  /** Calls back at this moment. Null: cancels that. */
+  /** Registers a callback for an event, such as this node's election. Null cancels it. */
   expect(expected: Expected | null): void {
     this.#moments.expect(expected)
   }
 
-  /** Crashes during the n-th call of this kind from now. */
+  /** Schedules a crash during the `nth` next disk call of this kind. */
   killAtDiskCall(operation: Operation, { nth, msMax, how }: FatalCall): void {
     const { world } = this.#context
     const die = () => {
@@ -230,7 +230,7 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
     this.disk.faults.dieAt({ operation, left: nth, die })
   }
 
-  /** Crashes at the n-th effect from now. */
+  /** Schedules a crash after `count` more effects. */
   killAtEffect(count: number, how: CrashKind): void {
     this.#effectsLeft = { count, how }
   }
@@ -249,7 +249,7 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
     return this.#foreign.backup()
   }
 
-  /** Crashes and restarts with another disk: an old copy or an empty one. */
+  /** Cuts the power and replaces the disk by a backup, or by an empty disk if `copy` is null. */
   exchangeDisk(copy: Backup | null): void {
     this.kill('power')
     // The node's own disk keeps only what was synced, even if the process had crashed before.
@@ -295,7 +295,7 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
     this.#clientPort.cut = cut
   }
 
-  /** Whether it refuses to start on this disk. */
+  /** Whether the node is permanently down: it has refused to start, or was removed. */
   get refused(): boolean {
     return this.#refused
   }
@@ -314,7 +314,7 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
     this.#life.run(() => this.#incarnation?.running?.replica.disconnected(peer))
   }
 
-  /** A peer requests a part of its snapshot. */
+  /** Handles a peer's request for a part of this node's snapshot. */
   receivePartRequest(by: NodeId, bytes: Uint8Array): void {
     this.#life.run(() => this.#incarnation?.partAsked(by, bytes))
   }
@@ -342,7 +342,7 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
     return this.machine?.storedAnswer(request) ?? null
   }
 
-  /** Whether its responses reach clients. */
+  /** Whether the node is running and its responses reach clients. */
   get repliesToClients(): boolean {
     return this.alive && this.#clientPort.sendsReplies
   }
@@ -366,14 +366,14 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
     const { world, mayLoseSnapshots } = this.#context
     if (exitCode !== DISK_FAILED && !wasRunning) return this.#refuse(message)
     world.tell(() => `${this.id}: ${message}`)
-    // A snapshot is missing or was replaced, which the next start will find out. Whether a node may
-    // give up a repair has been checked at its note.
+    // Apart from disk errors, a running node may exit only if faults may have destroyed a snapshot
+    // or a last copy. Giving up a repair was already checked at the `repair-hopeless` note.
     const isExcused = exitCode === DISK_FAILED || mayLoseSnapshots || this.#context.mayRefuse
     check(isExcused, 'snapshot-file', () => `${this.id}: ${message}`)
     this.kill('process')
   }
 
-  /** Only a lost last copy or a replaced disk are valid reasons. */
+  /** Handles a refusal to start, which is valid only if data may really have been lost. */
   #refuse(reason: string): void {
     const { world, mayRefuse } = this.#context
     world.tell(() => `${this.id}: refuses to start: ${reason}`)
@@ -387,14 +387,14 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
     this.kill('process')
   }
 
-  /** A client may read its state at any time. */
+  /** Reports the state that the node now serves to the check that it never regresses. */
   #showState(): void {
     const { driver, machine } = this
     if (driver === null || machine === null || driver.whyNotServing() !== null) return
     this.#context.shown?.shows(this.id, machine.appliedIndex)
   }
 
-  /** Called between two effects. */
+  /** Called between two effects. Crashes the node if `killAtEffect` has selected this point. */
   #boundary(isUnseen = false): void {
     if (this.#effectsLeft === null || --this.#effectsLeft.count > 0) return
     this.#context.struck('crash-at-effect')

@@ -1,6 +1,6 @@
 /**
- * The actions of a user on a running cluster. They can be written as text, since a link contains
- * the actions of its run.
+ * The actions of a playground user on a running cluster. They can be written as text, since a
+ * shared URL contains the actions of its run.
  */
 
 import { isBehaviourName } from '../../consensus/fault-injection/byzantine/index.js'
@@ -16,7 +16,7 @@ export interface Action {
   readonly on: readonly string[]
 }
 
-/** The part of a player that actions use. */
+/** The controls of a simulated cluster through which the user's actions take effect. */
 export interface Playground {
   readonly ids: readonly NodeId[]
   readonly network: Network

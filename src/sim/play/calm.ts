@@ -1,4 +1,4 @@
-/** A cluster for learning: it has no faults, and messages take long enough to be seen. */
+/** The playground's default cluster: it has no faults, and messages take long enough to be seen. */
 import { DEFAULT_OPTIONS as PBFT } from '../../consensus/pbft/index.js'
 import { pbftSim } from '../pbft.js'
 import type { SwarmOptions } from '../swarm.js'
@@ -34,7 +34,7 @@ export function calmed(drawn: SwarmOptions, { nodes, hasClient }: Calm): SwarmOp
     applyMs: 0.1,
     turnMessagesMax: 1_024,
     entryRequestsMax: 16,
-    // So that each entry can be followed on its way.
+    // Send one entry per message, so that the viewer can follow each entry.
     appendEntriesMax: 1,
     inflightMessagesMax: 8,
     forwards: false,
@@ -59,8 +59,8 @@ export function calmed(drawn: SwarmOptions, { nodes, hasClient }: Calm): SwarmOp
 }
 
 /**
- * In the seeds of `quorate sim` the primary changes every few seconds. Here a view only changes for
- * a reason that can be seen.
+ * PBFT with production's tenure for primaries. In `quorate sim` the primary rotates every few
+ * seconds, but in the playground a view should change only for a visible reason.
  */
 export const calmPbftSim: typeof pbftSim = {
   ...pbftSim,

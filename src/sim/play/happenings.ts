@@ -1,4 +1,4 @@
-/** Describes what happened in a run in sentences, with the paper's rule for it. */
+/** The playground's event log, which describes each event and names the paper's rule for it. */
 import type { Core, Effect, Input, Request } from '../../consensus/contract.js'
 import type { Index, NodeId } from '../../consensus/ids.js'
 import type { ProtocolChecker } from '../checkers/protocol.js'
@@ -7,12 +7,12 @@ import type { World } from '../world.js'
 import type { Happening } from './scene.js'
 import type { NameOf, ProtocolView } from './view.js'
 
-/** When so many are kept, the older half is dropped. */
+/** Size of the event log. When it is full, the older half is dropped. */
 const HAPPENINGS_MAX = 20_000
 
 export class Happenings {
   #all: Happening[] = []
-  /** Number of dropped happenings. The numbers of the others stay the same. */
+  /** Number of log entries dropped so far. The remaining ones keep their numbers. */
   #forgotten = 0
   #news = 0
   readonly #world: () => World
@@ -25,17 +25,17 @@ export class Happenings {
     return this.#forgotten + this.#all.length
   }
 
-  /** Number of happenings that are not details. */
+  /** Number of log entries that are not marked as details. */
   get news(): number {
     return this.#news
   }
 
-  /** Returns the happenings with these numbers, without `end`. */
+  /** Returns the log entries numbered from `begin` up to, but excluding, `end`. */
   between(begin: number, end: number): readonly Happening[] {
     return this.#all.slice(Math.max(0, begin - this.#forgotten), Math.max(0, end - this.#forgotten))
   }
 
-  /** Number of happenings before this event that are not details. */
+  /** Number of log entries before this simulator event that are not marked as details. */
   newsBefore(event: number): number {
     const later = this.#all.filter((one) => !one.isDetail && one.event >= event)
     return this.#news - later.length
@@ -50,7 +50,7 @@ export class Happenings {
     this.#all = this.#all.slice(HAPPENINGS_MAX / 2)
   }
 
-  /** Adds a line of the run's story. Such lines do not come from a core. */
+  /** Logs a trace line about a start, crash, client operation or fault. */
   line(line: string): void {
     const text = line.replace(/^ *[0-9.]+ /, '')
     const [, node, what = ''] = /^(\S+): (starts|dies.*|refuses.*)$/s.exec(text) ?? []
@@ -62,8 +62,8 @@ export class Happenings {
 }
 
 /**
- * Converts `client: {"type":"Write","key":1,"value":7} ok`. The lines of other state machines have
- * another form and stay as they are.
+ * Rewords a trace line like `client: {"type":"Write","key":1,"value":7} ok`. The lines of other
+ * state machines have another form and are returned unchanged.
  */
 function clientWords(text: string): string {
   const [, operation, end = ''] = /^client: (\{"type":"\w+","key":\d.*\}) (.*)$/.exec(text) ?? []
@@ -80,8 +80,7 @@ export const nameOfRequest: NameOf = ({ command }: Request) => {
 }
 
 /**
- * Records what nodes do, and passes it on to the protocol's checker. Null: the nodes are not
- * checked.
+ * Logs each step of a node for the playground, and passes it on to the protocol's checker, if any.
  */
 export class Recorder<M extends { readonly type: string }, R, C extends Core<M, R>>
   implements Required<ProtocolChecker<C, M, R>>
@@ -124,7 +123,7 @@ export class Recorder<M extends { readonly type: string }, R, C extends Core<M, 
     for (const effect of effects)
       if (effect.type === 'Note')
         this.#happenings.add({ kind: 'rule', node: id, ...this.#view.note(effect.note) })
-    // Last, so that the step which breaks a rule is recorded before the checker throws.
+    // Check last, so that a step which violates an invariant is logged before the checker throws.
     this.#checker?.stepped(id, core, input, effects)
   }
 

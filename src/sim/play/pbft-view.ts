@@ -1,4 +1,4 @@
-/** Describes PBFT's state, messages and notes for a page. */
+/** Describes PBFT's state, messages and notes for the playground. */
 import type { Note } from '../../consensus/contract.js'
 import type { Message, Pbft, State, WalRecord } from '../../consensus/pbft/index.js'
 import type { PbftNote } from '../../consensus/pbft/notes.js'
@@ -8,7 +8,7 @@ import { pbftSentence } from '../words/pbft.js'
 import { type CoreScene, ENTRIES_SHOWN_MAX, type EntryScene } from './scene.js'
 import { type MessageWords, type NameOf, namesOf, type ProtocolView } from './view.js'
 
-/** Enough to distinguish the batches of an index. */
+/** How much of a digest is shown: enough to distinguish the batches proposed for one index. */
 const DIGEST_CHARS = 6
 
 export const pbftView: ProtocolView<Message, WalRecord, Pbft> = {
@@ -33,7 +33,7 @@ export const pbftView: ProtocolView<Message, WalRecord, Pbft> = {
   }),
 }
 
-/** A number is a section of the main paper. Rules of other texts contain the text's name. */
+/** Formats a reference to a rule. A bare number is a section of the PBFT paper. */
 function ruleOf(rule: string): string {
   return /^[0-9]/.test(rule) ? `§${rule}` : rule
 }
@@ -46,7 +46,7 @@ function timerOf(s: State): CoreScene['timer'] {
   return { name: 'request timeout', elapsed: Math.max(...waiting), of: s.requestTicks }
 }
 
-/** Returns null if the slot has votes but no proposal. */
+/** Describes a log slot for drawing. Returns null if it has votes but no proposal. */
 function entryScene(slot: Slot, nameOf: NameOf): EntryScene | null {
   const { committed, prepared, proposed } = slot
   const about = committed?.[0] ?? prepared?.proposed ?? proposed

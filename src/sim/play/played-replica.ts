@@ -16,9 +16,9 @@ export class PlayedReplica<M extends { readonly type: string }, R, C extends Cor
 {
   readonly #newByzantine: NewByzantine<M, R, C>
   readonly #about: ByzantineSetup
-  /** Null: it is honest. */
+  /** The replica's current Byzantine behaviour, or null while it is honest. */
   #kind: BehaviourName | null = null
-  /** By kind. Each behaviour remembers the messages that it has sent. */
+  /** The behaviours used so far, kept because each remembers the messages that it has sent. */
   readonly #behaviours = new Map<BehaviourName, SimByzantine<M, R, C>>()
 
   constructor(newByzantine: NewByzantine<M, R, C>, about: ByzantineSetup) {

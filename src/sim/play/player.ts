@@ -24,38 +24,35 @@ import type { Happening, MessageScene, NodeScene, Scene } from './scene.js'
 import type { Setting, Story } from './story.js'
 import type { ProtocolView } from './view.js'
 
-/** Maximum duration of a step in which nothing happens (ms of simulated time). */
+/** Maximum simulated time that one step advances if nothing notable happens (ms). */
 const STEP_MS_MAX = 2_000
 /** Deadline of a write that the user starts (ms). */
 const WRITE_MS = 10_000
-/** Interval between the ticks of a clock that runs ahead (ms). */
+/** Interval between ticks while the user's `timeout` action fast-forwards a node's clock (ms). */
 const FAST_CLOCK_INTERVAL_MS = 0.05
-/** How far that clock advances with each tick (ms). */
+/** How far a fast-forwarded clock advances with each tick (ms). */
 const FAST_CLOCK_TICK_MS = 20
 
-/**
- * Number of happenings that are recorded with the first step back. Further steps back to them take
- * no time.
- */
+/** How many earlier scenes the first step back caches, so that further steps back are instant. */
 const PAST_MAX = 300
 
 interface Moment {
   readonly scene: Scene
-  /** Number of happenings up to this moment. */
+  /** Length of the event log at this scene. */
   readonly happenings: number
 }
 
 export interface Player {
   readonly story: Story
   readonly scene: Scene
-  /** Number of happenings up to the moment that is shown. */
+  /** Length of the event log at the moment that is shown. */
   readonly happenings: number
   happeningsFrom(number: number): readonly Happening[]
-  /** Advances to this time, or until something has happened after which `isEnough` returns true. */
+  /** Advances to time `ms`. Stops early if `isEnough` returns true after a new log entry. */
   advanceTo(ms: number, isEnough?: () => boolean): void
-  /** Advances until something happens. */
+  /** Advances to the next notable event. */
   step(): void
-  /** Goes back to the moment after the previous happening. */
+  /** Goes back to just after the previous notable event. */
   stepBack(): void
   /** Goes to the moment after this number of events, in either direction. */
   seek(event: number): void
@@ -76,7 +73,7 @@ class SimPlayer<M extends { readonly type: string }, R, O, C extends Core<M, R>>
   readonly #view: ProtocolView<M, R, C>
   readonly #about: Omit<Story, 'actions'>
   #actions: readonly Action[]
-  /** Number of actions that were carried out. */
+  /** Number of the user's actions that the current run has executed. */
   #done = 0
   #run: Run<M, R, O, C>
   #happenings: Happenings
@@ -84,9 +81,9 @@ class SimPlayer<M extends { readonly type: string }, R, O, C extends Core<M, R>>
   #faulty = new Map<NodeId, PlayedReplica<M, R, C>>()
   /** The replicas that are Byzantine now. */
   #partners = new Set<NodeId>()
-  /** Moments before the current one, oldest first. Empty until the first step back. */
+  /** Cached scenes before the current one, oldest first. Empty until the first step back. */
   #past: Moment[] = []
-  /** The earlier moment that is shown. Null: the current one. */
+  /** The earlier scene that is shown after a step back, or null to show the current one. */
   #shown: Moment | null = null
   /** The simulated time that is shown. It may lie between two events. */
   #nowMs = 0
@@ -185,7 +182,7 @@ class SimPlayer<M extends { readonly type: string }, R, O, C extends Core<M, R>>
     this.#carryOut()
   }
 
-  // The members of Playground.
+  // The following members implement the `Playground` interface.
 
   get ids(): readonly NodeId[] {
     return this.#run.cluster.ids
@@ -242,8 +239,7 @@ class SimPlayer<M extends { readonly type: string }, R, O, C extends Core<M, R>>
   }
 
   /**
-   * Repeats the run up to this event and records its last moments, so that further steps back take
-   * no time.
+   * Replays the run up to this event and caches its last scenes, so that steps back are instant.
    */
   #recordPast(event: number): void {
     const firstNews = this.#happenings.newsBefore(event) - PAST_MAX
@@ -273,7 +269,7 @@ class SimPlayer<M extends { readonly type: string }, R, O, C extends Core<M, R>>
       const action = this.#actions[this.#done]
       if (action === undefined || action.event > this.#run.world.events) return
       this.#done++
-      // ~ answers => responses
+      // After a user's action the cluster need not recover, but its responses must be correct.
       this.#run.runWithoutEnd()
       this.#happenings.add({ kind: 'action', node: null, text: actionWords(action), rule: null })
       this.#run.betweenEvents(() => ACTIONS[action.name].carryOut(this, action.on))
@@ -302,8 +298,8 @@ class SimPlayer<M extends { readonly type: string }, R, O, C extends Core<M, R>>
     const flights = run.cluster.network.recordFlights()
     if (setting.type === 'calm') {
       run.runWithoutEnd()
-      // As over TCP. In the simulator's seeds messages overtake each other, which happens between
-      // real nodes only after a reconnect.
+      // Deliver in order, as over TCP. Between real nodes, messages overtake each other only after
+      // a reconnect.
       run.cluster.network.inOrder = true
       run.cluster.start()
     }
@@ -336,8 +332,8 @@ class SimPlayer<M extends { readonly type: string }, R, O, C extends Core<M, R>>
         ? {}
         : {
             newByzantine: (_kind, about) => {
-              // This set is updated, so that Byzantine replicas only cooperate with those that are
-              // Byzantine at that time.
+              // Share the live set, so that a replica colludes only with those that are Byzantine
+              // now.
               const partners = this.#partners
               const replica = new PlayedReplica(newByzantine, { ...about, partners })
               this.#faulty.set(about.id, replica)
@@ -362,7 +358,7 @@ class SimPlayer<M extends { readonly type: string }, R, O, C extends Core<M, R>>
     }
   }
 
-  /** Returns null for a message of the connection itself, which the protocol does not see. */
+  /** Describes a message for drawing. Returns null for handshakes, which the core does not see. */
   #messageScene(flight: Flight): MessageScene | null {
     const { key, from, to, bytes, sentMs, arrivesMs, isLost } = flight
     if (bytes.length === 0) return null

@@ -1,4 +1,4 @@
-/** Describes Raft's state, messages and notes for a page. */
+/** Describes Raft's state, messages and notes for the playground. */
 
 import type { Note } from '../../consensus/contract.js'
 import { standsAt } from '../../consensus/raft/failover.js'

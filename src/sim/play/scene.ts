@@ -1,4 +1,4 @@
-/** One moment of a simulated cluster as plain data, for a page that draws it. */
+/** One moment of a simulated cluster as plain data, which the playground draws. */
 import type { Index, NodeId } from '../../consensus/ids.js'
 
 export interface Scene {
@@ -15,7 +15,7 @@ export interface Scene {
   readonly messages: readonly MessageScene[]
   /** Directed links that deliver nothing. */
   readonly cutLinks: readonly { readonly from: NodeId; readonly to: NodeId }[]
-  /** The faults of all links. Absent for a recording. */
+  /** The loss and delay on all links. Absent when an incident recording is shown. */
   readonly network?: { readonly lostPercent: number; readonly delayMs: number }
   /** The violation that ended the run. */
   readonly failure: { readonly invariant: string; readonly message: string } | null
@@ -25,15 +25,15 @@ export interface Scene {
 export interface NodeScene {
   readonly id: NodeId
   /**
-   * `starting`: it is reading its disk. `refused`: it does not start on this disk again.
-   * `unrecorded`: no recording of an incident has it at this time.
+   * `starting`: the node is reading its disk. `refused`: it will not start on this disk again.
+   * `unrecorded`: no recording of the incident covers the node at this time.
    */
   readonly life: 'up' | 'starting' | 'paused' | 'down' | 'refused' | 'unrecorded'
   /** A short description of what blocks the node. */
   readonly trouble?: string
-  /** The behaviour of a Byzantine replica. Null: it is honest. */
+  /** The node's Byzantine behaviour, or null if it is honest. */
   readonly byzantine: string | null
-  /** Null: it is down, or still reading its disk. */
+  /** The state of the consensus core, or null while the node is down or reading its disk. */
   readonly core: CoreScene | null
 }
 
@@ -44,7 +44,7 @@ export interface CoreScene {
   readonly term: number
   readonly leader: NodeId | null
   readonly votedFor: NodeId | null
-  /** The timer that expires next. Null: none is running. */
+  /** The timer that expires next, or null if none is running. */
   readonly timer: { readonly name: string; readonly elapsed: number; readonly of: number } | null
   readonly commitIndex: Index
   /** The last entries, oldest first. */
@@ -81,12 +81,12 @@ export interface Happening {
   readonly event: number
   readonly atMs: number
   readonly kind: 'rule' | 'message' | 'life' | 'fault' | 'client' | 'action'
-  /** Null: it does not concern a single node. */
+  /** The node at which the event happened, or null if it concerns no single node. */
   readonly node: NodeId | null
   readonly text: string
   /** The section of the paper with the rule, or null. */
   readonly rule: string | null
-  /** Steps do not stop here, as it repeats other happenings or only concerns performance. */
+  /** True if stepping skips this event, as it repeats others or only concerns performance. */
   readonly isDetail: boolean
 }
 

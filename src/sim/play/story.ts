@@ -1,4 +1,4 @@
-/** Converts a run to a link and back. The same build repeats the run of a link event for event. */
+/** Converts a playground run to a URL and back. The same build replays it event for event. */
 import {
   type BehaviourName,
   isBehaviourName,
@@ -11,7 +11,7 @@ import { type Action, parseActions, printActions } from './actions.js'
 import type { Calm } from './calm.js'
 
 export interface Story {
-  /** The version of the code that ran it. */
+  /** The version of Quorate that made the run. */
   readonly build: string
   readonly protocol: SimProtocolName
   readonly seed: number
@@ -21,21 +21,21 @@ export interface Story {
 
 export type Setting =
   | ({ readonly type: 'calm' } & Calm)
-  /** As run by `quorate sim`. */
+  /** A seed with its faults, as `quorate sim` runs it. */
   | { readonly type: 'seed'; readonly job: Job }
-  /** As reduced by `quorate sim --shrink`. */
+  /** A failing run, as `quorate sim --shrink` has reduced it. */
   | { readonly type: 'recipe'; readonly recipe: Recipe }
 
-/** The link does not describe a run. */
+/** Thrown if a playground URL does not describe a valid run. */
 export class LinkError extends Error {
   override readonly name = 'LinkError'
 }
 
-/** Maximum number of nodes that a page can show clearly. */
+/** Maximum number of nodes that the playground can show clearly. */
 const NODES_MAX = 9
 const LINK_CHARS_MAX = 100_000
 
-/** Returns the part of an address after the `#`. */
+/** Encodes a run as a URL fragment, without the `#`. */
 export function printLink({ build, protocol, seed, setting, actions }: Story): string {
   const fields: [string, string][] = [
     ['protocol', protocol],
@@ -69,7 +69,7 @@ function settingFields(setting: Setting): [string, string][] {
 
 const quiet: [string, string] = ['clients', 'none']
 
-/** Throws LinkError. */
+/** Decodes a run from a URL fragment. Throws LinkError if it is invalid. */
 export function parseLink(text: string): Story {
   if (text.length > LINK_CHARS_MAX) throw new LinkError('the link is too long')
   const fields = fieldsOf(text)

@@ -1,4 +1,4 @@
-/** How a page describes a protocol's core, messages and notes. */
+/** How the playground describes a protocol's core, messages and notes. */
 import type { Core, Note, Request } from '../../consensus/contract.js'
 import type { CoreScene } from './scene.js'
 
@@ -7,7 +7,8 @@ export interface MessageWords {
   readonly short: string
   readonly label: string
   /**
-   * `routine`: drawn but not listed, such as heartbeats. `detail`: one of many similar messages.
+   * `routine` messages, such as heartbeats, are drawn but not listed. `detail` messages are listed,
+   * but stepping skips them.
    */
   readonly weight: 'routine' | 'detail' | 'news'
 }

@@ -3,7 +3,7 @@
  * check that is almost always skipped gets noticed.
  */
 type ConditionalCheck =
-  /** The cluster recovers and its state matches the history. Skipped if a last copy may be lost. */
+  /** The cluster recovers and matches the history. Skipped if faults may destroy all copies. */
   | 'liveness'
   /** A quorum recovers while the other nodes are down, in runs with faults. */
   | 'quorum-alone'

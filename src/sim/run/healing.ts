@@ -25,10 +25,10 @@ export interface MemberOperator {
   readonly isSettled: boolean
 }
 
-/** What these phases need from their run. */
+/** The parts of a run that the phases after the faults use. */
 export interface Healing<M extends { readonly type: string }, R, O, C extends Core<M, R>>
   extends Recovering<M, R, O, C> {
-  /** Null: the members stay the same. */
+  /** The operator that changes the membership, or null if the members stay the same. */
   readonly operator: MemberOperator | null
   readonly demands: Demands
 }
@@ -105,7 +105,7 @@ export function* healQuorum<M extends { readonly type: string }, R, O, C extends
   const answered = () => workload.idle && cluster.isIdle(core)
   yield until(healMs, answered, 'liveness: all requests are answered')
   yield* executeForEachClient(run)
-  // A faulty replica may be the first to execute an operation that was due.
+  // Also wait for what faulty replicas have committed: one may execute a lease's expiry first.
   const hasAll = () =>
     cluster.progressOf(core).applied >= cluster.progressOf(cluster.faulty.ids).committed
   const settled = () => load.isSettled === undefined || (load.isSettled() && hasAll())
@@ -113,7 +113,7 @@ export function* healQuorum<M extends { readonly type: string }, R, O, C extends
   yield* converge(run, core, 'liveness: equal states')
 }
 
-/** The nodes that were stopped or left behind must catch up. */
+/** Restarts the nodes outside the quorum, waits until they catch up, and runs the last phases. */
 export function* healRest<M extends { readonly type: string }, R, O, C extends Core<M, R>>(
   run: Healing<M, R, O, C>,
   quorum: ReadonlySet<NodeId> | null,
@@ -137,8 +137,8 @@ export function* healRest<M extends { readonly type: string }, R, O, C extends C
 }
 
 /**
- * With PBFT a view can remain in which some replicas take no part. It ends only with another
- * request:
+ * Waits until the nodes have equal states and a leader. With PBFT, some replicas can remain outside
+ * the current view until another request arrives, so the clients send one:
  * 1. A Byzantine primary proposes and votes as late as it can.
  * 2. Two of seven replicas time out at one index each, and leave the view. The others continue in
  *    it, and then there are no more requests.

@@ -8,8 +8,8 @@ import { check } from '../checkers/violation.js'
 import { decodeList, encodeQuery } from '../ledger.js'
 
 /**
- * Throws a Violation if the history is wrong. Returns the number of registers that could not be
- * decided within the limits.
+ * Checks the history against the final state, and throws a Violation if it is wrong. Returns the
+ * number of registers whose linearizability could not be decided within the limits.
  */
 export function judge(operations: readonly Recorded[], final: Pick<StateMachine, 'query'>): number {
   for (const [key, some] of byKey(operations, true)) {

@@ -20,7 +20,7 @@ export function until(
   return { ms, done, demand, invariant }
 }
 
-/** Never reaches its goal. */
+/** A phase that never ends, for clusters that the user controls in the playground. */
 export function* endless(): Phases {
   yield until(Number.POSITIVE_INFINITY, () => false, 'no end')
 }

@@ -34,8 +34,8 @@ const CATCH_UP_TIMEOUTS = 30
  */
 const MISSED_ENTRIES_MAX = 30
 /**
- * Rounds of two election timeouts each. Requests that clients sent earlier may still arrive in some
- * of them.
+ * How many periods of two election timeouts a cluster gets to become idle. Delayed requests may
+ * still arrive in the first ones.
  */
 const IDLE_ROUNDS_MAX = 20
 
@@ -46,7 +46,7 @@ const IDLE_ROUNDS_MAX = 20
 const ENTRIES_AGAIN_SHARE = 0.5
 const ENTRIES_AGAIN_MORE = 50
 
-/** What these phases need from their run. */
+/** The parts of a run that the recovery phases use. */
 export interface Recovering<M extends { readonly type: string }, R, O, C extends Core<M, R>> {
   readonly seed: number
   readonly sim: SimProtocol<M, R, O, C>
@@ -59,7 +59,10 @@ export interface Recovering<M extends { readonly type: string }, R, O, C extends
   readonly checks: AppliedChecks
 }
 
-/** Stops all nodes outside a quorum until they need a snapshot, if a few entries suffice. */
+/**
+ * Stops the nodes outside a quorum, and writes until they need a snapshot. Does nothing if that
+ * takes too many entries.
+ */
 export function* leaveBehind<M extends { readonly type: string }, R, O, C extends Core<M, R>>(
   run: Recovering<M, R, O, C>,
 ): Phases {
@@ -107,7 +110,10 @@ export function* followWriters<M extends { readonly type: string }, R, O, C exte
   yield until(answerMs(run), answered, 'the writes are answered')
 }
 
-/** With slow snapshots, a small log may accept three entries per second while 100 arrive. */
+/**
+ * A write's timeout. It is longer with slow snapshots, where a small log may accept three entries
+ * per second while 100 arrive.
+ */
 function answerMs({ swarm, healMs }: { swarm: SwarmOptions; healMs: number }): number {
   return swarm.limits?.pieceMs === undefined ? healMs : SLOW_WRITING_FACTOR * healMs
 }
@@ -119,7 +125,7 @@ function checkRepeats({ entries, entriesAgain, snapshotsAgain }: Repeats, nodes:
     () =>
       `of ${entries} entries that nodes sent while they caught up, ${entriesAgain} were repeats`,
   )
-  // A transfer may fail once if its receiver has just started.
+  // Allow one repeated snapshot per node: a transfer may fail if its receiver has just started.
   check(
     snapshotsAgain <= nodes,
     'repeated-work',
@@ -133,7 +139,7 @@ export function* beIdle<M extends { readonly type: string }, R, O, C extends Cor
 ): Phases {
   const { electionTicks, tickMs } = run.swarm
   const { effort, faulty, sound } = run.cluster
-  // Such a cluster is never idle.
+  // Skip the check if clients keep reading, because the cluster is then never idle.
   if (run.workload.load.readsOn === true) return
   run.checks['idle-work'] = faulty.ids.size === 0
   if (faulty.ids.size > 0) return
@@ -185,7 +191,7 @@ class Following {
     this.#lagMs = lagMs
   }
 
-  /** `applied`: index of the node that is furthest behind. */
+  /** Whether the slowest node's `applied` index has reached the commit index of `lagMs` ago. */
   hasCaughtUp(
     nowMs: number,
     { committed, applied }: { readonly committed: Index; readonly applied: Index },

@@ -11,12 +11,15 @@ import type { Recovering } from './recovery.js'
 
 /** Time for a node to read the rest of its pages into memory, or to sync its log (ms). */
 const SETTLE_MS = 500
-/** In half of the runs clients write meanwhile, so that snapshots are taken anyway. */
+/** In half of the runs, clients make up to this many writes during repair, to cause snapshots. */
 const WRITES_MAX = 30
 const WRITE_MS = 40
 const LEAVE_CHANCE = 0.3
 
-/** Some nodes are shut down gracefully at once. The others must find the corruption themselves. */
+/**
+ * Corrupts every node's log, and waits until all are rewritten. Some nodes are shut down gracefully
+ * at once. The others must find the corruption while they run.
+ */
 export function* healRottenLogs<M extends { readonly type: string }, R, O, C extends Core<M, R>>({
   seed,
   world,
@@ -50,12 +53,12 @@ export function* healRottenLogs<M extends { readonly type: string }, R, O, C ext
   yield until(healMs, () => nodes.every(({ armed }) => !armed), 'liveness: nodes stop')
   const applied = (): number => Math.max(...nodes.map(({ machine }) => machine?.appliedIndex ?? 0))
   const last = applied()
-  // Requests may be in flight whose votes are only in the new logs.
+  // Cut the power to test the rewritten logs, which alone hold the votes for requests in flight.
   for (const node of nodes) if (node.alive) node.kill('power')
   yield until(healMs, () => cluster.isUp(sound), 'liveness: all start from their new logs')
   yield until(2 * healMs, () => workload.idle, 'liveness: all requests are answered')
-  // With PBFT, all replicas may have lost the proof of the last commit. Their states are equal
-  // until they vote again.
+  // With PBFT, all replicas may have lost the proof of the last commit. Their states then look
+  // equal but are outdated, until they vote again.
   yield until(healMs, () => applied() >= last, 'liveness: the last entries are committed again')
 }
 
@@ -83,7 +86,7 @@ export function* healRottenFiles<M extends { readonly type: string }, R, O, C ex
 
   checks['rot-healed'] = nodes.some(({ status }) => status?.snapshot !== undefined)
   if (!checks['rot-healed']) return
-  // Corrupt files may be left over from the fault phase.
+  // First wait for the repair of files that the fault phase has corrupted.
   yield healed
   yield pause(SETTLE_MS)
   for (const { id, disk, status } of nodes)
@@ -95,7 +98,7 @@ export function* healRottenFiles<M extends { readonly type: string }, R, O, C ex
   yield until(2 * healMs, () => workload.idle, 'liveness: all requests are answered')
   yield healed
   yield pause(SETTLE_MS)
-  // A new file counts once the log references it, which may take seconds on a slow disk.
+  // Wait until the logs, which must reference the new files, are synced. That may take seconds.
   for (const node of nodes)
     yield until(
       healMs,
@@ -110,6 +113,6 @@ export function* healRottenFiles<M extends { readonly type: string }, R, O, C ex
   for (const node of nodes) node.kill('power')
   yield until(healMs, () => cluster.isUp(sound), 'liveness: all start again')
   check(lost() === before, 'rot', () => 'a node has lost a snapshot that it had written again')
-  // The commit mark may lag, so the last entries wait for a leader.
+  // The commit mark on disk may lag, so the last entries are applied only once there is a leader.
   yield until(healMs, () => Math.min(...applied()) >= last, 'liveness: all apply their logs again')
 }

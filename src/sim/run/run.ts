@@ -44,12 +44,15 @@ import { endless, type Goal, type Phases, until } from './phases.js'
 
 /** Maximum extension of the fault phase when too little has happened (simulated ms). */
 const LONGER_MS_MAX = 60_000
-/** Time for a cluster that may have lost everything to settle (ms). */
+/** Time for a cluster to settle after faults that may have destroyed all copies of data (ms). */
 const HOPELESS_MS = 10_000
 /** The event limit of a run: a base plus an allowance per simulated ms. It stops runaway runs. */
 const EVENTS_MAX = 2_000_000
 const EVENTS_PER_MS_MAX = 50
-/** Notes from node startup or the operator. They count as marks, although no core reports them. */
+/**
+ * Events that node startup or the operator reports. They count as coverage marks, although no core
+ * reports them.
+ */
 const MARKS_OF_STARTS = [
   'torn-tail-cut',
   'mute',
@@ -95,7 +98,7 @@ export class Run<M extends { readonly type: string }, R, O, C extends Core<M, R>
   readonly #workload: Workload
   #quorum: ReadonlySet<NodeId> | null = null
   readonly #checks: AppliedChecks = {}
-  /** Null: the members stay the same. */
+  /** The operator that changes the membership, or null if the members stay the same. */
   readonly #operator: MemberOperator | null
   readonly #demands: Demands
   readonly #struckMessages: ReadonlySet<string> | null
@@ -237,7 +240,7 @@ export class Run<M extends { readonly type: string }, R, O, C extends Core<M, R>
     return this.#cluster.nodes.filter(({ id }) => !this.#cluster.faulty.ids.has(id))
   }
 
-  /** Faulty nodes need not recover. */
+  /** The nodes that must recover: all but the faulty and removed ones. */
   get #all(): ReadonlySet<NodeId> {
     return new Set(this.#cluster.sound)
   }
@@ -258,13 +261,15 @@ export class Run<M extends { readonly type: string }, R, O, C extends Core<M, R>
   #isEnough(): boolean {
     const { operations, faults } = this.#demands
     const enough = this.#workload.load.counts().ok >= operations
-    // Byzantine behaviour is not counted among the faults. Without other kinds no faults are
-    // required.
+    // Byzantine behaviour is not counted as faults, so a run with only those kinds needs none.
     const strikes = [...this.#swarm.kinds].some((kind) => behaviourOf(kind) === null)
     return enough && (!strikes || this.#counts.total >= faults)
   }
 
-  /** ~ every answer => every response */
+  /**
+   * Ends a run in which faults may have destroyed all copies of some data. Nodes may refuse to
+   * start, but every response must have been correct.
+   */
   *#endHopeless(): Phases {
     this.#workload.faulty = false
     this.#nemesis.stop()
@@ -366,7 +371,7 @@ export class Run<M extends { readonly type: string }, R, O, C extends Core<M, R>
     }
   }
 
-  /** Includes the notes of nodes' starts. */
+  /** Returns the count of each coverage mark, including those from startup and the operator. */
   #marks(): { readonly [mark: string]: number } {
     const marks = new Map(this.#cluster.protocolChecker.marks ?? [])
     for (const name of MARKS_OF_STARTS) {

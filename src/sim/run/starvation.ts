@@ -7,7 +7,7 @@ import { type Phases, until } from './phases.js'
 
 /** Maximum number of rounds in which every client starts one more operation. */
 const ASK_ROUNDS_MAX = 8
-/** A slowly written snapshot can outlast a session of this length. */
+/** Sessions with an idle timeout up to this long can expire while a snapshot is written slowly. */
 const SHORT_SESSION_MS_MAX = 1_000
 /** In each round, a client may open a session and send a command. */
 const ENTRIES_PER_CLIENT = 2
@@ -19,8 +19,9 @@ interface Run {
 }
 
 /**
- * Every client must execute one more operation. If its session has expired, the operation fails and
- * the client opens a new session in the next round. Clients that were served keep competing with it.
+ * Requires every client to execute one more operation. If its session has expired, the operation
+ * fails and the client opens a new session in the next round. Clients that were served keep
+ * writing, to compete with the rest.
  */
 export function* executeForEachClient({ swarm, workload, healMs }: Run): Phases {
   const served = new Set<number>()
@@ -42,7 +43,7 @@ export function* executeForEachClient({ swarm, workload, healMs }: Run): Phases 
 }
 
 /**
- * Three reduced limits together let a correct cluster starve a client:
+ * Whether the seed combines three reduced limits that let a correct cluster starve a client:
  * 1. The client opens a session, and the requests of that round fill a tiny log.
  * 2. Its command waits for a snapshot that is written slowly.
  * 3. Its short session expires meanwhile, and the next round repeats this.

@@ -1,4 +1,4 @@
-/** Runs a recipe, and reports how it failed and how many events it needed. */
+/** Runs a recipe (a seed with some events removed), and reports how it failed and what occurred. */
 import type { Core } from '../../consensus/contract.js'
 import type { Happened } from '../kept.js'
 import type { SimProtocol } from '../protocol.js'
@@ -10,13 +10,12 @@ import { type Recipe, swarmOf } from './recipe.js'
 export interface Attempt {
   readonly report: SeedReport
   readonly happened: Happened
-  /** The violation without its numbers. Null: the run did not fail. */
+  /** A signature of the failure, for comparing runs. Null if the run did not fail. */
   readonly kind: string | null
 }
 
 /**
- * The number of events that a person has to follow: strikes, disturbed messages and clients'
- * operations.
+ * The size of a run for shrinking: its injected faults, disturbed messages and client operations.
  */
 export function eventsOf({ happened }: Attempt): number {
   return happened.strikes.length + happened.messages.length + happened.operations.length
@@ -52,7 +51,10 @@ export function recipeOptions(
   }
 }
 
-/** The kind includes unmet expectations and exceptions, but not names and numbers. */
+/**
+ * Returns the violated invariant. For liveness failures and exceptions it adds the message, with
+ * numbers masked.
+ */
 function kindOf({ failure }: SeedReport): string | null {
   if (failure === null) return null
   const { invariant, message } = failure

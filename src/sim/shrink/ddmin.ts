@@ -3,7 +3,7 @@
  * parts.
  */
 
-/** `fails` reports whether the list still fails. It may return false to stop early. */
+/** Returns a smaller list for which `fails` is true. `fails` may return false to stop early. */
 export function ddmin<T>(all: readonly T[], fails: (some: readonly T[]) => boolean): readonly T[] {
   if (all.length === 0 || fails([])) return []
   let kept = all

@@ -2,7 +2,7 @@
 import { nextInt, type RandomState, shuffled } from '../../base/random.js'
 import type { Happened } from '../kept.js'
 
-/** Maximum number of removed events. */
+/** Maximum number of events that one attempt removes. */
 const HANDFUL_MAX = 5
 
 export function withoutHandful(

@@ -1,6 +1,6 @@
 /**
- * A failing run as data: a seed, and what is changed or removed. The same version repeats it event
- * for event.
+ * A failing run as data: a seed, and what is changed or removed. The same version of Quorate
+ * replays it event for event.
  */
 import { FAULT_KINDS, type FaultKind } from '../faults.js'
 import { PRODUCTION_LIMITS, withSmallLimits } from '../limits.js'
@@ -12,27 +12,27 @@ export interface Recipe {
   readonly protocol: string
   /** Determines the cluster, its load and the strength of its faults. */
   readonly seed: number
-  /** Determines the events; usually the same as `seed`. */
+  /** The seed of the run's random events. Usually the same as `seed`. */
   readonly luck: number
   readonly forMs: number
-  /** The run ends as soon as it can, even if little has happened. */
+  /** If true, the run ends as soon as it can, without a minimum of operations and faults. */
   readonly brief: boolean
   /** Number of operations that must succeed after the faults. */
   readonly progress: number
-  /** Time for each step of the recovery. */
+  /** Time limit for each step of the recovery after the faults (ms). */
   readonly healMs: number
-  /** Uses the simplest load and clocks instead of the drawn ones. */
+  /** If true, the run uses the simplest load and clocks, instead of those that the seed drew. */
   readonly plain: boolean
-  /** Snapshots are taken early, so that few operations are needed for one. */
+  /** If true, snapshots are taken every few entries, so that few operations trigger one. */
   readonly small: boolean
-  /** As with the options `--small-limits` and `--member-changes`. */
+  /** These two match the options `--small-limits` and `--member-changes` of `quorate sim`. */
   readonly smallLimits?: boolean
   readonly memberChanges?: boolean
-  /** Here and below, null means the drawn value. */
+  /** Overrides of the cluster size, client count and fault kinds. Null keeps the seed's value. */
   readonly nodes: number | null
   readonly clients: number | null
   readonly kinds: readonly FaultKind[] | null
-  /** Numbers of the drawn events that are executed. Null: all. */
+  /** The faults, message faults and operations that are executed. Null: all that the seed draws. */
   readonly strikes: readonly number[] | null
   readonly messages: readonly string[] | null
   readonly operations: readonly number[] | null
@@ -97,7 +97,7 @@ export function printRecipe(recipe: Recipe): string {
   return `${JSON.stringify(recipe, null, 1)}\n`
 }
 
-/** Throws RecipeError. */
+/** Parses and validates a recipe's JSON. Throws RecipeError if it is invalid. */
 export function parseRecipe(text: string): Recipe {
   const found = parsed(text)
   const kinds: readonly string[] = FAULT_KINDS

@@ -1,11 +1,11 @@
 /**
  * Reduces a failing run while it fails in the same way: first time, nodes, kinds of faults and
- * clients, then single strikes, disturbed messages and operations. A step counts only if it leaves
+ * clients, then single faults, disturbed messages and operations. A step counts only if it leaves
  * no more events than before, so the search ends. The same recipe and limits always give the same
  * result.
  *
  * Each removed event changes what happens later, so a smaller run may succeed by chance. So the
- * same cluster is also tried with other random events, and the smallest failing run is kept.
+ * same cluster is also tried with other event seeds (`luck`), and the smallest failing run is kept.
  */
 
 import { type RandomState, seededRandom } from '../../base/random.js'
@@ -19,7 +19,7 @@ export interface ShrinkOptions {
   readonly run: (recipe: Recipe) => Attempt
   /** Maximum number of runs, including the first. */
   readonly runsMax: number
-  /** Called before each run. Use it for a time limit, as this code has no clock. */
+  /** Called before each run. Return true to stop the search, for example at a time limit. */
   readonly shouldStop?: () => boolean
   /** Called after each run. */
   readonly progress?: (progress: Progress) => void
@@ -28,7 +28,7 @@ export interface ShrinkOptions {
 export interface Progress {
   readonly runs: number
   readonly events: number
-  /** What is being removed. */
+  /** The current pass of the search, such as `nodes` or `operations`. */
   readonly pass: string
 }
 
@@ -37,7 +37,7 @@ export interface Shrunk {
   readonly before: Attempt
   readonly after: Attempt
   readonly runs: number
-  /** False if it ended at a limit and could be reduced further. */
+  /** False if the search stopped at a limit, so the run might shrink further. */
   readonly whole: boolean
 }
 
@@ -46,24 +46,24 @@ const LUCKS = 4
 /** Number of other event seeds to try on their own while a run is too long to read. */
 const LUCKS_MAX = 60
 const EVENTS_FEW = 50
-/** In runs with more events than this, single events are only removed if nothing else helps. */
+/** In runs with more events than this, single events are removed only if the coarse passes fail. */
 const EVENTS_MANY = 300
-/** A reduction that leaves a larger share of the events is not worthwhile. */
+/** The coarse passes count as failed if they leave more than this share of the events. */
 const LITTLE = 0.8
 /**
  * A shorter recovery timeout, because waiting a full minute is slow and creates many operations. A
  * run that fails with it must also fail with the full timeout.
  */
 const HASTY_MS = 10_000
-/** Minimum duration of the faults (ms). Shorter runs contain nothing. */
+/** The fault phase is not halved below this duration (ms), as hardly anything would happen. */
 const FOR_MS_MIN = 100
-/** Time that remains after the end for pending events (ms). */
+/** How long a shortened run continues after the time of the failure (ms). */
 const BEHIND_MS = 1
 const ROUNDS_MAX = 6
-/** Maximum number of consecutive attempts without success. */
+/** Random removal of events stops after this many consecutive attempts without success. */
 const HANDFULS_MAX = 300
 
-/** Returns null if the run does not fail. */
+/** Minimizes a failing run. Returns null if the run does not fail. */
 export function shrink(recipe: Recipe, options: ShrinkOptions): Shrunk | null {
   const before = options.run(recipe)
   if (before.kind === null) return null
@@ -82,10 +82,10 @@ class Search {
   readonly #healMs: number
   #pass = ''
   readonly #random: RandomState
-  /** Number of random variations tried so far, so that none is repeated. */
+  /** Number of other event seeds tried so far, so that none is repeated. */
   #lucks = 0
   #stopped = false
-  /** Number of runs that failed in the same way, whatever their size. */
+  /** Number of runs that failed in the same way as the original, whatever their size. */
   #alike = 0
   /** True if no other event seed reproduces the failure, so trying more is useless. */
   #isRare = false
@@ -128,7 +128,10 @@ class Search {
     return this.#kind?.startsWith('liveness') === true
   }
 
-  /** Ten operations must succeed, so fewer are no failure. */
+  /**
+   * Whether operations may be removed. Not while liveness requires a minimum of them, since a run
+   * with fewer would fail for that reason alone.
+   */
   get #mayAskLess(): boolean {
     return !this.#isLiveness || this.best.brief
   }
@@ -157,13 +160,14 @@ class Search {
     const clients = this.best.clients ?? 8
     for (let fewer = 1; fewer < clients; fewer++) if (this.#tryWithLuck({ clients: fewer })) break
     this.#pass = 'luck'
-    // Another event seed would change what the event numbers refer to.
+    // Keep the event seed once single events are selected, as their numbers depend on it.
     if (!this.#isPicked) this.#otherLucks()
     this.#cut()
   }
 
   /**
-   * The run need not continue until enough has happened, but the faults may last until it fails.
+   * Drops the run's minimum of operations and faults. If the failure disappears, tries to require
+   * one operation after the faults, or to extend the faults until the time of the failure.
    */
   #shorten(): void {
     const forMs = Math.ceil(this.found.report.failure?.atMs ?? 0) + BEHIND_MS
@@ -172,7 +176,8 @@ class Search {
   }
 
   /**
-   * Operations before strikes: most strikes remain only because of the operations that they affect.
+   * Removes single events. Operations go before faults, since most faults are needed only for the
+   * operations that they affect.
    */
   #fine(): void {
     this.#pass = 'faults of messages'
@@ -187,9 +192,9 @@ class Search {
   }
 
   /**
-   * Removing an event changes all later ones, which may hide a failure that does not need it. So
-   * groups are removed together even if none of their events can be removed alone. Returns true if
-   * there are fewer events.
+   * Removes random groups of events, and returns true if that succeeds. Removing one event changes
+   * all later ones and may hide the failure, so a group may be removable when none of its events
+   * is.
    */
   #handfuls(): boolean {
     this.#pass = 'a few at once'
@@ -253,9 +258,7 @@ class Search {
     return this.best.seed * 1_000 + ++this.#lucks
   }
 
-  /**
-   * Returns true if the run fails in the same way with no more events. It is then used from now on.
-   */
+  /** Tries a change, and keeps it if the run fails in the same way with no more events. */
   #try(change: Partial<Recipe>): boolean {
     if (!this.#more) return false
     const recipe = { ...this.best, ...change }
@@ -274,7 +277,7 @@ class Search {
     return better
   }
 
-  /** Whether a run that fails with less time for the recovery also fails with all of it. */
+  /** Whether a run that fails with a shortened recovery timeout also fails with the full one. */
   #failsInTime(recipe: Recipe): boolean {
     if (recipe.healMs >= this.#healMs) return true
     this.runs++
@@ -282,8 +285,8 @@ class Search {
   }
 
   /**
-   * Another event seed alone must reduce the number of events. Combined with another reduction, it
-   * must not increase it.
+   * Whether a run with another event seed is small enough: it must have fewer events, or at most as
+   * many if the change also reduces something else.
    */
   #isSmaller(tried: Attempt, change: Partial<Recipe>): boolean {
     const [now, before] = [eventsOf(tried), eventsOf(this.found)]

@@ -16,7 +16,7 @@ import type { World } from '../world.js'
 import type { Checks, Draw, SimulatedOperation } from './options.js'
 import { checkSnapshots } from './snapshot-check.js'
 
-/** Maximum number of steps of the check for one run. */
+/** Maximum number of search steps of the linearizability check in one run. */
 const STEPS_MAX = 1_000_000
 
 interface Record {
@@ -66,7 +66,7 @@ export class UserLoad<T extends StateMachine> implements Load {
       chance: (share) => world.chance(share),
       pick: (some) => present(some[world.int(0, some.length - 1)]),
     })
-    // Copied as by `submit`, since the workload may reuse its buffer.
+    // Copy the bytes, as a real node's `submit` does, since the workload may reuse its buffer.
     const bytes = Uint8Array.from(operation.bytes)
     return () => this.#ask(client, operation, bytes)
   }

@@ -23,11 +23,11 @@ export interface Draw {
   pick<T>(some: readonly T[]): T
 }
 
-/** An operation as it is sent, and as the model reads it. */
+/** A client operation: the bytes to send, and its description for the linearizability model. */
 export interface SimulatedOperation {
   /** `command`: bytes for `apply`. `query`: bytes for `query`, as a linearizable read. */
   readonly type: 'command' | 'query'
-  /** The command or query, as the machine gets it. */
+  /** The encoded command or query that the state machine receives. */
   readonly bytes: Uint8Array
   /** The name of the operation for the model, such as `read`. */
   readonly f: string
@@ -35,9 +35,7 @@ export interface SimulatedOperation {
   readonly key?: Value
   /** The argument of the operation, which the model gets as `input`. */
   readonly value?: Value
-  /**
-   * Decodes an answer. Throws on bytes that a correct machine never returns, which fails the seed.
-   */
+  /** Decodes the response for the model. Throw on invalid bytes to fail the seed. */
   readonly answer: (bytes: Uint8Array) => Value
 }
 
@@ -46,8 +44,8 @@ export interface Checks<T extends StateMachine> {
   /** The history must be linearizable according to this model. */
   readonly model?: Model
   /**
-   * By name. Called for each node's machine after each change. False, or a string that says why, is
-   * a violation.
+   * Invariants by name, checked on each node's machine after each change. Return true, or report a
+   * violation with false or a message.
    */
   readonly invariants?: { readonly [name: string]: (machine: T) => boolean | string }
 }
@@ -58,7 +56,7 @@ export interface SimulateOptions<T extends StateMachine> {
   readonly machine: () => T
   /** Returns the next operation of a client. */
   readonly workload: (draw: Draw) => SimulatedOperation
-  /** What must hold, in addition to the simulator's own checks. */
+  /** Your own checks, in addition to those of the simulator. */
   readonly check?: Checks<T>
   /** Number of seeds, starting at 1, or a list of them. Default 20. */
   readonly seeds?: number | readonly number[]
@@ -66,7 +64,7 @@ export interface SimulateOptions<T extends StateMachine> {
   readonly nodes?: number
   /** Duration of the faults in ms of simulated time. Default 10,000. */
   readonly duration?: number
-  /** Kinds or groups of faults. Default: drawn from the seed. `[]`: none. */
+  /** The kinds or groups of faults to inject, or `[]` for none. Default: each seed chooses. */
   readonly faults?: readonly (FaultGroup | FaultKind)[]
   /** Receives a description of each event. Has no effect on the run. */
   readonly trace?: (line: string) => void
@@ -76,21 +74,21 @@ export interface SimulateOptions<T extends StateMachine> {
 export interface SimulatedFailure extends SeedFailure {
   /** The seed that has failed. */
   readonly seed: number
-  /** The options that repeat only this seed. */
+  /** Source code of a `simulate` call that replays only this seed, with a trace. */
   readonly replay: string
 }
 
-/** The sums over all seeds of `simulate`. */
+/** The result of `simulate`, summed over all seeds. */
 export interface SimulateReport {
-  /** Nothing has failed, and something was tested. */
+  /** True if no seed failed and at least one passed. */
   readonly ok: boolean
   /** The number of seeds that have passed. */
   readonly passed: number
-  /** One for each seed that has failed. */
+  /** The failure of each seed that failed. */
   readonly failures: readonly SimulatedFailure[]
-  /** Number of seeds in which too little happened to prove anything. */
+  /** Number of seeds in which too few operations succeeded to prove anything. */
   readonly skipped: number
-  /** The operations of clients by their outcome. An `unknown` one may have had an effect. */
+  /** Counts of client operations by outcome. An `unknown` operation may have taken effect. */
   readonly operations: { readonly ok: number; readonly failed: number; readonly unknown: number }
   /** How often each kind of fault occurred. */
   readonly faults: { readonly [kind: string]: number }

@@ -73,7 +73,7 @@ export function simulate<T extends StateMachine>(options: SimulateOptions<T>): S
 function applicationOf<T extends StateMachine>(options: SimulateOptions<T>): Application {
   const { machine, workload, check = {} } = options
   const invariants = Object.entries(check.invariants ?? {})
-  /** Returns null if all invariants hold. */
+  /** Returns the first of the user's invariants that the machine violates, or null. */
   const broken = (one: T): { readonly name: string; readonly why: string } | null => {
     for (const [name, holds] of invariants) {
       const verdict = holds(one)
@@ -81,16 +81,16 @@ function applicationOf<T extends StateMachine>(options: SimulateOptions<T>): App
     }
     return null
   }
-  /** The machines created here, and the first violation by a command. */
+  /** Maps each wrapper to the user's machine, and to the first violation that a command caused. */
   const made = new WeakMap<StateMachine, { readonly one: T; found: ReturnType<typeof broken> }>()
   const newMachine = (): StateMachine => {
     const one = machine()
     const seen = { one, found: null as ReturnType<typeof broken> }
-    // As in a new cluster.
+    // Commands run with the machine's own version, as they do in a new cluster.
     const { version } = identityOf(one)
     const watched: StateMachine = {
       advance: (context) => one.advance?.({ ...context, version }),
-      // An entry has many commands, and a later one could hide a violation.
+      // Check after each command: a later command of the same entry could hide a violation.
       apply: (command, context) => {
         const result = one.apply(command, { ...context, version })
         seen.found ??= broken(one)
@@ -122,8 +122,8 @@ function adjusted(
   nodes: number,
   kinds: ReadonlySet<FaultKind> | null,
 ): SwarmOptions {
-  // Runs that may lose the last good copy need not recover, so they test only the simulator. Small
-  // limits could reject the answers of a user's machine.
+  // Always keep a good copy of the data, since runs that need not recover test only the simulator.
+  // Use production's limits, since small ones could reject the responses of a user's machine.
   const base = { ...drawn, nodes, hopeless: false, limits: PRODUCTION_LIMITS }
   return kinds === null
     ? base
@@ -152,7 +152,7 @@ function seedsOf(seeds: number | readonly number[]): readonly number[] {
   return all
 }
 
-/** Writes the seed and the given options as in a call. */
+/** Returns the source code of a `simulate` call that replays one seed. */
 function replayOf(
   seed: number,
   duration: number,

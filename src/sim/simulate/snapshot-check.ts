@@ -1,6 +1,6 @@
 /**
- * Checks that a snapshot keeps the state of its first chunk. In a simulated cluster, a snapshot is
- * usually complete before the next command arrives, so this check forces commands in between.
+ * Checks that a snapshot captures the state at the time of its first chunk. In a simulated cluster
+ * a snapshot is usually complete before the next command, so this check forces commands in between.
  */
 import { isolated } from '../../machine/isolated.js'
 import type { StateMachine } from '../../machine/state-machine.js'

@@ -1,5 +1,5 @@
 /**
- * Small changes of messages: in one round, all messages of one type sent by the compromised replica
+ * Message mutations for Twins: in one round, all messages of one type from the compromised replica
  * are changed slightly (fault-injection/byzantine/off-by-one.ts) and signed again with its key.
  */
 
@@ -27,12 +27,12 @@ export function textOf({ kind, change, round }: Mutation): string {
   return `${kind}.${change}@${round}`
 }
 
-/** Returns undefined if there is no such mutation. */
+/** Parses a mutation's text. Returns undefined if there is no such mutation. */
 export function mutationOf(text: string): Mutation | undefined {
   return MUTATIONS.find((one) => textOf(one) === text)
 }
 
-/** `before`: see `changed`. */
+/** Returns the mutated and re-signed message. `before` is the sender's previous one of its type. */
 export function mutated(m: Message, mutation: Mutation, before: Message | null): Message {
   return changed(m, mutation, { before, sign: resigned })
 }

@@ -1,6 +1,6 @@
 /**
- * A node of a scenario: the real core with a name and a disk that syncs immediately. Two nodes can
- * have the same name and key.
+ * A node of a Twins scenario: the real core with a disk that syncs immediately. Two nodes can have
+ * the same replica id and key.
  */
 import { AssertionError } from '../../base/assert.js'
 import { toHex } from '../../base/bytes.js'
@@ -23,7 +23,7 @@ import { CLUSTER_ID } from './mutation.js'
 import { REPLICAS } from './scenario.js'
 
 const TICK_MS = 20
-/** Few, so that checkpoints become stable within the few indices of a scenario. */
+/** Small, so that checkpoints become stable within the few indices of a scenario. */
 const CHECKPOINT_INTERVAL = 2
 
 const TUNING: Omit<Options, 'crypto'> = {
@@ -37,18 +37,18 @@ const TUNING: Omit<Options, 'crypto'> = {
   statusTicks: 2,
 }
 
-/** Shared by all nodes of a scenario. */
+/** The checker, network and trace that all nodes of a scenario share. */
 export interface Surroundings {
   readonly checker: PbftChecker
   launch(from: TwinsNode, to: NodeId, message: Message): void
-  /** A correct node has executed this. */
+  /** Reports that a correct node has executed these requests at this index. */
   executed(by: TwinsNode, index: number, requests: readonly Request[]): void
   note(line: string): void
 }
 
 export class TwinsNode extends CoreNode<Message, WalRecord, Pbft> {
   readonly name: string
-  /** Whether no other node has its key. */
+  /** Whether this node is correct, which means that no twin shares its key. */
   readonly honest: boolean
   /** What the node executed, by index, as text. */
   readonly history: string[] = []
@@ -72,19 +72,19 @@ export class TwinsNode extends CoreNode<Message, WalRecord, Pbft> {
     this.step({ type: 'Tick', now: this.#now, nextDeadline: null })
   }
 
-  /** Lets its timers expire until it requests this view. */
+  /** Expires the node's timers until it requests a change to this view. */
   leaveFor(view: number): void {
     while (this.isUp && this.core.state.view < view) {
       const { state } = this.core
       state.primarySuspected = true
       state.viewChangeElapsed = state.viewChangeTicks
-      // So that the timers run, whatever the node receives.
+      // Pretend that a quorum was just heard, since the view-change timer runs only then.
       state.heardElapsed = 0
       this.tick()
     }
   }
 
-  /** A node that shares its key may reach an impossible state, and is then stopped. */
+  /** A failed assertion is a violation on a correct node. A twin may reach one, and just stops. */
   override step(input: Input<Message>): Effect<Message, WalRecord>[] {
     if (!this.isUp) return []
     try {

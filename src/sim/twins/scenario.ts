@@ -1,7 +1,7 @@
 /**
  * A scenario of Twins (Bano et al. 2020): the key that two nodes share, the view of each round,
  * which determines its leader, and the partition of the nodes in each round. All scenarios are
- * numbered, and equivalent ones are represented by one.
+ * numbered, and only one of each set of equivalent scenarios is run.
  */
 import type { NodeId } from '../../consensus/ids.js'
 import { MUTATIONS, type Mutation, mutationOf, textOf } from './mutation.js'
@@ -10,17 +10,17 @@ export const REPLICAS: readonly NodeId[] = ['n1', 'n2', 'n3', 'n4']
 export const ROUNDS = 4
 
 export interface Scenario {
-  /** The replicas whose keys are shared. The twins follow the replicas in this order. */
+  /** The replicas that have a twin. In `sides`, the twins follow the replicas in this order. */
   readonly twins: readonly NodeId[]
   /** The view of each round. Its primary is the leader. */
   readonly views: readonly number[]
   /** The partition of each round, as a bit for each node. The first replica is on side 0. */
   readonly sides: readonly number[]
-  /** The change of a message by the compromised replica, or null. */
+  /** How the compromised replica mutates its messages, or null if it does not. */
   readonly mutation: Mutation | null
 }
 
-/** The view increases by one or two per round. */
+/** Number of view sequences. The view increases by one or two per round. */
 const JUMPS = 2 ** (ROUNDS - 1)
 
 export interface Space {
@@ -30,14 +30,15 @@ export interface Space {
   readonly mutated: boolean
 }
 
-/** Returns the number of scenarios. */
+/** Returns the size of the range of scenario numbers, including equivalent scenarios. */
 export function numbersOf(space: Space): number {
   const variants = space.mutated ? MUTATIONS.length : 1
   return choicesOf(space.pairs) * JUMPS * sidesOf(space.pairs) ** ROUNDS * variants
 }
 
 /**
- * With one pair, each replica is tried. With more, only the first ones, which lead the first views.
+ * Number of ways to choose the twins. With one pair, each replica is tried. With more, only the
+ * first replicas are, which lead the first views.
  */
 function choicesOf(pairs: number): number {
   return pairs === 1 ? REPLICAS.length : 1
@@ -48,7 +49,8 @@ function sidesOf(pairs: number): number {
 }
 
 /**
- * Coprime to the numbers of scenarios, so that consecutive ones are far apart and none is repeated.
+ * The step between scenario numbers. It is large, to scatter them, and coprime to their count, so
+ * that none is repeated.
  */
 const STRIDE = 1_000_003_739n
 
@@ -61,7 +63,7 @@ export function* scenariosOf(space: Space): Generator<Scenario> {
   }
 }
 
-/** Returns null if another number stands for the same scenario. */
+/** Decodes a scenario's number. Returns null if another number stands for the same scenario. */
 export function scenarioOf(number: number, { pairs, mutated }: Space): Scenario | null {
   let rest = number
   const take = (radix: number): number => {
@@ -78,7 +80,7 @@ export function scenarioOf(number: number, { pairs, mutated }: Space): Scenario 
   return pairs === 1 && isSwapped(scenario) ? null : scenario
 }
 
-/** Twins cannot be distinguished, so the smaller list of sides represents both orders. */
+/** Whether swapping the two twins gives a smaller, equivalent scenario, which is run instead. */
 function isSwapped({ twins, sides }: Scenario): boolean {
   const place = REPLICAS.indexOf(twins[0] ?? '')
   for (const mask of sides) {
@@ -88,7 +90,7 @@ function isSwapped({ twins, sides }: Scenario): boolean {
   return false
 }
 
-/** The first replica stays on side 0, as sides have no names. */
+/** Swaps nodes `a` and `b` in a partition, and keeps the first replica on side 0. */
 function swap(mask: number, a: number, b: number): number {
   const [x, y] = [(mask >> a) & 1, (mask >> b) & 1]
   const swapped = x === y ? mask : mask ^ (1 << a) ^ (1 << b)

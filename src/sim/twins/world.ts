@@ -1,6 +1,6 @@
 /**
- * Runs a scenario: four rounds with partitions, then all nodes together until every request is
- * executed.
+ * Runs a Twins scenario: four rounds with partitions, then a healed network until a final request
+ * is executed.
  */
 
 import type { Request } from '../../consensus/contract.js'
@@ -17,9 +17,11 @@ import { type Surroundings, TwinsNode } from './node.js'
 import { REPLICAS, type Scenario } from './scenario.js'
 
 export interface Verdict {
-  /** Null if no PBFT guarantee was violated. */
+  /** The PBFT guarantee that was violated, or null. */
   readonly violation: { readonly invariant: string; readonly message: string } | null
-  /** Indices that every correct node executed in the rounds, and the number of changed messages. */
+  /**
+   * How many indices all correct nodes executed in the rounds, and how many messages were mutated.
+   */
   readonly executed: number
   readonly mutations: number
   readonly trace: readonly string[]
@@ -31,12 +33,9 @@ interface Flight {
   readonly message: Message
 }
 
-/** A round that does not end is a violation. */
+/** A round that needs more message deliveries than this fails the scenario. */
 const DELIVERIES_MAX = 20_000
-/**
- * Time after the last round for all to execute the last request. Some views may fail before one
- * succeeds.
- */
+/** Ticks that the healed cluster gets to execute the last request. Some views may fail first. */
 const HEALED_TICKS_MAX = 400
 
 export function play(scenario: Scenario, options: { readonly trace?: boolean } = {}): Verdict {
@@ -70,10 +69,10 @@ class World implements Surroundings {
   #connected = true
   #asked = new Set<number>()
   readonly #executed = new Map<number, string>()
-  /** Messages of the compromised replica. */
+  /** The compromised replica's previous messages, from which mutations take old values. */
   readonly #said = new LastSaid()
   readonly #tamperedWith = new WeakMap<Message, Message>()
-  /** Each statement is verified once, as it never changes. */
+  /** The signed statements that were verified already. They are immutable. */
   readonly #verified = new WeakSet<Statement>()
 
   constructor(scenario: Scenario, tracing: boolean) {
@@ -98,7 +97,7 @@ class World implements Surroundings {
     const view = this.#scenario.views[round] ?? 0
     this.#trace(() => `round ${round}, view ${view}: ${this.#describeSides(round)}`)
     this.#round = round
-    // A node that is two views behind requests the first of them in vain.
+    // A node that is two views behind requests the skipped view while all messages are dropped.
     this.#connected = false
     for (const node of this.#nodes) node.leaveFor(view - 1)
     this.#connected = true
@@ -109,7 +108,7 @@ class World implements Surroundings {
     this.#settle()
   }
 
-  /** Liveness: all nodes that do not share a key must execute the requests sent to everybody. */
+  /** Heals the network and checks liveness: all correct nodes must execute a final request. */
   #heal(): void {
     this.#round = null
     const last = this.#request(100)

@@ -1,4 +1,4 @@
-/** Describes the notes of PBFT's core, in sentences without a subject. */
+/** Describes each note of PBFT's core, as a sentence that follows the replica's name. */
 import type { NoteEvent, PbftNote } from '../../consensus/pbft/notes.js'
 
 const SENTENCES: { readonly [K in NoteEvent]: string } = {

@@ -1,4 +1,4 @@
-/** Describes the notes of Raft's core, in sentences without a subject. */
+/** Describes each note of Raft's core, as a sentence that follows the node's name. */
 import type { NoteEvent, RaftNote } from '../../consensus/raft/notes.js'
 
 const SENTENCES: { readonly [K in NoteEvent]: string } = {

@@ -10,7 +10,7 @@ import type { Db, Instance, LAYOUT, Life, Task } from './instance.js'
 export const CLAIM_MS = 3_000
 const TIMEOUT_MS = 3_000
 const MEAN_GAP_MS = 400
-/** More than the arrivals can keep busy. */
+/** Job slots per worker: more than this load can fill. */
 const CONCURRENCY = 50
 
 type Change = (tx: Tx<typeof LAYOUT>) => unknown
@@ -30,7 +30,7 @@ export class Arrivals {
     this.#deadlines = deadlines
   }
 
-  /** Must be called in the instance's process. */
+  /** Starts an instance's worker, live query and load. Call it in the instance's process. */
   serve(instance: Instance, life: Life): void {
     const { db } = life
     db.work('deliveries', this.handle, { concurrency: CONCURRENCY, claimMs: CLAIM_MS })
@@ -38,7 +38,7 @@ export class Arrivals {
     void this.#arrive(instance, db)
   }
 
-  /** A correct job handler. */
+  /** A well-behaved job handler, which reports its start and any interruption to the checks. */
   readonly handle = async ({ ms }: Task, job: Job<typeof LAYOUT>): Promise<void> => {
     // The check runs outside the handler, where a violation would only fail the attempt.
     const { outside } = this.#cluster.runtime
@@ -60,7 +60,7 @@ export class Arrivals {
     return ({ holds }) => holds.set(id, true, { ttlMs })
   }
 
-  /** Resolves with the error of a write, or with null. */
+  /** Runs a write transaction, and resolves with its error, or with null on success. */
   async write(instance: Instance, db: Db, change: Change, timeoutMs = TIMEOUT_MS) {
     const error = await this.#judge(instance, db.write(change, { timeoutMs }), this.mayBeFull)
     if (error === null) this.hasWritten = true

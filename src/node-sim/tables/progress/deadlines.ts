@@ -12,7 +12,7 @@ import type { Instance, Task } from './instance.js'
 const RECOVERY_MS = 3_000
 /** Jobs that a fault interrupted may have to wait for a claim to expire, and for a backoff. */
 const OLD_JOBS_MS = 30_000
-/** A distant instance leaves a job to others for up to 2 s, and then must claim it. */
+/** Time limit for a due job to start. A distant instance leaves it to others for up to 2 s. */
 const START_MS = 3_000
 const OVERDUE_MS = 3_000
 const LIVE_MS = 2_000
@@ -32,7 +32,7 @@ export class Deadlines {
   readonly worked = new Set<'deliveries' | 'extra'>(['deliveries'])
   readonly #cluster: Cluster
   readonly #instances: readonly Instance[]
-  /** Since when each check applies. */
+  /** For each active check, the time since which it applies. */
   readonly #since = new Map<Check, number>()
   /** By job: when it was first seen in the store, and when its handler began. */
   readonly #seenAt = new Map<string, number>()
@@ -50,7 +50,7 @@ export class Deadlines {
     for (const name of CHECKS) if (!kept.includes(name)) this.#since.delete(name)
   }
 
-  /** Resolves when all checks apply again. */
+  /** Waits until the store is healthy, then re-enables all checks. */
   async recover(): Promise<void> {
     const cluster = this.#cluster
     const { world, members } = cluster

@@ -1,4 +1,4 @@
-/** An instance of the service, over a client or in the process of a member. */
+/** An instance of the tables application, which uses a client or runs in a member's process. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { EtcdClient } from '../../../client/etcd/client.js'
 import { Database } from '../../../tables/database.js'
@@ -8,7 +8,7 @@ import type { SimProcess } from '../../runtime.js'
 import { connectFrom, kill, optionsOf, unreliable } from '../sources.js'
 
 export interface Task {
-  /** In simulated time, without any clock offset. */
+  /** When the job is due, in simulated time without any clock offset. */
   readonly dueAt: number
   /** How long the handler takes. */
   readonly ms: number
@@ -20,13 +20,13 @@ export const LAYOUT = {
   holds: table<true, number>(),
   /** All instances work on this queue. */
   deliveries: queue<Task>(),
-  /** A scene starts the workers of this one. */
+  /** The queue for stress scenarios, which start its workers themselves. */
   extra: queue<Task>(),
 }
 export type Db = Tables<typeof LAYOUT>
 
 const CLOCK_OFFSET_MS_MAX = 200
-/** A store that takes longer for a Put and its event is not healthy. */
+/** The store counts as unhealthy if a Put and its watch event take longer than this. */
 const ROUND_TRIP_MS_MAX = 500
 
 /** The state of one process of an instance. */
@@ -34,13 +34,13 @@ export interface Life {
   readonly process: SimProcess
   readonly client: EtcdClient
   readonly db: Db
-  /** What its live query has yielded last. */
+  /** The counter value that the process's live query yielded last. */
   shown: number
 }
 
 export class Instance {
   readonly name: string
-  /** Null while it starts. */
+  /** The instance's current process, or null while it starts. */
   life: Life | null = null
   /** Callbacks that run in each new process. */
   readonly duties: ((life: Life) => void)[] = []
@@ -63,7 +63,7 @@ export class Instance {
     )
   }
 
-  /** Must be called in the instance's process. */
+  /** Opens the tables and runs the `duties`. Must be called in the instance's process. */
   serve(client: EtcdClient, process: SimProcess): void {
     const cluster = this.#cluster
     const travel = this.#distanceMs > 0 ? () => sleep(this.#distanceMs) : undefined
@@ -79,7 +79,7 @@ export class Instance {
     return new Promise((resolve) => life.process.after(0, async () => resolve(work(life))))
   }
 
-  /** Whether its client, without tables, can write and watch. */
+  /** Whether the instance's plain etcd client can write a key and see it in a watch. */
   async reachesStore(): Promise<boolean> {
     const key = `/witness/${this.name}`
     const trip = this.call(async ({ client }) => {

@@ -9,7 +9,7 @@ import { SCENES } from './scenes.js'
 
 const NAMES = Object.keys(SCENES) as (keyof typeof SCENES)[]
 
-/** To be called before the members start. */
+/** Runs the workload and its checks. Call it before the members start. */
 export async function checkProgress(cluster: Cluster): Promise<void> {
   const { world, members } = cluster
   const scene = cluster.one(...NAMES)
@@ -37,7 +37,7 @@ export async function checkProgress(cluster: Cluster): Promise<void> {
   }
   void deadlines.watch()
   while (await cluster.pause(100));
-  // Only the first write of a store turns on its compaction.
+  // Wait for a write, since only the first one turns on the store's automatic compaction.
   await cluster.until('a write succeeds', () => arrivals.hasWritten)
   await deadlines.recover()
 

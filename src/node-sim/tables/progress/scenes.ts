@@ -19,7 +19,10 @@ export interface Stage {
 
 export const SCENES = { timers, stall, conflict, burst, backlog, poison, deploys } as const
 
-/** A store clears its alarm 10 s after it has space, and may compact 5 s after the last deletion. */
+/**
+ * Time limit for the NOSPACE alarm to clear. That happens 10 s after the store has space, and the
+ * compaction may come 5 s after the last deletion.
+ */
 const WRITES_RETURN_MS = 20_000
 const DRAIN_MS = 20_000
 const PADDING = 'x'.repeat(8_000)
@@ -28,7 +31,7 @@ const BURST_WRITES = 2_400
 /** Jobs come due close to each other, and nothing else wakes their workers. */
 async function timers({ cluster, arrivals, deadlines, far, instances }: Stage): Promise<void> {
   const { world } = cluster
-  // Another worker may make up for one that has missed its time.
+  // Mostly use a single worker, since a second one could hide that the first missed a due time.
   for (const instance of world.chance(0.75) ? [far] : instances)
     await instance.call(({ db }) => db.work('extra', arrivals.handle, { concurrency: 20 }))
   deadlines.worked.add('extra')
@@ -79,7 +82,7 @@ async function conflict(stage: Stage): Promise<void> {
   else if (error !== undefined) throw error
 }
 
-/** Seconds of writes with a TTL arrive at once. Claims and expiry must not queue behind them. */
+/** Seconds of writes with a TTL arrive at once. Job claims and expiry must not wait for them. */
 async function burst(stage: Stage): Promise<void> {
   const { arrivals, deadlines, far } = stage
   await addLongJobs(stage)
@@ -195,7 +198,7 @@ async function addLongJobs({ cluster, arrivals, far, instances }: Stage): Promis
   })
   await far.call(work)
   await cluster.until('the long jobs start', () => started === 2)
-  // The others take over if a claim runs out.
+  // Start workers on the other instances too, which take over a job if its claim expires.
   for (const instance of instances) if (instance !== far) await instance.call(work)
 }
 

@@ -31,7 +31,7 @@ export interface Delivery {
   readonly number: number
   readonly from: NodeId
   readonly messages: readonly Message[]
-  /** Whether these messages introduce the second batch; see worlds.ts. */
+  /** Whether these messages propose batch B, which may only appear after batch A (worlds.ts). */
   readonly second: boolean
 }
 
@@ -41,8 +41,8 @@ export interface Group {
 }
 
 /**
- * The messages that a replica has sent, by their key. The Byzantine one has no list, as it may send
- * anything.
+ * Maps the key of each message that a correct replica has sent to its interned number. The
+ * Byzantine replica has no such map, as it may send anything.
  */
 export type SentMessages = ReadonlyMap<string, number>
 
@@ -51,14 +51,14 @@ const NONE_SHARED: ReadonlySet<object> = new Set()
 export class Alphabet {
   readonly #setting: Setting
   readonly #messages = new Interned<Message>()
-  /** Numbers of known messages. They are used in many combinations and never change. */
+  /** Caches the interned number of each message object. Messages are immutable and often reused. */
   readonly #numbers = new WeakMap<Message, number>()
   readonly #viewChangeTexts = new Interned<ViewChange>()
   readonly #viewChangeNumbers = new WeakMap<ViewChange, number>()
   readonly #deliveries = new Interned<Delivery>()
   readonly #groups = new Map<string, Group>()
   readonly #proofs = new Map<string, ReturnType<typeof certificatesOf>>()
-  /** By the messages of one replica, and by view. */
+  /** Caches, by a replica's sent messages and by view, the messages that can form certificates. */
   readonly #proofsOf = new WeakMap<SentMessages, (readonly number[])[]>()
   readonly #checkpointIndices: readonly Index[]
 
@@ -80,8 +80,8 @@ export class Alphabet {
   }
 
   /**
-   * Identifies a new view by the numbers of its view changes, which occur in thousands of
-   * combinations.
+   * Returns the text by which a message is interned. A NEW-VIEW lists its view changes by number,
+   * because they occur in thousands of combinations.
    */
   #textOf(message: Message): string {
     if (message.type !== 'NewView') return encodePlain(message, NONE_SHARED)
@@ -105,7 +105,7 @@ export class Alphabet {
     return this.#deliveries.at(number)
   }
 
-  /** Returns what the replica at `at` can receive now. `said`: the sent messages by position. */
+  /** Returns what replica `at` can receive now. `said` holds each replica's sent messages. */
   groupsFor(at: number, said: readonly SentMessages[]): readonly Group[] {
     const { views, indices, change } = this.#setting
     if (change !== null) return this.#acrossEpochs(at, said)
@@ -171,7 +171,7 @@ export class Alphabet {
     })
   }
 
-  /** The batches themselves, which every replica can receive. */
+  /** Returns the FetchedBatch messages for an index, which every replica can receive. */
   #bodies(index: number): Group {
     return this.#group(`bodies ${index}`, () =>
       this.#setting.batches.flatMap(({ batch }) =>
@@ -180,7 +180,10 @@ export class Alphabet {
     )
   }
 
-  /** Also in views with another primary. Each has its own batch, and another's. */
+  /**
+   * Returns the Byzantine replica's PRE-PREPAREs, even for views that it does not lead. Each digest
+   * is paired with the matching batch and with every wrong one.
+   */
   #lyingPrePrepares(slot: Omit<SlotId, 'digest'>): Group {
     const { batches, nullBatch, ids, byzantine } = this.#setting
     return this.#group(`PrePrepare ${slot.view} ${slot.index}`, () =>
@@ -198,7 +201,7 @@ export class Alphabet {
     )
   }
 
-  /** Returns every combination of votes. */
+  /** Returns every combination of votes for the slot that replica `at` can receive. */
   #votes(
     at: number,
     type: 'Prepare' | 'Commit',
@@ -220,14 +223,14 @@ export class Alphabet {
     return this.#digests().map((digest) => ({ type, ...slot, digest, ...by(sender) }))
   }
 
-  /** The null batch occurs only below another one. */
+  /** The digests that can be voted for. The null batch only fills gaps, so it needs two indices. */
   #digests(): string[] {
     const { batches, nullBatch, indices } = this.#setting
     const all = indices > 1 ? [...batches, nullBatch] : batches
     return all.map(({ digest }) => digest)
   }
 
-  /** Q commits with their batch, and insufficient ones. */
+  /** Returns CommittedBatch messages for the slot, with valid and invalid commit certificates. */
   #committedBatches(slot: Omit<SlotId, 'digest'>, said: readonly SentMessages[]): Group {
     const { ids, byzantine } = this.#setting
     const batches = [...this.#setting.batches, this.#setting.nullBatch]
@@ -250,7 +253,7 @@ export class Alphabet {
     })
   }
 
-  /** One or two at a time. With the replica's own, two are enough for every effect. */
+  /** Returns VIEW-CHANGEs singly and in pairs. With the replica's own, two cause every effect. */
   #viewChanges(at: number, view: number, said: readonly SentMessages[]): Group {
     const { ids, byzantine } = this.#setting
     const key = `ViewChange ${view}`
@@ -305,7 +308,7 @@ export class Alphabet {
     return found
   }
 
-  /** Messages that the correct primary of a view has sent as such. */
+  /** Returns the PRE-PREPARE or NEW-VIEW that the view's primary sent, if it is correct. */
   #saidByPrimary(
     at: number,
     type: 'PrePrepare' | 'NewView',

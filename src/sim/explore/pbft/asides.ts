@@ -1,7 +1,6 @@
 /**
- * Messages of the Byzantine replica outside the normal protocol: status requests, whose answers
- * repeat earlier messages, and votes for a snapshot that does not exist. None of them may have an
- * effect.
+ * The Byzantine replica's messages outside the normal protocol: status requests, whose responses
+ * repeat earlier messages, and votes for a snapshot that does not exist. None may have an effect.
  */
 import type { Message, SnapshotVote } from '../../../consensus/pbft/messages.js'
 import { weakQuorum } from '../../../consensus/pbft/quorum.js'
@@ -11,13 +10,10 @@ export function asidesOf(setting: Setting): Message[] {
   return [...statuses(setting), ...batchRequests(setting), ...snapshotLies(setting)]
 }
 
-/** Views can end at any time here, and every replica can lead the next one. */
+/** Status flags that never ask for a new primary, since the search can end any view anyway. */
 const TENURE_CONTINUES = { isOver: false, isUnfit: false }
 
-/**
- * For each view as a member and as a non-member with nothing executed, and as one that is ahead of
- * all.
- */
+/** Returns Status messages that claim to lag in each view, active or not, and one that is ahead. */
 function statuses({ views, indices, options }: Setting): Message[] {
   const behind = Array.from({ length: views }, (_, view) =>
     [true, false].map((active): Message => {
@@ -45,7 +41,7 @@ function batchRequests({ batches, indices }: Setting): Message[] {
   )
 }
 
-/** Its own statement, alone and repeated as often as a quorum needs. */
+/** Returns a false snapshot vote, and a proof that repeats this one vote f+1 times. */
 function snapshotLies({ ids, byzantine, batches, options }: Setting): Message[] {
   const digest = batches[0]?.digest ?? ''
   const vote: SnapshotVote = {

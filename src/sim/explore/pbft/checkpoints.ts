@@ -1,6 +1,6 @@
 /**
  * The Byzantine replica's messages about checkpoints: its own votes, valid and invalid
- * certificates, and low watermarks (h) that rest on them.
+ * certificates, and the low watermarks (the paper's h) that they claim to prove.
  */
 import type { Index } from '../../../consensus/ids.js'
 import type { Checkpoint, Digest, Message, ViewChange } from '../../../consensus/pbft/messages.js'
@@ -8,7 +8,7 @@ import { quorum } from '../../../consensus/pbft/quorum.js'
 import { choicesOf } from './choices.js'
 import { by, type Setting } from './setting.js'
 
-/** The h that a view change claims, and its proof. */
+/** The low watermark that a view change claims, and its proof. */
 export type Watermark = Pick<ViewChange, 'stable' | 'checkpoints'>
 
 /** Indices for which a replica keeps votes before any checkpoint is stable. */
@@ -18,7 +18,7 @@ export function checkpointIndices({ options }: Setting): Index[] {
   return Array.from({ length: count }, (_, i) => (i + 1) * checkpointInterval)
 }
 
-/** The state reported by correct replicas, if any, and a different one. */
+/** Returns two Byzantine CHECKPOINTs. Only the first matches the correct replicas' digest. */
 function liesOf(
   setting: Setting,
   index: Index,
@@ -34,7 +34,7 @@ function liesOf(
   return [lie(heard[0]?.digest ?? batches[0]?.digest ?? ''), lie(nullBatch.digest)]
 }
 
-/** Q votes for the same state, including the Byzantine one. Null if there are too few. */
+/** Returns a quorum of matching CHECKPOINTs, including the Byzantine one, or null. */
 function stableProof(
   setting: Setting,
   index: Index,
@@ -63,8 +63,8 @@ function falseProofs(
 }
 
 /**
- * Every combination of votes for states of `index`, and the proofs that one is stable. `real`:
- * votes of correct replicas.
+ * Returns every combination of CHECKPOINTs for `index`, and valid and invalid proofs that it is
+ * stable. `real` holds the votes of correct replicas.
  */
 export function checkpointDeliveries(
   setting: Setting,
@@ -86,8 +86,8 @@ function sameAs(lie: Checkpoint, heard: readonly Checkpoint[]): Checkpoint[] {
 }
 
 /**
- * Every h that hides an index of this world, with each proof for it, and valid proofs of other
- * indices.
+ * Returns every low watermark that would hide an index from a view change. Each comes with invalid
+ * proofs, and with the valid proof of every index.
  */
 export function watermarksOf(setting: Setting, heard: readonly Checkpoint[]): Watermark[] {
   const indices = Array.from({ length: setting.indices }, (_, i) => i + 1)

@@ -1,4 +1,4 @@
-/** Combinations of few elements. */
+/** Enumerates the subsets and combinations of short lists. */
 
 export function subsets<T>(items: readonly T[]): T[][] {
   return choicesOf(items.map((one) => [one]))

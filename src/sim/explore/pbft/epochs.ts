@@ -1,7 +1,7 @@
 /**
- * What can be received in a world where a replica is added or removed at index 1. The Byzantine
- * replica is the primary of both epochs, and also has the key of a removed replica. It proposes
- * index 2 before and after the change, and shows certificates of every size in each epoch.
+ * The messages that replicas can receive when a replica is added or removed at index 1. The
+ * Byzantine replica is the primary of both epochs, and also has the key of a removed replica. It
+ * proposes index 2 before and after the change, and sends certificates of every size in each epoch.
  */
 import { present } from '../../../base/assert.js'
 import { toHex } from '../../../base/bytes.js'
@@ -23,20 +23,20 @@ export function slotsOf({ batches: [a, b, change] }: Setting): EpochSlot[] {
   return [
     { view: 0, index: 1, batches: [present(change)] },
     { view: 0, index: 2, batches: [present(a)] },
-    // The last index of the first epoch once more.
+    // The new epoch proposes index 1 again, although it was the last index of the old epoch.
     { view: firstView(1), index: 1, batches: [present(a)] },
     { view: firstView(1), index: 2, batches: [present(a), present(b)] },
   ]
 }
 
-/** Returns those in whose name the Byzantine replica can sign in this epoch. */
+/** Returns the replicas whose keys the Byzantine replica can sign with in this epoch. */
 function liarsIn(setting: Setting, epoch: number): NodeId[] {
   const { ids, byzantine } = setting
   const removed = epoch === 0 ? [] : ids.filter((id) => !replicasIn(setting, epoch).includes(id))
   return [present(ids[byzantine]), ...removed]
 }
 
-/** `heard`: the votes of correct replicas for the slot. */
+/** Returns the messages that can arrive for a slot. `heard` holds the correct replicas' votes. */
 export function slotDeliveries(
   setting: Setting,
   { view, index, batches }: EpochSlot,
@@ -63,7 +63,7 @@ export function slotDeliveries(
   })
 }
 
-/** `heard`: the checkpoints of correct replicas for the last index. */
+/** Returns the messages that can end the first epoch. `heard` holds the correct CHECKPOINTs. */
 export function endDeliveries(setting: Setting, heard: readonly Checkpoint[]): Message[][] {
   const [first] = heard
   if (first === undefined) return []

@@ -15,16 +15,19 @@ import { choicesOf } from './choices.js'
 import { by, type Setting } from './setting.js'
 
 export interface Proofs {
-  /** Identifies the proofs: equal ones have the same key. */
+  /** A cache key. Equal sets of proofs have the same key. */
   readonly key: string
-  /** Valid certificates by index, starting at 1. */
+  /** The valid prepared certificates for each log index, starting at 1. */
   readonly good: readonly (readonly PreparedCertificate[])[]
   readonly bad: readonly PreparedCertificate[]
   /** Low watermarks above 0 with valid and invalid proofs. */
   readonly watermarks: readonly Watermark[]
 }
 
-/** From all messages of views below `view`, and of checkpoints. */
+/**
+ * Builds the certificates that the Byzantine replica can assemble from `messages`: the checkpoints,
+ * and all messages of views below `view`.
+ */
 export function certificatesOf(
   setting: Setting,
   given: { readonly view: number; readonly key: string; readonly messages: readonly Message[] },
@@ -58,7 +61,7 @@ export function certificatesOf(
   return { key, good, bad, watermarks: watermarksOf(setting, checkpoints) }
 }
 
-/** With too few signers, made to look like a quorum. */
+/** Returns invalid prepared certificates: too short, or padded with duplicate or wrong votes. */
 function falseProofs(
   of: {
     proposed: Proposed
@@ -89,8 +92,8 @@ function wasProposed(messages: readonly Message[], wanted: Proposed): boolean {
 }
 
 /**
- * A view change can show any of the valid proofs or none, or an invalid one. It shows nothing at or
- * below its own h.
+ * Returns the Byzantine replica's VIEW-CHANGEs. Each has any subset of the valid certificates, or
+ * one invalid certificate, and none at or below its own low watermark.
  */
 export function viewChangesOf(setting: Setting, view: number, proofs: Proofs): ViewChange[] {
   const shown = choicesOf(proofs.good)

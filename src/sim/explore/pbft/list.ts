@@ -1,4 +1,4 @@
-/** The worlds that `quorate explore --protocol pbft` searches, and the purpose of each. */
+/** The scenarios ("worlds") that `quorate explore --protocol pbft` searches. */
 
 export interface PbftWorld {
   readonly name: string
@@ -6,20 +6,20 @@ export interface PbftWorld {
   readonly replicas: number
   /** Number of the Byzantine replica (n1, n2, ...). The primary of view v has number v+1. */
   readonly byzantine: number
-  /** The last of the replicas is added or removed at index 1. Each epoch has one view then. */
+  /** Whether the last replica is added or removed at index 1. Each epoch then has one view. */
   readonly change?: 'add' | 'remove'
   /** Number of views, starting at 0. */
   readonly views: number
   readonly indices: number
   /** Number of indices between checkpoints. */
   readonly checkpointInterval: number
-  /** Moves that lead to the start of the search, described as in a path. */
+  /** The moves that set up the search's first state, worded as in a counterexample's path. */
   readonly begin: readonly string[]
-  /** Maximum number of states. */
+  /** The search stops after this many states. */
   readonly statesMax: number
   /** Whether the search must reach every state within the limits. */
   readonly whole: boolean
-  /** Random walks from this seed instead of a breadth-first search. */
+  /** If present, the seed of random walks that replace the breadth-first search. */
   readonly walksFrom?: number
 }
 
@@ -27,8 +27,7 @@ const FOUR = {
   replicas: 4,
   views: 2,
   indices: 1,
-  // More indices than these worlds have, so there are no checkpoints, and nothing is beyond the
-  // window.
+  // Larger than any index used, so there are no checkpoints and nothing is beyond the window.
   checkpointInterval: 64,
   begin: [],
   statesMax: 1_000_000,
@@ -55,7 +54,7 @@ const SECOND_VIEW = [
 
 const CHANGING = { ...FOUR, replicas: 5, views: 1, indices: 2, byzantine: 1 }
 
-/** These backups have prepared the change, and another batch after it. */
+/** Returns moves after which `backups` have prepared the membership change and one more batch. */
 function preparedBy(backups: readonly string[], others: number): string[] {
   return ['0/1 change', '0/2 A'].flatMap((slot) => [
     ...backups.map((id) => `${id} <- PrePrepare ${slot}`),
@@ -66,7 +65,7 @@ function preparedBy(backups: readonly string[], others: number): string[] {
   ])
 }
 
-/** The world that takes longest is last, and starts first. */
+/** The scenarios to search. The slowest is listed last, because the runner starts from the end. */
 export const PBFT_WORLDS: readonly PbftWorld[] = [
   {
     ...FOUR,

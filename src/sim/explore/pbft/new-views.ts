@@ -1,5 +1,5 @@
 /**
- * NEW-VIEW messages that the Byzantine replica can compose of view changes, its own and others'.
+ * The NEW-VIEW messages that the Byzantine replica can build from its own and others' VIEW-CHANGEs.
  */
 import type { Index } from '../../../consensus/ids.js'
 import type { NewView, Proposed, SlotId, ViewChange } from '../../../consensus/pbft/messages.js'
@@ -11,8 +11,8 @@ import { rulesOf } from './normal.js'
 import { by, type Setting } from './setting.js'
 
 /**
- * Every sufficient set of view changes, too few, and one repeated. Each has every list of
- * proposals, after their h and from 1.
+ * Returns NEW-VIEWs built from every quorum of view changes, from too few, and from one repeated.
+ * Each comes with every list of proposals, starting after the low watermark or at index 1.
  */
 export function newViewsOf(
   setting: Setting,
@@ -41,8 +41,8 @@ export function newViewsOf(
 }
 
 /**
- * If an h has an invalid proof, only the proposals that would follow from it are tried, as all
- * others are rejected anyway.
+ * Returns the lists of proposals to try. If a low watermark has an invalid proof, only the list
+ * that follows from it is tried, as all others are rejected anyway.
  */
 function listsOf(
   setting: Setting,
@@ -63,7 +63,7 @@ function proposalOf({ ids, byzantine }: Setting, slot: SlotId): Proposed {
   return { type: 'Proposed', ...slot, ...by(ids[byzantine] ?? '') }
 }
 
-/** Every list of proposals after `from`. */
+/** Returns every possible list of proposals for the indices after `from`. */
 function proposalsOf(
   setting: Setting,
   { view, from }: { readonly view: number; readonly from: Index },

@@ -1,6 +1,5 @@
 /**
- * Sorts lists of signed messages by the names of their signers, also after the names were
- * exchanged.
+ * Sorts all lists of signed messages in a value by signer, to restore their order after renaming.
  */
 import { clonePlain, type Shared } from '../../../base/plain.js'
 

@@ -1,6 +1,6 @@
 /**
- * The promises of PBFT to correct replicas, checked over everything that they ever sent, entered
- * and committed.
+ * PBFT's safety properties, checked over every message that correct replicas have sent, every view
+ * that they have entered and every batch that they have committed.
  */
 
 import type { Index } from '../../../consensus/ids.js'
@@ -10,7 +10,7 @@ import type { State } from '../../../consensus/pbft/state.js'
 import { type Replica, sentKey } from './replica.js'
 import { replicasIn, type Setting } from './setting.js'
 
-/** The start of a view: its h, and the digests of the following indices. */
+/** A view that a replica has entered: its low watermark, and the digests proposed after that. */
 export interface Entered {
   readonly view: number
   readonly stable: Index
@@ -18,7 +18,7 @@ export interface Entered {
 }
 
 export interface Facts {
-  /** By view and index. The replica has sent a COMMIT, so it had a certificate. */
+  /** By view and index: the digest that the replica prepared, as shown by its COMMIT. */
   readonly prepared: ReadonlyMap<string, Digest>
   readonly committed: readonly {
     readonly index: number
@@ -26,15 +26,15 @@ export interface Facts {
     readonly digest: Digest
   }[]
   readonly entered: readonly Entered[]
-  /** Its own h, or that of a view that it entered. */
+  /** The highest low watermark of the replica itself or of a view that it entered. */
   readonly stable: Index
-  /** The last checkpoint that it reported. */
+  /** The highest index for which the replica has sent a CHECKPOINT. */
   readonly reported: Index
 }
 
 /**
- * Adds new messages. A correct replica never contradicts itself, and never votes in a view that it
- * has left.
+ * Adds a correct replica's new messages to `said`. Returns a violation if it contradicts itself or
+ * votes in a view that it has left.
  */
 export function checkSent(said: Map<string, Message>, sent: readonly Message[]): string | null {
   for (const m of sent) {
@@ -51,8 +51,8 @@ export function checkSent(said: Map<string, Message>, sent: readonly Message[]):
 }
 
 /**
- * Returns null if it has not sent this before. A NEW-VIEW also counts as its proposals. If votes
- * are missing, its primary repeats a single one, which the members of the view know already.
+ * Returns what the replica sent earlier under this key, or null. The proposals in a NEW-VIEW count
+ * as sent PRE-PREPAREs, because the primary resends one singly if its votes are missing.
  */
 function contentBefore(said: ReadonlyMap<string, Message>, key: string, m: Message): string | null {
   const before = said.get(key)
@@ -69,7 +69,7 @@ function leftFor(said: ReadonlyMap<string, Message>): number {
   return view
 }
 
-/** Reduces a certificate to what it proves. */
+/** Returns the content that a message commits its sender to, without the signers of its proofs. */
 function contentOf(m: Message): string {
   switch (m.type) {
     case 'PrePrepare':
@@ -90,7 +90,7 @@ function contentOf(m: Message): string {
   }
 }
 
-/** Only the replicas of an epoch sign in it, and nothing of it is executed after its end. */
+/** Checks that only an epoch's replicas sign in it, and that it executes nothing after its end. */
 export function checkEpochs(setting: Setting, s: State, sent: readonly Message[]): string | null {
   if (setting.change === null) return null
   if (s.replicas.join() !== replicasIn(setting, s.epoch).join())
@@ -116,7 +116,7 @@ export function enteredBy(before: readonly Entered[], s: State): readonly Entere
 
 export function factsOf({ core, said, entered }: Replica, setting: Setting): Facts {
   const prepared = new Map<string, Digest>()
-  // An added replica is not among those that report the checkpoint.
+  // Exempt an added replica from the watermark check: it sends no CHECKPOINT in the first epoch.
   let reported = replicasIn(setting, 0).includes(core.state.id) ? 0 : Number.POSITIVE_INFINITY
   for (const m of said.values()) {
     if (m.type === 'Commit') prepared.set(`${m.view} ${m.index}`, m.digest)
@@ -132,7 +132,7 @@ export function factsOf({ core, said, entered }: Replica, setting: Setting): Fac
   return { prepared, committed, entered, stable, reported }
 }
 
-/** Compares two replicas, or one with itself. */
+/** Checks the invariants between two replicas, or one with itself. Returns a violation or null. */
 export function judge(a: Facts, b: Facts): string | null {
   for (const one of a.committed) {
     for (const other of b.committed)
@@ -150,8 +150,8 @@ export function judge(a: Facts, b: Facts): string | null {
   for (const [key, digest] of a.prepared)
     if ((b.prepared.get(key) ?? digest) !== digest)
       return `certificates: two batches are prepared for one view and index (${key})`
-  // Three of four replicas reported the checkpoint, and one of those may be faulty. So at least one
-  // of any two correct replicas did.
+  // A stable checkpoint was reported by three of four replicas, one of which may be faulty. So at
+  // least one of any two correct replicas has reported it.
   if (a !== b && a.stable > Math.max(a.reported, b.reported))
     return `low watermark: ${a.stable} is taken for stable, and two that do not lie never told it`
   return null

@@ -1,18 +1,18 @@
 /**
- * Remembers the result of delivering messages to a replica, which occurs in many worlds. The table
- * has a fixed size and replaces old results. A missing one is computed again.
+ * Caches the result of delivering messages to a replica state, which recurs in many cluster states.
+ * The table has a fixed size and overwrites old results, which are then computed again.
  */
 
 const CELLS_LOG2 = 21
 const CELLS = 2 ** CELLS_LOG2
-/** More than the number of replicas or deliveries in any world. */
+/** Exceeds the number of replica states and of deliveries, so that a pair packs into one key. */
 const NUMBERS = 2 ** 26
 
 export class Recall {
   readonly #keys = new Float64Array(CELLS)
   readonly #nexts = new Int32Array(CELLS)
 
-  /** Returns the number of the resulting replica, or 0 if unknown. Numbers start at 1. */
+  /** Returns the interned number of the resulting replica state, or 0 if it is not cached. */
   next(replica: number, delivery: number): number {
     const cell = cellOf(replica, delivery)
     return this.#keys[cell] === replica * NUMBERS + delivery ? (this.#nexts[cell] ?? 0) : 0

@@ -1,6 +1,6 @@
 /**
- * A correct replica of a world: the real core, and all messages that it has sent. Its disk is never
- * slower than its core and it never restarts. So it has no disk, and no use for cores/node.ts.
+ * A correct replica in the model checker: the real core, and all messages that it has sent. Its
+ * writes are durable at once and it never restarts, so it needs neither a disk nor cores/node.ts.
  */
 import { AssertionError } from '../../../base/assert.js'
 import { clonePlain } from '../../../base/plain.js'
@@ -23,29 +23,30 @@ import { type NamedBatch, replicasIn, type Setting } from './setting.js'
 export interface Replica {
   readonly at: number
   readonly core: Pbft
-  /** By type, view and index. There is one of each, otherwise it would contradict itself. */
+  /** The messages sent, by type, view and index. A second one per key would be equivocation. */
   readonly said: ReadonlyMap<string, Message>
-  /** The views that it has entered, and their initial proposals. */
+  /** The views that the replica has entered, with the proposals of their NEW-VIEWs. */
   readonly entered: readonly Entered[]
 }
 
 export type ReplicaEvent =
   | { readonly type: 'hear'; readonly from: NodeId; readonly messages: readonly Message[] }
-  /** One of its timers has expired. */
+  /** A timer expires, so the replica leaves its view. */
   | { readonly type: 'leave' }
   | { readonly type: 'ask'; readonly named: NamedBatch }
 
 export interface Taken {
   /**
-   * Null if a rule was broken. The same replica as before if nothing was written, sent or executed.
+   * The replica after the event, or null after a violation. It is the same object as before if
+   * nothing was written, sent or executed.
    */
   readonly replica: Replica | null
   readonly broken: string | null
 }
 
 /**
- * The key of a message that others can receive. Null for messages that prove themselves, or that
- * the Byzantine replica can send as well.
+ * Returns the key under which a sent message is recorded. Returns null for messages that carry
+ * their own proof, or that the Byzantine replica can send as well.
  */
 export function sentKey(m: Message): string | null {
   switch (m.type) {
@@ -68,7 +69,7 @@ export class Stepper {
   readonly #setting: Setting
   readonly #shared: ReadonlySet<object>
   readonly #normal: Normal = new WeakSet()
-  /** An unchanged copy in normal form, which the next event of the same replica can use. */
+  /** A copy of a replica's state that the last event left unchanged, reused to avoid cloning. */
   #spare: { readonly of: Replica; readonly state: State } | null = null
 
   constructor(setting: Setting, shared: ReadonlySet<object>) {
@@ -114,7 +115,8 @@ export class Stepper {
       if (!(error instanceof AssertionError)) throw error
       return { replica: null, broken: `assertion: ${error.message}` }
     }
-    // Also checks a replica that regards something as executed without executing it.
+    // Skip the checks if nothing happened. An advance of `lastExecuted` without effects is a bug
+    // that the checks must see.
     if (run.quiet && state.lastExecuted === old.lastExecuted) {
       normalise(state, this.#setting, this.#normal)
       this.#spare = { of: before, state }
@@ -143,12 +145,11 @@ export class Stepper {
 }
 
 /**
- * One event: the core runs until everything is on disk, and the machine has reported all requested
- * states.
+ * Processes one event: steps the core until all writes are synced and all checkpoints are taken.
  */
 class Run {
   readonly sent: Message[] = []
-  /** Nothing was written, sent or executed. All changes are removed by the normal form. */
+  /** True while nothing was written, sent or executed. Normalizing then undoes all changes. */
   quiet = true
   readonly #applied: Entry[] = []
   readonly #core: Pbft
@@ -165,7 +166,7 @@ class Run {
       for (const effect of this.#core.step(next)) {
         if (effect.type !== 'Note') this.quiet = false
         if (effect.type === 'Persist') written = effect.batch
-        // The machine's state is determined by what was executed, which the core adds.
+        // An empty digest suffices: the core adds its history, which determines the state.
         else if (effect.type === 'TakeCheckpoint')
           taken.push({ type: 'CheckpointTaken', index: effect.index, digest: '' })
         else this.#perform(effect)
@@ -178,7 +179,7 @@ class Run {
   #perform(effect: Effect<Message, WalRecord>): void {
     switch (effect.type) {
       case 'Send':
-        // A forwarded message is not a statement of its own.
+        // Record only the replica's own messages, not those that it forwards for others.
         if (senderOf(effect.message) === this.#core.state.id) this.sent.push(effect.message)
         return
       case 'Apply':
@@ -186,7 +187,7 @@ class Run {
         return
       case 'Note':
       case 'Answer':
-      // Of the last state of an epoch. It is never complete.
+      // Requested for the last state of an epoch. The model never completes the snapshot.
       case 'TakeSnapshot':
         return
       default:

@@ -1,6 +1,6 @@
 /**
- * The parts of a PBFT world: its replicas, the Byzantine one, and the batches. Signatures are
- * empty. alphabet.ts ensures that replicas do not send statements in the name of others.
+ * The fixed parts of a PBFT scenario: its replicas, the Byzantine one, and the batches. Signatures
+ * are empty. alphabet.ts ensures that no replica signs in the name of another.
  */
 
 import { assert } from '../../../base/assert.js'
@@ -23,17 +23,17 @@ export interface NamedBatch {
 }
 
 export interface Setting {
-  /** Includes a replica that is added. */
+  /** The ids of all replicas, including one that the scenario adds. */
   readonly ids: readonly NodeId[]
-  /** It adds or removes the last of them, and is the third batch. Null: there is one epoch. */
+  /** The change that adds or removes the last replica, as the third batch. Null: one epoch. */
   readonly change: KeyChange | null
   /** Position of the Byzantine replica, or -1 if there is none. */
   readonly byzantine: number
-  /** The highest view and index. */
+  /** How many views and log indices the search covers. */
   readonly views: number
   readonly indices: number
   readonly options: Options
-  /** The requests of clients, and the null batch at the end. */
+  /** The batches that can be proposed: A, B, and the membership change if there is one. */
   readonly batches: readonly NamedBatch[]
   readonly nullBatch: NamedBatch
 }
@@ -66,7 +66,7 @@ export function settingOf(world: PbftWorld): Setting {
       clusterId: CLUSTER_ID,
       checkpointInterval: world.checkpointInterval,
       windowIndices: 2 * world.checkpointInterval,
-      // Each batch has one request.
+      // Let the primary fill its pipeline without batching, so that each batch has one request.
       unpreparedIndices: DEFAULT_OPTIONS.pipelineIndices,
     },
     batches: [
@@ -90,7 +90,7 @@ export function replicasIn({ ids, change }: Setting, epoch: number): readonly No
   return isWithout ? ids.slice(0, -1) : ids
 }
 
-/** Creates the sender's fields of a statement. */
+/** Returns the sender, epoch and (empty) signature fields of a signed message. */
 export function by(
   sender: NodeId,
   epoch = 0,

@@ -1,4 +1,4 @@
-/** Describes messages and replicas in the steps of a path. Slots are written as view/index. */
+/** Describes messages and replicas for the steps of a counterexample. Slots read as view/index. */
 import type { Message, PreparedCertificate } from '../../../consensus/pbft/messages.js'
 import type { Replica } from './replica.js'
 import { nameOf, type Setting } from './setting.js'

@@ -1,7 +1,7 @@
 /**
- * Worlds of PBFT. A row contains only the number of each correct replica. Sent messages can be
- * delivered at any later time, so they are part of their sender. The Byzantine replica has no
- * state, as it can send anything at any time.
+ * PBFT's state space. A state ("world") is a row with the interned number of each correct replica.
+ * Sent messages can be delivered at any later time, so they are part of their sender's state. The
+ * Byzantine replica has no state, as it can send anything at any time.
  */
 import { present } from '../../../base/assert.js'
 import { encodePlain, renamePlain } from '../../../base/plain.js'
@@ -36,7 +36,7 @@ interface Known {
   readonly renamed: number[]
 }
 
-/** `next` is 0 if a promise was broken. */
+/** A move and its result. `next` is the replica's new state number, or 0 after a violation. */
 interface Effective {
   readonly move: Move
   readonly second: boolean
@@ -111,7 +111,7 @@ export class PbftWorlds implements Space<Move> {
   }
 
   /**
-   * Both batches are equivalent until one is proposed, so the first proposal always uses the first.
+   * Reports one move. Batches A and B are symmetric, so B is skipped until something is proposed.
    */
   #make(
     world: Int32Array,
@@ -145,7 +145,7 @@ export class PbftWorlds implements Space<Move> {
     return verdict
   }
 
-  /** Returns the events of a replica that need no message. */
+  /** Returns the moves of a replica that need no message: a timeout, or a client's request. */
   #ownMoves(number: number): readonly Effective[] {
     const key = -number
     const known = this.#effects.get(key)
@@ -161,7 +161,7 @@ export class PbftWorlds implements Space<Move> {
     return made
   }
 
-  /** Returns the deliveries that change the replica. */
+  /** Returns the deliveries of a group that change the replica's state or cause a violation. */
   #heard(number: number, group: Group): readonly Effective[] {
     const key = number * NODES + group.number + 1
     const known = this.#effects.get(key)
@@ -219,8 +219,8 @@ export class PbftWorlds implements Space<Move> {
   }
 
   /**
-   * Correct for the same reason as in Raft's worlds. Replicas that lead none of the views are
-   * interchangeable.
+   * Writes the smallest row among all permutations of the replicas that lead no view. Those are
+   * interchangeable, as `Worlds.canonical` in ../worlds.ts explains.
    */
   canonical(world: Int32Array, into: Int32Array): void {
     into.set(world)
@@ -284,7 +284,7 @@ function isLess(a: Int32Array, b: Int32Array): boolean {
   return false
 }
 
-/** All permutations of equivalent replicas but the identity. The others keep their positions. */
+/** Returns all permutations of the `alike` positions but the identity. The rest stay fixed. */
 function renamingsOf(count: number, alike: readonly number[]): number[][] {
   let orders: number[][] = [[]]
   for (const _ of alike)

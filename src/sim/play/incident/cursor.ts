@@ -13,7 +13,7 @@ const STEPS_KEPT = 200
 export const EPSILON_MS = 0.02
 
 export interface Step {
-  /** On the common clock. */
+  /** The step's time, on the clock to which all recordings are aligned. */
   readonly atMs: number
   readonly input: Input<AnyMessage>
   readonly effects: readonly Effect<AnyMessage, unknown>[]
@@ -35,7 +35,7 @@ export class Cursor {
     })
   }
 
-  /** Null where nothing is replayed. */
+  /** The replayed core at the current position, or null if the recording is not replayed there. */
   get core(): AnyCore | null {
     return (this.#playback?.core?.core as AnyCore | undefined) ?? null
   }

@@ -19,7 +19,7 @@ import { nameOfRecorded, noteWords, viewOf } from './views.js'
 const DRAWN_MS = 60
 /** Maximum number of steps of one node with the same timestamp. */
 const SAME_TIME_MAX = 16
-/** The logs are shown side by side, however far a node is behind. */
+/** Only the newest indices are shown, so that the logs line up however far a node is behind. */
 const INDICES_SHOWN_MAX = 2 * ENTRIES_SHOWN_MAX
 
 export interface Moment {
@@ -85,7 +85,7 @@ export class IncidentPlayer {
     })
   }
 
-  /** Returns the cursor of a recording that has the node at this moment. */
+  /** Returns the cursor of a recording that covers the node at the current time. */
   #cursorOf(node: NodeHistory): Cursor | undefined {
     return this.#cursors.find(({ track: { survey, offsetMs }, core }) => {
       const isNow = survey.covered.some((span) => includes(shiftSpan(span, offsetMs), this.#atMs))
@@ -114,7 +114,7 @@ export class IncidentPlayer {
       return standing && { ...standing, votedFor: null, timer: null, log: [] }
     }
     const scene = viewOf(this.#incident).core(core, nameOfRecorded)
-    // Each recording numbers its digests by itself, so they cannot be compared.
+    // Hide digests: each recording replaces them by its own numbers, which cannot be compared.
     return { ...scene, log: scene.log.map((entry) => ({ ...entry, digest: null })) }
   }
 
@@ -162,7 +162,7 @@ export class IncidentPlayer {
       .sort((a, b) => a.atMs - b.atMs)
   }
 
-  /** Returns nothing for a routine step. */
+  /** Describes a step's input and notes. Returns an empty list for a routine step. */
   #wordsOf({ input, effects }: Step): Pick<Happening, 'kind' | 'text' | 'rule'>[] {
     const notes = effects.flatMap((effect) =>
       effect.type === 'Note'

@@ -1,4 +1,4 @@
-/** The cursor-independent summary of an incident, as plain data. Times are wall clock ms. */
+/** The summary of a whole incident, as plain data for the playground. Times are wall clock ms. */
 import { BUILD } from '../../../replica/incident/build.js'
 import { formatTerm } from '../../../replica/incident/episodes.js'
 import type { Observation } from '../../../replica/incident/format.js'
@@ -12,13 +12,13 @@ import { noteWords } from './views.js'
 
 export interface Summary extends Span {
   readonly protocol: 'raft' | 'pbft'
-  /** The worst first. */
+  /** The periods in which the cluster had a problem, worst first. */
   readonly episodes: readonly EpisodeSummary[]
-  /** Shown if there is no episode. */
+  /** The text to show if the recordings contain no problem. */
   readonly calm: string
   readonly caveats: readonly string[]
   readonly recordings: readonly { readonly file: string; readonly replay: string }[]
-  /** Whether a recording of another build was not replayed. */
+  /** Whether some recording was not replayed, because another build wrote it. */
   readonly hasUnreplayed: boolean
   readonly checks: readonly Check[]
   readonly lanes: readonly Lane[]
@@ -30,7 +30,7 @@ export interface EpisodeSummary extends Span {
   readonly cause: string
   readonly leader: string
   readonly duration: string
-  /** How often it happened. The times are those of the worst case. */
+  /** How often this problem occurred. The times are those of the worst occurrence. */
   readonly count: number
   readonly isLeaderChange: boolean
   readonly text: string
@@ -42,7 +42,7 @@ export interface Check {
   readonly verdict: 'holds' | 'broken' | 'unknown'
 }
 
-/** One node over time. */
+/** One node's row in the timeline: its roles and faults over time. */
 export interface Lane {
   readonly node: string
   readonly roles: readonly (Span & { readonly role: string; readonly label: string })[]

@@ -1,4 +1,4 @@
-/** The playground's descriptions for a protocol that is known only once a recording is opened. */
+/** Selects the playground's Raft or PBFT descriptions, by the protocol of a recording. */
 import type { Core, Note } from '../../../consensus/contract.js'
 import type { Incident } from '../../../replica/incident/incident.js'
 import { pbftView } from '../pbft-view.js'
@@ -12,7 +12,7 @@ export function viewOf({ protocol }: Incident): ProtocolView<AnyMessage, unknown
   return (protocol === 'raft' ? raftView : pbftView) as ProtocolView<AnyMessage, unknown, AnyCore>
 }
 
-/** A recording has no commands to name a request by. */
+/** Labels every request alike, because recordings do not contain commands. */
 export const nameOfRecorded: NameOf = () => 'req'
 
 export function noteWords(incident: Incident, note: Note): { text: string; rule: string } {
