@@ -30,7 +30,7 @@ import { History } from './history.js'
 import type { NodeMark } from './marks.js'
 import { CLIENT_PORT, Member, PEER_PORT } from './member.js'
 import { SimNetwork } from './network.js'
-import { JOINING_MACHINES, type Plan } from './plan.js'
+import { AUTO_JOIN_MACHINES, type Plan } from './plan.js'
 import { checkReadiness } from './ready-check.js'
 import type { Runtime } from './runtime.js'
 
@@ -200,7 +200,7 @@ export class Cluster {
 
   clientOptions(machine: string, user: User | null = ROOT) {
     const { members, changesMembers, tokens, load } = this.plan
-    const least = load === 'light' ? JOINING_MACHINES : 0
+    const least = load === 'light' ? AUTO_JOIN_MACHINES : 0
     const count = Math.max(least, members + (changesMembers ? SPARE_MACHINES : 0))
     const first = this.world.int(0, count - 1)
     const endpoints = Array.from(

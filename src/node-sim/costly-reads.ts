@@ -15,7 +15,7 @@ import { THIS_NODE } from '../rpc/work-queue.js'
 import { check } from '../sim/checkers/violation.js'
 import { useKeys, write } from './clients/keys.js'
 import { attempt, type Cluster } from './cluster.js'
-import { wordOf } from './history.js'
+import { withoutPadding } from './history.js'
 import type { Member } from './member.js'
 import { COSTLY_READS } from './plan.js'
 
@@ -151,7 +151,9 @@ export class CostlyReads {
 
   #judge({ kvs }: RangeResponse, revision: number, floor: number): void {
     const { history } = this.#cluster
-    const found = kvs.map(({ key, value }) => `${latin1Decode(key)}=${wordOf(value)}`).sort()
+    const found = kvs
+      .map(({ key, value }) => `${latin1Decode(key)}=${withoutPadding(value)}`)
+      .sort()
     history.operations.ok++
     check(revision >= floor, 'linearizable', () => `a list has ${revision}, after ${floor}`)
     history.at(revision, () => {

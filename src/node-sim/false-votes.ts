@@ -17,7 +17,7 @@ import { check, Violation } from '../sim/checkers/violation.js'
 import { write } from './clients/keys.js'
 import type { Cluster } from './cluster.js'
 import type { Member } from './member.js'
-import { giveUp } from './operator.js'
+import { abandonMember } from './operator.js'
 import { FALSE_VOTES } from './plan.js'
 import { ReplicaOperator } from './replica-operator.js'
 
@@ -164,7 +164,7 @@ export class FalseVotes {
     const numbers = cluster.members.map((_, at) => at + 1)
     const n = cluster.members.indexOf(this.#faulty) + 1
     const operator = new ReplicaOperator(cluster)
-    giveUp(cluster, this.#faulty)
+    abandonMember(cluster, this.#faulty)
     this.#faulty.kill('process')
     const pbft = await operator.orderKey(client, n)
     this.#faulty = cluster.newMember(n, numbers, { pbft })

@@ -1,7 +1,7 @@
 /** Injects random process, network and disk faults. Each fault has a limited duration. */
 import { shuffled } from '../base/random.js'
 import type { Cluster } from './cluster.js'
-import { hangNames } from './lost-names.js'
+import { hangDnsLookups } from './lost-names.js'
 import type { Member } from './member.js'
 import type { NodeFault } from './plan.js'
 
@@ -19,14 +19,14 @@ interface Strike {
 }
 
 const FAULTS: { readonly [K in NodeFault]: (strike: Strike) => void } = {
-  kill: (strike) => down(strike, () => strike.member.kill('process')),
-  'power-loss': (strike) => down(strike, () => strike.member.kill('power')),
-  stop: (strike) => down(strike, () => strike.member.stop()),
+  kill: (strike) => stopAndRestart(strike, () => strike.member.kill('process')),
+  'power-loss': (strike) => stopAndRestart(strike, () => strike.member.kill('power')),
+  stop: (strike) => stopAndRestart(strike, () => strike.member.stop()),
   // The members restart at different times, so the first has to wait for a majority.
   'restart-all': ({ cluster }) => {
     for (const member of cluster.members.filter(({ isSupervised }) => isSupervised)) {
       const ms = cluster.one(100, cluster.world.int(0, LASTS_MS_MAX))
-      down({ cluster, member, ms }, () => member.kill('power'))
+      stopAndRestart({ cluster, member, ms }, () => member.kill('power'))
     }
   },
   // Do not suspend a member that is stopping, as it would miss its shutdown deadline.
@@ -52,14 +52,11 @@ const FAULTS: { readonly [K in NodeFault]: (strike: Strike) => void } = {
       member.disk.syncMs = cluster.plan.syncMs
     })
   },
-  'hanging-name': ({ cluster, member, ms }) => hangNames(cluster, member, ms),
+  'hanging-name': ({ cluster, member, ms }) => hangDnsLookups(cluster, member, ms),
 }
 
 /** Injects random faults until the fault phase ends, and counts them by kind in `struck`. */
-export async function strikeUntilHealed(
-  cluster: Cluster,
-  struck: Map<string, number>,
-): Promise<void> {
+export async function injectFaults(cluster: Cluster, struck: Map<string, number>): Promise<void> {
   const { plan, world } = cluster
   while (plan.faults.length > 0 && (await cluster.pause(plan.faultMs))) {
     const members = cluster.members.filter(({ isSupervised }) => isSupervised)
@@ -76,7 +73,7 @@ export async function strikeUntilHealed(
 }
 
 /** Calls `end` to stop the member's process, and restarts the member `ms` after it has exited. */
-export function down({ cluster, member, ms }: Strike, end: () => void): void {
+export function stopAndRestart({ cluster, member, ms }: Strike, end: () => void): void {
   const { process } = member
   if (process === null) return
   end()

@@ -14,13 +14,13 @@ export interface Change {
 }
 
 /** Returns the unique first word of a value. The rest is padding. */
-export function wordOf(value: Uint8Array): string {
+export function withoutPadding(value: Uint8Array): string {
   const space = value.indexOf(0x20)
   return latin1Decode(space < 0 ? value : value.subarray(0, space))
 }
 
 export function changeOf({ type, kv }: WatchEvent): Change {
-  const value = type === 'put' ? wordOf(kv.value) : null
+  const value = type === 'put' ? withoutPadding(kv.value) : null
   return { revision: kv.modRevision, key: latin1Decode(kv.key), value }
 }
 

@@ -4,29 +4,30 @@ import { utf8Decode, utf8Encode } from '../base/utf8.js'
 import type { ApplyContext, MachineIdentity, StateMachine } from '../machine/state-machine.js'
 
 /** Observes everything that any member applies, including replays after a restart. */
-export interface JournalWitness {
+export interface JournalObserver {
   advanced(context: ApplyContext, code: MachineIdentity): void
   /** Called for each applied command. `line` is its journal line, and also its result. */
   applied(command: string, line: string, version: number): void
 }
 
 /** Whether a command is valid in this version. Its text is "ID needs MINIMUM_VERSION". */
-export function isValid(command: string, version: number): boolean {
+export function isValidCommand(command: string, version: number): boolean {
   return Number(/^\d+ needs (\d+)$/.exec(command)?.[1]) <= version
 }
 
 export class Journal implements StateMachine {
   readonly identity: MachineIdentity
-  readonly #witness: JournalWitness
+  readonly #witness: JournalObserver
   #lines: string[] = []
 
-  constructor(identity: MachineIdentity, witness: JournalWitness) {
+  constructor(identity: MachineIdentity, witness: JournalObserver) {
     this.identity = identity
     this.#witness = witness
   }
 
   check(command: Uint8Array, { version }: { readonly version: number }): void {
-    if (!isValid(utf8Decode(command), version)) throw new Error(`no command of version ${version}`)
+    if (!isValidCommand(utf8Decode(command), version))
+      throw new Error(`no command of version ${version}`)
   }
 
   advance(context: ApplyContext): void {

@@ -1,6 +1,6 @@
 /**
- * DNS faults. `hangNames` is an ordinary, temporary fault. The failures of `loseNames` are
- * permanent, so they come at the end of a run.
+ * DNS faults. `hangDnsLookups` is an ordinary, temporary fault. `failDnsPermanently` is never
+ * undone, so it comes at the end of a run.
  */
 import { shuffled } from '../base/random.js'
 import { REST_MS } from '../rpc/resolver.js'
@@ -18,7 +18,7 @@ const LOSS_RATE = 0.4
 type Write = (what: string) => Promise<unknown>
 
 /** Makes lookups hang, either for the member's name or for all names. */
-export function hangNames(cluster: Cluster, { machine }: Member, ms: number): void {
+export function hangDnsLookups(cluster: Cluster, { machine }: Member, ms: number): void {
   const { world, network } = cluster
   const isAll = world.chance(0.5)
   const isOfMember = (host: string) => host === machine || network.hosts.get(host) === machine
@@ -32,7 +32,7 @@ export function hangNames(cluster: Cluster, { machine }: Member, ms: number): vo
       stream.reset()
 }
 
-export async function loseNames(cluster: Cluster, write: Write): Promise<void> {
+export async function failDnsPermanently(cluster: Cluster, write: Write): Promise<void> {
   const { plan, world, members } = cluster
   const isFixed = plan.load === 'mixed' && !plan.changesMembers && members.length >= 3
   if (!isFixed || !plan.faults.includes('hanging-name')) return

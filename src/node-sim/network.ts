@@ -9,7 +9,7 @@ import { Violation } from '../sim/checkers/violation.js'
 import type { World } from '../sim/world.js'
 import { SimDns } from './resolver.js'
 import type { SimProcess } from './runtime.js'
-import { type Links, SimStream, type StreamOwner, systemError } from './stream.js'
+import { SimStream, type StreamNetwork, type StreamOwner, systemError } from './stream.js'
 import type { Uplink } from './uplink.js'
 
 /** The interval at which the kernel retransmits a SYN. */
@@ -27,7 +27,7 @@ export interface NetworkPlan {
   readonly splitRate: number
 }
 
-export class SimNetwork implements Links {
+export class SimNetwork implements StreamNetwork {
   readonly world: World
   readonly plan: NetworkPlan
   /** Both ends of all connections that are not closed. */

@@ -134,12 +134,12 @@ export class Operator {
       return true
     })
     // The removed member may keep running, and must not disrupt the cluster.
-    giveUp(cluster, member)
+    abandonMember(cluster, member)
     cluster.mark('member-removed')
   }
 }
 
-export function giveUp({ members }: Cluster, member: Member): void {
+export function abandonMember({ members }: Cluster, member: Member): void {
   member.isSupervised = false
   member.mayEnd = true
   members.splice(members.indexOf(member), 1)
@@ -158,7 +158,7 @@ async function withoutToken(cluster: Cluster, member: Member): Promise<void> {
 /** Checks that a member whose disk has lost synced data exits before it serves, on two starts. */
 async function requireRefusal(cluster: Cluster, member: Member, why: string): Promise<true> {
   cluster.world.tell(() => `operator: starts ${member.label} ${why}`)
-  giveUp(cluster, member)
+  abandonMember(cluster, member)
   for (let starts = 0; starts < 2; starts++) {
     member.start()
     await cluster.until(`${member.label} is refused ${why}`, () => {

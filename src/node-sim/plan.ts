@@ -36,7 +36,7 @@ export const CPU_OVERLOAD = 'cpu-overload'
 export const STARVATION = 'starvation'
 export const COSTLY_READS = 'costly-reads'
 /** The largest size to which an auto-join cluster is scaled. */
-export const JOINING_MACHINES = 5
+export const AUTO_JOIN_MACHINES = 5
 
 export interface Plan {
   readonly protocol: ProtocolName
@@ -89,7 +89,7 @@ export interface Plan {
   readonly network: NetworkPlan
 }
 
-export interface Wishes {
+export interface PlanOverrides {
   readonly protocol: ProtocolName
   /** The number of members, or null to let the seed choose. */
   readonly nodes: number | null
@@ -99,7 +99,7 @@ export interface Wishes {
   readonly tables?: boolean
 }
 
-export function drawPlan(random: RandomState, wishes: Wishes): Plan {
+export function drawPlan(random: RandomState, wishes: PlanOverrides): Plan {
   const { protocol, nodes } = wishes
   const one = <T>(...items: T[]): T => pick(random, items)
   const isRaft = protocol === 'raft'

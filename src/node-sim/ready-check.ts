@@ -4,14 +4,14 @@ import { check } from '../sim/checkers/violation.js'
 import type { Cluster } from './cluster.js'
 import type { Member } from './member.js'
 
-const LOOK_MS = 10
+const POLL_INTERVAL_MS = 10
 
 export async function checkReadiness(cluster: Cluster, member: Member): Promise<void> {
   const { process, label } = member
   // A copy of a member may form a separate cluster, so it is not checked.
   if (!cluster.members.includes(member)) return
   const least = committedWithout(cluster, member)
-  for (; least > 0 && member.process === process; await cluster.sleep(LOOK_MS)) {
+  for (; least > 0 && member.process === process; await cluster.sleep(POLL_INTERVAL_MS)) {
     const { node } = member
     if (node === null || node.status.notReady() !== null) continue
     const applied = node.replica.appliedIndex()

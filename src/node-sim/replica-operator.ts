@@ -17,8 +17,8 @@ import { check } from '../sim/checkers/violation.js'
 import { probe } from './clients/probes.js'
 import { attempt, type Cluster } from './cluster.js'
 import { CLIENT_PORT, type Member, PEER_PORT } from './member.js'
-import { giveUp } from './operator.js'
-import { showUnordered } from './unordered-change.js'
+import { abandonMember } from './operator.js'
+import { advertiseUncommittedChange } from './unordered-change.js'
 
 /** How long an uncommitted key change is advertised, so that all peers reconnect and see it. */
 const SHOWN_MS = 1_000
@@ -91,7 +91,7 @@ export class ReplicaOperator {
     const { world, members } = cluster
     const { change } = this.#sign(world.int(1, members.length + 1))
     const faulty = cluster.one(...members.filter(({ config }) => config.name !== change.replica))
-    const end = await showUnordered(cluster, faulty, change)
+    const end = await advertiseUncommittedChange(cluster, faulty, change)
     const keyring = this.#initialKeyring()
     const client = await cluster.loadedQuorate('operator', keyring)
     await cluster.sleep(SHOWN_MS)
@@ -109,7 +109,7 @@ export class ReplicaOperator {
     const cluster = this.#cluster
     const { members } = cluster
     await cluster.until('all replicas are ready', () => members.every(isReady))
-    if (former !== undefined) giveUp(cluster, former)
+    if (former !== undefined) abandonMember(cluster, former)
     former?.kill('process')
     const { signer, change } = this.#sign(n)
     await this.#order(client, change)
@@ -163,7 +163,7 @@ function isReady({ node }: Member): boolean {
 async function wipe(cluster: Cluster, member: Member): Promise<void> {
   const { world, network, members } = cluster
   world.tell(() => `operator: starts ${member.label} with an empty disk`)
-  giveUp(cluster, member)
+  abandonMember(cluster, member)
   member.kill('process')
   member.disk.files.wipe()
   const heals = members.map(({ machine }) => network.cut(machine, member.machine))

@@ -11,7 +11,7 @@ import type { Watch } from '../client/etcd/watch.js'
 import { DEFAULT_USERS } from '../node/config.js'
 import type { Channel } from '../rpc/types.js'
 import { check } from '../sim/checkers/violation.js'
-import { observe, write } from './clients/keys.js'
+import { recordHistory, write } from './clients/keys.js'
 import { attempt, type Cluster } from './cluster.js'
 import { changeOf } from './history.js'
 import { SHARED_WATCHES } from './plan.js'
@@ -68,7 +68,7 @@ export class SharedWatches {
 
   async work(): Promise<void> {
     const cluster = this.#cluster
-    void observe(cluster, cluster.etcd('observer'))
+    void recordHistory(cluster, cluster.etcd('observer'))
     this.#follow(IDLE_KEY, 0)
     await Promise.all([this.#write(), this.#watch(), this.#compact(), this.#cut()])
   }

@@ -22,7 +22,7 @@ export interface StreamOwner {
   readonly process: SimProcess
 }
 
-export interface Links {
+export interface StreamNetwork {
   readonly world: World
   readonly plan: NetworkPlan
   readonly streams: Set<SimStream>
@@ -53,7 +53,7 @@ export class SimStream implements ByteStream {
   hasStaleAddress = false
   reached: Reached | null = null
   drains = 0
-  readonly #links: Links
+  readonly #links: StreamNetwork
   #peer: SimStream | null = null
   /** Chunks that the peer has not read. While there are any, one delivery event is scheduled. */
   readonly #unread: Piece[] = []
@@ -68,7 +68,7 @@ export class SimStream implements ByteStream {
   #onDrain: () => void = () => {}
   readonly #onClose: ((error: Error | null) => void)[] = []
 
-  constructor(links: Links, owner: StreamOwner, remote: string) {
+  constructor(links: StreamNetwork, owner: StreamOwner, remote: string) {
     this.#links = links
     this.owner = owner
     this.remote = remote

@@ -16,7 +16,7 @@ import type { Cluster } from './cluster.js'
 import { CLIENT_PORT, type Member, PEER_PORT } from './member.js'
 
 /** Replaces the member's process with a fake. Resolves with a function that restores the member. */
-export async function showUnordered(
+export async function advertiseUncommittedChange(
   cluster: Cluster,
   member: Member,
   change: KeyChange,

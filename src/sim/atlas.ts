@@ -11,7 +11,7 @@
 import { nextInt, nextUint32 } from '../base/random.js'
 import type { NodeId } from '../consensus/ids.js'
 import type { Membership } from './membership.js'
-import { derived, STREAM, streamOf } from './streams.js'
+import { deriveRandom, STREAM, streamOf } from './streams.js'
 
 /** Number of consecutive log indices that the same node may lose. */
 const BLOCK_INDICES = 8
@@ -20,7 +20,7 @@ const SOLE = -1
 /** Smaller clusters never lose data, because they have no redundant copy. */
 const NODES_MIN = 3
 
-export class Atlas {
+export class FaultAtlas {
   readonly hopeless: boolean
   readonly #members: Membership
   readonly #draw: number
@@ -90,7 +90,7 @@ export class Atlas {
     const known = this.#owners.get(block)
     if (known !== undefined && this.#members.has(known)) return known
     const { voters } = this.#members
-    const owner = voters[derived(this.#draw, block) % voters.length]
+    const owner = voters[deriveRandom(this.#draw, block) % voters.length]
     if (owner !== undefined) this.#owners.set(block, owner)
     return owner
   }

@@ -9,15 +9,15 @@ import type { Application } from './application.js'
 import type { SimByzantine } from './byzantine.js'
 import { AppendedRequests } from './checkers/appended.js'
 import { ClusterChecker } from './checkers/cluster.js'
-import { Effort } from './checkers/effort.js'
+import { WorkCounter } from './checkers/effort.js'
 import type { ProtocolChecker } from './checkers/protocol.js'
-import { ShownChecker } from './checkers/shown.js'
+import { VisibleStateChecker } from './checkers/shown.js'
 import { check } from './checkers/violation.js'
 import type { ClientApi, ClientEpochs, ReplicaReply } from './clients/client.js'
 import { Connections } from './connections.js'
 import { EpochKeys } from './epoch-keys.js'
 import type { FaultCounts } from './faults.js'
-import { drawFaulty, type Faulty } from './faulty.js'
+import { drawFaulty, type FaultyNodes } from './faulty.js'
 import { ledgerApplication } from './ledger-load.js'
 import { Membership } from './membership.js'
 import { Network, NO_LINK_FAULTS } from './network/network.js'
@@ -52,8 +52,8 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
     snapshotFlips: 0,
   }
   readonly notes = new Map<string, number>()
-  readonly effort = new Effort()
-  readonly faulty: Faulty
+  readonly effort = new WorkCounter()
+  readonly faulty: FaultyNodes
   readonly protocolChecker: ProtocolChecker<C, M, R>
   readonly quorum: (n: number) => number
   readonly membership: Membership
@@ -68,7 +68,7 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
   readonly #holders = new Map<SimNode<M, R, O, C>, KeyHolder<M, R, O, C>>()
   /** Old replicas, each replaced by a new replica with the same id and a new key. */
   readonly #former: SimNode<M, R, O, C>[] = []
-  readonly #shown = new ShownChecker()
+  readonly #shown = new VisibleStateChecker()
   readonly #byId = new Map<NodeId, SimNode<M, R, O, C>>()
   readonly #lieRandom: RandomState
   readonly #byzantineById = new Map<NodeId, SimByzantine<M, R, C>>()

@@ -2,10 +2,10 @@
 import { EMPTY } from '../base/bytes.js'
 import type { Core, SnapshotDelivery } from '../consensus/contract.js'
 import type { NodeId } from '../consensus/ids.js'
-import type { Effort } from './checkers/effort.js'
+import type { WorkCounter } from './checkers/effort.js'
 import type { FaultCounts } from './faults.js'
 import type { Network } from './network/network.js'
-import type { Greeting } from './node/identity.js'
+import type { Handshake } from './node/identity.js'
 import type { SimNode } from './node/node.js'
 import type { SentSnapshot } from './snapshot-stream.js'
 import type { World } from './world.js'
@@ -13,11 +13,11 @@ import type { World } from './world.js'
 /** Time after which the sender learns that a snapshot was lost. */
 const SNAPSHOT_GIVEN_UP_MS = 500
 
-export interface ConnectionsParts<M extends { readonly type: string }, R, O, C extends Core<M, R>> {
+export interface ConnectionsSetup<M extends { readonly type: string }, R, O, C extends Core<M, R>> {
   readonly world: World
   readonly counts: FaultCounts
   readonly network: Network
-  readonly effort: Effort
+  readonly effort: WorkCounter
   /** Probabilities that a snapshot fails, and that bits in it flip. */
   readonly disturbance: { readonly snapshotFails: number; readonly snapshotFlips: number }
   /** How long the transfer of a snapshot takes. */
@@ -31,14 +31,14 @@ export interface ConnectionsParts<M extends { readonly type: string }, R, O, C e
 }
 
 export class Connections<M extends { readonly type: string }, R, O, C extends Core<M, R>> {
-  readonly #parts: ConnectionsParts<M, R, O, C>
+  readonly #parts: ConnectionsSetup<M, R, O, C>
 
-  constructor(parts: ConnectionsParts<M, R, O, C>) {
+  constructor(parts: ConnectionsSetup<M, R, O, C>) {
     this.#parts = parts
   }
 
   /** Simulates the handshake of node `by` with each running, reachable peer. */
-  greet(by: NodeId, greeted: (greeting: Greeting) => void): void {
+  greet(by: NodeId, greeted: (greeting: Handshake) => void): void {
     const { nodes, network } = this.#parts
     for (const peer of nodes.values()) {
       if (peer.id === by || peer.hasForeignDisk) continue

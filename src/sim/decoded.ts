@@ -7,7 +7,7 @@
 /** Size of the cache. The oldest message is evicted, and is decoded again if it arrives later. */
 const KNOWN_MAX = 1_024
 
-export function decodedOnce<M>(
+export function cachingDecoder<M>(
   decode: (bytes: Uint8Array) => M | null,
 ): (bytes: Uint8Array) => M | null {
   const messages = new Map<Uint8Array, M | null>()

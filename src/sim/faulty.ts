@@ -7,9 +7,9 @@ import type { BehaviourName } from '../consensus/fault-injection/byzantine/index
 import type { NodeId } from '../consensus/ids.js'
 import { drawByzantine } from './byzantine.js'
 import { STREAM, streamOf } from './streams.js'
-import { DAMAGES, type SwarmOptions } from './swarm.js'
+import { CORRUPTION_KINDS, type SwarmOptions } from './swarm.js'
 
-export interface Faulty {
+export interface FaultyNodes {
   /** All faulty nodes: the Byzantine replicas, and those whose disks may lose synced data. */
   readonly ids: Set<NodeId>
   /** The Byzantine replicas and their behaviours. Key changes can add and remove entries. */
@@ -27,10 +27,10 @@ export function drawFaulty(
   ids: readonly NodeId[],
   max: number | null,
   swarm: SwarmOptions,
-): Faulty {
+): FaultyNodes {
   const byzantine = new Map(drawByzantine(seed, ids, max ?? 0, swarm))
   if (max === null) return { ids: new Set(byzantine.keys()), byzantine, frail: null }
-  const damages = [...swarm.kinds].some((kind) => DAMAGES.has(kind))
+  const damages = [...swarm.kinds].some((kind) => CORRUPTION_KINDS.has(kind))
   const left = damages ? Math.max(0, max - byzantine.size) : 0
   const honest = ids.filter((id) => !byzantine.has(id))
   const frail = new Set(shuffled(streamOf(seed, STREAM.frail), honest).slice(0, left))

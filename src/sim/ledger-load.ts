@@ -7,7 +7,7 @@ import type { StateMachine } from '../machine/state-machine.js'
 import type { Application, Asked, Load } from './application.js'
 import { History, type LedgerOperation, type Recorded } from './checkers/history.js'
 import { decodeList, decodeNumber, encodeCommand, encodeQuery, Ledger } from './ledger.js'
-import { judge, judgeHistory } from './run/judge.js'
+import { checkHistoryAndState, judgeHistory } from './run/judge.js'
 import type { WorkloadOptions } from './workload.js'
 import type { World } from './world.js'
 
@@ -38,7 +38,7 @@ class LedgerLoad implements Load {
   }
 
   judge(final: StateMachine): number {
-    return judge(this.operations, final)
+    return checkHistoryAndState(this.operations, final)
   }
 
   judgeHistory(): number {

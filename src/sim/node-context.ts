@@ -5,12 +5,12 @@ import type { Application } from './application.js'
 import type { SimByzantine } from './byzantine.js'
 import type { AppendedRequests } from './checkers/appended.js'
 import type { ClusterChecker } from './checkers/cluster.js'
-import type { Effort } from './checkers/effort.js'
+import type { WorkCounter } from './checkers/effort.js'
 import type { ProtocolChecker } from './checkers/protocol.js'
-import type { ShownChecker } from './checkers/shown.js'
+import type { VisibleStateChecker } from './checkers/shown.js'
 import type { FaultKind } from './faults.js'
 import type { Membership } from './membership.js'
-import type { Greeting } from './node/identity.js'
+import type { Handshake } from './node/identity.js'
 import type { SimProtocol } from './protocol.js'
 import type { SentSnapshot } from './snapshot-stream.js'
 import type { SwarmOptions } from './swarm.js'
@@ -35,7 +35,7 @@ export interface NodeContext<M extends { readonly type: string }, R, O, C extend
   readonly checker: ClusterChecker
   readonly appended: AppendedRequests
   /** Checks the state that the node exposes to readers. Null disables that check. */
-  readonly shown: ShownChecker | null
+  readonly shown: VisibleStateChecker | null
   readonly protocolChecker: ProtocolChecker<C, M, R>
   /** The initial members. */
   readonly members: readonly Member[]
@@ -68,7 +68,7 @@ export interface NodeContext<M extends { readonly type: string }, R, O, C extend
   /** Returns the snapshot part that `source` really sends, perhaps corrupted, or null for none. */
   partToSend(source: NodeId, part: Uint8Array | null): { readonly part: Uint8Array | null } | null
   readonly disturbance: Disturbance
-  readonly effort: Effort
+  readonly effort: WorkCounter
   /** Counts a fault that took effect inside the node. */
   struck(kind: FaultKind): void
   stepped(status: CoreStatus): void
@@ -82,5 +82,5 @@ export interface NodeContext<M extends { readonly type: string }, R, O, C extend
   /** Connects a node that has just started to its peers. */
   announce(id: NodeId): void
   /** Exchanges handshakes with every peer that can be reached. */
-  greet(by: NodeId, greeted: (greeting: Greeting) => void): void
+  greet(by: NodeId, greeted: (greeting: Handshake) => void): void
 }

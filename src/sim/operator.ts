@@ -10,7 +10,7 @@ import { type ChangeOutcome, hasRemoved, type MemberChange } from '../consensus/
 import type { Cluster } from './cluster.js'
 import type { SimNode } from './node/node.js'
 import { STREAM, streamOf } from './streams.js'
-import { DAMAGES, type SwarmOptions } from './swarm.js'
+import { CORRUPTION_KINDS, type SwarmOptions } from './swarm.js'
 import { exponential, type World } from './world.js'
 
 /** Mean interval at which the operator polls the cluster (ms). */
@@ -35,7 +35,9 @@ export class Operator<M extends { readonly type: string }, R, O, C extends Core<
   #begins = true
 
   constructor(world: World, cluster: Cluster<M, R, O, C>, { kinds }: SwarmOptions) {
-    this.#votersMin = [...kinds].some((kind) => DAMAGES.has(kind)) ? VOTERS_MIN_WITH_DAMAGE : 1
+    this.#votersMin = [...kinds].some((kind) => CORRUPTION_KINDS.has(kind))
+      ? VOTERS_MIN_WITH_DAMAGE
+      : 1
     this.#world = world
     this.#cluster = cluster
     this.#random = streamOf(world.seed, STREAM.members)

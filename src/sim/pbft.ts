@@ -20,7 +20,7 @@ import {
 import { type Commit, type Statement, statementsOf } from '../consensus/pbft/messages.js'
 import { epochOf, faultsMax, quorum } from '../consensus/pbft/quorum.js'
 import { PbftChecker } from './checkers/pbft.js'
-import { decodedOnce } from './decoded.js'
+import { cachingDecoder } from './decoded.js'
 import { FakeHasher } from './disk/fake-hasher.js'
 import { EpochKeys, keyName } from './epoch-keys.js'
 import { fakeKeys, fakeVerify } from './fake-suite.js'
@@ -29,7 +29,7 @@ import { PBFT_MARKS } from './marks/pbft-table.js'
 import { pbftByzantine } from './pbft-byzantine.js'
 import type { SimProtocol } from './protocol.js'
 import { STREAM, streamOf } from './streams.js'
-import { DAMAGES, type SwarmOptions } from './swarm.js'
+import { CORRUPTION_KINDS, type SwarmOptions } from './swarm.js'
 
 const CLUSTER_ID = 'sim'
 const BATCH_REQUESTS_MIN = 16
@@ -96,7 +96,7 @@ type PbftSim = SimProtocol<Message, WalRecord, Options, Pbft>
 function protocolWith(keys: EpochKeys): (since: number) => PbftSim['protocol'] {
   const encodeMessage = (message: Message) =>
     isShowable(message, keys) ? pbft.encodeMessage(message) : null
-  const decodeMessage = decodedOnce((bytes) => {
+  const decodeMessage = cachingDecoder((bytes) => {
     const message = pbft.decodeMessage(bytes)
     return message !== null && isAuthentic(message, keys) ? admitted(message, keys) : null
   })
@@ -224,7 +224,8 @@ function fitted(drawn: SwarmOptions, seed: number): SwarmOptions {
   }
   const lies = !drawn.faultFree && chance(r, BYZANTINE_SHARE)
   const isFrail = chance(streamOf(seed, STREAM.frail, 1), FRAIL_SHARE)
-  if (!isFrail || (lies && faultsMax(nodes) === 1)) for (const kind of DAMAGES) kinds.delete(kind)
+  if (!isFrail || (lies && faultsMax(nodes) === 1))
+    for (const kind of CORRUPTION_KINDS) kinds.delete(kind)
   if (lies) {
     kinds.add(pick(r, DRAWN_KINDS))
     kinds.add(pick(r, DRAWN_KINDS))

@@ -5,4 +5,4 @@ import { type CopyBytes, programBytesOf } from '../base/program-bytes.js'
  * because it also runs in browsers. Built-in machines never get these copies, so their runs are the
  * same on every platform.
  */
-export const programBytes: CopyBytes = programBytesOf(Reflect.get(globalThis, 'Buffer'))
+export const copyForApplication: CopyBytes = programBytesOf(Reflect.get(globalThis, 'Buffer'))

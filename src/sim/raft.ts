@@ -9,7 +9,7 @@ import {
 } from '../consensus/raft/index.js'
 import type { WalRecord } from '../consensus/raft/records.js'
 import { RaftChecker } from './checkers/raft.js'
-import { decodedOnce } from './decoded.js'
+import { cachingDecoder } from './decoded.js'
 import { PRODUCTION_LIMITS } from './limits.js'
 import { RAFT_MARKS } from './marks/raft-table.js'
 import type { SimProtocol } from './protocol.js'
@@ -35,7 +35,7 @@ function entriesUnderWay({
 }
 
 export const raftSim: SimProtocol<Message, WalRecord, Options, Raft> = {
-  protocol: { ...raft, decodeMessage: decodedOnce(raft.decodeMessage) },
+  protocol: { ...raft, decodeMessage: cachingDecoder(raft.decodeMessage) },
   options: (swarm) => ({
     ...DEFAULT_OPTIONS,
     ...swarm.limits?.raft,

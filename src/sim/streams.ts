@@ -40,7 +40,7 @@ export function streamOf(seed: number, stream: Stream, part = 0): RandomState {
  * Derives the `part`-th pseudo-random number from `draw`, so that many decisions about a message
  * consume only one draw.
  */
-export function derived(draw: number, part: number): number {
+export function deriveRandom(draw: number, part: number): number {
   let h = (draw + Math.imul(part, 0x9e3779b9)) | 0
   h = Math.imul(h ^ (h >>> 16), 0x85ebca6b)
   h = Math.imul(h ^ (h >>> 13), 0xc2b2ae35)
@@ -48,7 +48,7 @@ export function derived(draw: number, part: number): number {
 }
 
 /** Hashes a name to a number, for use as the `part` of `streamOf`. */
-export function partOf(name: string): number {
+export function hashOfName(name: string): number {
   let h = 0x811c9dc5
   for (let i = 0; i < name.length; i++) h = Math.imul(h ^ name.charCodeAt(i), 0x01000193)
   return h >>> 0

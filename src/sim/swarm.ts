@@ -86,7 +86,7 @@ const FORWARDING_SHARE = 0.3
 /** Share of the seeds in which corruption may hit the last good copy. */
 const HOPELESS_SHARE = 0.02
 /** Faults that remove synced data. */
-export const DAMAGES: ReadonlySet<FaultKind> = new Set<FaultKind>([
+export const CORRUPTION_KINDS: ReadonlySet<FaultKind> = new Set<FaultKind>([
   'bit-rot',
   'stale-sector',
   'misdirected-write',
@@ -166,12 +166,12 @@ export function withMemberChanges(swarm: SwarmOptions): SwarmOptions {
 }
 
 function mayDraw(kind: FaultKind, nodes: number, hopeless: boolean): boolean {
-  if (!DAMAGES.has(kind)) return true
+  if (!CORRUPTION_KINDS.has(kind)) return true
   return hopeless || nodes >= NODES_MIN_FOR_DAMAGE
 }
 
 /** Returns the options with a probability of zero for each fault that `swarm.kinds` lacks. */
-export function masked(swarm: SwarmOptions): SwarmOptions {
+export function withOnlyEnabledFaults(swarm: SwarmOptions): SwarmOptions {
   const { kinds, link, workload } = swarm
   const rate = (kind: FaultKind, drawn: number) => (kinds.has(kind) ? drawn : 0)
   return {

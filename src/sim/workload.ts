@@ -7,11 +7,11 @@ import type { ClientOutcome, Operation } from '../consensus/client/state.js'
 import { encodeFeatures, READABLE } from '../consensus/features.js'
 import type { NodeId, RequestId } from '../consensus/ids.js'
 import type { Asked, Load } from './application.js'
-import { Refusals } from './checkers/refusals.js'
+import { RejectionChecker } from './checkers/refusals.js'
 import { check } from './checkers/violation.js'
 import type { ClientApi, ClientHost, SimClient, SimSessionCodec } from './clients/client.js'
-import { ScepticalClient } from './clients/sceptical.js'
-import { TrustingClient } from './clients/trusting.js'
+import { SimPbftClient } from './clients/sceptical.js'
+import { SimRaftClient } from './clients/trusting.js'
 import type { FaultCounts, FaultKind } from './faults.js'
 import type { Kept } from './kept.js'
 import { STREAM, streamOf } from './streams.js'
@@ -93,7 +93,7 @@ export class Workload {
   readonly #sceptical: boolean
   readonly #clientsPerKey: number
   readonly #clients: ClientState[] = []
-  readonly #refusals = new Refusals()
+  readonly #refusals = new RejectionChecker()
   readonly #requestFaults: DeliveryFaults
   readonly #replyFaults: DeliveryFaults
   #lastId = 0
@@ -244,7 +244,7 @@ export class Workload {
     const seed = this.#world.int(1, 0x7fffffff)
     const bounds = { seed, inflightMax, queuedMax: 64, session: this.#session }
     const client = this.#sceptical
-      ? new ScepticalClient(
+      ? new SimPbftClient(
           {
             ...bounds,
             key: 1 + Math.floor(this.#clients.length / this.#clientsPerKey),
@@ -257,7 +257,7 @@ export class Workload {
           },
           host,
         )
-      : new TrustingClient(
+      : new SimRaftClient(
           { ...bounds, nodes, attemptTimeoutMs, backoffMsMin: 10, backoffMsMax: 300 },
           host,
           this.#refusals,

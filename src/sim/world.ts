@@ -146,11 +146,11 @@ export class World {
 
 /** Draws an exponentially distributed delay (ms), capped at eight times the mean. */
 export function exponential(random: RandomState, meanMs: number): number {
-  return spread(nextUint32(random), meanMs)
+  return exponentialFromUniform(nextUint32(random), meanMs)
 }
 
 /** Maps a uniform 32-bit number to an exponential delay (ms), capped at eight times the mean. */
-export function spread(draw: number, meanMs: number): number {
+export function exponentialFromUniform(draw: number, meanMs: number): number {
   const u = ((draw >>> 16) + 1) / 0x1_0000
   return Math.min(-Math.log(u) * meanMs, 8 * meanMs)
 }

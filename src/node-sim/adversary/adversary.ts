@@ -17,7 +17,7 @@ import type { Cluster } from '../cluster.js'
 import type { Member } from '../member.js'
 import { Forger } from './forger.js'
 import { Mutator } from './mutator.js'
-import type { Parties } from './parties.js'
+import type { AdminChangeSigners } from './parties.js'
 
 /** The number of messages of each type that are kept for mutation. A random one is evicted. */
 const CORPUS_MAX = 24
@@ -28,7 +28,7 @@ type Send = (to: NodeId, bytes: Uint8Array) => void
 export class Adversary {
   readonly #cluster: Cluster
   readonly #clientKey: Signer
-  readonly #parties: Parties
+  readonly #parties: AdminChangeSigners
   readonly #onSent: () => void
   readonly #mutator: Mutator
   readonly #corpus = new Map<Message['type'], Message[]>()
@@ -37,7 +37,12 @@ export class Adversary {
   #controlled: { readonly member: Member; readonly forger: Forger; readonly send: Send } | null =
     null
 
-  constructor(cluster: Cluster, clientKey: Signer, parties: Parties, onSent: () => void) {
+  constructor(
+    cluster: Cluster,
+    clientKey: Signer,
+    parties: AdminChangeSigners,
+    onSent: () => void,
+  ) {
     this.#cluster = cluster
     this.#clientKey = clientKey
     this.#parties = parties

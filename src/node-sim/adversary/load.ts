@@ -14,14 +14,14 @@ import { newGenesis } from '../../consensus/genesis.js'
 import { nodeSuite } from '../../crypto/node.js'
 import { Permission_Type } from '../../gen/etcd/api/authpb/auth.js'
 import { check } from '../../sim/checkers/violation.js'
-import { observe, useKeys, write } from '../clients/keys.js'
+import { recordHistory, useKeys, write } from '../clients/keys.js'
 import { attempt, type Cluster } from '../cluster.js'
 import type { Member } from '../member.js'
-import { giveUp } from '../operator.js'
+import { abandonMember } from '../operator.js'
 import { ADVERSARY } from '../plan.js'
 import { ReplicaOperator } from '../replica-operator.js'
 import { Adversary } from './adversary.js'
-import { Parties } from './parties.js'
+import { AdminChangeSigners } from './parties.js'
 
 /** The key prefix that the adversary's client may write, in runs that grant it permissions. */
 const OWN_PREFIX = '/adversary/'
@@ -39,7 +39,7 @@ export class AdversaryLoad {
   readonly #root: Signer = nodeSuite.signer(randomBytes(32))
   readonly #stolen: Signer = nodeSuite.signer(randomBytes(32))
   readonly #adversary: Adversary
-  readonly #parties: Parties
+  readonly #parties: AdminChangeSigners
   readonly #correct: readonly Member[]
   #faulty: Member
 
@@ -50,7 +50,7 @@ export class AdversaryLoad {
     // Prefer the first two replicas, which are the primaries in most runs.
     this.#faulty = cluster.one(...members, ...members.slice(0, 2))
     this.#correct = members.filter((one) => one !== this.#faulty)
-    this.#parties = new Parties(cluster, this.#correct)
+    this.#parties = new AdminChangeSigners(cluster, this.#correct)
     this.#adversary = new Adversary(cluster, this.#stolen, this.#parties, count)
     const file = {
       clients: [
@@ -78,7 +78,7 @@ export class AdversaryLoad {
   async work(): Promise<void> {
     const cluster = this.#cluster
     const { world, runtime } = cluster
-    void observe(cluster, this.#etcd('observer'))
+    void recordHistory(cluster, this.#etcd('observer'))
     this.#attack().catch(runtime.fail)
     const client = await cluster.loadedQuorate('c1', undefined, this.#root)
     await Promise.all([
@@ -100,7 +100,7 @@ export class AdversaryLoad {
       this.#adversary.burst()
       await cluster.sleep(5)
     }
-    giveUp(cluster, this.#faulty)
+    abandonMember(cluster, this.#faulty)
     this.#faulty.kill('process')
     await this.#requireProgress(client, 'without the adversary')
     await this.#requireStableView()
@@ -220,7 +220,7 @@ export class AdversaryLoad {
       () => cluster.isOver || cluster.history.operations.ok > 0,
     )
     const keys = await operator.orderKey(client, n)
-    giveUp(cluster, this.#faulty)
+    abandonMember(cluster, this.#faulty)
     this.#faulty.kill('process')
     this.#faulty = cluster.newMember(n, numbers, { pbft: { ...keys, client: this.#stolen } })
     this.#adversary.control(this.#faulty)

@@ -23,7 +23,7 @@ const ROLE_PREFIX = 'change-'
 /** The command that forgeries carry. It disables authentication, and succeeds in any state. */
 const FORBIDDEN = [encodeCommand(CommandTag.AUTH_DISABLE, EMPTY)]
 
-export class Parties {
+export class AdminChangeSigners {
   /** The current epoch. The caller increments it when a new one begins. */
   epoch = 0
   readonly #cluster: Cluster

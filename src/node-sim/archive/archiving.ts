@@ -13,15 +13,15 @@ import { chainTo, lineageIn, Replay } from '../../node/archive/replay.js'
 import { survey } from '../../node/archive/survey.js'
 import type { Wanted } from '../../node/config.js'
 import { attempt, type Cluster } from '../cluster.js'
-import { BUCKET_FAULTS, BUCKET_URL, frozen, SimBucket } from './bucket.js'
-import { describe, StateHistory } from './state-history.js'
+import { BUCKET_FAULTS, BUCKET_URL, bucketSnapshot, SimBucket } from './bucket.js'
+import { describeStore, StateHistory } from './state-history.js'
 
 /** An upper bound on the members' clock skew, and on the time span of a journal batch. */
 const SKEW_MS = 350
 const SUM_BYTES = 32
 const QUICK = { timeoutMs: 1_500 }
 
-export class Archiving {
+export class ArchiveWorkload {
   readonly #cluster: Cluster
   readonly #struck: Map<string, number>
   readonly #bucket: SimBucket
@@ -108,7 +108,7 @@ export class Archiving {
     const guessed = await this.#restore(this.#objects, {})
     check(guessed instanceof Error, 'fork-asks', () => 'a restore has chosen a branch of a fork')
     const kept = await this.#restore(this.#objects, { branch: original.branch.id })
-    const isKept = !(kept instanceof Error) && this.#history.firstAt.has(describe(kept))
+    const isKept = !(kept instanceof Error) && this.#history.firstAt.has(describeStore(kept))
     check(isKept, 'fork-kept', () => `a copy has damaged the history of its original: ${kept}`)
     cluster.mark('archive-forked')
   }
@@ -124,7 +124,7 @@ export class Archiving {
   }
 
   get #objects(): ObjectStore {
-    return frozen(this.#bucket.objects)
+    return bucketSnapshot(this.#bucket.objects)
   }
 
   /** Deletes all objects while no client writes, and expects the leader to refill the archive. */
@@ -190,7 +190,7 @@ export class Archiving {
   async #audit(restores: number): Promise<void> {
     const cluster = this.#cluster
     const { world } = cluster
-    const [objects, unpruned] = [this.#objects, frozen(this.#bucket.everPut)]
+    const [objects, unpruned] = [this.#objects, bucketSnapshot(this.#bucket.everPut)]
     const [found, whole] = [await survey(objects), await survey(unpruned)]
     check(!this.#isLossReported, 'no-loss', () => 'a leader reports objects as lost')
     check(found.lineages.length <= 1, 'no-fork', () => 'the archive of one cluster is forked')
@@ -243,7 +243,7 @@ export class Archiving {
     store: Store,
     { at = Number.POSITIVE_INFINITY, revision = store.revision }: Wanted,
   ): void {
-    const state = describe(store)
+    const state = describeStore(store)
     const firstAt = this.#history.firstAt.get(state)
     if (firstAt === undefined) throw new Violation('real-state', `no member has had ${state}`)
     check(

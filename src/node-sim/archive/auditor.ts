@@ -4,7 +4,7 @@ import type { ObjectStore } from '../../node/archive/objects.js'
 import { forgetBranch } from '../../node/archive/retention.js'
 import { type Lineage, survey } from '../../node/archive/survey.js'
 import { check, Violation } from '../../sim/checkers/violation.js'
-import { frozen, type SimBucket } from './bucket.js'
+import { bucketSnapshot, type SimBucket } from './bucket.js'
 import { restoreIn, writesIn } from './instance.js'
 
 /** A history in the archive, as `snapshot list` shows it, and the writes in its newest state. */
@@ -38,7 +38,7 @@ export class ArchiveAuditor {
   }
 
   async audit(): Promise<ListedLineage[]> {
-    const shown = await this.#shownIn(frozen(this.#bucket.objects))
+    const shown = await this.#shownIn(bucketSnapshot(this.#bucket.objects))
     const kept = new Set(shown.flatMap(({ writes }) => writes))
     for (const n of this.#archived) {
       if (kept.has(n)) continue
@@ -58,7 +58,7 @@ export class ArchiveAuditor {
   async #forgetEach(shown: readonly ListedLineage[]): Promise<void> {
     this.#tried = idsOf(shown)
     for (const { branch } of shown) {
-      const objects = frozen(this.#bucket.objects)
+      const objects = bucketSnapshot(this.#bucket.objects)
       await forgetBranch(objects, branch.id).catch(refused)
       const left = idsOf(await this.#shownIn(objects))
       const others = idsOf(shown.filter((one) => one.branch !== branch))

@@ -76,7 +76,7 @@ export class SimBucket {
 }
 
 /** Returns a bucket with a copy of these objects, which responds immediately and never fails. */
-export function frozen(objects: ReadonlyMap<string, Uint8Array>): ObjectStore {
+export function bucketSnapshot(objects: ReadonlyMap<string, Uint8Array>): ObjectStore {
   return new BucketClient(
     new Map(objects),
     async (act) => act(),

@@ -20,7 +20,7 @@ import { attempt, type Cluster, DATA_DIR } from '../cluster.js'
 import { Journal } from '../journal.js'
 import { type Member, PEER_PORT } from '../member.js'
 import { BUCKET_URL, type SimBucket } from './bucket.js'
-import { describe } from './state-history.js'
+import { describeStore } from './state-history.js'
 
 const SUM_BYTES = 32
 const NAME = 'n1'
@@ -31,25 +31,25 @@ const TARGET: Target = {
   owner: { clusterId: clusterIdOf(TOKEN, [NAME]), nodeId: NAME, protocol: 'raft' },
 }
 
-export type Settings = Pick<RawSettings, 'restoreAt' | 'restoreRevision'>
+export type RestoreSettings = Pick<RawSettings, 'restoreAt' | 'restoreRevision'>
 
-export interface Site {
+export interface InstanceSetup {
   readonly cluster: Cluster
   readonly bucket: SimBucket
   readonly archive: ArchiveConfig
   /** True if the application has a custom state machine, and so only full backups. */
   readonly isWhole: boolean
   /** Called after a restore with the writes that it recovered, or null for an empty archive. */
-  restored(settings: Settings, writes: readonly number[] | null): Promise<void>
+  restored(settings: RestoreSettings, writes: readonly number[] | null): Promise<void>
 }
 
-export class Instance {
+export class ArchivingInstance {
   readonly member: Member
   /** True once the restore into this instance's data directory has finished. */
   isFilled = false
-  readonly #site: Site
+  readonly #site: InstanceSetup
 
-  constructor(site: Site, n: number, settings: Settings) {
+  constructor(site: InstanceSetup, n: number, settings: RestoreSettings) {
     const { cluster, bucket, archive } = site
     const initialCluster = [
       { name: NAME, address: { host: cluster.machineOf(n), port: PEER_PORT } },
@@ -95,7 +95,7 @@ export class Instance {
     return numbersIn(
       kv === null
         ? machine.hash()
-        : describe(present(this.member.node?.data.archiver?.journal).store),
+        : describeStore(present(this.member.node?.data.archiver?.journal).store),
     )
   }
 
@@ -173,7 +173,7 @@ export async function restoreIn(
 }
 
 export function writesIn(state: Store | MachineBackup): number[] {
-  return numbersIn('chunks' in state ? utf8Decode(concat(state.chunks)) : describe(state))
+  return numbersIn('chunks' in state ? utf8Decode(concat(state.chunks)) : describeStore(state))
 }
 
 function numbersIn(text: string): number[] {

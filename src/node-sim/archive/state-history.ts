@@ -58,13 +58,13 @@ export class StateHistory {
   }
 
   #note(store: Store): void {
-    const state = describe(store)
+    const state = describeStore(store)
     if (this.isRecording && !this.firstAt.has(state))
       this.firstAt.set(state, this.#runtime.outside.wall)
   }
 }
 
-export function describe(store: Store): string {
+export function describeStore(store: Store): string {
   const keys: unknown[] = []
   store.versions.scan({ low: '', high: null }, store.revision, (key, one) => {
     if (one !== null)

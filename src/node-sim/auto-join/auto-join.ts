@@ -8,11 +8,11 @@ import type { EtcdClient } from '../../client/etcd/client.js'
 import { addedAt } from '../../consensus/ids.js'
 import { check } from '../../sim/checkers/violation.js'
 import type { Cluster } from '../cluster.js'
-import { down } from '../faults.js'
+import { stopAndRestart } from '../faults.js'
 import { identityOf } from '../first-start.js'
 import type { Member } from '../member.js'
 import { JoinChecks } from './checks.js'
-import { Fleet } from './fleet.js'
+import { AutoJoinMachines } from './fleet.js'
 
 export const AUTO_JOIN_FAULTS = [
   'wiped',
@@ -44,11 +44,11 @@ const DOUBLED_MS_MAX = 14_000
 /** The maximum wait for a fault's trigger condition. The bootstrap takes the longest. */
 const WAIT_MS_MAX = 12_000
 
-export class AutoJoin {
+export class AutoJoinWorkload {
   readonly #cluster: Cluster
   readonly #struck: Map<string, number>
   readonly #checks: JoinChecks
-  readonly #fleet: Fleet
+  readonly #fleet: AutoJoinMachines
   readonly #etcd: EtcdClient
   readonly #quorate: Client
 
@@ -56,7 +56,7 @@ export class AutoJoin {
     this.#cluster = cluster
     this.#struck = struck
     this.#checks = new JoinChecks(cluster)
-    this.#fleet = new Fleet(cluster, this.#checks)
+    this.#fleet = new AutoJoinMachines(cluster, this.#checks)
     this.#etcd = cluster.etcd('operator')
     this.#quorate = cluster.quorate('operator')
   }
@@ -224,7 +224,7 @@ export class AutoJoin {
   #crash(member: Member): void {
     const cluster = this.#cluster
     const how = cluster.one('process', 'power')
-    down({ cluster, member, ms: cluster.world.int(10, 2_000) }, () => member.kill(how))
+    stopAndRestart({ cluster, member, ms: cluster.world.int(10, 2_000) }, () => member.kill(how))
   }
 
   #cutOff(member: Member): void {

@@ -14,7 +14,7 @@ import type { DiskImage } from '../../wal/memory-file-system.js'
 import type { Cluster } from '../cluster.js'
 import { identityOf } from '../first-start.js'
 import { type Member, PEER_PORT } from '../member.js'
-import { JOINING_MACHINES } from '../plan.js'
+import { AUTO_JOIN_MACHINES } from '../plan.js'
 import type { JoinChecks } from './checks.js'
 
 /** The shortest and longest time that a cluster lacks a majority before a volume is restored. */
@@ -26,7 +26,7 @@ export interface Volume {
   readonly image: DiskImage
 }
 
-export class Fleet {
+export class AutoJoinMachines {
   /** One machine for each member name. */
   readonly machines: readonly Member[]
   /** The number of machines, from the first on, that are configured as peers. */
@@ -44,7 +44,7 @@ export class Fleet {
     this.#cluster = cluster
     this.#checks = checks
     this.size = cluster.plan.members
-    const length = Math.max(this.size, JOINING_MACHINES)
+    const length = Math.max(this.size, AUTO_JOIN_MACHINES)
     this.machines = Array.from({ length }, (_, at) => cluster.newMember(at + 1, []))
     cluster.members.splice(0, this.size, ...this.machines)
     for (const member of this.machines) member.isSupervised = false

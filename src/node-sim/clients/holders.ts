@@ -48,7 +48,7 @@ interface Holder {
 }
 
 /** Clients that compete for one lock or one election. */
-export class Contest {
+export class LockContenders {
   readonly #cluster: Cluster
   readonly #kind: 'lock' | 'election'
   #holder: Holder | null = null

@@ -9,9 +9,9 @@ import { ClientError } from '../../client/errors.js'
 import type { ApplyContext, MachineIdentity } from '../../machine/state-machine.js'
 import { check, Violation } from '../../sim/checkers/violation.js'
 import { attempt, type Cluster } from '../cluster.js'
-import { isValid, type JournalWitness } from '../journal.js'
+import { isValidCommand, type JournalObserver } from '../journal.js'
 
-export class JournalClients implements JournalWitness {
+export class JournalClients implements JournalObserver {
   /** The highest version with which any entry was applied. */
   version = 1
   readonly #cluster: Cluster
@@ -43,7 +43,7 @@ export class JournalClients implements JournalWitness {
 
   applied(command: string, line: string, version: number): void {
     const first = this.#lines.get(command) ?? line
-    if (!isValid(command, version)) this.#fail('checked', `applied: ${JSON.stringify(line)}`)
+    if (!isValidCommand(command, version)) this.#fail('checked', `applied: ${JSON.stringify(line)}`)
     if (first !== line) this.#fail('same-past', `"${first}" has become "${line}"`)
     this.#lines.set(command, first)
   }

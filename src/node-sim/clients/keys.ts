@@ -7,7 +7,7 @@ import { compare, op } from '../../client/etcd/txn.js'
 import type { RangeResponse } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { check } from '../../sim/checkers/violation.js'
 import { attempt, type Cluster } from '../cluster.js'
-import { changeOf, wordOf } from '../history.js'
+import { changeOf, withoutPadding } from '../history.js'
 
 const KEYS = ['/k/a', '/k/b', '/k/c']
 
@@ -54,7 +54,7 @@ async function read(
     return null
   }
   const [found] = answer.kvs
-  const value = found === undefined ? null : wordOf(found.value)
+  const value = found === undefined ? null : withoutPadding(found.value)
   history.read({ key, value, revision: revisionOf(answer) }, floor)
   return found?.modRevision ?? 0
 }
@@ -106,7 +106,7 @@ async function remove({ history }: Cluster, client: EtcdClient, key: string): Pr
 }
 
 /** Watches all keys for the history, until the run ends. */
-export async function observe(cluster: Cluster, client: EtcdClient): Promise<void> {
+export async function recordHistory(cluster: Cluster, client: EtcdClient): Promise<void> {
   const { history } = cluster
   const onDisconnect = ({ message }: Error): void => {
     cluster.world.tell(() => `the watch is interrupted after ${history.revision}: ${message}`)
@@ -151,7 +151,7 @@ export async function watchKey(cluster: Cluster, client: EtcdClient): Promise<vo
 }
 
 /** Periodically compacts the revisions that the observer has recorded, and downloads backups. */
-export async function maintain(cluster: Cluster, client: EtcdClient): Promise<void> {
+export async function compactAndBackUp(cluster: Cluster, client: EtcdClient): Promise<void> {
   while (await cluster.pause(4_000)) {
     const compacted = await attempt(() => client.compact(cluster.history.revision))
     if (!(compacted instanceof Error)) cluster.mark('compacted')

@@ -45,7 +45,7 @@ async function as(
 }
 
 /** Sends forbidden requests as a user who owns only `/bob/`, and without a login. */
-export async function trespass(cluster: Cluster, root: EtcdClient): Promise<void> {
+export async function sendForbiddenRequests(cluster: Cluster, root: EtcdClient): Promise<void> {
   const own = {
     permType: READWRITE,
     key: utf8Encode('/bob/'),

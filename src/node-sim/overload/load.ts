@@ -11,7 +11,7 @@ import { attempt, type Cluster } from '../cluster.js'
 import type { Member } from '../member.js'
 import { OVERLOAD } from '../plan.js'
 import { Uplink } from '../uplink.js'
-import { drawScene, intervalMsOf, type Scene } from './scene.js'
+import { drawScenario, intervalMsOf, type OverloadScenario } from './scene.js'
 
 /** The required throughput, as a share of what the links and disks can carry. */
 const THROUGHPUT_SHARE_MIN = { raft: 0.85, pbft: 0.7 }
@@ -50,11 +50,15 @@ interface Write {
 
 export class Overload {
   readonly #cluster: Cluster
-  readonly #scene: Scene
+  readonly #scene: OverloadScenario
   /** The time that the slower of link and disk needs for one value. */
   readonly #valueMs: number
 
-  constructor(cluster: Cluster, struck: Map<string, number>, scene: Scene = drawScene(cluster)) {
+  constructor(
+    cluster: Cluster,
+    struck: Map<string, number>,
+    scene: OverloadScenario = drawScenario(cluster),
+  ) {
     const { world, network, members } = cluster
     this.#cluster = cluster
     this.#scene = scene

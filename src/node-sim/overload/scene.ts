@@ -1,7 +1,7 @@
 /** The parameters of an overload run. Links, disks and load are drawn independently. */
 import type { Cluster } from '../cluster.js'
 
-export interface Scene {
+export interface OverloadScenario {
   /** The bandwidth of each member, shared by all its connections to other members. */
   readonly uplinkBytesPerMs: number
   readonly diskBytesPerMs: number
@@ -23,7 +23,7 @@ const PIPELINED_MS_MAX = 200
 /** Smaller values only make the simulation slow. */
 const VALUE_MS_MIN = 7
 
-export function drawScene(cluster: Cluster): Scene {
+export function drawScenario(cluster: Cluster): OverloadScenario {
   const speeds = {
     uplinkBytesPerMs: BYTES_PER_MS_PER_MBIT * cluster.one(6, 10, 10, 20, 40),
     diskBytesPerMs: cluster.one(2_000, 20_000, 200_000),
@@ -42,14 +42,17 @@ export function drawScene(cluster: Cluster): Scene {
     ...speeds,
     valueBytes: cluster.one(...sizes),
     target,
-    load: cluster.one<Scene['load']>(0.5, 1, 2, 4, 'burst'),
+    load: cluster.one<OverloadScenario['load']>(0.5, 1, 2, 4, 'burst'),
   }
 }
 
 /** Returns the bytes of values per ms that the bottleneck can carry. */
 function capacityOf(
   { members }: Cluster,
-  { uplinkBytesPerMs, diskBytesPerMs }: Pick<Scene, 'uplinkBytesPerMs' | 'diskBytesPerMs'>,
+  {
+    uplinkBytesPerMs,
+    diskBytesPerMs,
+  }: Pick<OverloadScenario, 'uplinkBytesPerMs' | 'diskBytesPerMs'>,
 ): number {
   // Halve the disk's rate: the log fills each segment with zeros before it writes records there.
   return Math.min(uplinkBytesPerMs / (members.length - 1), diskBytesPerMs / 2)
@@ -59,7 +62,7 @@ function capacityOf(
  * Returns the time from one commit to the next at full capacity. Large values are not pipelined, so
  * the times of their steps add up.
  */
-export function intervalMsOf(cluster: Cluster, scene: Scene): number {
+export function intervalMsOf(cluster: Cluster, scene: OverloadScenario): number {
   const { valueBytes, uplinkBytesPerMs, diskBytesPerMs, target } = scene
   const ms = valueBytes / capacityOf(cluster, scene)
   if (ms < PIPELINED_MS_MAX) return ms

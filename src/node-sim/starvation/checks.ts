@@ -24,7 +24,7 @@ const MARGIN = 1.5
 /** Tolerance for the delay with which polling sees a view begin, or a replica leave it. */
 const OBSERVATION = 0.5
 
-export interface Conditions {
+export interface OutageConditions {
   /** The client talks to one backup only, which has to broadcast its requests. */
   readonly isThroughNode: boolean
   /**
@@ -38,7 +38,7 @@ export interface Conditions {
  * Returns the longest outage that the timeouts allow if all faulty replicas lead in turn. Each opens
  * its view just in time, and then stalls for as long as it may. Each timeout doubles the next ones.
  */
-export function outageMsMax({ plan }: Cluster, conditions: Conditions): number {
+export function outageMsMax({ plan }: Cluster, conditions: OutageConditions): number {
   const working = WORKING_PRIMARY * (conditions.hasSlowLinks ? 2 : 1)
   // The client's wait overlaps with the first view change.
   let timeouts = Math.max(CLIENT_BROADCAST, VIEW_CHANGE) + (conditions.isThroughNode ? working : 0)

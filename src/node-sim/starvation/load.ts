@@ -11,13 +11,13 @@ import { faultsMax } from '../../consensus/pbft/quorum.js'
 import { nodeSuite } from '../../crypto/node.js'
 import { check } from '../../sim/checkers/violation.js'
 import type { Replacements } from '../../tables/simulation/replace.js'
-import { observe, write } from '../clients/keys.js'
+import { recordHistory, write } from '../clients/keys.js'
 import type { Cluster } from '../cluster.js'
 import type { Member } from '../member.js'
 import { BYTES_PER_MS_PER_MBIT, PBFT_VALUE_MS_MAX } from '../overload/scene.js'
 import { STARVATION } from '../plan.js'
 import { Uplink } from '../uplink.js'
-import { type Conditions, outageMsMax, Retransmissions, watchPrimaries } from './checks.js'
+import { type OutageConditions, outageMsMax, Retransmissions, watchPrimaries } from './checks.js'
 import { FaultyCore } from './faulty-core.js'
 import { ModestClient } from './modest-client.js'
 import { TACTICS } from './tactics.js'
@@ -29,7 +29,7 @@ const MBIT_PER_PEER_MIN = 2
 /** With this much memory the log has its default limits. */
 const MEMORY_BYTES = 4 * 1024 ** 3
 
-interface Scene extends Conditions {
+interface Scene extends OutageConditions {
   /** The position of the first faulty replica in the order of primaries. Any others follow it. */
   readonly firstFaulty: number
   /** Each replica's uplink, divided by the number of its peers. */
@@ -125,7 +125,7 @@ export class Starvation {
       const endpoints = [cluster.one(...this.#correct).endpoint]
       return new EtcdClient({ endpoints, dial: cluster.dialFrom(machine) })
     }
-    void observe(cluster, etcd('observer'))
+    void recordHistory(cluster, etcd('observer'))
     const client = isThroughNode
       ? etcd('modest')
       : await cluster.loadedQuorate('modest', undefined, nodeSuite.signer(randomBytes(32)))

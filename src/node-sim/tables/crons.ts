@@ -9,7 +9,7 @@ import { hasKind } from '../../tables/api/errors.js'
 import { Database } from '../../tables/database.js'
 import { type Job, type Tables, table } from '../../tables/index.js'
 import type { Cluster } from '../cluster.js'
-import { optionsOf, rethrowWithoutStack, unreliable } from './sources.js'
+import { optionsOf, rethrowWithoutStack, withLostResponses } from './sources.js'
 
 /** The table `runs` counts how often each scheduled run of a cron job has finished. */
 const LAYOUT = { runs: table<number, [cron: string, plannedAt: number]>() }
@@ -27,7 +27,7 @@ const DAILY = [
 const [EACH_SECOND, EVEN, ODD] = ['* * 1-3 * * *', '*/2 * 1-3 * * *', '1-59/2 * 1-3 * * *']
 const OPTIONS = { timezone: 'Europe/Paris', claimMs: 1_500 }
 
-export class Crons {
+export class CronWorkload {
   readonly #cluster: Cluster
   readonly #daily: (typeof DAILY)[number]
   readonly #aheadMs: number
@@ -82,7 +82,7 @@ export class Crons {
   #open(client: EtcdClient): Db {
     const options = { ...optionsOf(this.#cluster), prefix: '/crons/' }
     const now = () => Date.now() + this.#aheadMs
-    return new Database(unreliable(this.#cluster, client), LAYOUT, options, now)
+    return new Database(withLostResponses(this.#cluster, client), LAYOUT, options, now)
   }
 
   #deploy(db: Db) {

@@ -10,7 +10,7 @@ import { hasKind, messageOf } from '../../tables/api/errors.js'
 import { Database } from '../../tables/database.js'
 import { indexed, type StoredIndex, type Tables, table } from '../../tables/index.js'
 import { attempt, type Cluster } from '../cluster.js'
-import { optionsOf, unreliable } from './sources.js'
+import { optionsOf, withLostResponses } from './sources.js'
 
 const PREFIX = '/indexes/'
 /** The number of rows. It exceeds the first batch of an index backfill. */
@@ -25,7 +25,7 @@ const LAYOUTS = [{}, {}, { tag: TAG }, { team: TEAM }, FULL.rows.indexes, { team
 type Db = Tables<typeof FULL>
 type Name = keyof typeof FULL.rows.indexes
 
-export class Indexes {
+export class IndexWorkload {
   readonly #cluster: Cluster
   /** No layout has an index before this time. */
   readonly #firstAt: number
@@ -92,7 +92,7 @@ export class Indexes {
     const { onError } = optionsOf(this.#cluster)
     const layout = { rows: { ...PLAIN, indexes } } as typeof FULL
     const options = { prefix: PREFIX, onError: (e: Error) => isClash(e) || onError?.(e) }
-    return new Database(unreliable(this.#cluster, client), layout, options, () => Date.now())
+    return new Database(withLostResponses(this.#cluster, client), layout, options, () => Date.now())
   }
 
   async #call(db: Db, indexes: object): Promise<unknown> {

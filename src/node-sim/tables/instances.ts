@@ -3,27 +3,35 @@ import type { EtcdClient } from '../../client/etcd/client.js'
 import { Database } from '../../tables/database.js'
 import { attempt, type Cluster } from '../cluster.js'
 import type { SimProcess } from '../runtime.js'
-import { Crons } from './crons.js'
-import { Indexes } from './indexes.js'
-import { type Db, LAYOUT, Service } from './service.js'
-import { share } from './shared.js'
-import { connectFrom, embed, kill, optionsOf, type Serve, unreliable } from './sources.js'
+import { CronWorkload } from './crons.js'
+import { IndexWorkload } from './indexes.js'
+import { type Db, LAYOUT, TablesService } from './service.js'
+import { shareDataDirectory } from './shared.js'
+import {
+  embedInMember,
+  kill,
+  optionsOf,
+  type StartInstance,
+  startClientProcess,
+  withLostResponses,
+} from './sources.js'
 
 const CLOCK_OFFSET_MS_MAX = 1_000
 
 export async function useTables(cluster: Cluster): Promise<void> {
-  const service = new Service(cluster)
-  const crons = new Crons(cluster)
-  const indexes = new Indexes(cluster)
+  const service = new TablesService(cluster)
+  const crons = new CronWorkload(cluster)
+  const indexes = new IndexWorkload(cluster)
   const hosts = cluster.members.slice(0, cluster.world.int(0, 2))
-  const serve: Serve = (client, process) => {
+  const serve: StartInstance = (client, process) => {
     service.serve(open(cluster, client), process)
     void crons.serve(client)
     void indexes.serve(client)
   }
   for (const member of hosts)
-    if (member === hosts[0] && cluster.world.chance(0.6)) void share(cluster, member, service)
-    else void embed(cluster, member, serve, () => cluster.pause(100))
+    if (member === hosts[0] && cluster.world.chance(0.6))
+      void shareDataDirectory(cluster, member, service)
+    else void embedInMember(cluster, member, serve, () => cluster.pause(100))
   const instances = ['c1', 'c2', 'c3']
     .slice(hosts.length)
     .map((machine) => supervise(cluster, machine, serve))
@@ -42,22 +50,28 @@ export async function useTables(cluster: Cluster): Promise<void> {
 }
 
 /** Runs, kills and suspends an instance. Resolves with its process when the faults end. */
-async function supervise(cluster: Cluster, machine: string, serve: Serve): Promise<SimProcess> {
+async function supervise(
+  cluster: Cluster,
+  machine: string,
+  serve: StartInstance,
+): Promise<SimProcess> {
   const { world, plan } = cluster
-  let process = connectFrom(cluster, machine, CLOCK_OFFSET_MS_MAX, serve)
+  let process = startClientProcess(cluster, machine, CLOCK_OFFSET_MS_MAX, serve)
   while (await cluster.pause(1_000)) {
     if (plan.faults.includes('suspend') && world.chance(0.1)) process.suspend(world.int(10, 4_000))
     else if (plan.faults.includes('kill') && world.chance(0.1)) {
       world.tell(() => `${machine} is killed`)
       kill(cluster, process)
-      process = connectFrom(cluster, machine, CLOCK_OFFSET_MS_MAX, serve)
+      process = startClientProcess(cluster, machine, CLOCK_OFFSET_MS_MAX, serve)
     }
   }
   return process
 }
 
 function open(cluster: Cluster, client: EtcdClient): Db {
-  return new Database(unreliable(cluster, client), LAYOUT, optionsOf(cluster), () => Date.now())
+  return new Database(withLostResponses(cluster, client), LAYOUT, optionsOf(cluster), () =>
+    Date.now(),
+  )
 }
 
 /** Keeps compacting the whole history, so that transactions and watches lose their revisions. */

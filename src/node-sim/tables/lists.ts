@@ -15,17 +15,17 @@ export const LIST_TABLES = {
   /** Odd-numbered lists have one row for each element. */
   elements: table<number, [list: number, position: number, element: number]>(),
 }
-export type Access = readonly [
+export type ListOperation = readonly [
   action: 'append' | 'r',
   list: number,
   value: number | number[] | null,
 ]
 
-export class Lists {
+export class ListHistory {
   readonly #events: HistoryEvent[] = []
   #calls = 0
 
-  async record(accesses: Access[], call: Promise<Access[]>): Promise<true> {
+  async record(accesses: ListOperation[], call: Promise<ListOperation[]>): Promise<true> {
     const event = { process: ++this.#calls, f: 'txn', value: accesses }
     this.#events.push({ ...event, type: 'invoke' })
     try {
@@ -46,9 +46,9 @@ export class Lists {
   }
 }
 
-export function accessing(accesses: readonly Access[]) {
-  return async (tx: Tx<typeof LIST_TABLES>): Promise<Access[]> => {
-    const results: Access[] = []
+export function transactionFor(accesses: readonly ListOperation[]) {
+  return async (tx: Tx<typeof LIST_TABLES>): Promise<ListOperation[]> => {
+    const results: ListOperation[] = []
     for (const access of accesses) {
       const [, list, element] = access
       if (typeof element === 'number') await append(tx, list, element)
@@ -67,7 +67,7 @@ async function append({ lists, elements }: Tx<typeof LIST_TABLES>, list: number,
 export async function readList(
   { lists, elements }: View<typeof LIST_TABLES>,
   list: number,
-): Promise<Access> {
+): Promise<ListOperation> {
   if (list % 2 === 0) return ['r', list, (await lists.get(list)) ?? []]
   return ['r', list, (await elements.list({ prefix: [list] })).map(([, element]) => element)]
 }

@@ -12,9 +12,9 @@ import type { Change } from '../../tables/engine/transaction.js'
 import type { Tables, Tx, View } from '../../tables/index.js'
 import { attempt, type Cluster, SPARE_MACHINES } from '../cluster.js'
 import type { Member } from '../member.js'
-import { giveUp } from '../operator.js'
+import { abandonMember } from '../operator.js'
 import type { SimProcess } from '../runtime.js'
-import { type Access, accessing, LIST_TABLES, Lists, readList } from './lists.js'
+import { LIST_TABLES, ListHistory, type ListOperation, readList, transactionFor } from './lists.js'
 import { optionsOf } from './sources.js'
 
 const LISTS = 4
@@ -31,16 +31,16 @@ interface Instance {
 
 /** Thrown by a transaction to abort it, with the reads that it has made. */
 class Declined {
-  readonly accesses: Access[]
+  readonly accesses: ListOperation[]
 
-  constructor(accesses: Access[]) {
+  constructor(accesses: ListOperation[]) {
     this.accesses = accesses
   }
 }
 
 export class DirectReads {
   readonly #cluster: Cluster
-  readonly #lists = new Lists()
+  readonly #lists = new ListHistory()
   /** The tables instance of each member. A removed member keeps it for as long as it runs. */
   readonly #instances = new Map<Member, Instance>()
   #lastElement = 0
@@ -58,7 +58,7 @@ export class DirectReads {
     const db = new Database(cluster.etcd('judge'), LIST_TABLES, optionsOf(cluster), () =>
       Date.now(),
     )
-    const all = Array.from({ length: LISTS }, (_, list): Access => ['r', list, null])
+    const all = Array.from({ length: LISTS }, (_, list): ListOperation => ['r', list, null])
     await cluster.until('the lists are read', () => this.#record(all, db.read(reading(all))))
     await db.close()
     this.#lists.check()
@@ -98,9 +98,9 @@ export class DirectReads {
    */
   async #append(db: Db, list: number): Promise<void> {
     const { world } = this.#cluster
-    const accesses: Access[] = [['append', list, ++this.#lastElement]]
+    const accesses: ListOperation[] = [['append', list, ++this.#lastElement]]
     if (world.chance(0.5)) accesses.push(['r', world.int(0, LISTS - 1), null])
-    if (!(await this.#record(accesses, db.write(accessing(accesses), this.#options())))) return
+    if (!(await this.#record(accesses, db.write(transactionFor(accesses), this.#options())))) return
     for (const other of this.#instances.values())
       if (world.chance(0.7))
         other.process.after(0, () => void this.#call(other, () => this.#read(other.db, list)))
@@ -108,7 +108,7 @@ export class DirectReads {
 
   /** Reads through `read`, through a `write` without changes, or through a `write` that throws. */
   #read(db: Db, list: number): Promise<boolean> {
-    const accesses: Access[] = [['r', list, null]]
+    const accesses: ListOperation[] = [['r', list, null]]
     const way = this.#cluster.one('read', 'read', 'read', 'write', 'throw')
     if (way !== 'throw') return this.#record(accesses, db[way](reading(accesses), this.#options()))
     const decline = async (tx: Tx<typeof LIST_TABLES>): Promise<never> => {
@@ -126,7 +126,7 @@ export class DirectReads {
   }
 
   /** Records a call in the history. Resolves with false after an error that faults may cause. */
-  async #record(accesses: Access[], call: Promise<Access[]>): Promise<boolean> {
+  async #record(accesses: ListOperation[], call: Promise<ListOperation[]>): Promise<boolean> {
     const { operations } = this.#cluster.history
     try {
       await this.#lists.record(accesses, call)
@@ -174,14 +174,14 @@ export class DirectReads {
           const found = await listed(some)
           return found === undefined || etcd.memberRemove(found.ID).then(() => null)
         })
-        giveUp(cluster, some)
+        abandonMember(cluster, some)
         cluster.mark('member-removed')
       } else await attempt(() => quorate.transferLeadership(some.config.name))
     }
   }
 }
 
-const reading = (accesses: readonly Access[]) => (view: View<typeof LIST_TABLES>) =>
+const reading = (accesses: readonly ListOperation[]) => (view: View<typeof LIST_TABLES>) =>
   Promise.all(accesses.map(([, list]) => readList(view, list)))
 
 /** A database that counts a coverage mark for the node's role at each read of its local store. */

@@ -5,7 +5,7 @@ import { hasKind, messageOf } from '../../tables/api/errors.js'
 import { type Job, queue, type Tables, table, type View } from '../../tables/index.js'
 import type { Cluster } from '../cluster.js'
 import type { SimProcess } from '../runtime.js'
-import { type Access, accessing, LIST_TABLES, Lists, readList } from './lists.js'
+import { LIST_TABLES, ListHistory, type ListOperation, readList, transactionFor } from './lists.js'
 import { rethrowWithoutStack } from './sources.js'
 
 export const LAYOUT = {
@@ -24,9 +24,9 @@ export type Db = Tables<typeof LAYOUT>
 const CALLERS = 3
 const PLANNED = new Error('a planned failure')
 
-export class Service {
+export class TablesService {
   readonly #cluster: Cluster
-  readonly #lists = new Lists()
+  readonly #lists = new ListHistory()
   readonly #orders = new Set<number>()
   readonly #holds = new Set<number>()
   readonly #expired = new Set<number>()
@@ -85,8 +85,8 @@ export class Service {
       await this.#cluster.until(`${folder} becomes empty`, async () => {
         return (await client.range(`/tables/${folder}/`, { prefix: true })).count === 0
       })
-    const all = [0, 1, 2, 3].map((list): Access => ['r', list, null])
-    await until('the lists are read', () => this.#lists.record(all, db.write(accessing(all))))
+    const all = [0, 1, 2, 3].map((list): ListOperation => ['r', list, null])
+    await until('the lists are read', () => this.#lists.record(all, db.write(transactionFor(all))))
     this.#lists.check()
   }
 
@@ -109,11 +109,11 @@ export class Service {
   #useLists(db: Db): Promise<true> {
     const cluster = this.#cluster
     const { world } = cluster
-    const accesses = Array.from({ length: world.int(1, 3) }, (): Access => {
+    const accesses = Array.from({ length: world.int(1, 3) }, (): ListOperation => {
       const list = world.int(0, 3)
       return world.chance(0.5) ? ['append', list, ++this.#lastId] : ['r', list, null]
     })
-    const change = accessing(accesses)
+    const change = transactionFor(accesses)
     const timeoutMs = cluster.one(20, 500, 15_000, 15_000)
     if (accesses.every(([action]) => action === 'r')) {
       const read = (view: View<typeof LAYOUT>) =>

@@ -15,14 +15,18 @@ import { type Connection, Opener } from '../../tables/store/opener.js'
 import type { Cluster } from '../cluster.js'
 import type { Member } from '../member.js'
 import { SimProcess } from '../runtime.js'
-import { LAYOUT, type Service } from './service.js'
+import { LAYOUT, type TablesService } from './service.js'
 import { kill, optionsOf } from './sources.js'
 
 const PROCESSES = 2
-const LOOK_MS = 20
+const POLL_INTERVAL_MS = 20
 
 /** Restarts the processes, and stops or suspends the one with the node, until the faults end. */
-export async function share(cluster: Cluster, member: Member, service: Service): Promise<void> {
+export async function shareDataDirectory(
+  cluster: Cluster,
+  member: Member,
+  service: TablesService,
+): Promise<void> {
   const { world, plan } = cluster
   /** Each process with its SIGTERM handler. */
   const processes = new Map<SimProcess, () => void>()
@@ -48,7 +52,7 @@ export async function share(cluster: Cluster, member: Member, service: Service):
   } while (await cluster.pause(100))
 }
 
-function start(cluster: Cluster, member: Member, service: Service): [SimProcess, () => void] {
+function start(cluster: Cluster, member: Member, service: TablesService): [SimProcess, () => void] {
   const process = new SimProcess(cluster.runtime)
   const place = { connect: () => connectTo(cluster, member, process) }
   const opener = new Opener(place, cluster.runtime.fail)
@@ -71,7 +75,7 @@ async function connectTo(
   if (member.process === null && member.isSupervised && !cluster.network.off.has(member.machine)) {
     cluster.mark('taken-over')
     member.start(process)
-    while (member.node === null) await sleep(LOOK_MS)
+    while (member.node === null) await sleep(POLL_INTERVAL_MS)
   }
   const { node } = member
   if (node === null || node.life.hasEnded) return null
@@ -92,7 +96,7 @@ async function connectTo(
   }
   let isOpen = true
   const follow = async (): Promise<void> => {
-    while (isOpen && member.node === node) await sleep(LOOK_MS)
+    while (isOpen && member.node === node) await sleep(POLL_INTERVAL_MS)
   }
   const close = async (): Promise<void> => {
     isOpen = false

@@ -13,14 +13,14 @@ import type { Member } from '../member.js'
 import { SimProcess } from '../runtime.js'
 
 /** Starts the application's work on a client. Runs in the instance's process. */
-export type Serve = (client: EtcdClient, process: SimProcess) => void
+export type StartInstance = (client: EtcdClient, process: SimProcess) => void
 
 /** Starts a process with its own clock offset, and calls `serve` in it with a client. */
-export function connectFrom(
+export function startClientProcess(
   cluster: Cluster,
   machine: string,
   clockOffsetMsMax: number,
-  serve: Serve,
+  serve: StartInstance,
 ): SimProcess {
   const offsetMs = cluster.world.int(-clockOffsetMsMax, clockOffsetMsMax)
   const process = new SimProcess(cluster.runtime, offsetMs)
@@ -32,10 +32,10 @@ export function connectFrom(
 }
 
 /** Calls `serve` in each new process of the member, until `goesOn` resolves with false. */
-export async function embed(
+export async function embedInMember(
   cluster: Cluster,
   member: Member,
-  serve: Serve,
+  serve: StartInstance,
   goesOn: () => Promise<boolean>,
 ): Promise<void> {
   for (let served: SimProcess | null = null; await goesOn(); ) {
@@ -70,7 +70,7 @@ export function rethrowWithoutStack(error: unknown): never {
  * Wraps a client so that some commits lose their responses, and may also be delayed. Connection
  * resets alone rarely hit a commit. `travel` delays each Txn and each response.
  */
-export function unreliable(
+export function withLostResponses(
   cluster: Cluster,
   client: EtcdClient,
   travel?: () => Promise<void>,

@@ -2,7 +2,7 @@
 import type { Index, NodeId } from '../../consensus/ids.js'
 
 /** Totals over all nodes since the start of the run. */
-export interface Work {
+export interface WorkTotals {
   readonly messages: number
   /** Number of batches appended to logs. */
   readonly batches: number
@@ -11,7 +11,7 @@ export interface Work {
 }
 
 /** Log entries and snapshots that the watched nodes have sent each other since `watchRepeats`. */
-export interface Repeats {
+export interface Retransmissions {
   readonly entries: number
   /** Number of entries that the same node had already sent to the same receiver. */
   readonly entriesAgain: number
@@ -19,7 +19,7 @@ export interface Repeats {
   readonly snapshotsAgain: number
 }
 
-export class Effort {
+export class WorkCounter {
   #messages = 0
   #batches = 0
   #snapshotsWritten = 0
@@ -30,7 +30,7 @@ export class Effort {
    */
   #sent: Map<string, Set<Index>> | null = null
   #watched: ReadonlySet<NodeId> = new Set()
-  #repeats: Repeats = { entries: 0, entriesAgain: 0, snapshotsAgain: 0 }
+  #repeats: Retransmissions = { entries: 0, entriesAgain: 0, snapshotsAgain: 0 }
 
   sendMessage(): void {
     this.#messages++
@@ -72,11 +72,11 @@ export class Effort {
     return this.#sent !== null
   }
 
-  get repeats(): Repeats {
+  get repeats(): Retransmissions {
     return this.#repeats
   }
 
-  get work(): Work {
+  get work(): WorkTotals {
     return {
       messages: this.#messages,
       batches: this.#batches,
@@ -100,7 +100,11 @@ export class Effort {
 }
 
 /** Describes work that an idle cluster did beyond sending heartbeats, or returns null. */
-export function needlessWork(before: Work, now: Work, messagesMax: number): string | null {
+export function needlessWork(
+  before: WorkTotals,
+  now: WorkTotals,
+  messagesMax: number,
+): string | null {
   const messages = now.messages - before.messages
   if (messages > messagesMax)
     return `${messages} messages were sent, more than ${Math.floor(messagesMax)}`

@@ -25,7 +25,7 @@ export function checkElected(
 }
 
 /** Checks the log after an installed snapshot: terms never decrease. */
-export function checkBehindSnapshot(id: NodeId, core: Raft): void {
+export function checkLogAfterSnapshot(id: NodeId, core: Raft): void {
   const { offset, entries } = core.state.log
   let term = offset.term
   let index: Index = offset.index

@@ -16,7 +16,7 @@ interface Listener {
   alarmAt: number
 }
 
-export class FalseAlarms {
+export class NeedlessElectionChecker {
   readonly #nodes = new Map<NodeId, Listener>()
   /** By term: the nodes that requested or granted a pre-vote for it while they heard no leader. */
   readonly #supporters = new Map<number, Set<NodeId>>()

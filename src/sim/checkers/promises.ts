@@ -6,7 +6,7 @@ import type { Index, NodeId } from '../../consensus/ids.js'
 import type { WalRecord } from '../../consensus/pbft/index.js'
 import type { NewView, SlotId } from '../../consensus/pbft/messages.js'
 
-export class Promises {
+export class DurableVotes {
   readonly #self: NodeId
   readonly #accepted = new Map<Index, SlotId[]>()
   readonly #prepared = new Map<Index, SlotId[]>()

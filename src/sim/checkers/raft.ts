@@ -20,13 +20,13 @@ import { RaftMarks } from '../marks/raft.js'
 import { CheckQuorum } from './check-quorum.js'
 import { entryHash } from './cluster.js'
 import { DurableLog } from './durable-log.js'
-import { checkBehindSnapshot, checkElected } from './elected.js'
-import { FalseAlarms } from './false-alarms.js'
+import { checkElected, checkLogAfterSnapshot } from './elected.js'
+import { NeedlessElectionChecker } from './false-alarms.js'
 import type { ProtocolChecker } from './protocol.js'
 import { ReadIndexChecker } from './read-index.js'
-import { checkKept, checkVote } from './restart.js'
+import { checkLogSurvived, checkVote } from './restart.js'
 import { checkStickiness } from './stickiness.js'
-import { Swings } from './swings.js'
+import { LeaderFlappingChecker } from './swings.js'
 import { check, Violation } from './violation.js'
 
 interface Node {
@@ -72,8 +72,8 @@ export class RaftChecker implements ProtocolChecker<Raft, Message, WalRecord> {
   /** By leader, term, peer and replication session: the leader's match index for the peer. */
   readonly #matches = new Map<string, Index>()
   readonly #quorum = new CheckQuorum()
-  readonly #alarms = new FalseAlarms()
-  readonly #swings = new Swings()
+  readonly #alarms = new NeedlessElectionChecker()
+  readonly #swings = new LeaderFlappingChecker()
   readonly #reads = new ReadIndexChecker()
 
   started(id: NodeId, core: Raft, records: readonly WalRecord[]): void {
@@ -85,7 +85,7 @@ export class RaftChecker implements ProtocolChecker<Raft, Message, WalRecord> {
       () => `${id} restarted in term ${core.state.term} after it had spoken in ${promisedTerm}`,
     )
     checkVote(id, core, this.#votes.get(`${id}:${core.state.term}`))
-    if (former !== undefined) checkKept(id, core, former, records)
+    if (former !== undefined) checkLogSurvived(id, core, former, records)
     this.#quorum.started(id)
     this.#reads.started(id)
     this.#alarms.started(id)
@@ -144,7 +144,7 @@ export class RaftChecker implements ProtocolChecker<Raft, Message, WalRecord> {
           this.#checkMatching(id, core, record.entries)
     }
     this.#reads.stepped(id, this.#committedThrough, input, effects)
-    if (input.type === 'SnapshotReceived') checkBehindSnapshot(id, core)
+    if (input.type === 'SnapshotReceived') checkLogAfterSnapshot(id, core)
     this.#checkCommit(id, core)
     this.#marks.stepped(id, core, input, effects)
     if (state.role.type === 'leader') this.#checkCompleteness(id, core)

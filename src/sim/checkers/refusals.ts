@@ -5,7 +5,7 @@
 import { type ClientOutcome, OPENING, type ReplyOutcome } from '../../consensus/client/state.js'
 import { check } from './violation.js'
 
-export class Refusals {
+export class RejectionChecker {
   /** By operation: the attempts that have not been definitely rejected. */
   readonly #open = new Map<number, Set<number>>()
 

@@ -22,7 +22,7 @@ export function checkVote(id: NodeId, core: Raft, given: NodeId | undefined): vo
 }
 
 /** Without corruption, all synced data must remain, unless unsynced writes replaced it. */
-export function checkKept(
+export function checkLogSurvived(
   id: NodeId,
   core: Raft,
   former: Former,

@@ -5,7 +5,7 @@
 import type { Index, NodeId } from '../../consensus/ids.js'
 import { check } from './violation.js'
 
-export class ShownChecker {
+export class VisibleStateChecker {
   /** By node: the lowest applied index that it may still expose to clients. */
   readonly #least = new Map<NodeId, Index>()
 

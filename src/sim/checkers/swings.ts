@@ -18,7 +18,7 @@ interface Node {
   slowAt: number
 }
 
-export class Swings {
+export class LeaderFlappingChecker {
   readonly #nodes = new Map<NodeId, Node>()
   /** `a>b` means that a transferred leadership to b because of b's priority. */
   readonly #preferences = new Set<string>()

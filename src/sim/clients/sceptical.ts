@@ -26,7 +26,7 @@ const ASK_MS_MIN = 100
 
 const TYPES = { command: 'Command', enable: 'Enable', query: 'Query' } as const
 
-export class ScepticalClient implements SimClient {
+export class SimPbftClient implements SimClient {
   readonly #host: ClientHost
   readonly #session: SimSessionCodec
   readonly #state: PbftClientState

@@ -8,17 +8,17 @@ import {
 } from '../../consensus/client/state.js'
 import { isIdle, stepClient } from '../../consensus/client/step.js'
 import type { RequestId } from '../../consensus/ids.js'
-import type { Refusals } from '../checkers/refusals.js'
+import type { RejectionChecker } from '../checkers/refusals.js'
 import type { ClientHost, SimClient } from './client.js'
 
-export class TrustingClient implements SimClient {
+export class SimRaftClient implements SimClient {
   readonly #host: ClientHost
-  readonly #refusals: Refusals
+  readonly #refusals: RejectionChecker
   readonly #user: string
   readonly #state: ClientState
 
   /** `user` is the identity that nodes authenticate it as. Empty for an anonymous client. */
-  constructor(options: ClientOptions, host: ClientHost, refusals: Refusals, user: string) {
+  constructor(options: ClientOptions, host: ClientHost, refusals: RejectionChecker, user: string) {
     this.#host = host
     this.#refusals = refusals
     this.#user = user

@@ -17,7 +17,7 @@ export interface Batch<R> {
 }
 
 /** A message that waits until a batch is on disk. */
-export interface Held<M> {
+export interface HeldMessage<M> {
   readonly batch: number
   readonly to: NodeId
   readonly message: M
@@ -32,7 +32,7 @@ export abstract class CoreNode<M, R, C extends Core<M, R>> {
   disk: Batch<R>[]
   /** The batches that are written but not synced, oldest first. */
   unsynced: Batch<R>[] = []
-  held: Held<M>[] = []
+  held: HeldMessage<M>[] = []
   /** How often the node has started. */
   starts = 0
   /** Whether each step syncs its batches at once. If false, they wait for a call of `sync`. */

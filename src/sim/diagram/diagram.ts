@@ -39,7 +39,7 @@ export interface Diagram {
 }
 
 /** Selects at most `max` events to draw, preferring important and recent ones. */
-export function chosen(all: readonly Happening[], max: number): readonly Happening[] {
+export function selectEvents(all: readonly Happening[], max: number): readonly Happening[] {
   const places = all.map((_, place) => place)
   const ofWeight = (weight: Weight) => places.filter((place) => all[place]?.weight === weight)
   const kept: number[] = []

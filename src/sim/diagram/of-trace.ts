@@ -2,8 +2,8 @@
  * Converts the trace of a run, line by line, into a diagram. For traces of millions of lines, it
  * drops events that are too old to be shown.
  */
-import { chosen, type Diagram, type Happening, type Weight } from './diagram.js'
-import { messageWords, noteWords, type Plain, plain, recordsWords } from './words.js'
+import { type Diagram, type Happening, selectEvents, type Weight } from './diagram.js'
+import { asJsonObject, type JsonObject, messageWords, noteWords, recordsWords } from './words.js'
 
 /** Default number of rows in a picture. */
 export const ROWS_MAX = 46
@@ -25,7 +25,7 @@ export class DiagramOfTrace {
     const text = match[2] ?? ''
     const core = /^(\S+) ([<>]) (\{.*)$/s.exec(text)
     if (core !== null) {
-      const value = plain(JSON.parse(core[3] ?? ''))
+      const value = asJsonObject(JSON.parse(core[3] ?? ''))
       if (value === null) return
       if (core[2] === '>') this.#input(atMs, core[1] ?? '', value)
       else this.#effect(atMs, core[1] ?? '', value)
@@ -60,15 +60,15 @@ export class DiagramOfTrace {
   }
 
   diagram(rowsMax = ROWS_MAX): Diagram {
-    const happenings = chosen(this.#happenings, rowsMax)
+    const happenings = selectEvents(this.#happenings, rowsMax)
     const leftOut = this.#forgotten + this.#happenings.length - happenings.length
     return { nodes: [...this.#nodes].sort(), happenings, leftOut }
   }
 
-  #input(atMs: number, node: string, input: Plain): void {
+  #input(atMs: number, node: string, input: JsonObject): void {
     this.#node(node)
     if (input.type === 'Persisted') this.#local(atMs, node, `batch ${input.batch} is on disk`, 1)
-    const message = plain(input.message)
+    const message = asJsonObject(input.message)
     if (input.type !== 'Receive' || message === null) return
     const from = this.#node(String(input.from))
     const { label, weight } = messageWords(message)
@@ -79,11 +79,11 @@ export class DiagramOfTrace {
     this.#add({ kind: 'message', atMs, sentMs, from, to: node, label, arrived: true, weight })
   }
 
-  #effect(atMs: number, node: string, effect: Plain): void {
+  #effect(atMs: number, node: string, effect: JsonObject): void {
     this.#node(node)
     const type = effect.type
     if (type === 'Note') {
-      const words = noteWords(plain(effect.note) ?? {})
+      const words = noteWords(asJsonObject(effect.note) ?? {})
       if (words !== null) this.#local(atMs, node, words.label, words.weight)
     } else if (type === 'Persist')
       this.#local(atMs, node, `${recordsWords(effect.records)} (batch ${effect.batch})`, 1)
@@ -91,8 +91,8 @@ export class DiagramOfTrace {
     else if (type === 'SendSnapshot') this.#local(atMs, node, `snapshot for ${effect.to}`, 2)
   }
 
-  #send(atMs: number, from: string, effect: Plain): void {
-    const message = plain(effect.message)
+  #send(atMs: number, from: string, effect: JsonObject): void {
+    const message = asJsonObject(effect.message)
     if (message === null) return
     const to = this.#node(String(effect.to))
     const { label, weight } = messageWords(message)

@@ -1,12 +1,15 @@
 /** Describes messages and notes of a trace in few words. */
 import type { Weight } from './diagram.js'
 
-export interface Plain {
+export interface JsonObject {
   readonly [name: string]: unknown
 }
 
 /** Returns a message's type and its most important content. */
-export function messageWords(message: Plain): { readonly label: string; readonly weight: Weight } {
+export function messageWords(message: JsonObject): {
+  readonly label: string
+  readonly weight: Weight
+} {
   const type = String(message.type)
   const term = message.term === undefined ? '' : ` t${message.term}`
   const place = (name: string) => placeOf(message[name])
@@ -39,7 +42,9 @@ export function messageWords(message: Plain): { readonly label: string; readonly
 }
 
 /** Describes a core's note if it helps with debugging, and returns null otherwise. */
-export function noteWords(note: Plain): { readonly label: string; readonly weight: Weight } | null {
+export function noteWords(
+  note: JsonObject,
+): { readonly label: string; readonly weight: Weight } | null {
   const event = String(note.event)
   const term = note.term === undefined ? '' : ` t${note.term}`
   const index = note.index === undefined ? '' : ` ${note.index}`
@@ -61,7 +66,7 @@ export function recordsWords(records: unknown): string {
   return `writes ${words.join(', ')}`
 }
 
-function entriesWords(entries: readonly Plain[]): string {
+function entriesWords(entries: readonly JsonObject[]): string {
   const [first] = entries
   const final = entries.at(-1)
   if (first === undefined || final === undefined) return '[]'
@@ -70,12 +75,12 @@ function entriesWords(entries: readonly Plain[]): string {
 }
 
 function placeOf(value: unknown): string {
-  const at = plain(value)
+  const at = asJsonObject(value)
   return at === null ? '?' : `${at.index}/t${at.term}`
 }
 
 /** Lists up to three top-level fields whose values are numbers, strings or booleans. */
-function restWords(value: Plain): string {
+function restWords(value: JsonObject): string {
   const words = Object.entries(value).flatMap(([name, one]) => {
     if (['type', 'term', 'incarnation'].includes(name)) return []
     return ['number', 'string', 'boolean'].includes(typeof one) ? [`${name} ${String(one)}`] : []
@@ -83,14 +88,14 @@ function restWords(value: Plain): string {
   return words.length === 0 ? '' : ` ${words.slice(0, 3).join(' ')}`
 }
 
-export function plain(value: unknown): Plain | null {
+export function asJsonObject(value: unknown): JsonObject | null {
   return typeof value === 'object' && value !== null && !Array.isArray(value) ? { ...value } : null
 }
 
-function list(value: unknown): readonly Plain[] {
-  const out: Plain[] = []
+function list(value: unknown): readonly JsonObject[] {
+  const out: JsonObject[] = []
   for (const one of Array.isArray(value) ? value : []) {
-    const some = plain(one)
+    const some = asJsonObject(one)
     if (some !== null) out.push(some)
   }
   return out

@@ -3,7 +3,7 @@ import { chance, nextInt, pick, type RandomState } from '../../base/random.js'
 import type { MemoryFileSystem } from '../../wal/memory-file-system.js'
 import { SECTOR_BYTES } from '../../wal/memory-medium.js'
 import { SEGMENT_HEADER_BYTES } from '../../wal/segment-header.js'
-import type { Damageable, DurableRecord } from './records.js'
+import type { CorruptibleRecord, DurableRecord } from './records.js'
 
 export type Corruption = 'bit-rot' | 'stale-sector' | 'misdirected-write'
 
@@ -12,15 +12,15 @@ const NEWEST = 3
 /** Probability of corrupting a segment header instead of a record. */
 const SEGMENT_HEADER_CHANCE = 0.1
 
-export interface Corruptible {
+export interface CorruptibleLog {
   readonly fs: MemoryFileSystem
   /** The records that may be corrupted. Never empty. */
-  readonly allowed: readonly Damageable[]
+  readonly allowed: readonly CorruptibleRecord[]
   readonly records: readonly DurableRecord[]
 }
 
 /** Corrupts one of the allowed records, and returns a description for the trace. */
-export function corrupt(how: Corruption, disk: Corruptible, random: RandomState): string {
+export function corrupt(how: Corruption, disk: CorruptibleLog, random: RandomState): string {
   // Prefer the log's tail, which holds most of the entries that are not yet committed.
   const newest = chance(random, 0.5) ? disk.allowed.slice(-NEWEST) : disk.allowed
   const { record } = pick(random, newest)
@@ -49,7 +49,7 @@ export function flipBits(
   })
 }
 
-function rot({ fs, records }: Corruptible, record: DurableRecord, random: RandomState): string {
+function rot({ fs, records }: CorruptibleLog, record: DurableRecord, random: RandomState): string {
   const { path, segment, at, size } = record
   const isLast = segment === records.at(-1)?.segment
   if (!isLast && chance(random, SEGMENT_HEADER_CHANCE)) {
@@ -61,7 +61,7 @@ function rot({ fs, records }: Corruptible, record: DurableRecord, random: Random
 }
 
 /** Simulates a lost write: zeroes the record, or the part of it in one sector. */
-function leaveStale({ fs }: Corruptible, record: DurableRecord, random: RandomState): string {
+function leaveStale({ fs }: CorruptibleLog, record: DurableRecord, random: RandomState): string {
   const { path, at, size } = record
   let from = at
   let to = at + size
@@ -77,7 +77,7 @@ function leaveStale({ fs }: Corruptible, record: DurableRecord, random: RandomSt
 
 /** Simulates a misdirected write: overwrites the record with another record's bytes. */
 function misdirect(
-  { fs, records }: Corruptible,
+  { fs, records }: CorruptibleLog,
   record: DurableRecord,
   random: RandomState,
 ): string {

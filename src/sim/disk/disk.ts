@@ -18,15 +18,15 @@ import { isPageFile } from '../../wal/page-files.js'
 import type { Identity } from '../../wal/segment-header.js'
 import { segmentNumber } from '../../wal/segments.js'
 import { type SnapshotFile, snapshotIndex } from '../../wal/snapshot-file.js'
-import type { Atlas } from '../atlas.js'
+import type { FaultAtlas } from '../atlas.js'
 import { check } from '../checkers/violation.js'
 import type { FaultKind } from '../faults.js'
 import type { World } from '../world.js'
 import { type Corruption, corrupt, flipBits } from './corruption.js'
 import { FakeHasher } from './fake-hasher.js'
-import { MediumFaults } from './medium-faults.js'
-import { type DurableSegment, damageable, durableRecords } from './records.js'
-import { type JudgedFile, judgeFiles, rotFile } from './snapshot-rot.js'
+import { DiskFaults } from './medium-faults.js'
+import { corruptibleRecords, type DurableSegment, durableRecords } from './records.js'
+import { corruptFile, type FileIntegrity, verifySnapshotFiles } from './snapshot-rot.js'
 
 export type CrashKind = 'process' | 'power'
 
@@ -61,7 +61,7 @@ const CALL_MS = 0.02
 export class SimDisk {
   readonly #world: World
   readonly #options: DiskOptions
-  readonly faults: MediumFaults
+  readonly faults: DiskFaults
   /** Number of starts that found the newest snapshot corrupt. */
   lostSnapshots = 0
   readonly #fs: MemoryFileSystem
@@ -82,7 +82,7 @@ export class SimDisk {
     this.#options = options
     const { nodeId } = options
     this.#identity = { clusterId: 'sim', nodeId, uid: `uid-${nodeId}` }
-    this.faults = new MediumFaults(() => world.now, options.onInjected)
+    this.faults = new DiskFaults(() => world.now, options.onInjected)
     // Whether the disk was full before the current write. A short write uses up the remaining
     // space, and only the next write fails.
     let full = false
@@ -235,12 +235,13 @@ export class SimDisk {
   }
 
   /** Returns a description, or null if nothing may be corrupted. */
-  corrupt(how: Corruption, atlas: Atlas, random: RandomState): string | null {
+  corrupt(how: Corruption, atlas: FaultAtlas, random: RandomState): string | null {
     if (this.#hasLostEnd) return null
     const records = durableRecords(this.#segments(), this.#identity)
     const { nodeId } = this.#options
-    const allowed = damageable(records, this.#durableBatch, this.#syncedAtWrite).filter((one) =>
-      one.uncertain ? atlas.mayLoseAll(nodeId) : atlas.mayLose(nodeId, one.from, one.through),
+    const allowed = corruptibleRecords(records, this.#durableBatch, this.#syncedAtWrite).filter(
+      (one) =>
+        one.uncertain ? atlas.mayLoseAll(nodeId) : atlas.mayLose(nodeId, one.from, one.through),
     )
     if (allowed.length === 0) return null
     this.#damaged = true
@@ -251,23 +252,23 @@ export class SimDisk {
    * Corrupts a complete snapshot that the log references. Returns null if there is none or it must
    * not be lost.
    */
-  corruptSnapshot(atlas: Atlas, random: RandomState): string | null {
+  corruptSnapshot(atlas: FaultAtlas, random: RandomState): string | null {
     if (this.#hasLostEnd || !atlas.mayLoseAll(this.#options.nodeId)) return null
     const paths = this.#fs
       .paths()
       .filter((path) => snapshotIndex(nameOf(path)) !== null || isPageFile(nameOf(path)))
     if (paths.length === 0) return null
-    return rotFile(this.#fs, pick(random, paths), random)
+    return corruptFile(this.#fs, pick(random, paths), random)
   }
 
-  filesOf(snapshot: SnapshotFile | undefined): JudgedFile[] {
-    return snapshot === undefined ? [] : judgeFiles(this.#fs, SNAPSHOT_PATH, snapshot)
+  filesOf(snapshot: SnapshotFile | undefined): FileIntegrity[] {
+    return snapshot === undefined ? [] : verifySnapshotFiles(this.#fs, SNAPSHOT_PATH, snapshot)
   }
 
   /** Corrupts one or more files that a snapshot needs. Returns a description of each. */
   rotFilesOf(snapshot: SnapshotFile | undefined, random: RandomState): string[] {
     const some = shuffled(random, this.filesOf(snapshot)).slice(0, pick(random, [1, 1, 2, 8]))
-    return some.flatMap(({ path }) => rotFile(this.#fs, path, random) ?? [])
+    return some.flatMap(({ path }) => corruptFile(this.#fs, path, random) ?? [])
   }
 
   /** Corrupts a random log record, perhaps the last. Returns null if the log has none. */

@@ -5,7 +5,7 @@ import type { FaultKind } from '../faults.js'
 /** The file system calls that fail on a full disk. */
 const GROWS: ReadonlySet<Operation> = new Set(['write', 'create', 'mkdir'])
 
-export class MediumFaults {
+export class DiskFaults {
   readonly #now: () => number
   /** Reports an injected fault that makes a call fail. */
   readonly #onInjected: (kind: FaultKind) => void

@@ -70,7 +70,7 @@ function firstListed(payload: Uint8Array): number {
  * A record that may be corrupted, with the range of log indices that would be lost. The range is
  * empty if `from` is above `through`.
  */
-export interface Damageable {
+export interface CorruptibleRecord {
   readonly record: DurableRecord
   readonly from: number
   readonly through: number
@@ -85,11 +85,11 @@ export interface Damageable {
  * batch reported as synced. `syncedAtWrite` maps each batch to the last one synced when it was
  * written.
  */
-export function damageable(
+export function corruptibleRecords(
   records: readonly DurableRecord[],
   syncedBatch: number,
   syncedAtWrite: ReadonlyMap<number, number>,
-): Damageable[] {
+): CorruptibleRecord[] {
   let confirmed = 0
   let isDescribed = false
   let lastSafe = -1
@@ -104,7 +104,7 @@ export function damageable(
     if (record.kind === 'batch' && record.batch <= syncedBatch)
       confirmed = Math.max(confirmed, syncedAtWrite.get(record.batch) ?? 0)
   }
-  const out: Damageable[] = []
+  const out: CorruptibleRecord[] = []
   let highest = 0
   for (let i = 0; i < records.length; i++) {
     const record = records[i] as DurableRecord

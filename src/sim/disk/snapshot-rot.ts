@@ -13,7 +13,11 @@ import {
 import { flipBits } from './corruption.js'
 
 /** Flips bits of a file, makes a sector of it unreadable, or deletes it. Returns a description. */
-export function rotFile(fs: MemoryFileSystem, path: string, random: RandomState): string | null {
+export function corruptFile(
+  fs: MemoryFileSystem,
+  path: string,
+  random: RandomState,
+): string | null {
   const size = fs.content(path)?.length ?? 0
   if (size === 0) return null
   switch (pick(random, ['bits', 'bits', 'sector', 'file'] as const)) {
@@ -29,13 +33,17 @@ export function rotFile(fs: MemoryFileSystem, path: string, random: RandomState)
   }
 }
 
-export interface JudgedFile {
+export interface FileIntegrity {
   readonly path: string
   readonly isIntact: boolean
 }
 
 /** Checks the snapshot's main file and, if that is intact, the page files that it lists. */
-export function judgeFiles(fs: MemoryFileSystem, dir: string, of: SnapshotFile): JudgedFile[] {
+export function verifySnapshotFiles(
+  fs: MemoryFileSystem,
+  dir: string,
+  of: SnapshotFile,
+): FileIntegrity[] {
   const own = `${dir}/${snapshotName(of.index)}`
   const content = intactContent(fs, own, of)
   const pages = (decodePageList(content ?? undefined)?.files ?? []).map((file) => {

@@ -5,10 +5,10 @@
  */
 import { check } from '../checkers/violation.js'
 import { expectedResults } from './move.js'
-import type { CheckedAnswer, KvOperation } from './requests.js'
+import type { KvOperation, KvResult } from './requests.js'
 import type { Change } from './truth.js'
 
-export interface Record {
+export interface KvCall {
   readonly operation: KvOperation
   /** Position in the global order of requests and responses. */
   readonly invokedAt: number
@@ -16,17 +16,17 @@ export interface Record {
   readonly invokedMs: number
   outcome: 'pending' | 'ok' | 'failed' | 'unknown'
   /** The decoded response, or null if the request was rejected or got no response. */
-  answer: CheckedAnswer | null
+  answer: KvResult | null
 }
 
 /**
  * Checks all responses against the store's changes, and throws a Violation. The `stale` reads may
  * return any earlier state.
  */
-export function judgeAnswers(
-  records: readonly Record[],
+export function checkResponses(
+  records: readonly KvCall[],
   changes: readonly Change[],
-  stale: readonly Record[],
+  stale: readonly KvCall[],
 ): void {
   checkWrites(records, changes)
   checkRevisionOrder(records)
@@ -34,7 +34,7 @@ export function judgeAnswers(
 }
 
 /** Checks that each value was written at most once, and as its response reported. */
-function checkWrites(records: readonly Record[], changes: readonly Change[]): void {
+function checkWrites(records: readonly KvCall[], changes: readonly Change[]): void {
   const made = new Map<string, Change>()
   for (const change of changes) {
     if (change.value === null) continue
@@ -59,13 +59,13 @@ function checkWrites(records: readonly Record[], changes: readonly Change[]): vo
 }
 
 /** Checks that a request sent after a response reads at least that revision, or writes above it. */
-function checkRevisionOrder(records: readonly Record[]): void {
+function checkRevisionOrder(records: readonly KvCall[]): void {
   const ends = records.filter(({ answer }) => answer !== null)
   const steps = [
     ...ends.map((record) => ({ at: record.invokedAt, record, begins: true })),
     ...ends.map((record) => ({ at: record.completedAt, record, begins: false })),
   ].sort((a, b) => a.at - b.at)
-  const least = new Map<Record, number>()
+  const least = new Map<KvCall, number>()
   let latest = 0
   for (const { record, begins } of steps) {
     const revision = record.answer?.revision ?? 0
@@ -85,11 +85,11 @@ function checkRevisionOrder(records: readonly Record[]): void {
 }
 
 /** The revision by which reads are sorted. A `move` transaction reads just before its own. */
-function readRevision({ operation, answer }: Record): number {
+function readRevision({ operation, answer }: KvCall): number {
   return (answer?.revision ?? 0) - (operation.f === 'move' ? 0.5 : 0)
 }
 
-function checkReads(records: readonly Record[], changes: readonly Change[]): void {
+function checkReads(records: readonly KvCall[], changes: readonly Change[]): void {
   const reads = records
     .filter(({ answer }) => answer !== null)
     .sort((a, b) => readRevision(a) - readRevision(b))

@@ -10,7 +10,7 @@ interface Entry {
 
 const TTL_MS_MIN = 2_000
 
-export class LeaseBook {
+export class ReferenceLeases {
   readonly #leases = new Map<string, Entry>()
   readonly #keys = new Map<string, string>()
   /** How long a lease that is granted or renewed now outlasts its TTL (ms). */

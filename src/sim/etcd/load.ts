@@ -12,12 +12,12 @@ import { PRODUCTION_LIMITS } from '../limits.js'
 import { SLOWNESS } from '../slow-links.js'
 import type { SwarmOptions } from '../swarm.js'
 import type { World } from '../world.js'
-import { judgeAnswers, type Record } from './judge.js'
+import { checkResponses, type KvCall } from './judge.js'
 import { LockHolders } from './lock-holders.js'
 import { MemberClients } from './member-clients.js'
 import { ObservedKv } from './observed-kv.js'
 import { decodeAnswer, encodeOperation, type KvOperation } from './requests.js'
-import { Truth } from './truth.js'
+import { StoreOracle } from './truth.js'
 import { WatchClients } from './watch-clients.js'
 
 const KEYS = ['k1', 'k2', 'k3', 'k4', 'k5', 'k6']
@@ -42,7 +42,7 @@ const RUNAWAY: readonly FaultKind[] = ['clock-leapt', 'clock-drifted']
 
 /** Creates the key-value workload for one run. It tracks the store's expected contents. */
 export function etcdApplication(options: EtcdSimOptions): Application {
-  const truth = new Truth()
+  const truth = new StoreOracle()
   let world: World | null = null
   let limits = PRODUCTION_LIMITS
   const clock = () => {
@@ -109,11 +109,11 @@ class EtcdLoad implements Load {
   readonly upgradesEarly = true
   readonly readsOn = true
   readonly #world: World
-  readonly #truth: Truth
+  readonly #truth: StoreOracle
   readonly #watchers: WatchClients
-  readonly #records: Record[] = []
+  readonly #records: KvCall[] = []
   /** Reads that may return any earlier state. */
-  readonly #stale: Record[] = []
+  readonly #stale: KvCall[] = []
   readonly #counts = { ok: 0, failed: 0, unknown: 0 }
   readonly #mine = new Map<number, string[]>()
   readonly #held = new Map<string, Held>()
@@ -124,7 +124,7 @@ class EtcdLoad implements Load {
   #clock = 0
   #unique = 0
 
-  constructor(world: World, truth: Truth, setup: LoadSetup) {
+  constructor(world: World, truth: StoreOracle, setup: LoadSetup) {
     const { members } = setup
     this.#world = world
     this.#truth = truth
@@ -171,7 +171,7 @@ class EtcdLoad implements Load {
   }
 
   judgeHistory(): number {
-    judgeAnswers(this.#records, this.#truth.changes, this.#stale)
+    checkResponses(this.#records, this.#truth.changes, this.#stale)
     this.#watchers.judge(this.#truth.changes)
     return 0
   }
@@ -208,8 +208,8 @@ class EtcdLoad implements Load {
     return id
   }
 
-  #record(operation: KvOperation, among: Record[]): Record {
-    const record: Record = {
+  #record(operation: KvOperation, among: KvCall[]): KvCall {
+    const record: KvCall = {
       operation,
       invokedAt: this.#clock++,
       completedAt: Number.POSITIVE_INFINITY,
@@ -221,7 +221,7 @@ class EtcdLoad implements Load {
     return record
   }
 
-  #end(record: Record, outcome: 'ok' | 'failed' | 'unknown'): void {
+  #end(record: KvCall, outcome: 'ok' | 'failed' | 'unknown'): void {
     record.outcome = outcome
     record.completedAt = this.#clock++
   }
@@ -253,7 +253,7 @@ class EtcdLoad implements Load {
    * Updates what clients know from a response. `shortMs` is how early the cluster may expire a
    * lease that this request grants or renews.
    */
-  #learn({ operation, answer, invokedMs }: Record, bytes: Uint8Array, shortMs: number): void {
+  #learn({ operation, answer, invokedMs }: KvCall, bytes: Uint8Array, shortMs: number): void {
     if (answer === null) return
     if ((operation.f === 'put' || operation.f === 'swap') && answer.wrote)
       this.#mods.set(operation.key, answer.revision)

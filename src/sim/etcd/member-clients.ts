@@ -15,7 +15,7 @@ import {
 import type { Member, MemberLife } from '../application.js'
 import { check } from '../checkers/violation.js'
 import type { World } from '../world.js'
-import type { Record } from './judge.js'
+import type { KvCall } from './judge.js'
 import { decodeRange, decodeRangeTxn, type KvOperation, rangeOf } from './requests.js'
 
 const CLIENTS = 2
@@ -24,8 +24,8 @@ const DEADLINE_MS = 2_000
 
 export interface MemberReads {
   /** Records the start of a read. If `isStale`, the read may return any earlier state. */
-  started(operation: KvOperation, isStale: boolean): Record
-  ended(record: Record): void
+  started(operation: KvOperation, isStale: boolean): KvCall
+  ended(record: KvCall): void
 }
 
 export class MemberClients {

@@ -14,7 +14,7 @@ import { WatchHub } from '../../machine/watch/hub.js'
 import { check } from '../checkers/violation.js'
 import type { SimLimits } from '../limits.js'
 import { SMALL_PAGES } from '../limits.js'
-import type { Truth } from './truth.js'
+import type { StoreOracle } from './truth.js'
 
 /** Delay between a change and its delivery to watches (ms). */
 const HUB_MS = 0.05
@@ -32,11 +32,11 @@ export interface SimClock {
 export class ObservedKv implements StateMachine, PagedMachine {
   readonly kv: KvMachine
   readonly hub: WatchHub
-  readonly #truth: Truth
+  readonly #truth: StoreOracle
   readonly #clock: () => SimClock
   #due = 1
 
-  constructor(truth: Truth, clock: () => SimClock, limits: Pick<SimLimits, 'kv' | 'watch'>) {
+  constructor(truth: StoreOracle, clock: () => SimClock, limits: Pick<SimLimits, 'kv' | 'watch'>) {
     this.#truth = truth
     this.#clock = clock
     const snapshotChunkBytes = Math.min(limits.kv.snapshotChunkBytes, CHUNK_BYTES_MAX)

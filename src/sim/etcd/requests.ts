@@ -48,7 +48,7 @@ export type KvOperation =
   | { readonly f: 'compact'; readonly revision: number }
 
 /** The part of a response that can be checked against the history. */
-export interface CheckedAnswer {
+export interface KvResult {
   readonly revision: number
   /** What was read: `key=value@mod` for each key, or a result per step of a `move`. Else null. */
   readonly read: readonly string[] | null
@@ -105,7 +105,7 @@ export function encodeOperation(operation: KvOperation): {
 }
 
 /** Decodes a response. Returns null if the request was rejected and so changed nothing. */
-export function decodeAnswer(operation: KvOperation, result: Uint8Array): CheckedAnswer | null {
+export function decodeAnswer(operation: KvOperation, result: Uint8Array): KvResult | null {
   if (result[0] !== 0) return null
   const bytes = result.subarray(1)
   switch (operation.f) {
@@ -135,19 +135,19 @@ export function decodeAnswer(operation: KvOperation, result: Uint8Array): Checke
   }
 }
 
-export function decodeRange(response: Uint8Array): CheckedAnswer {
+export function decodeRange(response: Uint8Array): KvResult {
   return readOf(RangeResponse.decode(response))
 }
 
 /** Decodes the response to a transaction with a single range. */
-export function decodeRangeTxn(bytes: Uint8Array): CheckedAnswer | null {
+export function decodeRangeTxn(bytes: Uint8Array): KvResult | null {
   const { header, responses } = TxnResponse.decode(bytes)
   const first = responses[0]?.response
   if (first?.$case !== 'responseRange') return null
   return { ...readOf(first.value), revision: revisionOf({ header }) }
 }
 
-function readOf(response: RangeResponse): CheckedAnswer {
+function readOf(response: RangeResponse): KvResult {
   const read = response.kvs.map(
     (kv) => `${latin1Decode(kv.key)}=${latin1Decode(kv.value)}@${kv.modRevision}`,
   )

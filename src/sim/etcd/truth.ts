@@ -23,7 +23,7 @@ import { KV_LIMITS, type KvLimits } from '../../machine/kv/limits.js'
 import type { Version } from '../../machine/kv/version.js'
 import { type ApplyContext, SnapshotError } from '../../machine/state-machine.js'
 import { check } from '../checkers/violation.js'
-import { LeaseBook } from './lease-book.js'
+import { ReferenceLeases } from './lease-book.js'
 import { ReferenceVersions } from './reference-versions.js'
 
 export interface Change {
@@ -36,7 +36,7 @@ export interface Change {
   readonly lease: string
 }
 
-export interface Applied {
+export interface CommandWithResult {
   readonly command: Uint8Array
   readonly result: Uint8Array
 }
@@ -44,10 +44,10 @@ export interface Applied {
 const EVENTS_MAX = 100_000
 const LIST = encodeCommand(CommandTag.LEASE_LEASES, LeaseLeasesRequest.encode({}).finish())
 
-export class Truth {
+export class StoreOracle {
   /** All changes to the store, ordered by revision. */
   readonly changes: Change[] = []
-  readonly #book = new LeaseBook()
+  readonly #book = new ReferenceLeases()
   /** The machine that applied the newest entry first. */
   #leading: KvMachine | null = null
   #index = 0
@@ -101,7 +101,7 @@ export class Truth {
     )
   }
 
-  applied(kv: KvMachine, applied: Applied, context: ApplyContext): void {
+  applied(kv: KvMachine, applied: CommandWithResult, context: ApplyContext): void {
     const { index, time } = context
     if (kv !== this.#leading || index !== this.#index) return
     const expected = this.#reference?.apply(applied.command, context)
@@ -150,7 +150,7 @@ export class Truth {
   }
 
   /** Checks a query result if the machine has the newest state. */
-  queried(kv: KvMachine, { command, result }: Applied): void {
+  queried(kv: KvMachine, { command, result }: CommandWithResult): void {
     const reference = this.#reference
     if (reference?.hash() !== kv.hash()) return
     check(

@@ -34,7 +34,14 @@ export interface Timer<C> {
   readonly disconnected?: readonly NodeId[]
 }
 
-export interface Adapter<M extends { readonly type: string }, R, O, C extends Core<M, R>, F, G> {
+export interface ProtocolAdapter<
+  M extends { readonly type: string },
+  R,
+  O,
+  C extends Core<M, R>,
+  F,
+  G,
+> {
   readonly protocol: Omit<Protocol<M, R, O>, 'recover'> & {
     recover(...args: Parameters<Protocol<M, R, O>['recover']>): {
       core: C

@@ -10,7 +10,7 @@ import type { Move, Worlds } from './worlds.js'
  * One step of the setup script. Nodes are given by position. Messages to or from nodes outside
  * `among` are lost.
  */
-export type Stage =
+export type SetupStep =
   | { readonly type: 'timer'; readonly at: number; readonly name: string }
   | { readonly type: 'propose'; readonly at: number }
   /** Delivers messages and syncs disks until nothing is in flight or unsynced. */
@@ -30,9 +30,9 @@ export type Stage =
 const MOVES_MAX = 1_000
 const ELECTIONS_MAX = 3
 
-export function walk<M extends { readonly type: string }, R, O, C extends Core<M, R>, F, G>(
+export function runSetup<M extends { readonly type: string }, R, O, C extends Core<M, R>, F, G>(
   worlds: Worlds<M, R, O, C, F, G>,
-  stages: readonly Stage[],
+  stages: readonly SetupStep[],
 ): Int32Array {
   let world = worlds.unbounded(worlds.initial())
   for (const stage of stages) {
@@ -69,7 +69,7 @@ function fire<M extends { readonly type: string }, R, O, C extends Core<M, R>, F
 function elect<M extends { readonly type: string }, R, O, C extends Core<M, R>, F, G>(
   worlds: Any<M, R, O, C, F, G>,
   from: Int32Array,
-  stage: Stage & { readonly type: 'elect' },
+  stage: SetupStep & { readonly type: 'elect' },
 ): Int32Array {
   let world = from
   for (let i = 0; i < ELECTIONS_MAX && !worlds.proposes(world, stage.at); i++)
@@ -81,7 +81,7 @@ function elect<M extends { readonly type: string }, R, O, C extends Core<M, R>, 
 function settle<M extends { readonly type: string }, R, O, C extends Core<M, R>, F, G>(
   worlds: Any<M, R, O, C, F, G>,
   from: Int32Array,
-  stage: Extract<Stage, { readonly among: readonly number[] }>,
+  stage: Extract<SetupStep, { readonly among: readonly number[] }>,
 ): Int32Array {
   let world = from
   for (let i = 0; i < MOVES_MAX; i++) {

@@ -14,7 +14,7 @@ const BITS = 4
 export const BUDGET_MAX = 2 ** BITS - 1
 
 /** Every event budget at its maximum. */
-export const FULL: Budgets = {
+export const MAXIMAL_BUDGETS: Budgets = {
   crashes: BUDGET_MAX,
   drops: BUDGET_MAX,
   duplicates: BUDGET_MAX,
@@ -41,7 +41,7 @@ export function budgetLeft(packed: number, budget: Budget): number {
 }
 
 /** Returns the packed budgets with one unit of `budget` used. That budget must not be zero. */
-export function spend(packed: number, budget: Budget): number {
+export function spendBudget(packed: number, budget: Budget): number {
   return packed - (1 << shiftOf(budget))
 }
 

@@ -1,11 +1,11 @@
 /** Starts the model checker on one Raft or PBFT scenario. The caller advances the search. */
-import { walk } from './begin.js'
+import { runSetup } from './begin.js'
 import type { PbftWorld } from './pbft/list.js'
 import { PbftWorlds } from './pbft/worlds.js'
 import { raftAdapter } from './raft.js'
 import type { RaftWorld } from './raft-worlds.js'
 import { type Found, type Progress, Search } from './search.js'
-import { Walks } from './walks.js'
+import { RandomWalks } from './walks.js'
 import { Worlds } from './worlds.js'
 
 export interface Exploration {
@@ -35,7 +35,7 @@ export function exploreRaft(world: RaftWorld, options: ExploreOptions = {}): Exp
   // Membership changes and failover both depend on the order of the nodes, so renaming is unsound.
   const symmetry = change === undefined && !disconnects && options.symmetry !== false
   const worlds = new Worlds(adapter, bounds, { ...options, symmetry })
-  return new Search(worlds, walk(worlds, begin))
+  return new Search(worlds, runSetup(worlds, begin))
 }
 
 export function explorePbft(world: PbftWorld, options: ExploreOptions = {}): Exploration {
@@ -43,7 +43,7 @@ export function explorePbft(world: PbftWorld, options: ExploreOptions = {}): Exp
   const first = beginWith(worlds, world.begin)
   return world.walksFrom === undefined
     ? new Search(worlds, first)
-    : new Walks(worlds, first, world.walksFrom)
+    : new RandomWalks(worlds, first, world.walksFrom)
 }
 
 /** Returns the state after `moves`, which are worded as in a counterexample's path. */

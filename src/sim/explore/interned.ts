@@ -1,5 +1,5 @@
 /** Assigns small numbers to texts, and keeps a value for each. */
-export class Interned<T> {
+export class InternTable<T> {
   readonly #numbers = new Map<string, number>()
   readonly #items: T[] = []
 

@@ -7,11 +7,11 @@ import { present } from '../../base/assert.js'
 import { encodePlain, renamePlain } from '../../base/plain.js'
 import type { Core } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
-import type { Adapter } from './adapter.js'
-import { Interned } from './interned.js'
-import { type Flight, type NodeEvent, type Setting, WorldNode } from './world-node.js'
+import type { ProtocolAdapter } from './adapter.js'
+import { InternTable } from './interned.js'
+import { type MessageInFlight, type NodeEvent, type NodeSetup, WorldNode } from './world-node.js'
 
-export interface Step {
+export interface NodeTransition {
   /** The interned number of the node's new state, or 0 after a violation. */
   readonly node: number
   readonly sent: readonly number[]
@@ -29,22 +29,22 @@ interface Known<M extends { readonly type: string }, R, O, C extends Core<M, R>,
   /** Caches this node state's number under each permutation of the node names. */
   readonly renamed: number[]
   /** Caches the steps from this state, by the event's number (`codeOf`). */
-  readonly steps: Map<number, Step>
+  readonly steps: Map<number, NodeTransition>
 }
 
 const NONE_SHARED: ReadonlySet<object> = new Set()
 
-export class Nodes<M extends { readonly type: string }, R, O, C extends Core<M, R>, F, G> {
-  readonly #adapter: Adapter<M, R, O, C, F, G>
-  readonly #setting: Setting<M, R, O, C, F, G>
-  readonly #nodes = new Interned<Known<M, R, O, C, F, G>>()
-  readonly #flights = new Interned<Flight<M> & { readonly renamed: number[] }>()
-  readonly #facts = new Interned<F>()
+export class NodeStateTable<M extends { readonly type: string }, R, O, C extends Core<M, R>, F, G> {
+  readonly #adapter: ProtocolAdapter<M, R, O, C, F, G>
+  readonly #setting: NodeSetup<M, R, O, C, F, G>
+  readonly #nodes = new InternTable<Known<M, R, O, C, F, G>>()
+  readonly #flights = new InternTable<MessageInFlight<M> & { readonly renamed: number[] }>()
+  readonly #facts = new InternTable<F>()
   #steps = 0
   readonly #renamings: readonly (readonly number[])[]
 
   constructor(
-    adapter: Adapter<M, R, O, C, F, G>,
+    adapter: ProtocolAdapter<M, R, O, C, F, G>,
     given: { readonly promises: boolean; readonly renamings: readonly (readonly number[])[] },
   ) {
     this.#adapter = adapter
@@ -68,7 +68,7 @@ export class Nodes<M extends { readonly type: string }, R, O, C extends Core<M, 
     return this.#nodes.at(number)
   }
 
-  flight(number: number): Flight<M> {
+  flight(number: number): MessageInFlight<M> {
     return this.#flights.at(number)
   }
 
@@ -83,7 +83,7 @@ export class Nodes<M extends { readonly type: string }, R, O, C extends Core<M, 
     })
   }
 
-  step(node: number, event: NodeEvent): Step {
+  step(node: number, event: NodeEvent): NodeTransition {
     const { node: before, steps } = this.#nodes.at(node)
     const code = codeOf(event)
     const known = steps.get(code)
@@ -164,7 +164,7 @@ export class Nodes<M extends { readonly type: string }, R, O, C extends Core<M, 
     }
   }
 
-  #launch(flight: Flight<M>): number {
+  #launch(flight: MessageInFlight<M>): number {
     const { from, to, message } = flight
     const text = `${from}>${to} ${encodePlain(message, this.#adapter.shared)}`
     return this.#flights.number(text, () => ({ ...flight, renamed: [] }))

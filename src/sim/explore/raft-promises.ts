@@ -21,7 +21,7 @@ export interface RaftFacts {
   readonly reads: readonly ReadState[]
 }
 
-export interface RaftGhost {
+export interface RaftGhostState {
   /** By term: the position of the node that led it. */
   readonly leaders: readonly (number | null)[]
   /** From index 2 on: the committed entry, and the term in which it was first committed. */
@@ -30,20 +30,20 @@ export interface RaftGhost {
   readonly reads: readonly (readonly number[])[]
 }
 
-export const NO_GHOST: RaftGhost = { leaders: [], committed: [], reads: [] }
+export const EMPTY_GHOST_STATE: RaftGhostState = { leaders: [], committed: [], reads: [] }
 
-export function renameGhost(ghost: RaftGhost, to: readonly number[]): RaftGhost {
+export function renameGhost(ghost: RaftGhostState, to: readonly number[]): RaftGhostState {
   const leaders = ghost.leaders.map((at) => (at === null ? null : (to[at] ?? null)))
   if (ghost.reads.length === 0) return { ...ghost, leaders }
   return { ...ghost, leaders, reads: to.map((_, at) => ghost.reads[to.indexOf(at)] ?? []) }
 }
 
 /** Checks the invariants after node `at` stepped. Returns the new ghost state or a violation. */
-export function judge(
-  ghost: RaftGhost,
+export function checkInvariants(
+  ghost: RaftGhostState,
   facts: readonly RaftFacts[],
   at: number,
-): RaftGhost | string {
+): RaftGhostState | string {
   const mine = facts[at]
   if (mine === undefined) return 'no such node'
   const led = mine.leads ? recordLeader(ghost, mine.term, at) : ghost
@@ -60,10 +60,10 @@ export function judge(
 
 /** Linearizability (§8): a read sees all that was committed anywhere when it began. */
 function recordReads(
-  ghost: RaftGhost,
+  ghost: RaftGhostState,
   facts: readonly RaftFacts[],
   at: number,
-): RaftGhost | string {
+): RaftGhostState | string {
   const reads = facts[at]?.reads ?? []
   const known = ghost.reads[at] ?? []
   const least = reads.map((_, number) => known[number] ?? ghost.committed.length + 1)
@@ -77,7 +77,7 @@ function recordReads(
 }
 
 /** Election Safety (§5.2): at most one leader per term over the whole path. */
-function recordLeader(ghost: RaftGhost, term: number, at: number): RaftGhost | string {
+function recordLeader(ghost: RaftGhostState, term: number, at: number): RaftGhostState | string {
   const known = ghost.leaders[term] ?? null
   if (known === at) return ghost
   if (known !== null) return `election safety: two nodes led term ${term}`
@@ -91,10 +91,10 @@ function recordLeader(ghost: RaftGhost, term: number, at: number): RaftGhost | s
 
 /** When an entry is first committed, it must be on the disks of a majority of the voters. */
 function recordCommits(
-  ghost: RaftGhost,
+  ghost: RaftGhostState,
   mine: RaftFacts,
   facts: readonly RaftFacts[],
-): RaftGhost | string {
+): RaftGhostState | string {
   if (mine.commitIndex <= ghost.committed.length + 1) return ghost
   const committed = [...ghost.committed]
   for (let index = committed.length + 2; index <= mine.commitIndex; index++) {
@@ -111,7 +111,7 @@ function recordCommits(
 }
 
 /** State Machine Safety (§5.4.3): no two nodes ever apply different entries at one index. */
-function stateMachineSafety(ghost: RaftGhost, mine: RaftFacts): string | null {
+function stateMachineSafety(ghost: RaftGhostState, mine: RaftFacts): string | null {
   for (let index = 2; index <= mine.commitIndex; index++)
     if (ghost.committed[index - 2]?.entry !== mine.log[index - 1])
       return `state machine safety: another entry is committed at ${index}`
@@ -119,7 +119,7 @@ function stateMachineSafety(ghost: RaftGhost, mine: RaftFacts): string | null {
 }
 
 /** Leader Completeness (§5.4): a leader has all entries committed in earlier terms. */
-function leaderCompleteness(ghost: RaftGhost, facts: readonly RaftFacts[]): string | null {
+function leaderCompleteness(ghost: RaftGhostState, facts: readonly RaftFacts[]): string | null {
   for (const one of facts) {
     if (!one.leads) continue
     for (const [i, { entry, inTerm }] of ghost.committed.entries())

@@ -1,5 +1,5 @@
 /** The scenarios ("worlds") that `quorate explore --protocol raft` searches. */
-import type { Stage } from './begin.js'
+import type { SetupStep } from './begin.js'
 import type { Bounds } from './bounds.js'
 import type { WorldChange } from './raft.js'
 
@@ -8,7 +8,7 @@ export interface RaftWorld {
   readonly about: string
   readonly bounds: Bounds
   /** The setup script. It starts from a new cluster, whose nodes are in term 1 with one entry. */
-  readonly begin: readonly Stage[]
+  readonly begin: readonly SetupStep[]
   /** Number of elections in `begin`. */
   readonly termsBegun: number
   readonly appendEntriesMax?: number
@@ -41,7 +41,7 @@ const NOTHING: Bounds = {
 const ELECTED = electedAmong(ALL)
 const ELECTED_OF_FOUR = electedAmong([...ALL, 3])
 
-function electedAmong(among: readonly number[]): readonly Stage[] {
+function electedAmong(among: readonly number[]): readonly SetupStep[] {
   return [
     { type: 'elect', at: 0, name: ELECTION, among },
     { type: 'timer', at: 0, name: 'heartbeat' },
@@ -51,20 +51,20 @@ function electedAmong(among: readonly number[]): readonly Stage[] {
   ]
 }
 
-const SPLIT: readonly Stage[] = [
+const SPLIT: readonly SetupStep[] = [
   { type: 'elect', at: 0, name: ELECTION, among: [0, 1] },
   { type: 'elect', at: 2, name: ELECTION, among: [1, 2] },
 ]
 
 /** The leader has appended the joint configuration, and only the learner has received it. */
-const HALF_REPLACED: readonly Stage[] = [
+const HALF_REPLACED: readonly SetupStep[] = [
   ...ELECTED_OF_FOUR,
   { type: 'propose', at: 0 },
   { type: 'settle', among: [0, 3] },
 ]
 
 /** The leader has appended the final configuration, and only the new voter has received it. */
-const REPLACED: readonly Stage[] = [
+const REPLACED: readonly SetupStep[] = [
   ...ELECTED_OF_FOUR,
   { type: 'propose', at: 0 },
   { type: 'settle', among: [0, 2, 3] },

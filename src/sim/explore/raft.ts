@@ -24,18 +24,25 @@ import { checkState, checkTransition, remember } from '../../consensus/raft/inva
 import type { LogEntry } from '../../consensus/raft/messages.js'
 import { bootstrapEntry } from '../../consensus/raft/records.js'
 import { configurationOf } from '../../consensus/raft/state.js'
-import { type Adapter, NOW_MS, type ReadState, type Timer } from './adapter.js'
+import { NOW_MS, type ProtocolAdapter, type ReadState, type Timer } from './adapter.js'
 import {
+  checkInvariants,
   checkLeaving,
-  judge,
-  NO_GHOST,
+  EMPTY_GHOST_STATE,
   type RaftFacts,
-  type RaftGhost,
+  type RaftGhostState,
   renameGhost,
 } from './raft-promises.js'
 import { describeCore, describeMessage } from './raft-words.js'
 
-export type RaftAdapter = Adapter<Message, WalRecord, Options, Raft, RaftFacts, RaftGhost>
+export type RaftAdapter = ProtocolAdapter<
+  Message,
+  WalRecord,
+  Options,
+  Raft,
+  RaftFacts,
+  RaftGhostState
+>
 
 /** Arbitrary values, far enough apart that one tick fires only one of the two timers. */
 const ELECTION_TICKS = 10
@@ -98,8 +105,8 @@ export function raftAdapter(given: RaftWorldOptions): RaftAdapter {
       checkState(after.state),
     checkLeaving,
     factsOf: (core, disk, reads) => factsOf(core.state, { disk, reads, members, textOf }),
-    noGhost: NO_GHOST,
-    judge,
+    noGhost: EMPTY_GHOST_STATE,
+    judge: checkInvariants,
     renameGhost,
     describeMessage,
     describeCore,

@@ -3,8 +3,8 @@
  * slices, and the caller decides when to stop, since this code has no clock.
  */
 import { assert, present } from '../../base/assert.js'
-import type { Space, Tables } from './space.js'
-import { Visited } from './visited.js'
+import type { SpaceStatistics, StateSpace } from './space.js'
+import { VisitedStates } from './visited.js'
 
 export interface Found {
   readonly broken: string
@@ -14,7 +14,7 @@ export interface Found {
   readonly states: number
 }
 
-export interface Progress extends Tables {
+export interface Progress extends SpaceStatistics {
   readonly states: number
   /** Number of moves tried, including those that led to known states. */
   readonly transitions: number
@@ -25,9 +25,9 @@ export interface Progress extends Tables {
 }
 
 export class Search<V> {
-  readonly #worlds: Space<V>
+  readonly #worlds: StateSpace<V>
   readonly #first: Int32Array
-  readonly #visited: Visited
+  readonly #visited: VisitedStates
   readonly #world: Int32Array
   readonly #canonical: Int32Array
   #expanded = 0
@@ -37,10 +37,10 @@ export class Search<V> {
   #depthEnd = 0
   #found: Found | null = null
 
-  constructor(worlds: Space<V>, first: Int32Array) {
+  constructor(worlds: StateSpace<V>, first: Int32Array) {
     this.#worlds = worlds
     this.#first = first
-    this.#visited = new Visited(worlds.width)
+    this.#visited = new VisitedStates(worlds.width)
     this.#world = new Int32Array(worlds.width)
     this.#canonical = new Int32Array(worlds.width)
     worlds.canonical(first, this.#canonical)

@@ -4,9 +4,9 @@
  */
 
 /** Receives a move and its next state, valid until the next call. `broken` names any violation. */
-export type OnMoveOf<V> = (move: V, next: Int32Array, broken: string | null) => void
+export type MoveVisitor<V> = (move: V, next: Int32Array, broken: string | null) => void
 
-export interface Tables {
+export interface SpaceStatistics {
   /** Number of distinct nodes and messages, and of steps executed by the cores. */
   readonly nodes: number
   readonly flights: number
@@ -15,12 +15,12 @@ export interface Tables {
   readonly cut: number
 }
 
-export interface Space<V> {
+export interface StateSpace<V> {
   /** Number of integers that encode one state. */
   readonly width: number
-  readonly tables: Tables
+  readonly tables: SpaceStatistics
   /** Calls back for every possible move, in a fixed order. */
-  moves(world: Int32Array, onMove: OnMoveOf<V>): void
+  moves(world: Int32Array, onMove: MoveVisitor<V>): void
   /** Writes the canonical form that all states share which differ only in node names. */
   canonical(world: Int32Array, into: Int32Array): void
   describeMove(move: V): string

@@ -3,17 +3,17 @@
  * facts, which thousands of cluster states share.
  */
 import { present } from '../../base/assert.js'
-import { Visited } from './visited.js'
+import { VisitedStates } from './visited.js'
 
 /** The interned number of the new ghost state, or the text of the violation. */
 export type Verdict = number | string
 
-export class Verdicts {
-  readonly #rows: Visited
+export class VerdictCache {
+  readonly #rows: VisitedStates
   readonly #verdicts: Verdict[] = []
 
   constructor(width: number) {
-    this.#rows = new Visited(width)
+    this.#rows = new VisitedStates(width)
   }
 
   of(row: Int32Array, judge: () => Verdict): Verdict {

@@ -7,7 +7,7 @@ import { assert, present } from '../../base/assert.js'
 const CHUNK_ROWS = 1 << 14
 const TABLE_ROWS_MIN = 1 << 12
 
-export class Visited {
+export class VisitedStates {
   readonly width: number
   /** Integers per stored row: the state, followed by the row number of its predecessor. */
   readonly #stride: number

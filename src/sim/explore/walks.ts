@@ -5,23 +5,23 @@
  */
 import { pick, type RandomState, seededRandom } from '../../base/random.js'
 import type { Found, Progress } from './search.js'
-import type { Space } from './space.js'
-import { Visited } from './visited.js'
+import type { StateSpace } from './space.js'
+import { VisitedStates } from './visited.js'
 
-export class Walks<V> {
-  readonly #space: Space<V>
+export class RandomWalks<V> {
+  readonly #space: StateSpace<V>
   readonly #first: Int32Array
-  readonly #visited: Visited
+  readonly #visited: VisitedStates
   readonly #random: RandomState
   readonly #canonical: Int32Array
   #transitions = 0
   #depth = 0
   #found: Found | null = null
 
-  constructor(space: Space<V>, first: Int32Array, seed: number) {
+  constructor(space: StateSpace<V>, first: Int32Array, seed: number) {
     this.#space = space
     this.#first = first
-    this.#visited = new Visited(space.width)
+    this.#visited = new VisitedStates(space.width)
     this.#canonical = new Int32Array(space.width)
     this.#random = seededRandom(seed)
   }

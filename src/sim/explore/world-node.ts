@@ -4,10 +4,10 @@ import { clonePlain, encodePlain } from '../../base/plain.js'
 import type { Core, Effect, Input } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
 import { type Batch, CoreNode, type OtherEffect } from '../cores/node.js'
-import { type Adapter, NOW_MS, type ReadState } from './adapter.js'
+import { NOW_MS, type ProtocolAdapter, type ReadState } from './adapter.js'
 
 /** A message in flight. Nodes are given by their position. */
-export interface Flight<M> {
+export interface MessageInFlight<M> {
   readonly from: number
   readonly to: number
   readonly message: M
@@ -24,16 +24,16 @@ export type NodeEvent =
   /** The node crashes and restarts. The oldest `keep` unsynced batches survive on disk. */
   | { readonly type: 'crash'; readonly keep: number }
 
-export interface Setting<M extends { readonly type: string }, R, O, C extends Core<M, R>, F, G> {
-  readonly adapter: Adapter<M, R, O, C, F, G>
+export interface NodeSetup<M extends { readonly type: string }, R, O, C extends Core<M, R>, F, G> {
+  readonly adapter: ProtocolAdapter<M, R, O, C, F, G>
   /** Whether to check that votes and entries are on disk before a message vouches for them. */
   readonly promises: boolean
 }
 
-export interface Taken<N, M> {
+export interface NodeStepResult<N, M> {
   /** The node after the event. */
   readonly node: N
-  readonly sent: readonly Flight<M>[]
+  readonly sent: readonly MessageInFlight<M>[]
   /** The first violation, or null. */
   readonly broken: string | null
 }
@@ -49,11 +49,11 @@ export class WorldNode<
   readonly at: number
   /** The state of each client read at this node, by the read's number. */
   reads: readonly ReadState[] = []
-  readonly #setting: Setting<M, R, O, C, F, G>
-  #sent: Flight<M>[] = []
+  readonly #setting: NodeSetup<M, R, O, C, F, G>
+  #sent: MessageInFlight<M>[] = []
   #broken: string | null = null
 
-  constructor(setting: Setting<M, R, O, C, F, G>, at: number, disk: readonly Batch<R>[]) {
+  constructor(setting: NodeSetup<M, R, O, C, F, G>, at: number, disk: readonly Batch<R>[]) {
     super(present(setting.adapter.members[at]), disk)
     this.#setting = setting
     this.at = at
@@ -61,7 +61,10 @@ export class WorldNode<
   }
 
   /** Returns the node after the event, and leaves this one as it is. */
-  after(event: NodeEvent, flight: Flight<M> | null): Taken<WorldNode<M, R, O, C, F, G>, M> {
+  after(
+    event: NodeEvent,
+    flight: MessageInFlight<M> | null,
+  ): NodeStepResult<WorldNode<M, R, O, C, F, G>, M> {
     const { shared, checkStep } = this.#setting.adapter
     const node = this.#copy(this.at, (core) => clonePlain(core, shared))
     try {
@@ -115,7 +118,7 @@ export class WorldNode<
     return super.stepCore(input)
   }
 
-  #carry(event: NodeEvent, flight: Flight<M> | null): unknown {
+  #carry(event: NodeEvent, flight: MessageInFlight<M> | null): unknown {
     const { members, timers, proposal } = this.#setting.adapter
     switch (event.type) {
       case 'deliver': {

@@ -6,12 +6,12 @@
 import { assert, present } from '../../base/assert.js'
 import { encodePlain } from '../../base/plain.js'
 import type { Core } from '../../consensus/contract.js'
-import type { Adapter, Budget } from './adapter.js'
-import { type Bounds, budgetLeft, FULL, packBudgets, spend } from './bounds.js'
-import { Interned } from './interned.js'
-import { Nodes } from './nodes.js'
-import type { OnMoveOf, Space, Tables } from './space.js'
-import { type Verdict, Verdicts } from './verdicts.js'
+import type { Budget, ProtocolAdapter } from './adapter.js'
+import { type Bounds, budgetLeft, MAXIMAL_BUDGETS, packBudgets, spendBudget } from './bounds.js'
+import { InternTable } from './interned.js'
+import { NodeStateTable } from './nodes.js'
+import type { MoveVisitor, SpaceStatistics, StateSpace } from './space.js'
+import { type Verdict, VerdictCache } from './verdicts.js'
 import type { NodeEvent } from './world-node.js'
 
 export type Move =
@@ -20,19 +20,19 @@ export type Move =
   | { readonly type: 'duplicate'; readonly at: number; readonly flight: number }
   | { readonly type: 'drop'; readonly flight: number }
 
-export type OnMove = OnMoveOf<Move>
+export type OnMove = MoveVisitor<Move>
 
 const NONE_SHARED: ReadonlySet<object> = new Set()
 
 export class Worlds<M extends { readonly type: string }, R, O, C extends Core<M, R>, F, G>
-  implements Space<Move>
+  implements StateSpace<Move>
 {
-  readonly nodes: Nodes<M, R, O, C, F, G>
+  readonly nodes: NodeStateTable<M, R, O, C, F, G>
   readonly width: number
-  readonly #adapter: Adapter<M, R, O, C, F, G>
+  readonly #adapter: ProtocolAdapter<M, R, O, C, F, G>
   readonly #bounds: Bounds
   readonly #count: number
-  readonly #ghosts = new Interned<{ readonly ghost: G; readonly renamed: number[] }>()
+  readonly #ghosts = new InternTable<{ readonly ghost: G; readonly renamed: number[] }>()
   /** All permutations of the nodes but the identity. */
   readonly #renamings: readonly (readonly number[])[]
   /** The inverse of each permutation: for each position, the node that moves there. */
@@ -41,12 +41,12 @@ export class Worlds<M extends { readonly type: string }, R, O, C extends Core<M,
   readonly #trial: Int32Array
   /** Scratch key for `#verdicts`: each node's facts, the ghost state, and the node that stepped. */
   readonly #judged: Int32Array
-  readonly #verdicts: Verdicts
+  readonly #verdicts: VerdictCache
   /** Moves skipped because of the limit of messages in flight. */
   #cut = 0
 
   constructor(
-    adapter: Adapter<M, R, O, C, F, G>,
+    adapter: ProtocolAdapter<M, R, O, C, F, G>,
     bounds: Bounds,
     given: { readonly promises?: boolean; readonly symmetry?: boolean } = {},
   ) {
@@ -57,14 +57,14 @@ export class Worlds<M extends { readonly type: string }, R, O, C extends Core<M,
     this.#renamings = given.symmetry === false ? [] : renamingsOf(this.#count)
     this.#origins = this.#renamings.map((to) => [...to.keys()].map((at) => to.indexOf(at)))
     const promises = given.promises ?? true
-    this.nodes = new Nodes(adapter, { promises, renamings: this.#renamings })
+    this.nodes = new NodeStateTable(adapter, { promises, renamings: this.#renamings })
     this.#next = new Int32Array(this.width)
     this.#trial = new Int32Array(this.width)
     this.#judged = new Int32Array(this.#count + 2)
-    this.#verdicts = new Verdicts(this.#count + 2)
+    this.#verdicts = new VerdictCache(this.#count + 2)
   }
 
-  get tables(): Tables {
+  get tables(): SpaceStatistics {
     const { size: nodes, flights, steps: coreSteps } = this.nodes
     return { nodes, flights, coreSteps, cut: this.#cut }
   }
@@ -88,7 +88,7 @@ export class Worlds<M extends { readonly type: string }, R, O, C extends Core<M,
   /** Returns a copy of the state with maximal event budgets, for a search's setup script. */
   unbounded(world: Int32Array): Int32Array {
     const out = Int32Array.from(world)
-    out[this.#count + 1] = packBudgets(FULL)
+    out[this.#count + 1] = packBudgets(MAXIMAL_BUDGETS)
     return out
   }
 
@@ -127,12 +127,12 @@ export class Worlds<M extends { readonly type: string }, R, O, C extends Core<M,
     )
     if (budgetLeft(budgets, 'duplicates') > 0) {
       const move: Move = { type: 'duplicate', at, flight }
-      const left = spend(budgets, 'duplicates')
+      const left = spendBudget(budgets, 'duplicates')
       this.#move(world, { move, at, event, gone: 0, budgets: left }, onMove)
     }
     if (budgetLeft(budgets, 'drops') > 0) {
       this.#next.set(world)
-      this.#next[this.#count + 1] = spend(budgets, 'drops')
+      this.#next[this.#count + 1] = spendBudget(budgets, 'drops')
       this.#remove(this.#next, flight)
       onMove({ type: 'drop', flight }, this.#next, null)
     }
@@ -143,7 +143,7 @@ export class Worlds<M extends { readonly type: string }, R, O, C extends Core<M,
     const budgets = world[this.#count + 1] as number
     const make = (event: NodeEvent, cost: Budget | null): void => {
       if (cost !== null && budgetLeft(budgets, cost) === 0) return
-      const left = cost === null ? budgets : spend(budgets, cost)
+      const left = cost === null ? budgets : spendBudget(budgets, cost)
       const move: Move = { type: 'node', at, event }
       this.#move(world, { move, at, event, gone: 0, budgets: left }, onMove)
     }

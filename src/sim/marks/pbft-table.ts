@@ -1,7 +1,7 @@
 /** PBFT's coverage marks: the situations that a long run of many seeds must reach. */
 
 /** Situations that the core reports in a note of the same name. */
-export const NOTED = {
+export const MARKS_FROM_NOTES = {
   'pre-prepare-late': "A proposal waited because its time was behind a backup's clock.",
   'pre-prepare-parked': "A proposal waited because its time was ahead of a backup's clock.",
   'executed-null': 'A null batch was executed, which fills an index that nobody had prepared.',
@@ -43,7 +43,7 @@ export const NOTED = {
 } as const
 
 /** Situations that the simulator detects by comparing the states before and after a step. */
-export const OBSERVED = {
+export const MARKS_FROM_STATES = {
   'prepared-carried-over':
     'A new view took over a batch that was prepared in an earlier one and not executed here.',
   'executed-proposed-again':
@@ -87,6 +87,9 @@ export const OBSERVED = {
   'replica-removed': 'A replica was removed, and ended.',
 } as const
 
-export type Mark = keyof typeof NOTED | keyof typeof OBSERVED
+export type Mark = keyof typeof MARKS_FROM_NOTES | keyof typeof MARKS_FROM_STATES
 
-export const PBFT_MARKS: { readonly [mark in Mark]: string } = { ...NOTED, ...OBSERVED }
+export const PBFT_MARKS: { readonly [mark in Mark]: string } = {
+  ...MARKS_FROM_NOTES,
+  ...MARKS_FROM_STATES,
+}

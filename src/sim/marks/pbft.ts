@@ -5,7 +5,7 @@ import type { Message, Pbft, WalRecord } from '../../consensus/pbft/index.js'
 import type { NewView } from '../../consensus/pbft/messages.js'
 import { quorum } from '../../consensus/pbft/quorum.js'
 import { highWatermark, isPrimary, type State } from '../../consensus/pbft/state.js'
-import { type Mark, NOTED } from './pbft-table.js'
+import { MARKS_FROM_NOTES, type Mark } from './pbft-table.js'
 
 const MANY_EXECUTED = 5
 const MANY_BATCHES = 3
@@ -133,7 +133,7 @@ export class PbftMarks {
     switch (effect.type) {
       case 'Note': {
         const { event, index = 0 } = effect.note
-        if (Object.hasOwn(NOTED, event)) this.#hit(event as Mark)
+        if (Object.hasOwn(MARKS_FROM_NOTES, event)) this.#hit(event as Mark)
         if (event !== 'committed') return
         if (index > before.lastExecuted + 1) this.#hit('committed-out-of-order')
         if (s.slots.get(index)?.prepared === null) this.#hit('committed-unprepared')

@@ -1,7 +1,7 @@
 /** Raft's coverage marks: the situations that a long run of many seeds must reach. */
 
 /** Situations that the core reports in a note of the same name. */
-export const NOTED = {
+export const MARKS_FROM_NOTES = {
   'vote-denied':
     'A vote was denied to a candidate with an older log, or to a second candidate of a term.',
   'pre-vote-denied': 'A node that asked whether it could win an election got the answer no.',
@@ -61,7 +61,7 @@ export const NOTED = {
 } as const
 
 /** Situations that the simulator detects by comparing the states before and after a step. */
-export const OBSERVED = {
+export const MARKS_FROM_STATES = {
   'election-won': 'A candidate became leader.',
   'election-won-alone': 'The only member of a cluster became leader.',
   'election-lost': 'A candidate became a follower of the leader of its term.',
@@ -102,9 +102,12 @@ export const OBSERVED = {
   'time-only-entry': 'An entry without requests was applied.',
 } as const
 
-export type Mark = keyof typeof NOTED | keyof typeof OBSERVED
+export type Mark = keyof typeof MARKS_FROM_NOTES | keyof typeof MARKS_FROM_STATES
 
-export const RAFT_MARKS: { readonly [mark in Mark]: string } = { ...NOTED, ...OBSERVED }
+export const RAFT_MARKS: { readonly [mark in Mark]: string } = {
+  ...MARKS_FROM_NOTES,
+  ...MARKS_FROM_STATES,
+}
 
 /** Situations that occur only with the key-value store (`--machine etcd`). */
 export const CHECKPOINT_MARKS = {

@@ -6,7 +6,7 @@ import { lastEntry, lastIndex, snapshotIndex, termAt } from '../../consensus/raf
 import type { Message } from '../../consensus/raft/messages.js'
 import type { WalRecord } from '../../consensus/raft/records.js'
 import type { Role, State } from '../../consensus/raft/state.js'
-import { type Mark, NOTED } from './raft-table.js'
+import { MARKS_FROM_NOTES, type Mark } from './raft-table.js'
 
 const MANY_TRUNCATED = 5
 const MANY_COMMITTED = 10
@@ -117,7 +117,7 @@ export class RaftMarks {
     switch (effect.type) {
       case 'Note': {
         const { event, index = 0 } = effect.note
-        if (Object.hasOwn(NOTED, event)) this.#hit(event as Mark)
+        if (Object.hasOwn(MARKS_FROM_NOTES, event)) this.#hit(event as Mark)
         if (event !== 'snapshot-installed') return
         if (before.lastIndex > before.commitIndex) this.#hit('snapshot-over-a-tail')
         if (index >= before.lastIndex + FAR_AHEAD) this.#hit('snapshot-far-ahead')

@@ -1,10 +1,10 @@
 /** Partitions between clients and nodes, while the nodes remain connected to each other. */
 import { nextInt, pick, shuffled } from '../../base/random.js'
-import type { StrikeKind } from './strike.js'
+import type { FaultGenerator } from './strike.js'
 
 const CUTS = ['requests', 'replies', 'both'] as const
 
-export const CLIENTS: readonly StrikeKind[] = [
+export const CLIENT_FAULTS: readonly FaultGenerator[] = [
   {
     kind: 'client-partition',
     draw: (r, swarm) => {

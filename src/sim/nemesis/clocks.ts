@@ -1,8 +1,8 @@
 /** Faults of a node's monotonic clock. `node/clock.ts` explains why it never goes back. */
 import { chance, nextInt, pick } from '../../base/random.js'
 import type { FaultKind } from '../faults.js'
-import type { StruckNode } from './stage.js'
-import type { StrikeKind } from './strike.js'
+import type { FaultableNode } from './stage.js'
+import type { FaultGenerator } from './strike.js'
 
 const LEAP_MS = [50, 2_000, 60_000, 3_600_000] as const
 /** Clock drifts in thousandths, which give from half to twice the normal speed. */
@@ -10,7 +10,7 @@ const DRIFTS = [-500, -100, 100, 1_000] as const
 /** Maximum start value of the clock of a new process. */
 const START_MS_MAX = 1_000_000
 
-export const CLOCKS: readonly StrikeKind[] = [
+export const CLOCK_FAULTS: readonly FaultGenerator[] = [
   {
     kind: 'clock-leapt',
     draw: (r) => {
@@ -79,8 +79,8 @@ export const CLOCKS: readonly StrikeKind[] = [
 
 function lasting(
   kind: FaultKind,
-  draw: () => { begin: (node: StruckNode) => void; end: (node: StruckNode) => void },
-): StrikeKind {
+  draw: () => { begin: (node: FaultableNode) => void; end: (node: FaultableNode) => void },
+): FaultGenerator {
   return {
     kind,
     draw: () => {

@@ -2,20 +2,20 @@
 import { chance, nextInt, type RandomState, seededRandom } from '../../base/random.js'
 import type { Corruption } from '../disk/corruption.js'
 import type { FaultKind } from '../faults.js'
-import type { Stage, StruckNode } from './stage.js'
-import type { Outcome, Strike, StrikeKind } from './strike.js'
+import type { FaultableNode, FaultContext } from './stage.js'
+import type { AffectedNodes, FaultGenerator, Strike } from './strike.js'
 
 /** Probability that the node is killed at once, so that it soon finds the corruption. */
 const KILL_CHANCE = 0.7
 
-export const CORRUPTIONS: readonly StrikeKind[] = [
+export const CORRUPTIONS: readonly FaultGenerator[] = [
   logDamage('bit-rot'),
   logDamage('stale-sector'),
   logDamage('misdirected-write'),
   damaging('snapshot-rot', (node, stage, random) => node.disk.corruptSnapshot(stage.atlas, random)),
 ]
 
-function logDamage(how: Corruption): StrikeKind {
+function logDamage(how: Corruption): FaultGenerator {
   return damaging(how, (node, stage, random) => node.disk.corrupt(how, stage.atlas, random))
 }
 
@@ -25,8 +25,8 @@ function logDamage(how: Corruption): StrikeKind {
  */
 function damaging(
   kind: FaultKind,
-  damage: (node: StruckNode, stage: Stage, random: RandomState) => string | null,
-): StrikeKind {
+  damage: (node: FaultableNode, stage: FaultContext, random: RandomState) => string | null,
+): FaultGenerator {
   return {
     kind,
     draw: (r) => {
@@ -48,7 +48,12 @@ function damaging(
   }
 }
 
-function struck(stage: Stage, strike: Strike, node: StruckNode, kills: boolean): Outcome {
+function struck(
+  stage: FaultContext,
+  strike: Strike,
+  node: FaultableNode,
+  kills: boolean,
+): AffectedNodes {
   if (kills) {
     node.kill('process')
     stage.restartLater(node, strike.durationMs)

@@ -1,7 +1,7 @@
 /** Faults of disks in use: failing calls, no space, stalls and unreadable sectors. */
 import { nextInt, pick, seededRandom } from '../../base/random.js'
-import type { Stage, StruckNode } from './stage.js'
-import type { Outcome, Strike, StrikeKind } from './strike.js'
+import type { FaultableNode, FaultContext } from './stage.js'
+import type { AffectedNodes, FaultGenerator, Strike } from './strike.js'
 
 /** Maximum number of file system calls before the one that fails. */
 const CALLS_MAX = 60
@@ -11,7 +11,7 @@ const ROOM_BYTES_MAX = 20_000
 const POWER_MS_MAX = 300
 const STALL_MS_MAX = 10_000
 
-export const DISKS: readonly StrikeKind[] = [
+export const DISK_FAULTS: readonly FaultGenerator[] = [
   {
     kind: 'disk-error',
     countsItself: true,
@@ -90,7 +90,11 @@ export const DISKS: readonly StrikeKind[] = [
   },
 ]
 
-function one(stage: Stage, strike: Strike, act: (node: StruckNode) => void): Outcome {
+function one(
+  stage: FaultContext,
+  strike: Strike,
+  act: (node: FaultableNode) => void,
+): AffectedNodes {
   const node = stage.resolve(strike.target)
   if (node === null) return null
   act(node)

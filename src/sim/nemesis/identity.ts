@@ -4,14 +4,14 @@
  */
 import { chance, nextInt, pick, seededRandom } from '../../base/random.js'
 import type { Backup } from '../node/foreign-disk.js'
-import type { Stage, StruckNode } from './stage.js'
-import type { StrikeKind } from './strike.js'
+import type { FaultableNode, FaultContext } from './stage.js'
+import type { FaultGenerator } from './strike.js'
 
 /** Maximum time from a backup to the node's restart, and from then until the restore (ms). */
 const RESTART_MS_MAX = 500
 const BACKUP_MS_MAX = 3_000
 
-export const IDENTITIES: readonly StrikeKind[] = [
+export const REPLACED_DISK_FAULTS: readonly FaultGenerator[] = [
   {
     kind: 'disk-wiped',
     draw: (r, swarm) => {
@@ -59,7 +59,7 @@ export const IDENTITIES: readonly StrikeKind[] = [
   },
 ]
 
-function isAlone({ membership }: Stage): boolean {
+function isAlone({ membership }: FaultContext): boolean {
   return membership.voters.length === 1
 }
 
@@ -68,7 +68,7 @@ function isAlone({ membership }: Stage): boolean {
  * the restored node, form no quorum. Otherwise nothing could distinguish the backup from the real
  * disk, and votes would be lost. That case is only counted, as `old-copy-hopeless`.
  */
-function restore(stage: Stage, node: StruckNode, backup: Backup, ms: number): void {
+function restore(stage: FaultContext, node: FaultableNode, backup: Backup, ms: number): void {
   if (node.hasForeignDisk) return
   const { voters } = stage.membership
   const peers = stage.nodes.filter((peer) => peer !== node && voters.includes(peer.id))
@@ -82,13 +82,13 @@ function restore(stage: Stage, node: StruckNode, backup: Backup, ms: number): vo
   exchange(stage, node, backup, ms)
 }
 
-function exchange(stage: Stage, node: StruckNode, copy: Backup | null, ms: number): void {
+function exchange(stage: FaultContext, node: FaultableNode, copy: Backup | null, ms: number): void {
   node.exchangeDisk(copy)
   node.start()
   returnDiskLater(stage, node, ms)
 }
 
-function returnDiskLater(stage: Stage, node: StruckNode, ms: number): void {
+function returnDiskLater(stage: FaultContext, node: FaultableNode, ms: number): void {
   stage.later(ms, () => {
     node.putDiskBack()
     if (!node.alive) node.start()

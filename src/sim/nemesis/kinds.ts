@@ -1,27 +1,27 @@
 /** The generators of all faults that the nemesis can inject. */
-import { CLIENTS } from './clients.js'
-import { CLOCKS } from './clocks.js'
+import { CLIENT_FAULTS } from './clients.js'
+import { CLOCK_FAULTS } from './clocks.js'
 import { CORRUPTIONS } from './corruption.js'
-import { DISKS } from './disks.js'
-import { IDENTITIES } from './identity.js'
-import { LINKS } from './links.js'
-import { MACHINES } from './machines.js'
-import { AT_MOMENTS } from './moments.js'
+import { DISK_FAULTS } from './disks.js'
+import { REPLACED_DISK_FAULTS } from './identity.js'
+import { LINK_FAULTS } from './links.js'
+import { MACHINE_FAULTS } from './machines.js'
+import { TRIGGERED_FAULTS } from './moments.js'
 import { PARTITIONS } from './partitions.js'
-import { PROCESSES } from './processes.js'
-import type { StrikeKind } from './strike.js'
-import { WALL_CLOCKS } from './wall-clocks.js'
+import { PROCESS_FAULTS } from './processes.js'
+import type { FaultGenerator } from './strike.js'
+import { WALL_CLOCK_FAULTS } from './wall-clocks.js'
 
-export const STRIKE_KINDS: readonly StrikeKind[] = [
+export const FAULT_GENERATORS: readonly FaultGenerator[] = [
   ...PARTITIONS,
-  ...LINKS,
-  ...PROCESSES,
-  ...DISKS,
+  ...LINK_FAULTS,
+  ...PROCESS_FAULTS,
+  ...DISK_FAULTS,
   ...CORRUPTIONS,
-  ...IDENTITIES,
-  ...CLOCKS,
-  ...CLIENTS,
-  ...MACHINES,
-  ...AT_MOMENTS,
-  ...WALL_CLOCKS,
+  ...REPLACED_DISK_FAULTS,
+  ...CLOCK_FAULTS,
+  ...CLIENT_FAULTS,
+  ...MACHINE_FAULTS,
+  ...TRIGGERED_FAULTS,
+  ...WALL_CLOCK_FAULTS,
 ]

@@ -1,11 +1,11 @@
 /** Faults of single links: congestion that ends suddenly, and broken connections. */
 import { nextInt, pick, shuffled } from '../../base/random.js'
 import type { NodeId } from '../../consensus/ids.js'
-import type { StrikeKind } from './strike.js'
+import type { FaultGenerator } from './strike.js'
 
 const CLOG_MS_MAX = 5_000
 
-export const LINKS: readonly StrikeKind[] = [
+export const LINK_FAULTS: readonly FaultGenerator[] = [
   {
     kind: 'link-clogged',
     draw: (r, swarm) => {

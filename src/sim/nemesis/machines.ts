@@ -1,12 +1,12 @@
 /** Slow nodes, and transfers of leadership. */
 import { nextInt } from '../../base/random.js'
 import type { FaultKind } from '../faults.js'
-import type { StrikeKind } from './strike.js'
+import type { FaultGenerator } from './strike.js'
 
 const SLOW_DISK_MS = { min: 20, max: 600 } as const
 const SLOW_MACHINE_MS = { min: 1, max: 60 } as const
 
-export const MACHINES: readonly StrikeKind[] = [
+export const MACHINE_FAULTS: readonly FaultGenerator[] = [
   slow('slow-disk', 'slowDiskMs', SLOW_DISK_MS),
   slow('slow-machine', 'slowMachineMs', SLOW_MACHINE_MS),
   {
@@ -35,7 +35,7 @@ function slow(
   kind: FaultKind,
   what: 'slowDiskMs' | 'slowMachineMs',
   range: { readonly min: number; readonly max: number },
-): StrikeKind {
+): FaultGenerator {
   return {
     kind,
     draw: (r) => {

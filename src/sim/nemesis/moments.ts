@@ -1,9 +1,9 @@
 /** Faults that are timed to hit an election, a change of leader or a snapshot. */
 import { nextInt, pick } from '../../base/random.js'
 import type { NodeId } from '../../consensus/ids.js'
-import { MOMENTS } from '../node/moments.js'
-import type { Stage, StruckNode } from './stage.js'
-import type { StrikeKind } from './strike.js'
+import { TRIGGER_EVENTS } from '../node/moments.js'
+import type { FaultableNode, FaultContext } from './stage.js'
+import type { FaultGenerator } from './strike.js'
 
 /** How long a fault waits for the event that triggers it (ms). */
 const MOMENT_WAIT_MS_MAX = 5_000
@@ -24,12 +24,12 @@ const WATCH_MS = 20
 
 const ACTS = ['process', 'power', 'pause', 'isolate', 'clog'] as const
 
-export const AT_MOMENTS: readonly StrikeKind[] = [
+export const TRIGGERED_FAULTS: readonly FaultGenerator[] = [
   {
     kind: 'at-a-moment',
     countsItself: true,
     draw: (r) => {
-      const moment = pick(r, MOMENTS)
+      const moment = pick(r, TRIGGER_EVENTS)
       const act = pick(r, ACTS)
       const delayMs = pick(r, DELAYS_MS)
       return {
@@ -102,7 +102,7 @@ export const AT_MOMENTS: readonly StrikeKind[] = [
  * 3. The node returns and the new leader fails. The next election sees both certificates, and the
  *    one of the later view must win.
  */
-export const PREPARED_BY_ONE: StrikeKind = {
+export const PREPARED_BY_ONE: FaultGenerator = {
   kind: 'leader-left-behind',
   draw: (r, swarm) => {
     const aloneMs = pick(r, ALONE_MS)
@@ -156,7 +156,11 @@ export const PREPARED_BY_ONE: StrikeKind = {
 }
 
 const carryOut: {
-  readonly [act in (typeof ACTS)[number]]: (stage: Stage, node: StruckNode, ms: number) => void
+  readonly [act in (typeof ACTS)[number]]: (
+    stage: FaultContext,
+    node: FaultableNode,
+    ms: number,
+  ) => void
 } = {
   process: (stage, node, ms) => {
     node.kill('process')
@@ -180,7 +184,7 @@ const carryOut: {
 }
 
 function separate(
-  stage: Stage,
+  stage: FaultContext,
   side: readonly NodeId[],
   rest: readonly NodeId[],
   ms: number,

@@ -12,16 +12,16 @@ import { NO_LINK_FAULTS } from '../network/network.js'
 import { STREAM, streamOf } from '../streams.js'
 import type { SwarmOptions } from '../swarm.js'
 import { exponential, type World } from '../world.js'
-import { STRIKE_KINDS } from './kinds.js'
+import { FAULT_GENERATORS } from './kinds.js'
 import { PREPARED_BY_ONE } from './moments.js'
-import { Stage } from './stage.js'
+import { FaultContext } from './stage.js'
 import {
   describeStrike,
   drawTarget,
   type ExecutedStrike,
+  type FaultGenerator,
+  type FaultPlan,
   type Strike,
-  type StrikeKind,
-  type StrikePlan,
 } from './strike.js'
 
 /** Once the faults have ended, nodes that are down are restarted at this interval. */
@@ -32,8 +32,8 @@ const SNAPSHOT_FLIPS = 0.3
 export class Nemesis<M extends { readonly type: string }, R, O, C extends Core<M, R>> {
   readonly #world: World
   readonly #swarm: SwarmOptions
-  readonly #stage: Stage
-  readonly #kinds: readonly StrikeKind[]
+  readonly #stage: FaultContext
+  readonly #kinds: readonly FaultGenerator[]
   readonly #times: RandomState
   readonly #executed: ExecutedStrike[] = []
   #ordinal = 0
@@ -52,14 +52,14 @@ export class Nemesis<M extends { readonly type: string }, R, O, C extends Core<M
     const noted = (event: string) => cluster.noted(event)
     const { quorum } = cluster
     const { frail } = cluster.faulty
-    this.#stage = new Stage({
+    this.#stage = new FaultContext({
       ...{ world, swarm, counts, nodes, membership, network, disturbance, quorum, noted, frail },
       faulty: cluster.faulty.ids,
     })
     network.slowMs = swarm.slowLinkMs ?? 0
     if (network.slowMs > 0) counts.add(LINKS_SLOW)
     const { preparesAlone } = swarm.limits ?? PRODUCTION_LIMITS
-    const kinds = preparesAlone ? [PREPARED_BY_ONE] : STRIKE_KINDS
+    const kinds = preparesAlone ? [PREPARED_BY_ONE] : FAULT_GENERATORS
     this.#kinds = kinds.filter(({ kind }) => swarm.kinds.has(kind))
     this.#times = streamOf(world.seed, STREAM.strikeTimes)
   }
@@ -148,7 +148,7 @@ export class Nemesis<M extends { readonly type: string }, R, O, C extends Core<M
     if (kind.countsItself !== true) this.#stage.counts.add(strike.kind)
   }
 
-  #draw(ordinal: number): { kind: StrikeKind; blow: StrikePlan; strike: Strike } {
+  #draw(ordinal: number): { kind: FaultGenerator; blow: FaultPlan; strike: Strike } {
     const r = streamOf(this.#world.seed, STREAM.strike, ordinal)
     const kind = pick(r, this.#kinds)
     const target = drawTarget(r)

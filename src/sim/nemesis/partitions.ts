@@ -5,8 +5,8 @@
 import { chance, nextInt, shuffled } from '../../base/random.js'
 import type { NodeId } from '../../consensus/ids.js'
 import type { FaultKind } from '../faults.js'
-import type { Stage } from './stage.js'
-import type { Outcome, Parameter, Strike, StrikeKind } from './strike.js'
+import type { FaultContext } from './stage.js'
+import type { AffectedNodes, FaultGenerator, Parameter, Strike } from './strike.js'
 
 /** Directed links, as pairs of sender and receiver. */
 type Links = readonly (readonly [NodeId, NodeId])[]
@@ -20,7 +20,7 @@ interface Shape {
 /** Maximum length of each phase of a flapping partition (ms). */
 const FLAP_MS_MAX = 400
 
-export const PARTITIONS: readonly StrikeKind[] = [
+export const PARTITIONS: readonly FaultGenerator[] = [
   shaped('partition-uniform', (r) => {
     const at = nextInt(r, 0, 0xffff)
     return {
@@ -91,9 +91,9 @@ export const PARTITIONS: readonly StrikeKind[] = [
 
 function shaped(
   kind: FaultKind,
-  draw: (r: Parameters<StrikeKind['draw']>[0]) => Shape,
+  draw: (r: Parameters<FaultGenerator['draw']>[0]) => Shape,
   nodesMin = 2,
-): StrikeKind {
+): FaultGenerator {
   return {
     kind,
     draw: (r, swarm) => {
@@ -110,7 +110,7 @@ function shaped(
   }
 }
 
-function cut(stage: Stage, strike: Strike, links: Links): Outcome {
+function cut(stage: FaultContext, strike: Strike, links: Links): AffectedNodes {
   const { network } = stage
   if (links.length === 0 || network.isPartitioned) return null
   for (const [from, to] of links) network.block(from, to)
@@ -119,11 +119,11 @@ function cut(stage: Stage, strike: Strike, links: Links): Outcome {
 }
 
 function flap(
-  stage: Stage,
+  stage: FaultContext,
   strike: Strike,
   links: Links,
   { awayMs, backMs }: { readonly awayMs: number; readonly backMs: number },
-): Outcome {
+): AffectedNodes {
   const { network, world } = stage
   if (links.length === 0 || network.isPartitioned) return null
   const end = world.now + strike.durationMs
@@ -148,7 +148,7 @@ function metBy(links: Links): NodeId[] {
   return [...new Set(links.flat())].sort()
 }
 
-function drawOrder(r: Parameters<StrikeKind['draw']>[0], nodes: number): number[] {
+function drawOrder(r: Parameters<FaultGenerator['draw']>[0], nodes: number): number[] {
   return shuffled(
     r,
     Array.from({ length: nodes }, (_, i) => i),

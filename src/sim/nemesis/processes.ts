@@ -3,8 +3,8 @@ import { chance, nextInt, pick } from '../../base/random.js'
 import type { Operation } from '../../wal/memory-file-system.js'
 import type { CrashKind } from '../disk/disk.js'
 import type { FaultKind } from '../faults.js'
-import type { Stage, StruckNode } from './stage.js'
-import type { Outcome, Strike, StrikeKind } from './strike.js'
+import type { FaultableNode, FaultContext } from './stage.js'
+import type { AffectedNodes, FaultGenerator, Strike } from './strike.js'
 
 /** A `crash-at-effect` fault crashes the node within this many effects of its core. */
 const EFFECTS_MAX = 40
@@ -33,7 +33,7 @@ const RARE_CALLS_MAX = 3
 const SLEEP_MS_MAX = 30_000
 const LONG_SLEEP_CHANCE = 0.1
 
-export const PROCESSES: readonly StrikeKind[] = [
+export const PROCESS_FAULTS: readonly FaultGenerator[] = [
   {
     kind: 'process-killed',
     draw: (r) => {
@@ -134,7 +134,7 @@ export const PROCESSES: readonly StrikeKind[] = [
   },
 ]
 
-function death(kind: FaultKind, how: CrashKind): StrikeKind {
+function death(kind: FaultKind, how: CrashKind): FaultGenerator {
   return {
     kind,
     draw: () => ({
@@ -144,20 +144,24 @@ function death(kind: FaultKind, how: CrashKind): StrikeKind {
   }
 }
 
-function one(stage: Stage, strike: Strike, act: (node: StruckNode) => void): Outcome {
+function one(
+  stage: FaultContext,
+  strike: Strike,
+  act: (node: FaultableNode) => void,
+): AffectedNodes {
   const node = stage.resolve(strike.target)
   if (node === null) return null
   act(node)
   return [node.id]
 }
 
-function die(stage: Stage, strike: Strike, node: StruckNode, how: CrashKind): void {
+function die(stage: FaultContext, strike: Strike, node: FaultableNode, how: CrashKind): void {
   node.kill(how)
   stage.restartLater(node, strike.durationMs)
 }
 
 /** Cuts the power `lifeMs` after a restart, so that data still in the page cache is lost. */
-function losePowerLater(stage: Stage, node: StruckNode, lifeMs: number): void {
+function losePowerLater(stage: FaultContext, node: FaultableNode, lifeMs: number): void {
   if (lifeMs === 0) return
   stage.later(lifeMs, () => {
     node.kill('power')
@@ -167,8 +171,8 @@ function losePowerLater(stage: Stage, node: StruckNode, lifeMs: number): void {
 
 /** Crashes and restarts the node, and repeats that after each uptime in `loop.lifeMs`. */
 function crashRepeatedly(
-  stage: Stage,
-  node: StruckNode,
+  stage: FaultContext,
+  node: FaultableNode,
   loop: {
     readonly power: readonly number[]
     readonly lifeMs: readonly number[]

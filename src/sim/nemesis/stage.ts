@@ -4,7 +4,7 @@ import type { RandomState } from '../../base/random.js'
 import type { NodeId } from '../../consensus/ids.js'
 import { faultsMax } from '../../consensus/pbft/quorum.js'
 import type { Operation } from '../../wal/memory-file-system.js'
-import { Atlas } from '../atlas.js'
+import { FaultAtlas } from '../atlas.js'
 import type { CrashKind, SimDisk } from '../disk/disk.js'
 import type { FaultCounts } from '../faults.js'
 import type { Membership } from '../membership.js'
@@ -13,15 +13,15 @@ import type { ClientCut } from '../node/client-port.js'
 import type { NodeClock } from '../node/clock.js'
 import type { Backup } from '../node/foreign-disk.js'
 import type { Identity } from '../node/identity.js'
-import type { Expected } from '../node/moments.js'
+import type { FaultTrigger } from '../node/moments.js'
 import type { Disturbance } from '../node-context.js'
-import { derived } from '../streams.js'
+import { deriveRandom } from '../streams.js'
 import type { SwarmOptions } from '../swarm.js'
 import type { World } from '../world.js'
 import type { Target } from './strike.js'
 
 /** The operations on a node that fault injection needs. */
-export interface StruckNode {
+export interface FaultableNode {
   readonly id: NodeId
   readonly alive: boolean
   readonly paused: boolean
@@ -37,8 +37,8 @@ export interface StruckNode {
   kill(how: CrashKind): void
   leave(): void
   killAtEffect(count: number, how: CrashKind): void
-  killAtDiskCall(operation: Operation, call: FatalCall): void
-  expect(expected: Expected | null): void
+  killAtDiskCall(operation: Operation, call: DiskCallCrash): void
+  expect(expected: FaultTrigger | null): void
   readonly identity: Identity
   readonly hasForeignDisk: boolean
   backup(): Backup
@@ -53,7 +53,7 @@ export interface StruckNode {
 }
 
 /** Schedules a crash of kind `how` during the `nth` disk call, after a mean delay of `msMax`. */
-export interface FatalCall {
+export interface DiskCallCrash {
   readonly nth: number
   readonly msMax: number
   readonly how: CrashKind
@@ -62,16 +62,16 @@ export interface FatalCall {
 /** Interval for checking whether a node's scheduled crash has happened. */
 const WATCH_MS = 100
 
-export class Stage {
+export class FaultContext {
   readonly world: World
   readonly swarm: SwarmOptions
   readonly counts: FaultCounts
   /** All nodes of the run, including removed ones. */
-  readonly nodes: readonly StruckNode[]
+  readonly nodes: readonly FaultableNode[]
   readonly membership: Membership
   readonly network: Network
   readonly disturbance: Disturbance
-  readonly atlas: Atlas
+  readonly atlas: FaultAtlas
   readonly quorum: (n: number) => number
   readonly noted: (event: string) => void
   /** Whether partitions also cut off nodes that were added during the run. True only for PBFT. */
@@ -86,7 +86,7 @@ export class Stage {
     readonly world: World
     readonly swarm: SwarmOptions
     readonly counts: FaultCounts
-    readonly nodes: readonly StruckNode[]
+    readonly nodes: readonly FaultableNode[]
     readonly membership: Membership
     readonly network: Network
     readonly disturbance: Disturbance
@@ -111,7 +111,7 @@ export class Stage {
     this.#cutsAdded = frail !== null
     const { hopeless } = parts.swarm
     const committed = () => this.#committed()
-    this.atlas = new Atlas(parts.world.seed, {
+    this.atlas = new FaultAtlas(parts.world.seed, {
       ...{ members: parts.membership, hopeless, committed, frail },
     })
   }
@@ -142,13 +142,13 @@ export class Stage {
     })
   }
 
-  leader(nth: number): StruckNode | null {
+  leader(nth: number): FaultableNode | null {
     const leaders = this.nodes.filter((node) => node.leads)
     return leaders[nth % leaders.length] ?? null
   }
 
   /** Returns the node that a fault's target selects, or null if no node is running. */
-  resolve(target: Target): StruckNode | null {
+  resolve(target: Target): FaultableNode | null {
     const leader = target.rule === 'leader' ? this.leader(target.nth) : null
     if (leader !== null) return leader
     const living = this.nodes.filter((node) => node.alive && !node.paused)
@@ -156,7 +156,7 @@ export class Stage {
   }
 
   /** All nodes, including failed ones, beginning with the target. */
-  from(target: Target): StruckNode[] {
+  from(target: Target): FaultableNode[] {
     const leader = target.rule === 'leader' ? this.leader(target.nth) : null
     const first = leader === null ? target.nth % this.nodes.length : this.nodes.indexOf(leader)
     return [...this.nodes.slice(first), ...this.nodes.slice(0, first)]
@@ -168,20 +168,20 @@ export class Stage {
     // `order` covers only the initial nodes, so insert the added ones at random positions.
     if (this.#cutsAdded)
       for (const [i, { id }] of this.nodes.slice(order.length).entries())
-        ids.splice(derived(target.nth, i) % (ids.length + 1), 0, id)
+        ids.splice(deriveRandom(target.nth, i) % (ids.length + 1), 0, id)
     const first = target.rule === 'leader' ? this.leader(target.nth)?.id : undefined
     if (first === undefined) return ids
     return [first, ...ids.filter((id) => id !== first)]
   }
 
-  restartLater(node: StruckNode, ms: number): void {
+  restartLater(node: FaultableNode, ms: number): void {
     this.later(ms, () => {
       if (!node.alive) node.start()
     })
   }
 
   /** Restarts the node after its scheduled crash, but not before `ms`. Then calls `started`. */
-  restartAfterCrash(node: StruckNode, ms: number, started: () => void = () => {}): void {
+  restartAfterCrash(node: FaultableNode, ms: number, started: () => void = () => {}): void {
     const watch = () => {
       if (!node.alive) {
         node.start()

@@ -7,7 +7,7 @@ import { chance, nextInt, type RandomState } from '../../base/random.js'
 import type { NodeId } from '../../consensus/ids.js'
 import type { FaultKind } from '../faults.js'
 import type { SwarmOptions } from '../swarm.js'
-import type { Stage } from './stage.js'
+import type { FaultContext } from './stage.js'
 
 /**
  * Selects the node that a fault hits: the leader if the rule says so and there is one, otherwise
@@ -37,22 +37,22 @@ export interface ExecutedStrike extends Strike {
 }
 
 /** The nodes that a fault affected, or null if it could not be injected. */
-export type Outcome = readonly NodeId[] | null
+export type AffectedNodes = readonly NodeId[] | null
 
 /** The drawn parameters of one fault, and the function that injects it. */
-export interface StrikePlan {
+export interface FaultPlan {
   readonly parameters: { readonly [name: string]: Parameter }
   /** The fault's duration. Default: drawn up to the run's `outageMsMax`. */
   readonly durationMs?: number
-  readonly carryOut: (stage: Stage, strike: Strike) => Outcome
+  readonly carryOut: (stage: FaultContext, strike: Strike) => AffectedNodes
 }
 
-export interface StrikeKind {
+export interface FaultGenerator {
   readonly kind: FaultKind
   /** True if the fault is counted when it takes effect, not when it is scheduled. */
   readonly countsItself?: boolean
   /** Draws all parameters of one fault. Injecting it must not draw from `r`. */
-  readonly draw: (r: RandomState, swarm: SwarmOptions) => StrikePlan
+  readonly draw: (r: RandomState, swarm: SwarmOptions) => FaultPlan
 }
 
 /** Draws a fault's target, which is the leader in half of the cases. */

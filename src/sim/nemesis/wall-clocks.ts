@@ -1,13 +1,13 @@
 /** Wall clocks that are wrong for a while. A replica with such a clock counts among the f of PBFT. */
 import { nextInt, pick, type RandomState } from '../../base/random.js'
 import { type FaultKind, WALL_CLOCK } from '../faults.js'
-import type { StrikeKind } from './strike.js'
+import type { FaultGenerator } from './strike.js'
 
 const OFF_MS = [2_000, 10_000, 3_600_000] as const
 /** Maximum time for which a clock is wrong. It exceeds the TTL of the clients' leases. */
 const WRONG_MS_MAX = 10_000
 
-export const WALL_CLOCKS: readonly StrikeKind[] = [
+export const WALL_CLOCK_FAULTS: readonly FaultGenerator[] = [
   wrong(WALL_CLOCK.behind, (r) => ({ offMs: -nextInt(r, 1, pick(r, OFF_MS)), stands: false })),
   wrong(WALL_CLOCK.ahead, (r) => ({ offMs: nextInt(r, 1, pick(r, OFF_MS)), stands: false })),
   wrong(WALL_CLOCK.stopped, () => ({ offMs: 0, stands: true })),
@@ -17,7 +17,7 @@ export const WALL_CLOCKS: readonly StrikeKind[] = [
 function wrong(
   kind: FaultKind,
   draw: (r: RandomState) => { offMs: number; stands: boolean },
-): StrikeKind {
+): FaultGenerator {
   return {
     kind,
     draw: (r) => {

@@ -1,7 +1,7 @@
 /** A directed link with its own random generator and its current faults. */
 import type { RandomState } from '../../base/random.js'
 import type { NodeId } from '../../consensus/ids.js'
-import { partOf, STREAM, streamOf } from '../streams.js'
+import { hashOfName, STREAM, streamOf } from '../streams.js'
 
 /** The probability of each fault, per message. */
 export interface LinkFaults {
@@ -65,7 +65,7 @@ export class Links {
     }
     let link = some.get(to)
     if (link === undefined) {
-      const random = streamOf(this.#seed, STREAM.link, partOf(`${from}>${to}`))
+      const random = streamOf(this.#seed, STREAM.link, hashOfName(`${from}>${to}`))
       const state = { blocked: false, cloggedUntilMs: 0, connection: 0, sent: 0, arrivesMs: 0 }
       link = { from, to, random, ...state }
       some.set(to, link)

@@ -11,8 +11,8 @@ import { nextUint32 } from '../../base/random.js'
 import type { NodeId } from '../../consensus/ids.js'
 import type { FaultCounts, FaultKind } from '../faults.js'
 import { messageKey } from '../kept.js'
-import { derived } from '../streams.js'
-import { spread, type World } from '../world.js'
+import { deriveRandom } from '../streams.js'
+import { exponentialFromUniform, type World } from '../world.js'
 import {
   isMuted,
   type Link,
@@ -46,7 +46,7 @@ const BURST_CHANCE = 0.25
 const BURST_BYTES_MAX = 16
 
 /** A message in flight, as the playground shows it. */
-export interface Flight {
+export interface MessageInFlight {
   /** The message's `messageKey`, followed by the copy's number if it is a duplicate. */
   readonly key: string
   readonly from: NodeId
@@ -61,7 +61,7 @@ export interface Flight {
 }
 
 interface Frame {
-  readonly flight: Flight | null
+  readonly flight: MessageInFlight | null
   readonly link: Link
   /** The message's sequence number on its link. */
   readonly n: number
@@ -93,7 +93,7 @@ export class Network {
   #struck: Set<string> | null = null
   #blockedLinks = 0
   /** The messages in flight by key. Null until `recordFlights` is called. */
-  #flights: Map<string, Flight> | null = null
+  #flights: Map<string, MessageInFlight> | null = null
   faults: LinkFaults
   /** If true, messages do not overtake each other, as on a TCP connection. */
   inOrder = false
@@ -126,7 +126,7 @@ export class Network {
   }
 
   /** Starts recording the messages in flight. */
-  recordFlights(): ReadonlyMap<string, Flight> {
+  recordFlights(): ReadonlyMap<string, MessageInFlight> {
     this.#flights ??= new Map()
     return this.#flights
   }
@@ -208,7 +208,7 @@ export class Network {
       this.#carry(frame, faults, draw, 1)
     }
     if (happens(draw, PART.replayed, faults.replayed)) {
-      const ms = REPLAY_MS_MIN + fraction(derived(draw, PART.replayMs)) * faults.replayMsMax
+      const ms = REPLAY_MS_MIN + fraction(deriveRandom(draw, PART.replayMs)) * faults.replayMsMax
       this.#world.after(ms, () => {
         // Drop the replay if the faults have ended meanwhile.
         if (this.faults === NO_LINK_FAULTS) return
@@ -232,11 +232,13 @@ export class Network {
 
   #carry(frame: Frame, faults: LinkFaults, draw: number, copy: number): void {
     const part = copy * PARTS_PER_COPY
-    let ms = LATENCY_MS_MIN + spread(derived(draw, part + PART.latency), this.#latencyMs)
+    let ms =
+      LATENCY_MS_MIN +
+      exponentialFromUniform(deriveRandom(draw, part + PART.latency), this.#latencyMs)
     ms += this.slowMs
     if (happens(draw, part + PART.delayed, faults.delayed)) {
       this.#strike('message-delayed', frame.link, frame.n)
-      ms += spread(derived(draw, part + PART.delayMs), faults.delayMsMean)
+      ms += exponentialFromUniform(deriveRandom(draw, part + PART.delayMs), faults.delayMsMean)
     }
     let carried = frame
     if (frame.bytes.length > 0 && happens(draw, part + PART.flipped, faults.flipped)) {
@@ -252,7 +254,7 @@ export class Network {
     this.#world.after(ms, () => this.#arrive(carried))
   }
 
-  #newFlight({ link, n, bytes }: Frame, ms: number, copy: number): Flight {
+  #newFlight({ link, n, bytes }: Frame, ms: number, copy: number): MessageInFlight {
     const key = `${messageKey(link, n)}${copy === 0 ? '' : `+${copy}`}`
     const { now } = this.#world
     const way = { from: link.from, to: link.to, sentMs: now, arrivesMs: now + ms }
@@ -280,7 +282,7 @@ export class Network {
 }
 
 function happens(draw: number, part: number, p: number): boolean {
-  return p > 0 && fraction(derived(draw, part)) < p
+  return p > 0 && fraction(deriveRandom(draw, part)) < p
 }
 
 function fraction(draw: number): number {
@@ -290,11 +292,11 @@ function fraction(draw: number): number {
 /** Flips one bit, or changes a sequence of bytes. */
 function corrupted(sent: Uint8Array, draw: number, part: number): Uint8Array {
   const bytes = sent.slice()
-  const bit = derived(draw, part + PART.bit) % (8 * bytes.length)
+  const bit = deriveRandom(draw, part + PART.bit) % (8 * bytes.length)
   const at = bit >> 3
   bytes[at] = (bytes[at] ?? 0) ^ (1 << (bit & 7))
   if (!happens(draw, part + PART.burst, BURST_CHANCE)) return bytes
   const end = Math.min(bytes.length, at + BURST_BYTES_MAX)
-  for (let i = at + 1; i < end; i++) bytes[i] = (bytes[i] ?? 0) ^ (derived(draw, i) & 0xff)
+  for (let i = at + 1; i < end; i++) bytes[i] = (bytes[i] ?? 0) ^ (deriveRandom(draw, i) & 0xff)
   return bytes
 }

@@ -9,7 +9,7 @@ import type { ReadOutcome } from '../../replica/driver/outcomes.js'
 import type { AskOptions } from '../../replica/driver/setup.js'
 import { check } from '../checkers/violation.js'
 import { contentOf, isExpired } from '../sessions.js'
-import type { Life } from './life.js'
+import type { ProcessLifecycle } from './life.js'
 import type { ObservedMachine } from './machine.js'
 
 /** The blocked directions between clients and the node. */
@@ -23,7 +23,7 @@ const STRANGER_MS = 1_000
 type Reply = (outcome: ReplyOutcome) => void
 
 export class ClientPort<M extends { readonly type: string }, R> {
-  readonly #life: Life
+  readonly #life: ProcessLifecycle
   readonly #now: () => number
   readonly #driver: () => Driver<M, R> | null
   readonly #machine: () => ObservedMachine | null
@@ -33,7 +33,7 @@ export class ClientPort<M extends { readonly type: string }, R> {
   cut: ClientCut = 'none'
 
   constructor(parts: {
-    readonly life: Life
+    readonly life: ProcessLifecycle
     readonly now: () => number
     readonly driver: () => Driver<M, R> | null
     readonly machine: () => ObservedMachine | null

@@ -5,8 +5,8 @@
  */
 import type { RandomState } from '../../base/random.js'
 import type { DiskCopy, SimDisk } from '../disk/disk.js'
-import type { Greeting, Identity, IdentityCopy } from './identity.js'
-import type { Life } from './life.js'
+import type { Handshake, Identity, IdentityCopy } from './identity.js'
+import type { ProcessLifecycle } from './life.js'
 
 /** A backup of a node's disk, which a fault can restore later. */
 export interface Backup {
@@ -14,28 +14,28 @@ export interface Backup {
   readonly identity: IdentityCopy
 }
 
-export interface ForeignDiskParts {
+export interface ReplacedDiskSetup {
   readonly disk: SimDisk
   readonly identity: Identity
-  readonly life: Life
+  readonly life: ProcessLifecycle
   /** Calls the task after this many ms. */
   readonly after: (ms: number, task: () => void) => void
   readonly incarnation: () => number
   /** Exchanges handshakes with every peer that can be reached. */
-  readonly greet: (greeted: (greeting: Greeting) => void) => void
+  readonly greet: (greeted: (greeting: Handshake) => void) => void
   readonly refused: (mark: 'wiped-disk-refused' | 'old-copy-refused', why: string) => void
 }
 
 /** Interval at which the node repeats its handshakes. */
 const GREET_MS = 20
 
-export class ForeignDisk {
-  readonly #parts: ForeignDiskParts
+export class ReplacedDisk {
+  readonly #parts: ReplacedDiskSetup
   #own: DiskCopy | null = null
   #copy: Backup | null = null
   #refused = false
 
-  constructor(parts: ForeignDiskParts) {
+  constructor(parts: ReplacedDiskSetup) {
     this.#parts = parts
   }
 

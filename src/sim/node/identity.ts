@@ -10,7 +10,7 @@ import { changed } from '../../consensus/member-change.js'
 import { check } from '../checkers/violation.js'
 
 /** What a peer reports in a handshake. */
-export interface Greeting {
+export interface Handshake {
   readonly member: Member
   /** The newest configuration in the peer's log. */
   readonly configuration: Configuration
@@ -104,13 +104,13 @@ export class Identity {
     return (this.#lives.get(uid) ?? 0) > life
   }
 
-  greeting(configuration: Configuration): Greeting {
+  greeting(configuration: Configuration): Handshake {
     // Copy the state now, as the node may learn more while the handshake is in flight.
     return { member: this.#self, configuration, met: this.#met.all, lives: new Map(this.#lives) }
   }
 
   /** Returns why a greeting from a peer in a formed cluster rejects the replaced disk, or null. */
-  refusalOf(greeting: Greeting, copy: IdentityCopy | null): string | null {
+  refusalOf(greeting: Handshake, copy: IdentityCopy | null): string | null {
     const own = this.#impostor
     if (own === null) return null
     const { member, configuration, met, lives } = greeting

@@ -25,9 +25,9 @@ import type { NodeContext } from '../node-context.js'
 import { readSnapshot } from '../snapshot-stream.js'
 import type { NodeClock } from './clock.js'
 import type { Identity } from './identity.js'
-import type { Life } from './life.js'
+import type { ProcessLifecycle } from './life.js'
 import { ObservedMachine } from './machine.js'
-import type { Moments } from './moments.js'
+import type { TriggerDetector } from './moments.js'
 
 /** Delay of a task that is to run soon (ms). */
 const SOON_MS = 0.02
@@ -44,8 +44,8 @@ export interface Host<M extends { readonly type: string }, R, O, C extends Core<
   readonly disk: SimDisk
   readonly clock: NodeClock
   readonly identity: Identity
-  readonly life: Life
-  readonly moments: Moments
+  readonly life: ProcessLifecycle
+  readonly moments: TriggerDetector
   /**
    * Called between two effects, where the node may crash. `isUnseen` means that no client can have
    * read its current state.

@@ -3,7 +3,7 @@
  * that arrive while it is suspended run in order on resume, so timers and messages are late, as
  * after SIGSTOP.
  */
-export class Life {
+export class ProcessLifecycle {
   /** Identifies a run of the process. It changes at each start and end. */
   #generation = 0
   #alive = false

@@ -10,7 +10,7 @@ import type { StateMachine } from '../../machine/state-machine.js'
 import { Ledger } from '../ledger.js'
 import { PRODUCTION_LIMITS } from '../limits.js'
 import type { NodeContext } from '../node-context.js'
-import { programBytes } from '../program-bytes.js'
+import { copyForApplication } from '../program-bytes.js'
 import { isExpired } from '../sessions.js'
 
 interface MachineHost {
@@ -29,7 +29,7 @@ export class ObservedMachine extends SessionMachine {
 
   constructor(host: MachineHost, ledger: StateMachine = host.context.application.newMachine()) {
     const { limits = PRODUCTION_LIMITS, sessionIdleMs } = host.context.swarm
-    const inner = ledger instanceof Ledger ? ledger : isolated(ledger, programBytes)
+    const inner = ledger instanceof Ledger ? ledger : isolated(ledger, copyForApplication)
     super(inner, { ...limits.machine, sessionIdleMsMax: sessionIdleMs })
     this.ledger = ledger
     this.#host = host

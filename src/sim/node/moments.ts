@@ -4,23 +4,23 @@
  */
 import type { CoreStatus } from '../../consensus/contract.js'
 
-export const MOMENTS = ['campaigns', 'leads', 'deposed', 'new-term', 'snapshot'] as const
+export const TRIGGER_EVENTS = ['campaigns', 'leads', 'deposed', 'new-term', 'snapshot'] as const
 
-export type Moment = (typeof MOMENTS)[number]
+export type TriggerEvent = (typeof TRIGGER_EVENTS)[number]
 
-export interface Expected {
-  readonly moment: Moment
+export interface FaultTrigger {
+  readonly moment: TriggerEvent
   /** Called during the step in which the awaited event occurs, before the step's effects. */
   readonly come: () => void
 }
 
 type Seen = Pick<CoreStatus, 'role' | 'term' | 'snapshotIndex'>
 
-export class Moments {
-  #expected: Expected | null = null
+export class TriggerDetector {
+  #expected: FaultTrigger | null = null
   #before: Seen | null = null
 
-  expect(expected: Expected | null): void {
+  expect(expected: FaultTrigger | null): void {
     this.#expected = expected
   }
 
@@ -38,7 +38,7 @@ export class Moments {
   }
 }
 
-function isAt(moment: Moment, before: Seen, now: Seen): boolean {
+function isAt(moment: TriggerEvent, before: Seen, now: Seen): boolean {
   switch (moment) {
     case 'campaigns':
       return now.role === 'candidate' && before.role !== 'candidate'

@@ -15,17 +15,17 @@ import type { Operation } from '../../wal/memory-file-system.js'
 import type { Member, MemberLife } from '../application.js'
 import { check } from '../checkers/violation.js'
 import { type CrashKind, SimDisk } from '../disk/disk.js'
-import type { FatalCall, StruckNode } from '../nemesis/stage.js'
+import type { DiskCallCrash, FaultableNode } from '../nemesis/stage.js'
 import type { NodeContext } from '../node-context.js'
 import { type SentSnapshot, storeSnapshot } from '../snapshot-stream.js'
 import { type ClientCut, ClientPort } from './client-port.js'
 import { NodeClock } from './clock.js'
-import { type Backup, ForeignDisk } from './foreign-disk.js'
+import { type Backup, ReplacedDisk } from './foreign-disk.js'
 import { Identity } from './identity.js'
 import { type Host, Incarnation } from './incarnation.js'
-import { Life } from './life.js'
+import { ProcessLifecycle } from './life.js'
 import type { ObservedMachine } from './machine.js'
-import { type Expected, Moments } from './moments.js'
+import { type FaultTrigger, TriggerDetector } from './moments.js'
 
 /** While the disk is slow, calls other than syncs get this share of the extra delay. */
 const CALL_SHARE = 0.1
@@ -34,18 +34,18 @@ const SNAPSHOT_PIECES = 4
 const CLOCK_START_MS_MAX = 1_000_000
 
 export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M, R>>
-  implements StruckNode, Member
+  implements FaultableNode, Member
 {
   readonly id: NodeId
   readonly clock: NodeClock
   readonly disk: SimDisk
   readonly #index: number
   readonly #context: NodeContext<M, R, O, C>
-  readonly #life = new Life()
+  readonly #life = new ProcessLifecycle()
   readonly #clientPort: ClientPort<M, R>
-  readonly #moments = new Moments()
+  readonly #moments = new TriggerDetector()
   readonly identity: Identity
-  readonly #foreign: ForeignDisk
+  readonly #foreign: ReplacedDisk
   /** The scheduled crash: how many effects remain before it, and its kind. Null if none. */
   #effectsLeft: { count: number; readonly how: CrashKind } | null = null
   readonly #host: Host<M, R, O, C>
@@ -84,7 +84,7 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
     )
     const weakQuorum = 1 + (context.sim.liarsMax?.(context.members.length) ?? 0)
     this.identity = new Identity({ id, uid: context.uid }, { members: context.members, weakQuorum })
-    this.#foreign = new ForeignDisk({
+    this.#foreign = new ReplacedDisk({
       disk: this.disk,
       identity: this.identity,
       life: this.#life,
@@ -213,12 +213,12 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
   }
 
   /** Registers a callback for an event, such as this node's election. Null cancels it. */
-  expect(expected: Expected | null): void {
+  expect(expected: FaultTrigger | null): void {
     this.#moments.expect(expected)
   }
 
   /** Schedules a crash during the `nth` next disk call of this kind. */
-  killAtDiskCall(operation: Operation, { nth, msMax, how }: FatalCall): void {
+  killAtDiskCall(operation: Operation, { nth, msMax, how }: DiskCallCrash): void {
     const { world } = this.#context
     const die = () => {
       this.#context.struck('crash-at-disk-call')

@@ -5,7 +5,7 @@
 
 import { isBehaviourName } from '../../consensus/fault-injection/byzantine/index.js'
 import type { NodeId } from '../../consensus/ids.js'
-import type { StruckNode } from '../nemesis/stage.js'
+import type { FaultableNode } from '../nemesis/stage.js'
 import type { Network } from '../network/network.js'
 import { NO_LINK_FAULTS } from '../network/network.js'
 
@@ -20,7 +20,7 @@ export interface Action {
 export interface Playground {
   readonly ids: readonly NodeId[]
   readonly network: Network
-  node(id: string): StruckNode
+  node(id: string): FaultableNode
   /** Advances the node's clock until its election timer expires. */
   timeOut(id: string): void
   write(): void

@@ -3,7 +3,7 @@ import { DEFAULT_OPTIONS as PBFT } from '../../consensus/pbft/index.js'
 import { pbftSim } from '../pbft.js'
 import type { SwarmOptions } from '../swarm.js'
 
-export interface Calm {
+export interface FaultFreeSetup {
   readonly nodes: number
   /** Whether a client writes regularly. */
   readonly hasClient: boolean
@@ -12,7 +12,10 @@ export interface Calm {
 const NEVER_MS = 1e12
 
 /** Replaces the faults, timeouts and load that the seed has drawn. */
-export function calmed(drawn: SwarmOptions, { nodes, hasClient }: Calm): SwarmOptions {
+export function withoutFaults(
+  drawn: SwarmOptions,
+  { nodes, hasClient }: FaultFreeSetup,
+): SwarmOptions {
   return {
     ...drawn,
     nodes,
@@ -62,7 +65,7 @@ export function calmed(drawn: SwarmOptions, { nodes, hasClient }: Calm): SwarmOp
  * PBFT with production's tenure for primaries. In `quorate sim` the primary rotates every few
  * seconds, but in the playground a view should change only for a visible reason.
  */
-export const calmPbftSim: typeof pbftSim = {
+export const faultFreePbftSim: typeof pbftSim = {
   ...pbftSim,
   options: (swarm) => ({
     ...pbftSim.options(swarm),

@@ -5,12 +5,12 @@ import type { ProtocolChecker } from '../checkers/protocol.js'
 import { decodeCommand, operationWords } from '../ledger.js'
 import type { World } from '../world.js'
 import type { Happening } from './scene.js'
-import type { NameOf, ProtocolView } from './view.js'
+import type { ProtocolView, RequestLabeller } from './view.js'
 
 /** Size of the event log. When it is full, the older half is dropped. */
 const HAPPENINGS_MAX = 20_000
 
-export class Happenings {
+export class EventLog {
   #all: Happening[] = []
   /** Number of log entries dropped so far. The remaining ones keep their numbers. */
   #forgotten = 0
@@ -73,7 +73,7 @@ function clientWords(text: string): string {
 }
 
 /** Describes a request to the simulator's own state machine. */
-export const nameOfRequest: NameOf = ({ command }: Request) => {
+export const nameOfRequest: RequestLabeller = ({ command }: Request) => {
   if (command.length === 0) return 'new session'
   const decoded = decodeCommand(command)
   return decoded === null ? 'command' : operationWords(decoded)
@@ -87,12 +87,12 @@ export class Recorder<M extends { readonly type: string }, R, C extends Core<M, 
 {
   readonly #checker: ProtocolChecker<C, M, R> | null
   readonly #view: ProtocolView<M, R, C>
-  readonly #happenings: Happenings
+  readonly #happenings: EventLog
 
   constructor(
     checker: ProtocolChecker<C, M, R> | null,
     view: ProtocolView<M, R, C>,
-    happenings: Happenings,
+    happenings: EventLog,
   ) {
     this.#checker = checker
     this.#view = view

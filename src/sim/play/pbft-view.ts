@@ -6,7 +6,12 @@ import { batchAt, type Slot } from '../../consensus/pbft/slot.js'
 import { isPrimary, primary } from '../../consensus/pbft/state.js'
 import { pbftSentence } from '../words/pbft.js'
 import { type CoreScene, ENTRIES_SHOWN_MAX, type EntryScene } from './scene.js'
-import { type MessageWords, type NameOf, namesOf, type ProtocolView } from './view.js'
+import {
+  labelOfRequests,
+  type MessageWords,
+  type ProtocolView,
+  type RequestLabeller,
+} from './view.js'
 
 /** How much of a digest is shown: enough to distinguish the batches proposed for one index. */
 const DIGEST_CHARS = 6
@@ -47,19 +52,19 @@ function timerOf(s: State): CoreScene['timer'] {
 }
 
 /** Describes a log slot for drawing. Returns null if it has votes but no proposal. */
-function entryScene(slot: Slot, nameOf: NameOf): EntryScene | null {
+function entryScene(slot: Slot, nameOf: RequestLabeller): EntryScene | null {
   const { committed, prepared, proposed } = slot
   const about = committed?.[0] ?? prepared?.proposed ?? proposed
   if (about == null) return null
   const batch = batchAt(slot, about.digest)
   const label =
-    batch == null ? (batch === null ? 'null' : 'unknown') : namesOf(batch.requests, nameOf)
+    batch == null ? (batch === null ? 'null' : 'unknown') : labelOfRequests(batch.requests, nameOf)
   const stage = committed !== null ? 'committed' : prepared !== null ? 'prepared' : 'stored'
   const digest = about.digest.slice(0, DIGEST_CHARS)
   return { index: slot.index, term: about.view, label, digest, stage }
 }
 
-function messageWords(message: Message, nameOf: NameOf): MessageWords {
+function messageWords(message: Message, nameOf: RequestLabeller): MessageWords {
   const { type } = message
   const words = (short: string, about: string, weight: MessageWords['weight'] = 'detail') => ({
     ...{ type, short, weight },
@@ -68,7 +73,7 @@ function messageWords(message: Message, nameOf: NameOf): MessageWords {
   switch (message.type) {
     case 'PrePrepare': {
       const { view, index } = message.proposed
-      const what = message.batch === null ? 'null' : namesOf(message.batch.requests, nameOf)
+      const what = message.batch === null ? 'null' : labelOfRequests(message.batch.requests, nameOf)
       return words(what, `view ${view}: index ${index} is ${what}`)
     }
     case 'Prepare':
@@ -86,7 +91,7 @@ function messageWords(message: Message, nameOf: NameOf): MessageWords {
     case 'NewView':
       return words(`view ${message.view}!`, `opens view ${message.view}`)
     case 'Forward':
-      return words('', namesOf(message.requests, nameOf))
+      return words('', labelOfRequests(message.requests, nameOf))
     case 'Status':
       return words('', `view ${message.view}, executed ${message.executed}`, 'routine')
     default:

@@ -11,7 +11,7 @@ type NewByzantine<M extends { readonly type: string }, R, C extends Core<M, R>> 
   about: ByzantineSetup,
 ) => SimByzantine<M, R, C>
 
-export class PlayedReplica<M extends { readonly type: string }, R, C extends Core<M, R>>
+export class SwitchableReplica<M extends { readonly type: string }, R, C extends Core<M, R>>
   implements SimByzantine<M, R, C>
 {
   readonly #newByzantine: NewByzantine<M, R, C>

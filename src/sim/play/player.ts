@@ -6,7 +6,7 @@ import type { Core } from '../../consensus/contract.js'
 import { isBehaviourName } from '../../consensus/fault-injection/byzantine/index.js'
 import type { NodeId } from '../../consensus/ids.js'
 import { runOptionsOf } from '../job.js'
-import type { Flight } from '../network/network.js'
+import type { MessageInFlight } from '../network/network.js'
 import { pbftSim } from '../pbft.js'
 import type { SimProtocol } from '../protocol.js'
 import { raftSim } from '../raft.js'
@@ -15,13 +15,13 @@ import { Run } from '../run/run.js'
 import { recipeOptions } from '../shrink/attempt.js'
 import type { SwarmOptions } from '../swarm.js'
 import { ACTIONS, type Action, type ActionName, actionWords, type Playground } from './actions.js'
-import { calmed, calmPbftSim } from './calm.js'
-import { Happenings, nameOfRequest, Recorder } from './happenings.js'
+import { faultFreePbftSim, withoutFaults } from './calm.js'
+import { EventLog, nameOfRequest, Recorder } from './happenings.js'
 import { pbftView } from './pbft-view.js'
-import { PlayedReplica } from './played-replica.js'
+import { SwitchableReplica } from './played-replica.js'
 import { raftView } from './raft-view.js'
 import type { Happening, MessageScene, NodeScene, Scene } from './scene.js'
-import type { Setting, Story } from './story.js'
+import type { RunSetup, Story } from './story.js'
 import type { ProtocolView } from './view.js'
 
 /** Maximum simulated time that one step advances if nothing notable happens (ms). */
@@ -63,7 +63,7 @@ export interface Player {
 export function newPlayer(story: Story): Player {
   if (story.protocol === 'raft') return new SimPlayer(raftSim, raftView, story)
   const isCalm = story.setting.type === 'calm'
-  return new SimPlayer(isCalm ? calmPbftSim : pbftSim, pbftView, story)
+  return new SimPlayer(isCalm ? faultFreePbftSim : pbftSim, pbftView, story)
 }
 
 class SimPlayer<M extends { readonly type: string }, R, O, C extends Core<M, R>>
@@ -76,9 +76,9 @@ class SimPlayer<M extends { readonly type: string }, R, O, C extends Core<M, R>>
   /** Number of the user's actions that the current run has executed. */
   #done = 0
   #run: Run<M, R, O, C>
-  #happenings: Happenings
-  #flights: ReadonlyMap<string, Flight>
-  #faulty = new Map<NodeId, PlayedReplica<M, R, C>>()
+  #happenings: EventLog
+  #flights: ReadonlyMap<string, MessageInFlight>
+  #faulty = new Map<NodeId, SwitchableReplica<M, R, C>>()
   /** The replicas that are Byzantine now. */
   #partners = new Set<NodeId>()
   /** Cached scenes before the current one, oldest first. Empty until the first step back. */
@@ -289,7 +289,7 @@ class SimPlayer<M extends { readonly type: string }, R, O, C extends Core<M, R>>
 
   #begin() {
     const { setting, seed } = this.#about
-    const happenings = new Happenings(() => run.world)
+    const happenings = new EventLog(() => run.world)
     this.#faulty = new Map()
     this.#partners = new Set()
     const sim = this.#recording(happenings)
@@ -306,12 +306,12 @@ class SimPlayer<M extends { readonly type: string }, R, O, C extends Core<M, R>>
     return { run, happenings, flights }
   }
 
-  #options(setting: Setting, seed: number): RunOptions {
+  #options(setting: RunSetup, seed: number): RunOptions {
     switch (setting.type) {
       case 'calm': {
         const changing = this.#actions.filter(({ name }) => name === 'behave')
         const liars = new Map(changing.map(({ on: [id = ''] }) => [id, 'silent' as const]))
-        const adjust = (drawn: SwarmOptions) => ({ ...calmed(drawn, setting), liars })
+        const adjust = (drawn: SwarmOptions) => ({ ...withoutFaults(drawn, setting), liars })
         return { seed, adjust }
       }
       case 'seed':
@@ -321,7 +321,7 @@ class SimPlayer<M extends { readonly type: string }, R, O, C extends Core<M, R>>
     }
   }
 
-  #recording(happenings: Happenings): SimProtocol<M, R, O, C> {
+  #recording(happenings: EventLog): SimProtocol<M, R, O, C> {
     const { newByzantine, newChecker } = this.#sim
     const isCalm = this.#about.setting.type === 'calm'
     return {
@@ -335,7 +335,7 @@ class SimPlayer<M extends { readonly type: string }, R, O, C extends Core<M, R>>
               // Share the live set, so that a replica colludes only with those that are Byzantine
               // now.
               const partners = this.#partners
-              const replica = new PlayedReplica(newByzantine, { ...about, partners })
+              const replica = new SwitchableReplica(newByzantine, { ...about, partners })
               this.#faulty.set(about.id, replica)
               return replica
             },
@@ -359,7 +359,7 @@ class SimPlayer<M extends { readonly type: string }, R, O, C extends Core<M, R>>
   }
 
   /** Describes a message for drawing. Returns null for handshakes, which the core does not see. */
-  #messageScene(flight: Flight): MessageScene | null {
+  #messageScene(flight: MessageInFlight): MessageScene | null {
     const { key, from, to, bytes, sentMs, arrivesMs, isLost } = flight
     if (bytes.length === 0) return null
     const message = this.#sim.protocol.decodeMessage(bytes)

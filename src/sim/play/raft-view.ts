@@ -8,7 +8,12 @@ import type { RaftNote } from '../../consensus/raft/notes.js'
 import { leaderOf } from '../../consensus/raft/state.js'
 import { raftSentence } from '../words/raft.js'
 import { type CoreScene, ENTRIES_SHOWN_MAX, type EntryScene } from './scene.js'
-import { type MessageWords, type NameOf, namesOf, type ProtocolView } from './view.js'
+import {
+  labelOfRequests,
+  type MessageWords,
+  type ProtocolView,
+  type RequestLabeller,
+} from './view.js'
 
 export const raftView: ProtocolView<Message, WalRecord, Raft> = {
   core: ({ state }, nameOf) => ({
@@ -37,18 +42,18 @@ function timerOf(s: State): CoreScene['timer'] {
   return { name: 'election timeout', elapsed: s.electionElapsed, of: standsAt(s) }
 }
 
-function entryScene(s: State, entry: LogEntry, nameOf: NameOf): EntryScene {
+function entryScene(s: State, entry: LogEntry, nameOf: RequestLabeller): EntryScene {
   const { index, term } = entry
   const stage =
     index <= s.commitIndex ? 'committed' : index <= s.durableIndex ? 'stored' : 'written'
   return { index, term, label: labelOf(entry, nameOf), digest: null, stage }
 }
 
-function labelOf({ configuration, requests }: LogEntry, nameOf: NameOf): string {
-  return configuration === null ? namesOf(requests, nameOf) : 'members'
+function labelOf({ configuration, requests }: LogEntry, nameOf: RequestLabeller): string {
+  return configuration === null ? labelOfRequests(requests, nameOf) : 'members'
 }
 
-function messageWords(message: Message, nameOf: NameOf): MessageWords {
+function messageWords(message: Message, nameOf: RequestLabeller): MessageWords {
   const { type, term } = message
   const words = (short: string, about: string, weight: MessageWords['weight'] = 'news') => ({
     ...{ type, short, weight },

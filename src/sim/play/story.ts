@@ -8,19 +8,19 @@ import type { Job } from '../job.js'
 import { isSimProtocol, type SimProtocolName } from '../protocols.js'
 import { parseRecipe, type Recipe, RecipeError } from '../shrink/recipe.js'
 import { type Action, parseActions, printActions } from './actions.js'
-import type { Calm } from './calm.js'
+import type { FaultFreeSetup } from './calm.js'
 
 export interface Story {
   /** The version of Quorate that made the run. */
   readonly build: string
   readonly protocol: SimProtocolName
   readonly seed: number
-  readonly setting: Setting
+  readonly setting: RunSetup
   readonly actions: readonly Action[]
 }
 
-export type Setting =
-  | ({ readonly type: 'calm' } & Calm)
+export type RunSetup =
+  | ({ readonly type: 'calm' } & FaultFreeSetup)
   /** A seed with its faults, as `quorate sim` runs it. */
   | { readonly type: 'seed'; readonly job: Job }
   /** A failing run, as `quorate sim --shrink` has reduced it. */
@@ -47,7 +47,7 @@ export function printLink({ build, protocol, seed, setting, actions }: Story): s
   return fields.map(([name, value]) => `${name}=${encodeURIComponent(value)}`).join('&')
 }
 
-function settingFields(setting: Setting): [string, string][] {
+function settingFields(setting: RunSetup): [string, string][] {
   switch (setting.type) {
     case 'calm':
       return [['nodes', String(setting.nodes)], ...(setting.hasClient ? [] : [quiet])]
@@ -101,7 +101,7 @@ function settingOf(
   fields: ReadonlyMap<string, string>,
   protocol: SimProtocolName,
   seed: number,
-): Setting {
+): RunSetup {
   const recipe = fields.get('recipe')
   if (recipe !== undefined) return { type: 'recipe', recipe: recipeOf(recipe) }
   const nodes = fields.has('nodes') ? numberIn(fields, 'nodes') : null

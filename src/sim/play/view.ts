@@ -14,15 +14,15 @@ export interface MessageWords {
 }
 
 export interface ProtocolView<M, R, C extends Core<M, R>> {
-  core(core: C, nameOf: NameOf): CoreScene
-  message(message: M, nameOf: NameOf): MessageWords
+  core(core: C, nameOf: RequestLabeller): CoreScene
+  message(message: M, nameOf: RequestLabeller): MessageWords
   note(note: Note): { readonly text: string; readonly rule: string; readonly isDetail: boolean }
 }
 
 /** Describes a client's request in a few letters. */
-export type NameOf = (request: Request) => string
+export type RequestLabeller = (request: Request) => string
 
-export function namesOf(requests: readonly Request[], nameOf: NameOf): string {
+export function labelOfRequests(requests: readonly Request[], nameOf: RequestLabeller): string {
   const [first] = requests
   if (first === undefined) return 'empty'
   return requests.length === 1 ? nameOf(first) : `${nameOf(first)} +${requests.length - 1}`

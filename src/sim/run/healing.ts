@@ -3,12 +3,12 @@
 import type { Core } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
 import { SLOWNESS } from '../slow-links.js'
-import { DAMAGES } from '../swarm.js'
+import { CORRUPTION_KINDS } from '../swarm.js'
 import type { Demands } from './options.js'
 import { type Phases, until } from './phases.js'
 import { drawQuorum } from './quorum.js'
-import { beIdle, followWriters, leaveBehind, type Recovering } from './recovery.js'
-import { healRottenFiles, healRottenLogs } from './rotting.js'
+import { catchUpUnderLoad, checkIdleWork, makeNodesLag, type RecoveryContext } from './recovery.js'
+import { checkLogRepair, checkSnapshotRepair } from './rotting.js'
 import { executeForEachClient } from './starvation.js'
 
 /** Time for the processes of a quorum to start and read their disks (ms). */
@@ -26,8 +26,8 @@ export interface MemberOperator {
 }
 
 /** The parts of a run that the phases after the faults use. */
-export interface Healing<M extends { readonly type: string }, R, O, C extends Core<M, R>>
-  extends Recovering<M, R, O, C> {
+export interface HealingContext<M extends { readonly type: string }, R, O, C extends Core<M, R>>
+  extends RecoveryContext<M, R, O, C> {
   /** The operator that changes the membership, or null if the members stay the same. */
   readonly operator: MemberOperator | null
   readonly demands: Demands
@@ -40,7 +40,7 @@ export function* completeChanges<M extends { readonly type: string }, R, O, C ex
   nemesis,
   healMs,
   checks,
-}: Healing<M, R, O, C>): Phases {
+}: HealingContext<M, R, O, C>): Phases {
   if (operator === null) return
   nemesis.stop()
   operator.finish()
@@ -66,8 +66,10 @@ export function chooseQuorum<M extends { readonly type: string }, R, O, C extend
   nemesis,
   operator,
   checks,
-}: Healing<M, R, O, C>): ReadonlySet<NodeId> | null {
-  const damaged = nemesis.executed.flatMap(({ kind, met }) => (DAMAGES.has(kind) ? met : []))
+}: HealingContext<M, R, O, C>): ReadonlySet<NodeId> | null {
+  const damaged = nemesis.executed.flatMap(({ kind, met }) =>
+    CORRUPTION_KINDS.has(kind) ? met : [],
+  )
   const quorum = drawQuorum(seed, cluster, damaged)
   const name = operator === null ? 'quorum-alone' : 'quorum-alone-after-changes'
   if (!swarm.faultFree) checks[name] = quorum !== null
@@ -79,7 +81,7 @@ export function chooseQuorum<M extends { readonly type: string }, R, O, C extend
  * leader, answer all requests and reach equal states.
  */
 export function* healQuorum<M extends { readonly type: string }, R, O, C extends Core<M, R>>(
-  run: Healing<M, R, O, C>,
+  run: HealingContext<M, R, O, C>,
   quorum: ReadonlySet<NodeId> | null,
 ): Phases {
   const { sim, swarm, world, cluster, nemesis, workload, healMs, demands } = run
@@ -115,24 +117,24 @@ export function* healQuorum<M extends { readonly type: string }, R, O, C extends
 
 /** Restarts the nodes outside the quorum, waits until they catch up, and runs the last phases. */
 export function* healRest<M extends { readonly type: string }, R, O, C extends Core<M, R>>(
-  run: Healing<M, R, O, C>,
+  run: HealingContext<M, R, O, C>,
   quorum: ReadonlySet<NodeId> | null,
 ): Phases {
   const { swarm, world, cluster, nemesis, healMs } = run
   const measuresRecovery = swarm.limits?.areSmall === true
-  if (measuresRecovery && quorum === null) yield* leaveBehind(run)
+  if (measuresRecovery && quorum === null) yield* makeNodesLag(run)
   world.tell(() => 'the rest starts again')
   nemesis.reviveRest()
-  if (measuresRecovery) yield* followWriters(run)
+  if (measuresRecovery) yield* catchUpUnderLoad(run)
   yield* converge(run, new Set(cluster.sound), 'liveness: the rest catches up')
   // Nodes that have lost data must follow too, unless they refused to start.
   const following = () => new Set([...cluster.sound, ...cluster.following])
   yield until(healMs, () => cluster.isEqual(following()), 'liveness: the frail follow')
-  if (measuresRecovery) yield* beIdle(run)
+  if (measuresRecovery) yield* checkIdleWork(run)
   if (swarm.rotsAtEnd !== true || swarm.faultFree) return
-  yield* healRottenLogs(run)
+  yield* checkLogRepair(run)
   yield* converge(run, new Set(cluster.sound), 'liveness: equal states after logs have rotted')
-  yield* healRottenFiles(run)
+  yield* checkSnapshotRepair(run)
   yield* converge(run, new Set(cluster.sound), 'liveness: equal states after files have rotted')
 }
 
@@ -146,7 +148,7 @@ export function* healRest<M extends { readonly type: string }, R, O, C extends C
  *    only when a request needs them.
  */
 function* converge<M extends { readonly type: string }, R, O, C extends Core<M, R>>(
-  run: Healing<M, R, O, C>,
+  run: HealingContext<M, R, O, C>,
   ids: ReadonlySet<NodeId>,
   demand: string,
 ): Phases {

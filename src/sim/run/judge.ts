@@ -11,7 +11,10 @@ import { decodeList, encodeQuery } from '../ledger.js'
  * Checks the history against the final state, and throws a Violation if it is wrong. Returns the
  * number of registers whose linearizability could not be decided within the limits.
  */
-export function judge(operations: readonly Recorded[], final: Pick<StateMachine, 'query'>): number {
+export function checkHistoryAndState(
+  operations: readonly Recorded[],
+  final: Pick<StateMachine, 'query'>,
+): number {
   for (const [key, some] of byKey(operations, true)) {
     const wrong = checkList(some, decodeList(final.query(encodeQuery({ type: 'List', key }))))
     check(wrong === null, 'exactly-once', () => `list ${key}: ${wrong}`)

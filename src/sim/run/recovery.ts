@@ -5,7 +5,7 @@
  */
 import type { Core } from '../../consensus/contract.js'
 import type { Index } from '../../consensus/ids.js'
-import { needlessWork, type Repeats } from '../checkers/effort.js'
+import { needlessWork, type Retransmissions } from '../checkers/effort.js'
 import { check } from '../checkers/violation.js'
 import type { Cluster } from '../cluster.js'
 import type { Nemesis } from '../nemesis/nemesis.js'
@@ -47,7 +47,7 @@ const ENTRIES_AGAIN_SHARE = 0.5
 const ENTRIES_AGAIN_MORE = 50
 
 /** The parts of a run that the recovery phases use. */
-export interface Recovering<M extends { readonly type: string }, R, O, C extends Core<M, R>> {
+export interface RecoveryContext<M extends { readonly type: string }, R, O, C extends Core<M, R>> {
   readonly seed: number
   readonly sim: SimProtocol<M, R, O, C>
   readonly swarm: SwarmOptions
@@ -63,8 +63,8 @@ export interface Recovering<M extends { readonly type: string }, R, O, C extends
  * Stops the nodes outside a quorum, and writes until they need a snapshot. Does nothing if that
  * takes too many entries.
  */
-export function* leaveBehind<M extends { readonly type: string }, R, O, C extends Core<M, R>>(
-  run: Recovering<M, R, O, C>,
+export function* makeNodesLag<M extends { readonly type: string }, R, O, C extends Core<M, R>>(
+  run: RecoveryContext<M, R, O, C>,
 ): Phases {
   const { snapshotEntries, keepEntries } = run.swarm
   const { sound } = run.cluster
@@ -78,8 +78,8 @@ export function* leaveBehind<M extends { readonly type: string }, R, O, C extend
 }
 
 /** Restarted nodes must catch up while clients continue to write. */
-export function* followWriters<M extends { readonly type: string }, R, O, C extends Core<M, R>>(
-  run: Recovering<M, R, O, C>,
+export function* catchUpUnderLoad<M extends { readonly type: string }, R, O, C extends Core<M, R>>(
+  run: RecoveryContext<M, R, O, C>,
 ): Phases {
   const { electionTicks, tickMs, latencyMs, syncMs } = run.swarm
   const { effort, network, sound, notes } = run.cluster
@@ -118,7 +118,10 @@ function answerMs({ swarm, healMs }: { swarm: SwarmOptions; healMs: number }): n
   return swarm.limits?.pieceMs === undefined ? healMs : SLOW_WRITING_FACTOR * healMs
 }
 
-function checkRepeats({ entries, entriesAgain, snapshotsAgain }: Repeats, nodes: number): void {
+function checkRepeats(
+  { entries, entriesAgain, snapshotsAgain }: Retransmissions,
+  nodes: number,
+): void {
   check(
     entriesAgain <= ENTRIES_AGAIN_SHARE * entries + ENTRIES_AGAIN_MORE,
     'repeated-work',
@@ -134,8 +137,8 @@ function checkRepeats({ entries, entriesAgain, snapshotsAgain }: Repeats, nodes:
 }
 
 /** Without requests a cluster must send only heartbeats, and write nothing. */
-export function* beIdle<M extends { readonly type: string }, R, O, C extends Core<M, R>>(
-  run: Recovering<M, R, O, C>,
+export function* checkIdleWork<M extends { readonly type: string }, R, O, C extends Core<M, R>>(
+  run: RecoveryContext<M, R, O, C>,
 ): Phases {
   const { electionTicks, tickMs } = run.swarm
   const { effort, faulty, sound } = run.cluster
@@ -162,7 +165,7 @@ export function* beIdle<M extends { readonly type: string }, R, O, C extends Cor
  * entries, as its client may have to open a new session.
  */
 function* whileWriting<M extends { readonly type: string }, R, O, C extends Core<M, R>>(
-  { swarm, world, cluster, workload, healMs }: Recovering<M, R, O, C>,
+  { swarm, world, cluster, workload, healMs }: RecoveryContext<M, R, O, C>,
   paceMs: number,
   phase: Goal,
 ): Phases {

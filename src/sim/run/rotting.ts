@@ -7,7 +7,7 @@ import type { Core } from '../../consensus/contract.js'
 import { check } from '../checkers/violation.js'
 import { STREAM, streamOf } from '../streams.js'
 import { type Phases, until } from './phases.js'
-import type { Recovering } from './recovery.js'
+import type { RecoveryContext } from './recovery.js'
 
 /** Time for a node to read the rest of its pages into memory, or to sync its log (ms). */
 const SETTLE_MS = 500
@@ -20,13 +20,13 @@ const LEAVE_CHANCE = 0.3
  * Corrupts every node's log, and waits until all are rewritten. Some nodes are shut down gracefully
  * at once. The others must find the corruption while they run.
  */
-export function* healRottenLogs<M extends { readonly type: string }, R, O, C extends Core<M, R>>({
+export function* checkLogRepair<M extends { readonly type: string }, R, O, C extends Core<M, R>>({
   seed,
   world,
   cluster,
   workload,
   healMs,
-}: Recovering<M, R, O, C>): Phases {
+}: RecoveryContext<M, R, O, C>): Phases {
   const random = streamOf(seed, STREAM.rot)
   const sound = new Set(cluster.sound)
   const nodes = cluster.nodes.filter(({ id }) => sound.has(id))
@@ -62,14 +62,12 @@ export function* healRottenLogs<M extends { readonly type: string }, R, O, C ext
   yield until(healMs, () => applied() >= last, 'liveness: the last entries are committed again')
 }
 
-export function* healRottenFiles<M extends { readonly type: string }, R, O, C extends Core<M, R>>({
-  seed,
-  world,
-  cluster,
-  workload,
-  healMs,
-  checks,
-}: Recovering<M, R, O, C>): Phases {
+export function* checkSnapshotRepair<
+  M extends { readonly type: string },
+  R,
+  O,
+  C extends Core<M, R>,
+>({ seed, world, cluster, workload, healMs, checks }: RecoveryContext<M, R, O, C>): Phases {
   const random = streamOf(seed, STREAM.rot)
   const sound = new Set(cluster.sound)
   const nodes = cluster.nodes.filter(({ id }) => sound.has(id))

@@ -19,14 +19,14 @@ import { Nemesis } from '../nemesis/nemesis.js'
 import { Operator } from '../operator.js'
 import { sessionCodec } from '../sessions.js'
 import { SLOWNESS, withSlowLinks } from '../slow-links.js'
-import { drawSwarm, masked, type SwarmOptions } from '../swarm.js'
+import { drawSwarm, type SwarmOptions, withOnlyEnabledFaults } from '../swarm.js'
 import { Workload } from '../workload.js'
 import { World } from '../world.js'
 import type { AppliedChecks } from './applied-checks.js'
 import {
   chooseQuorum,
   completeChanges,
-  type Healing,
+  type HealingContext,
   healQuorum,
   healRest,
   type MemberOperator,
@@ -115,7 +115,7 @@ export class Run<M extends { readonly type: string }, R, O, C extends Core<M, R>
     this.#demands = options.demands ?? DEMANDS
     const swarm = drawSwarm(options.seed)
     const drawn = options.sim.fitted?.(swarm, options.seed) ?? swarm
-    const wanted = masked(options.adjust?.(drawn) ?? drawn)
+    const wanted = withOnlyEnabledFaults(options.adjust?.(drawn) ?? drawn)
     const isSlow = options.sim.wallClock && wanted.kinds.has(LINKS_SLOW)
     this.#swarm = isSlow ? withSlowLinks(wanted, options.seed) : wanted
     this.#healMs = (isSlow ? SLOWNESS : 1) * (options.healMs ?? HEAL_MS)
@@ -280,7 +280,7 @@ export class Run<M extends { readonly type: string }, R, O, C extends Core<M, R>
     this.#checkDecided()
   }
 
-  get #healing(): Healing<M, R, O, C> {
+  get #healing(): HealingContext<M, R, O, C> {
     return {
       seed: this.#options.seed,
       sim: this.#options.sim,

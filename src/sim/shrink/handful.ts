@@ -5,7 +5,7 @@ import type { Happened } from '../kept.js'
 /** Maximum number of events that one attempt removes. */
 const HANDFUL_MAX = 5
 
-export function withoutHandful(
+export function withoutRandomEvents(
   { strikes, messages, operations }: Happened,
   random: RandomState,
 ): Happened {

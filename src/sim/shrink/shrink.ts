@@ -12,7 +12,7 @@ import { type RandomState, seededRandom } from '../../base/random.js'
 import { FAULT_KINDS } from '../faults.js'
 import { type Attempt, eventsOf } from './attempt.js'
 import { ddmin } from './ddmin.js'
-import { withoutHandful } from './handful.js'
+import { withoutRandomEvents } from './handful.js'
 import type { Recipe } from './recipe.js'
 
 export interface ShrinkOptions {
@@ -201,7 +201,7 @@ class Search {
     const events = eventsOf(this.found)
     for (let vain = 0; vain < HANDFULS_MAX && this.#more; vain++) {
       if (eventsOf(this.found) <= EVENTS_FEW) break
-      const { operations, ...rest } = withoutHandful(this.found.happened, this.#random)
+      const { operations, ...rest } = withoutRandomEvents(this.found.happened, this.#random)
       if (this.#try(this.#mayAskLess ? { ...rest, operations } : rest)) vain = 0
     }
     return eventsOf(this.found) < events

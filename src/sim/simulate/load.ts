@@ -11,7 +11,7 @@ import type { StateMachine } from '../../machine/state-machine.js'
 import type { Asked, Load } from '../application.js'
 import type { Recorded } from '../checkers/history.js'
 import { check } from '../checkers/violation.js'
-import { programBytes } from '../program-bytes.js'
+import { copyForApplication } from '../program-bytes.js'
 import type { World } from '../world.js'
 import type { Checks, Draw, SimulatedOperation } from './options.js'
 import { checkSnapshots } from './snapshot-check.js'
@@ -118,7 +118,7 @@ export class UserLoad<T extends StateMachine> implements Load {
       recorded: record,
       told: () => JSON.stringify({ f, key, value }),
       answered: (answer) => {
-        record.output = operation.answer(programBytes(answer))
+        record.output = operation.answer(copyForApplication(answer))
         record.completedAt = this.#clock++
         this.#end(record, 'ok')
       },

@@ -5,7 +5,7 @@
 import { isolated } from '../../machine/isolated.js'
 import type { StateMachine } from '../../machine/state-machine.js'
 import { check } from '../checkers/violation.js'
-import { programBytes } from '../program-bytes.js'
+import { copyForApplication } from '../program-bytes.js'
 
 const SNAPSHOTS = 4
 
@@ -19,9 +19,9 @@ export function checkSnapshots(
   newMachine: () => StateMachine,
   commands: readonly TimedCommand[],
 ): void {
-  const machine = isolated(newMachine(), programBytes)
+  const machine = isolated(newMachine(), copyForApplication)
   const restoredHash = (chunks: readonly Uint8Array[]): string => {
-    const restored = isolated(newMachine(), programBytes)
+    const restored = isolated(newMachine(), copyForApplication)
     restored.restore(chunks)
     return restored.hash()
   }

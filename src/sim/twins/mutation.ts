@@ -33,7 +33,7 @@ export function mutationOf(text: string): Mutation | undefined {
 }
 
 /** Returns the mutated and re-signed message. `before` is the sender's previous one of its type. */
-export function mutated(m: Message, mutation: Mutation, before: Message | null): Message {
+export function applyMutation(m: Message, mutation: Mutation, before: Message | null): Message {
   return changed(m, mutation, { before, sign: resigned })
 }
 

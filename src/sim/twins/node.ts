@@ -38,7 +38,7 @@ const TUNING: Omit<Options, 'crypto'> = {
 }
 
 /** The checker, network and trace that all nodes of a scenario share. */
-export interface Surroundings {
+export interface TwinsEnvironment {
   readonly checker: PbftChecker
   launch(from: TwinsNode, to: NodeId, message: Message): void
   /** Reports that a correct node has executed these requests at this index. */
@@ -54,9 +54,9 @@ export class TwinsNode extends CoreNode<Message, WalRecord, Pbft> {
   readonly history: string[] = []
   #now = 1_000
   #checkpoints: number[] = []
-  readonly #world: Surroundings
+  readonly #world: TwinsEnvironment
 
-  constructor(name: string, id: NodeId, given: { honest: boolean; world: Surroundings }) {
+  constructor(name: string, id: NodeId, given: { honest: boolean; world: TwinsEnvironment }) {
     const records = [pbft.bootstrap(REPLICAS.map((one) => ({ id: one, uid: one })))]
     super(id, [{ batch: 0, records }])
     this.name = name

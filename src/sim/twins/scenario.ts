@@ -23,7 +23,7 @@ export interface Scenario {
 /** Number of view sequences. The view increases by one or two per round. */
 const JUMPS = 2 ** (ROUNDS - 1)
 
-export interface Space {
+export interface ScenarioSpace {
   /** Number of shared keys. PBFT with four replicas tolerates one. */
   readonly pairs: number
   /** Whether every scenario is combined with each mutation, or with none. */
@@ -31,7 +31,7 @@ export interface Space {
 }
 
 /** Returns the size of the range of scenario numbers, including equivalent scenarios. */
-export function numbersOf(space: Space): number {
+export function scenarioCount(space: ScenarioSpace): number {
   const variants = space.mutated ? MUTATIONS.length : 1
   return choicesOf(space.pairs) * JUMPS * sidesOf(space.pairs) ** ROUNDS * variants
 }
@@ -55,8 +55,8 @@ function sidesOf(pairs: number): number {
 const STRIDE = 1_000_003_739n
 
 /** Yields each scenario once, in a scattered order. */
-export function* scenariosOf(space: Space): Generator<Scenario> {
-  const size = BigInt(numbersOf(space))
+export function* scenariosOf(space: ScenarioSpace): Generator<Scenario> {
+  const size = BigInt(scenarioCount(space))
   for (let i = 0n; i < size; i++) {
     const scenario = scenarioOf(Number((i * STRIDE) % size), space)
     if (scenario !== null) yield scenario
@@ -64,7 +64,7 @@ export function* scenariosOf(space: Space): Generator<Scenario> {
 }
 
 /** Decodes a scenario's number. Returns null if another number stands for the same scenario. */
-export function scenarioOf(number: number, { pairs, mutated }: Space): Scenario | null {
+export function scenarioOf(number: number, { pairs, mutated }: ScenarioSpace): Scenario | null {
   let rest = number
   const take = (radix: number): number => {
     const digit = rest % radix

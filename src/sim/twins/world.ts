@@ -12,8 +12,8 @@ import { type Statement, statementsOf } from '../../consensus/pbft/messages.js'
 import { PbftChecker } from '../checkers/pbft.js'
 import { check, Violation } from '../checkers/violation.js'
 import { fakeVerify } from '../fake-suite.js'
-import { CLUSTER_ID, mutated } from './mutation.js'
-import { type Surroundings, TwinsNode } from './node.js'
+import { applyMutation, CLUSTER_ID } from './mutation.js'
+import { type TwinsEnvironment, TwinsNode } from './node.js'
 import { REPLICAS, type Scenario } from './scenario.js'
 
 export interface Verdict {
@@ -55,7 +55,7 @@ export function play(scenario: Scenario, options: { readonly trace?: boolean } =
   }
 }
 
-class World implements Surroundings {
+class World implements TwinsEnvironment {
   readonly checker = new PbftChecker()
   readonly trace: string[] = []
   executedInRounds = 0
@@ -159,7 +159,7 @@ class World implements Surroundings {
     if (this.#round !== mutation.round) return m
     const known = this.#tamperedWith.get(m)
     if (known !== undefined) return known
-    const after = mutated(m, mutation, before)
+    const after = applyMutation(m, mutation, before)
     if (after !== m) this.mutations++
     this.#tamperedWith.set(m, after)
     return after

@@ -5,11 +5,12 @@ import { FORMAT } from '../../../src/node/archive/names.js'
 import { chunksOf, collect, READ_BYTES } from '../../../src/node/archive/objects.js'
 import { sourceIn } from '../../../src/node/archive/sources.js'
 import type { Wanted } from '../../../src/node/config.js'
-import { frozen } from '../../../src/node-sim/archive/bucket.js'
+import { bucketSnapshot } from '../../../src/node-sim/archive/bucket.js'
 import { folderWith } from '../../support/disk-steps.js'
 import { begun, restoredRevision, Written } from './written.js'
 
-const restore = ({ objects }: Written, wanted?: Wanted) => restoredRevision(frozen(objects), wanted)
+const restore = ({ objects }: Written, wanted?: Wanted) =>
+  restoredRevision(bucketSnapshot(objects), wanted)
 
 it('restores each revision from its first to its last millisecond, across backups and leaders', async () => {
   const archive = begun()
@@ -92,7 +93,9 @@ it.each([READ_BYTES - 1, READ_BYTES, READ_BYTES + 1])(
   'reads all of an object of %i bytes',
   async (bytes) => {
     const content = Buffer.alloc(bytes, 'abc')
-    const chunks = await collect(chunksOf(frozen(new Map([['a', content]])), { name: 'a', bytes }))
+    const chunks = await collect(
+      chunksOf(bucketSnapshot(new Map([['a', content]])), { name: 'a', bytes }),
+    )
     expect(Buffer.concat(chunks).equals(content)).toBe(true)
   },
 )

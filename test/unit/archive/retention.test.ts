@@ -3,7 +3,7 @@ import { collect, type ObjectStore } from '../../../src/node/archive/objects.js'
 import { deleteLineage, forgetBranch, prune } from '../../../src/node/archive/retention.js'
 import { retryIfPruned, sourceIn } from '../../../src/node/archive/sources.js'
 import { orphanedHeads, piecesOf, survey } from '../../../src/node/archive/survey.js'
-import { frozen } from '../../../src/node-sim/archive/bucket.js'
+import { bucketSnapshot } from '../../../src/node-sim/archive/bucket.js'
 import { begun, restoredRevision, type Written } from './written.js'
 
 /** The branch `a` has the revisions 1 and 2, `b` 3 and 4, and `c` 5 and 6. Backups are at 1, 4 and 5. */
@@ -36,7 +36,7 @@ it.each([
 ])('keeps each moment from %i ms on, wherever the pruning is interrupted', async (since, kept) => {
   const archive = ofThreeLeaders()
   for (let allowed = 0, isDone = false; !isDone; allowed++) {
-    const objects = frozen(archive.objects)
+    const objects = bucketSnapshot(archive.objects)
     const pruneOnce = async () => prune(objects, await survey(objects), archive.id, since)
     const remove = objects.delete.bind(objects)
     let left = allowed
@@ -61,7 +61,7 @@ function forked(): ObjectStore {
   copy.piece()
   copy.branch('d', { members: ['11111111'] })
   copy.piece()
-  return frozen(new Map([...ofThreeLeaders().objects, ...copy.objects]))
+  return bucketSnapshot(new Map([...ofThreeLeaders().objects, ...copy.objects]))
 }
 
 it('prunes nothing of a forked archive', async () => {
@@ -91,7 +91,7 @@ it('forgets only a branch that is listed, or one whose objects are in no history
 
 it('repeats a read whose backup is pruned meanwhile, and no other', async () => {
   const archive = ofThreeLeaders()
-  const objects = frozen(archive.objects)
+  const objects = bucketSnapshot(archive.objects)
   const oldest = await retryIfPruned(objects, async () => {
     const found = await survey(objects)
     await prune(objects, found, archive.id, 5_000)

@@ -10,7 +10,7 @@ import { findResumePosition, type WriterState } from '../../../src/node/archive/
 import { sourceIn } from '../../../src/node/archive/sources.js'
 import { survey } from '../../../src/node/archive/survey.js'
 import { claimUndo } from '../../../src/node/archive/undo.js'
-import { frozen } from '../../../src/node-sim/archive/bucket.js'
+import { bucketSnapshot } from '../../../src/node-sim/archive/bucket.js'
 import { folderWith } from '../../support/disk-steps.js'
 import { begun, Written } from './written.js'
 
@@ -27,7 +27,7 @@ function upToThree(): Written {
 
 describe('the place of a store', () => {
   const position = async ({ objects }: Written, writer: Partial<WriterState>) =>
-    findResumePosition(await survey(frozen(objects)), { ...STRANGER, ...writer })
+    findResumePosition(await survey(bucketSnapshot(objects)), { ...STRANGER, ...writer })
 
   it.each<[string, Partial<WriterState>]>([
     ['a restore whose head has moved', { mark: { archiveOrigin: `${A}-2-2` } }],
@@ -79,7 +79,7 @@ describe('the settings of an undo', () => {
 
   it('act until the head moves, and then only let further members start', async () => {
     const archive = upToThree()
-    const objects = frozen(archive.objects)
+    const objects = bucketSnapshot(archive.objects)
     const claim = async (more = {}) =>
       claimUndo(objects, (await survey(objects)).lineages[0]!, { ...undo, ...more })
     expect([await claim(), await claim()]).toEqual([true, true])
@@ -95,7 +95,7 @@ describe('the settings of an undo', () => {
     const archive = upToThree()
     archive.branch('b', { parent: { id: A, sequence: 3, index: 3, restored: SECOND } })
     archive.backup({ sequence: 4 })
-    const objects = frozen(archive.objects)
+    const objects = bucketSnapshot(archive.objects)
     const [lineage] = (await survey(objects)).lineages
     await expect(claimUndo(objects, lineage!, { ...undo, hasPeers: true })).rejects.toThrow(
       'already',
@@ -107,7 +107,7 @@ describe('an archive without a backup', () => {
   it('is empty only if none has ever arrived', async () => {
     const archive = new Written()
     archive.branch('a')
-    const source = () => sourceIn(frozen(archive.objects), {})
+    const source = () => sourceIn(bucketSnapshot(archive.objects), {})
     await expect(source()).rejects.toThrow('has no backup')
     archive.objects.set(FIRST_BRANCH_PREFIX + A, new Uint8Array(0))
     expect(await source()).toMatchObject({ type: 'Empty' })
@@ -116,7 +116,7 @@ describe('an archive without a backup', () => {
   })
 
   it('is empty if the first object of a crashed start arrives during the look', async () => {
-    const objects = frozen(new Written().objects)
+    const objects = bucketSnapshot(new Written().objects)
     objects.isEmpty = () => objects.put(FIRST_BRANCH_PREFIX + A, []).then(() => false)
     expect(await sourceIn(objects, {})).toMatchObject({ type: 'Empty' })
   })

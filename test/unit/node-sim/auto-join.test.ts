@@ -6,7 +6,7 @@ import { rangeRequest } from '../../../src/client/kv.js'
 import { HealthCheckResponse_ServingStatus } from '../../../src/gen/grpc/health/v1/health.js'
 import { localClient } from '../../../src/node/embedded/local-client.js'
 import { JoinChecks } from '../../../src/node-sim/auto-join/checks.js'
-import { Fleet } from '../../../src/node-sim/auto-join/fleet.js'
+import { AutoJoinMachines } from '../../../src/node-sim/auto-join/fleet.js'
 import { type Cluster, DATA_DIR } from '../../../src/node-sim/cluster.js'
 import type { Member } from '../../../src/node-sim/member.js'
 import { health } from '../../../src/rpc/services.js'
@@ -15,7 +15,7 @@ import { simulated } from './simulated.js'
 
 interface Scene {
   readonly cluster: Cluster
-  readonly fleet: Fleet
+  readonly fleet: AutoJoinMachines
   readonly n: (number: number) => Member
   /** Resolves when the leader counts the node among the voters. */
   readonly votes: (member: Member) => Promise<unknown>
@@ -31,7 +31,7 @@ function started(
 ): Promise<void> {
   return simulated({ ...PLAN, members, snapshotEntries: 32 }, async (cluster) => {
     const checks = new JoinChecks(cluster)
-    const fleet = new Fleet(cluster, checks)
+    const fleet = new AutoJoinMachines(cluster, checks)
     fleet.bootstraps = bootstraps
     fleet.configure()
     // Gives each wait a limit.

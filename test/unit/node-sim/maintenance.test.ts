@@ -6,7 +6,7 @@ import { VOTED_ALARM } from '../../../src/machine/kv/alarms.js'
 import { DEFAULT_LIMITS, type NodeLimits, type PbftKeys } from '../../../src/node/config.js'
 import type { Cluster } from '../../../src/node-sim/cluster.js'
 import { Journal } from '../../../src/node-sim/journal.js'
-import { giveUp } from '../../../src/node-sim/operator.js'
+import { abandonMember } from '../../../src/node-sim/operator.js'
 import { ReplicaOperator } from '../../../src/node-sim/replica-operator.js'
 import { b, command, put } from '../machine/helpers.js'
 import { simulated } from './simulated.js'
@@ -85,7 +85,7 @@ describe('replicas without client keys', { tags: 'slow' }, () => {
       const { client, alarms } = await started(cluster, [QUOTA, {}, {}, QUOTA])
       await client.put('key', LARGE)
       await alarms(1)
-      giveUp(cluster, cluster.members[3]!)
+      abandonMember(cluster, cluster.members[3]!)
       await new ReplicaOperator(cluster).orderKey(client, 4)
       await alarms(0)
     }))

@@ -5,7 +5,7 @@ import { EtcdClient } from '../../../src/client/etcd/client.js'
 import type { Cluster } from '../../../src/node-sim/cluster.js'
 import type { Member } from '../../../src/node-sim/member.js'
 import { Overload } from '../../../src/node-sim/overload/load.js'
-import type { Scene } from '../../../src/node-sim/overload/scene.js'
+import type { OverloadScenario } from '../../../src/node-sim/overload/scene.js'
 import { drawPlan, withOverload } from '../../../src/node-sim/plan.js'
 import { runNodes } from '../../../src/node-sim/run.js'
 import { Uplink } from '../../../src/node-sim/uplink.js'
@@ -47,7 +47,10 @@ async function started(cluster: Cluster, mbit: number) {
 }
 
 describe('on a saturated link', { tags: ['slow'] }, () => {
-  const offer = (protocol: Protocol, scene: Pick<Scene, 'valueBytes' | 'target' | 'load'>) =>
+  const offer = (
+    protocol: Protocol,
+    scene: Pick<OverloadScenario, 'valueBytes' | 'target' | 'load'>,
+  ) =>
     simulated(planOf(protocol), async (cluster) => {
       const speeds = { uplinkBytesPerMs: 1_250, diskBytesPerMs: 200_000 }
       await new Overload(cluster, new Map(), { ...speeds, ...scene }).run(10_000)

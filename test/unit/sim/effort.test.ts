@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
-import { Effort } from '../../../src/sim/checkers/effort.js'
+import { WorkCounter } from '../../../src/sim/checkers/effort.js'
 
 it('counts entries that correct nodes send each other again, not what a Byzantine one requests', () => {
-  const effort = new Effort()
+  const effort = new WorkCounter()
   effort.sendEntry('n1', 'n2', 1)
   effort.watchRepeats(new Set(['n1', 'n2']))
   for (const to of ['n2', 'n2', 'n3', 'n3', 'n3']) {

@@ -2,8 +2,13 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { clonePlain, encodePlain, renamePlain } from '../../../src/base/plain.js'
-import { budgetLeft, FULL, packBudgets, spend } from '../../../src/sim/explore/bounds.js'
-import { Visited } from '../../../src/sim/explore/visited.js'
+import {
+  budgetLeft,
+  MAXIMAL_BUDGETS,
+  packBudgets,
+  spendBudget,
+} from '../../../src/sim/explore/bounds.js'
+import { VisitedStates } from '../../../src/sim/explore/visited.js'
 
 const SHARED = new Set<object>()
 
@@ -62,7 +67,7 @@ describe('the table of reached worlds', () => {
     const row = fc.array(fc.integer({ min: 0, max: 3 }), { minLength: 4, maxLength: 4 })
     fc.assert(
       fc.property(fc.array(row, { maxLength: 400 }), (rows) => {
-        const visited = new Visited(4)
+        const visited = new VisitedStates(4)
         const known = new Map<string, number>()
         for (const [i, numbers] of rows.entries()) {
           const text = numbers.join()
@@ -81,7 +86,7 @@ describe('the table of reached worlds', () => {
   })
 
   it('grows without losing rows', { tags: 'slow' }, () => {
-    const visited = new Visited(2)
+    const visited = new VisitedStates(2)
     for (let i = 0; i < 40_000; i++) expect(visited.add(Int32Array.of(i, i % 7), i - 1)).toBe(true)
     for (let i = 0; i < 40_000; i += 97) expect(visited.add(Int32Array.of(i, i % 7), 0)).toBe(false)
     expect(visited.size).toBe(40_000)
@@ -90,11 +95,11 @@ describe('the table of reached worlds', () => {
 
 describe('budgets', () => {
   it('are counted independently', () => {
-    let packed = packBudgets({ ...FULL, crashes: 1, stepDowns: 2 })
-    packed = spend(spend(packed, 'crashes'), 'stepDowns')
+    let packed = packBudgets({ ...MAXIMAL_BUDGETS, crashes: 1, stepDowns: 2 })
+    packed = spendBudget(spendBudget(packed, 'crashes'), 'stepDowns')
     expect(budgetLeft(packed, 'crashes')).toBe(0)
     expect(budgetLeft(packed, 'stepDowns')).toBe(1)
-    expect(budgetLeft(packed, 'drops')).toBe(FULL.drops)
-    expect(() => packBudgets({ ...FULL, drops: 16 })).toThrow('drops')
+    expect(budgetLeft(packed, 'drops')).toBe(MAXIMAL_BUDGETS.drops)
+    expect(() => packBudgets({ ...MAXIMAL_BUDGETS, drops: 16 })).toThrow('drops')
   })
 })

@@ -6,13 +6,17 @@ import { Pbft } from '../../../src/consensus/pbft/index.js'
 import type { Checkpoint } from '../../../src/consensus/pbft/messages.js'
 import { stableProblem } from '../../../src/consensus/pbft/proofs.js'
 import { explorePbft } from '../../../src/sim/explore/explore.js'
-import { Alphabet } from '../../../src/sim/explore/pbft/alphabet.js'
+import { DeliverableMessages } from '../../../src/sim/explore/pbft/alphabet.js'
 import { watermarksOf } from '../../../src/sim/explore/pbft/checkpoints.js'
 import { PBFT_WORLDS, type PbftWorld } from '../../../src/sim/explore/pbft/list.js'
 import { normalise, rulesOf } from '../../../src/sim/explore/pbft/normal.js'
-import { checkSent, type Facts, judge } from '../../../src/sim/explore/pbft/promises.js'
+import {
+  checkReplicaPair,
+  checkSent,
+  type ReplicaFacts,
+} from '../../../src/sim/explore/pbft/promises.js'
 import { type Replica, Stepper } from '../../../src/sim/explore/pbft/replica.js'
-import { by, settingOf } from '../../../src/sim/explore/pbft/setting.js'
+import { setupOf, signedBy } from '../../../src/sim/explore/pbft/setting.js'
 import { run } from '../cli/run.js'
 
 function world(name: string): PbftWorld {
@@ -71,10 +75,10 @@ describe('small worlds of PBFT', () => {
  * normal form unchanged.
  */
 function quietDeliveries(given: PbftWorld, seed: number): number {
-  const setting = settingOf(given)
+  const setting = setupOf(given)
   const bodies = setting.batches.flatMap(({ batch }) => batch ?? [])
   const shared = new Set<object>([setting.options, ...bodies])
-  const alphabet = new Alphabet(setting)
+  const alphabet = new DeliverableMessages(setting)
   const stepper = new Stepper(setting, shared)
   const random = seededRandom(seed)
   const honest = [...setting.ids.keys()].filter((place) => place !== setting.byzantine)
@@ -109,12 +113,12 @@ function quietDeliveries(given: PbftWorld, seed: number): number {
 }
 
 describe("the faulty replica's messages about checkpoints", () => {
-  const setting = settingOf(world('two-checkpoints'))
+  const setting = setupOf(world('two-checkpoints'))
   const told = (sender: string): Checkpoint => ({
     type: 'Checkpoint',
     index: 1,
     digest: 'a',
-    ...by(sender),
+    ...signedBy(sender),
   })
   const trueOnes = (real: readonly Checkpoint[]) =>
     watermarksOf(setting, real).filter(
@@ -143,7 +147,7 @@ describe("the faulty replica's messages about checkpoints", () => {
 })
 
 describe('the search detects', () => {
-  const nothing: Facts = {
+  const nothing: ReplicaFacts = {
     prepared: new Map(),
     committed: [],
     entered: [],
@@ -154,26 +158,26 @@ describe('the search detects', () => {
 
   it('two batches at one index, two certificates in one view, and a view that begins without committed batches', () => {
     const other = { ...nothing, committed: [{ index: 1, view: 1, digest: 'b' }] }
-    expect(judge(committed, other)).toContain('agreement')
+    expect(checkReplicaPair(committed, other)).toContain('agreement')
     const prepared = (digest: string) => ({ ...nothing, prepared: new Map([['0 1', digest]]) })
-    expect(judge(prepared('a'), prepared('b'))).toContain('certificates')
+    expect(checkReplicaPair(prepared('a'), prepared('b'))).toContain('certificates')
     const entered = (digests: string[], stable = 0) => ({
       ...nothing,
       entered: [{ view: 1, stable, digests }],
     })
-    expect(judge(committed, entered([]))).toContain('survival')
-    expect(judge(committed, entered(['b']))).toContain('survival')
-    expect(judge(committed, entered(['a']))).toBeNull()
-    expect(judge(committed, entered([], 1))).toBeNull()
+    expect(checkReplicaPair(committed, entered([]))).toContain('survival')
+    expect(checkReplicaPair(committed, entered(['b']))).toContain('survival')
+    expect(checkReplicaPair(committed, entered(['a']))).toBeNull()
+    expect(checkReplicaPair(committed, entered([], 1))).toBeNull()
   })
 
   it('a stable checkpoint that two correct replicas never reported', () => {
     const behind = { ...nothing, stable: 2 }
-    expect(judge(behind, { ...nothing, reported: 1 })).toContain('low watermark')
-    expect(judge(behind, { ...nothing, reported: 2 })).toBeNull()
-    expect(judge({ ...behind, reported: 2 }, nothing)).toBeNull()
+    expect(checkReplicaPair(behind, { ...nothing, reported: 1 })).toContain('low watermark')
+    expect(checkReplicaPair(behind, { ...nothing, reported: 2 })).toBeNull()
+    expect(checkReplicaPair({ ...behind, reported: 2 }, nothing)).toBeNull()
     // One replica alone may have it from the others.
-    expect(judge(behind, behind)).toBeNull()
+    expect(checkReplicaPair(behind, behind)).toBeNull()
   })
 
   it('a replica that contradicts itself or votes in a view that it has left', () => {

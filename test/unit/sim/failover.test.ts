@@ -1,7 +1,7 @@
 /** Failovers and hand-overs of real replicas, in simulated time and with the default timeouts. */
 import { describe, expect, it } from 'vitest'
 import { SESSIONS } from '../../../src/client/sessions.js'
-import { calmed } from '../../../src/sim/play/calm.js'
+import { withoutFaults } from '../../../src/sim/play/calm.js'
 import { raftSim } from '../../../src/sim/raft.js'
 import { Run } from '../../../src/sim/run/run.js'
 import type { SwarmOptions } from '../../../src/sim/swarm.js'
@@ -12,7 +12,7 @@ const OPEN = { session: 0, seq: 77, ackedThrough: 0, command: SESSIONS.openComma
 function started(more: Partial<SwarmOptions> = {}, { seed = 1, hasClient = true } = {}) {
   const lan = { electionTicks: 50, latencyMs: 0.2, syncMs: 0.5, appendEntriesMax: 1_024 }
   const adjust = (drawn: SwarmOptions) => ({
-    ...calmed(drawn, { nodes: 3, hasClient }),
+    ...withoutFaults(drawn, { nodes: 3, hasClient }),
     ...lan,
     ...more,
   })

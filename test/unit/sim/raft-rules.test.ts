@@ -8,7 +8,7 @@ import {
   remember,
 } from '../../../src/consensus/raft/invariants.js'
 import type { Leader, State } from '../../../src/consensus/raft/state.js'
-import { Refusals } from '../../../src/sim/checkers/refusals.js'
+import { RejectionChecker } from '../../../src/sim/checkers/refusals.js'
 import { checkStickiness } from '../../../src/sim/checkers/stickiness.js'
 import { raftSim } from '../../../src/sim/index.js'
 
@@ -122,14 +122,14 @@ describe('a client', () => {
   const lost = { type: 'Indeterminate', reason: 'the deadline passed' } as const
 
   it('must know the outcome if every attempt was rejected', () => {
-    const refusals = new Refusals()
+    const refusals = new RejectionChecker()
     refusals.sent(1, 10)
     refusals.heard(1, 10, { type: 'Overloaded', reason: 'full' })
     expect(() => refusals.ended(1, lost)).toThrow('every attempt')
   })
 
   it('may be uncertain about one attempt', () => {
-    const refusals = new Refusals()
+    const refusals = new RejectionChecker()
     refusals.sent(1, 10)
     refusals.sent(1, 11)
     refusals.heard(1, 11, { type: 'NotLeader', leader: null })

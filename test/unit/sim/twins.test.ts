@@ -4,10 +4,10 @@
  */
 import { describe, expect, it } from 'vitest'
 import {
-  numbersOf,
   parseScenario,
   printScenario,
   type Scenario,
+  scenarioCount,
   scenarioOf,
   scenariosOf,
 } from '../../../src/sim/twins/scenario.js'
@@ -24,7 +24,11 @@ function scenario(text: string): Scenario {
 describe('scenarios of Twins', () => {
   it('are parsed from their printed form', () => {
     for (const space of [PURE, { pairs: 1, mutated: true }, { pairs: 2, mutated: true }])
-      for (let number = 0; number < numbersOf(space); number += Math.ceil(numbersOf(space) / 50)) {
+      for (
+        let number = 0;
+        number < scenarioCount(space);
+        number += Math.ceil(scenarioCount(space) / 50)
+      ) {
         const one = scenarioOf(number, space)
         if (one !== null) expect(parseScenario(printScenario(one))).toEqual(one)
       }

@@ -4,8 +4,8 @@ import { check } from '../../../sim/checkers/violation.js'
 import { hasKind, messageOf } from '../../../tables/api/errors.js'
 import type { Job, Tx } from '../../../tables/index.js'
 import type { Cluster } from '../../cluster.js'
-import type { Deadlines } from './deadlines.js'
-import type { Db, Instance, LAYOUT, Life, Task } from './instance.js'
+import type { LivenessChecks } from './deadlines.js'
+import type { Db, Instance, InstanceProcess, LAYOUT, Task } from './instance.js'
 
 export const CLAIM_MS = 3_000
 const TIMEOUT_MS = 3_000
@@ -15,23 +15,23 @@ const CONCURRENCY = 50
 
 type Change = (tx: Tx<typeof LAYOUT>) => unknown
 
-export class Arrivals {
+export class OpenLoopLoad {
   /** Whether writes may be refused for lack of space. */
   mayBeFull = false
   isOver = false
   hasWritten = false
   readonly #cluster: Cluster
-  readonly #deadlines: Deadlines
+  readonly #deadlines: LivenessChecks
   readonly #counts = { committed: 0, unknown: 0, open: 0 }
   #lastId = 0
 
-  constructor(cluster: Cluster, deadlines: Deadlines) {
+  constructor(cluster: Cluster, deadlines: LivenessChecks) {
     this.#cluster = cluster
     this.#deadlines = deadlines
   }
 
   /** Starts an instance's worker, live query and load. Call it in the instance's process. */
-  serve(instance: Instance, life: Life): void {
+  serve(instance: Instance, life: InstanceProcess): void {
     const { db } = life
     db.work('deliveries', this.handle, { concurrency: CONCURRENCY, claimMs: CLAIM_MS })
     void this.#show(life)
@@ -107,7 +107,7 @@ export class Arrivals {
     this.#deadlines.counted(value)
   }
 
-  async #show(life: Life): Promise<void> {
+  async #show(life: InstanceProcess): Promise<void> {
     try {
       for await (const value of life.db.watch(({ counters }) => counters.get('shared')))
         life.shown = value ?? 0

@@ -16,7 +16,7 @@ const OLD_JOBS_MS = 30_000
 const START_MS = 3_000
 const OVERDUE_MS = 3_000
 const LIVE_MS = 2_000
-const LOOK_MS = 250
+const POLL_INTERVAL_MS = 250
 
 const CHECKS = [
   'calls-succeed',
@@ -27,7 +27,7 @@ const CHECKS = [
 ] as const
 type Check = (typeof CHECKS)[number]
 
-export class Deadlines {
+export class LivenessChecks {
   /** The queues that have a free worker. */
   readonly worked = new Set<'deliveries' | 'extra'>(['deliveries'])
   readonly #cluster: Cluster
@@ -71,7 +71,7 @@ export class Deadlines {
 
   async within(ms: number, name: string, what: string, isDone: () => boolean): Promise<void> {
     const { world } = this.#cluster
-    for (const end = world.now + ms; !isDone(); await this.#cluster.sleep(LOOK_MS))
+    for (const end = world.now + ms; !isDone(); await this.#cluster.sleep(POLL_INTERVAL_MS))
       check(world.now < end, name, () => `${what}: not within ${ms} ms`)
   }
 
@@ -111,7 +111,7 @@ export class Deadlines {
   }
 
   async watch(): Promise<void> {
-    for (; ; await this.#cluster.sleep(LOOK_MS)) {
+    for (; ; await this.#cluster.sleep(POLL_INTERVAL_MS)) {
       this.#lookAtJobs()
       this.#lookAtRows()
       this.#lookAtLiveQueries()

@@ -5,7 +5,7 @@ import { Database } from '../../../tables/database.js'
 import { queue, type Tables, table } from '../../../tables/index.js'
 import { attempt, type Cluster } from '../../cluster.js'
 import type { SimProcess } from '../../runtime.js'
-import { connectFrom, kill, optionsOf, unreliable } from '../sources.js'
+import { kill, optionsOf, startClientProcess, withLostResponses } from '../sources.js'
 
 export interface Task {
   /** When the job is due, in simulated time without any clock offset. */
@@ -30,7 +30,7 @@ const CLOCK_OFFSET_MS_MAX = 200
 const ROUND_TRIP_MS_MAX = 500
 
 /** The state of one process of an instance. */
-export interface Life {
+export interface InstanceProcess {
   readonly process: SimProcess
   readonly client: EtcdClient
   readonly db: Db
@@ -41,9 +41,9 @@ export interface Life {
 export class Instance {
   readonly name: string
   /** The instance's current process, or null while it starts. */
-  life: Life | null = null
+  life: InstanceProcess | null = null
   /** Callbacks that run in each new process. */
-  readonly duties: ((life: Life) => void)[] = []
+  readonly duties: ((life: InstanceProcess) => void)[] = []
   readonly #cluster: Cluster
   readonly #distanceMs: number
 
@@ -58,7 +58,7 @@ export class Instance {
   start(): void {
     if (this.life !== null) kill(this.#cluster, this.life.process)
     this.life = null
-    connectFrom(this.#cluster, this.name, CLOCK_OFFSET_MS_MAX, (client, process) =>
+    startClientProcess(this.#cluster, this.name, CLOCK_OFFSET_MS_MAX, (client, process) =>
       this.serve(client, process),
     )
   }
@@ -67,14 +67,14 @@ export class Instance {
   serve(client: EtcdClient, process: SimProcess): void {
     const cluster = this.#cluster
     const travel = this.#distanceMs > 0 ? () => sleep(this.#distanceMs) : undefined
-    const source = unreliable(cluster, client, travel)
+    const source = withLostResponses(cluster, client, travel)
     const db = new Database(source, LAYOUT, optionsOf(cluster), () => Date.now())
     this.life = { process, client, db, shown: 0 }
     for (const duty of this.duties) duty(this.life)
   }
 
   /** Runs `work` in the instance's process. The promise never settles if that process exits. */
-  async call<T>(work: (life: Life) => T | Promise<T>): Promise<T> {
+  async call<T>(work: (life: InstanceProcess) => T | Promise<T>): Promise<T> {
     const life = await this.#cluster.until(`${this.name} runs`, () => this.life)
     return new Promise((resolve) => life.process.after(0, async () => resolve(work(life))))
   }

@@ -1,13 +1,13 @@
 /** The `--progress` workload: up to three instances run through faults and a stress scenario. */
 import { check } from '../../../sim/checkers/violation.js'
 import { type Cluster, QUOTA_BYTES } from '../../cluster.js'
-import { embed } from '../sources.js'
-import { Arrivals } from './arrivals.js'
-import { Deadlines } from './deadlines.js'
+import { embedInMember } from '../sources.js'
+import { OpenLoopLoad } from './arrivals.js'
+import { LivenessChecks } from './deadlines.js'
 import { Instance } from './instance.js'
-import { SCENES } from './scenes.js'
+import { STRESS_SCENARIOS } from './scenes.js'
 
-const NAMES = Object.keys(SCENES) as (keyof typeof SCENES)[]
+const NAMES = Object.keys(STRESS_SCENARIOS) as (keyof typeof STRESS_SCENARIOS)[]
 
 /** Runs the workload and its checks. Call it before the members start. */
 export async function checkProgress(cluster: Cluster): Promise<void> {
@@ -23,13 +23,13 @@ export async function checkProgress(cluster: Cluster): Promise<void> {
     .slice(cluster.one(0, 0, 1, 2))
     .map((one) => new Instance(cluster, one, 0))
   const instances = [far, ...near]
-  const deadlines = new Deadlines(cluster, instances)
-  const arrivals = new Arrivals(cluster, deadlines)
+  const deadlines = new LivenessChecks(cluster, instances)
+  const arrivals = new OpenLoopLoad(cluster, deadlines)
   for (const instance of instances) {
     instance.duties.push((life) => arrivals.serve(instance, life))
     if (instance.name === 'c3' && world.chance(0.5)) {
       const goesOn = () => cluster.sleep(100).then(() => !arrivals.isOver)
-      void embed(cluster, cluster.one(...members), instance.serve.bind(instance), goesOn)
+      void embedInMember(cluster, cluster.one(...members), instance.serve.bind(instance), goesOn)
     } else {
       instance.start()
       void strike(cluster, instance)
@@ -42,7 +42,7 @@ export async function checkProgress(cluster: Cluster): Promise<void> {
   await deadlines.recover()
 
   world.tell(() => `the scene begins: ${scene}`)
-  await SCENES[scene]({ cluster, arrivals, deadlines, far, instances })
+  await STRESS_SCENARIOS[scene]({ cluster, arrivals, deadlines, far, instances })
   cluster.mark(`scene-${scene}`)
   await cluster.sleep(1_000)
 

@@ -4,20 +4,28 @@ import { check } from '../../../sim/checkers/violation.js'
 import { hasKind } from '../../../tables/api/errors.js'
 import type { Tx } from '../../../tables/index.js'
 import { attempt, type Cluster } from '../../cluster.js'
-import { type Arrivals, CLAIM_MS } from './arrivals.js'
-import type { Deadlines } from './deadlines.js'
-import type { Instance, LAYOUT, Life } from './instance.js'
+import { CLAIM_MS, type OpenLoopLoad } from './arrivals.js'
+import type { LivenessChecks } from './deadlines.js'
+import type { Instance, InstanceProcess, LAYOUT } from './instance.js'
 
-export interface Stage {
+export interface ScenarioContext {
   readonly cluster: Cluster
-  readonly arrivals: Arrivals
-  readonly deadlines: Deadlines
+  readonly arrivals: OpenLoopLoad
+  readonly deadlines: LivenessChecks
   /** An instance in a separate process, with a high latency to the store. */
   readonly far: Instance
   readonly instances: readonly Instance[]
 }
 
-export const SCENES = { timers, stall, conflict, burst, backlog, poison, deploys } as const
+export const STRESS_SCENARIOS = {
+  timers,
+  stall,
+  conflict,
+  burst,
+  backlog,
+  poison,
+  deploys,
+} as const
 
 /**
  * Time limit for the NOSPACE alarm to clear. That happens 10 s after the store has space, and the
@@ -29,7 +37,13 @@ const PADDING = 'x'.repeat(8_000)
 const BURST_WRITES = 2_400
 
 /** Jobs come due close to each other, and nothing else wakes their workers. */
-async function timers({ cluster, arrivals, deadlines, far, instances }: Stage): Promise<void> {
+async function timers({
+  cluster,
+  arrivals,
+  deadlines,
+  far,
+  instances,
+}: ScenarioContext): Promise<void> {
   const { world } = cluster
   // Mostly use a single worker, since a second one could hide that the first missed a due time.
   for (const instance of world.chance(0.75) ? [far] : instances)
@@ -47,7 +61,7 @@ async function timers({ cluster, arrivals, deadlines, far, instances }: Stage): 
 }
 
 /** The store stalls for longer than the calls' timeout, while calls arrive at a high rate. */
-async function stall({ cluster, arrivals, deadlines, far }: Stage): Promise<void> {
+async function stall({ cluster, arrivals, deadlines, far }: ScenarioContext): Promise<void> {
   let isOver = false
   const gapMs = cluster.one(4, 10)
   const arriving = far.call(async ({ db }) => {
@@ -65,7 +79,7 @@ async function stall({ cluster, arrivals, deadlines, far }: Stage): Promise<void
 }
 
 /** Another client changes a row whenever one transaction reads it. Other work must continue. */
-async function conflict(stage: Stage): Promise<void> {
+async function conflict(stage: ScenarioContext): Promise<void> {
   const { cluster, far } = stage
   const tool = cluster.etcd('tool')
   const change = () => attempt(() => tool.put('/tables/counters/hot', '{"row":0}'))
@@ -83,7 +97,7 @@ async function conflict(stage: Stage): Promise<void> {
 }
 
 /** Seconds of writes with a TTL arrive at once. Job claims and expiry must not wait for them. */
-async function burst(stage: Stage): Promise<void> {
+async function burst(stage: ScenarioContext): Promise<void> {
   const { arrivals, deadlines, far } = stage
   await addLongJobs(stage)
   deadlines.keepOnly('job-runs-once', 'rows-expire')
@@ -95,7 +109,7 @@ async function burst(stage: Stage): Promise<void> {
 }
 
 /** Jobs fill the store while no worker runs. A new process then drains the backlog. */
-async function backlog({ cluster, arrivals, deadlines, far }: Stage): Promise<void> {
+async function backlog({ cluster, arrivals, deadlines, far }: ScenarioContext): Promise<void> {
   const { world, members } = cluster
   arrivals.mayBeFull = true
   await far.call(async ({ db }) => {
@@ -119,7 +133,7 @@ async function backlog({ cluster, arrivals, deadlines, far }: Stage): Promise<vo
 }
 
 /** One job kills each process that runs it. Only that job may end up dead. */
-async function poison(stage: Stage): Promise<void> {
+async function poison(stage: ScenarioContext): Promise<void> {
   const { cluster, arrivals, deadlines, far } = stage
   deadlines.keepOnly()
   await far.call(({ db }) => {
@@ -144,7 +158,7 @@ async function poison(stage: Stage): Promise<void> {
 }
 
 /** Each deployment interrupts the running job, which must not use up its attempts. */
-async function deploys(stage: Stage): Promise<void> {
+async function deploys(stage: ScenarioContext): Promise<void> {
   const { arrivals, deadlines, far } = stage
   const attempts = 2
   let [deploysLeft, running] = [attempts, 0]
@@ -170,12 +184,15 @@ async function deploys(stage: Stage): Promise<void> {
   await judgeDead(stage, 0)
 }
 
-function workInEachProcess(instance: Instance, work: (life: Life) => void): Promise<void> {
+function workInEachProcess(
+  instance: Instance,
+  work: (life: InstanceProcess) => void,
+): Promise<void> {
   instance.duties.push(work)
   return instance.call(work)
 }
 
-async function judgeDead({ deadlines }: Stage, poisoned: number): Promise<void> {
+async function judgeDead({ deadlines }: ScenarioContext, poisoned: number): Promise<void> {
   const areOver = () => deadlines.stored('extra').size === 0
   await deadlines.within(10 * CLAIM_MS, 'job-starts', 'the jobs end', areOver)
   const dead = [...deadlines.stored('extra~dead').keys()]
@@ -185,13 +202,14 @@ async function judgeDead({ deadlines }: Stage, poisoned: number): Promise<void> 
 }
 
 /** Gives the distant instance jobs that it must renew and finish during the scenario. */
-async function addLongJobs({ cluster, arrivals, far, instances }: Stage): Promise<void> {
+async function addLongJobs({ cluster, arrivals, far, instances }: ScenarioContext): Promise<void> {
   let started = 0
-  const handle: Arrivals['handle'] = (task, job) => {
+  const handle: OpenLoopLoad['handle'] = (task, job) => {
     started++
     return arrivals.handle(task, job)
   }
-  const work = ({ db }: Life) => db.work('extra', handle, { concurrency: 4, claimMs: CLAIM_MS })
+  const work = ({ db }: InstanceProcess) =>
+    db.work('extra', handle, { concurrency: 4, claimMs: CLAIM_MS })
   await far.call(({ db }) => {
     const jobs = [2_000, 2 * CLAIM_MS].map((ms) => arrivals.job('extra', 0, ms))
     return arrivals.write(far, db, (tx) => jobs.map((add) => add(tx)))

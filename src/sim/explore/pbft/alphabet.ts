@@ -16,15 +16,15 @@ import type {
   ViewChange,
 } from '../../../consensus/pbft/messages.js'
 import { primaryOf, quorum } from '../../../consensus/pbft/quorum.js'
-import { Interned } from '../interned.js'
-import { asidesOf } from './asides.js'
+import { InternTable } from '../interned.js'
+import { auxiliaryMessagesOf } from './asides.js'
 import { checkpointDeliveries, checkpointIndices } from './checkpoints.js'
 import { choicesOf } from './choices.js'
-import { endDeliveries, slotDeliveries, slotsOf } from './epochs.js'
+import { epochEndDeliveries, slotDeliveries, slotsOf } from './epochs.js'
 import { certificatesOf, viewChangesOf } from './lies.js'
 import { newViewsOf } from './new-views.js'
-import { by, type Setting } from './setting.js'
-import { wordsOf } from './words.js'
+import { type PbftSetup, signedBy } from './setting.js'
+import { describeMessages } from './words.js'
 
 /** Messages that are delivered together, because votes have an effect only in sufficient number. */
 export interface Delivery {
@@ -35,7 +35,7 @@ export interface Delivery {
   readonly second: boolean
 }
 
-export interface Group {
+export interface DeliveryGroup {
   readonly number: number
   readonly deliveries: readonly Delivery[]
 }
@@ -48,21 +48,21 @@ export type SentMessages = ReadonlyMap<string, number>
 
 const NONE_SHARED: ReadonlySet<object> = new Set()
 
-export class Alphabet {
-  readonly #setting: Setting
-  readonly #messages = new Interned<Message>()
+export class DeliverableMessages {
+  readonly #setting: PbftSetup
+  readonly #messages = new InternTable<Message>()
   /** Caches the interned number of each message object. Messages are immutable and often reused. */
   readonly #numbers = new WeakMap<Message, number>()
-  readonly #viewChangeTexts = new Interned<ViewChange>()
+  readonly #viewChangeTexts = new InternTable<ViewChange>()
   readonly #viewChangeNumbers = new WeakMap<ViewChange, number>()
-  readonly #deliveries = new Interned<Delivery>()
-  readonly #groups = new Map<string, Group>()
+  readonly #deliveries = new InternTable<Delivery>()
+  readonly #groups = new Map<string, DeliveryGroup>()
   readonly #proofs = new Map<string, ReturnType<typeof certificatesOf>>()
   /** Caches, by a replica's sent messages and by view, the messages that can form certificates. */
   readonly #proofsOf = new WeakMap<SentMessages, (readonly number[])[]>()
   readonly #checkpointIndices: readonly Index[]
 
-  constructor(setting: Setting) {
+  constructor(setting: PbftSetup) {
     this.#setting = setting
     this.#checkpointIndices = checkpointIndices(setting)
   }
@@ -106,10 +106,10 @@ export class Alphabet {
   }
 
   /** Returns what replica `at` can receive now. `said` holds each replica's sent messages. */
-  groupsFor(at: number, said: readonly SentMessages[]): readonly Group[] {
+  groupsFor(at: number, said: readonly SentMessages[]): readonly DeliveryGroup[] {
     const { views, indices, change } = this.#setting
     if (change !== null) return this.#acrossEpochs(at, said)
-    const groups: Group[] = [this.#asides()]
+    const groups: DeliveryGroup[] = [this.#asides()]
     for (const index of this.#checkpointIndices) groups.push(this.#checkpoints(at, index, said))
     for (let index = 1; index <= indices; index++) {
       groups.push(this.#bodies(index))
@@ -129,7 +129,7 @@ export class Alphabet {
     return groups
   }
 
-  #acrossEpochs(at: number, said: readonly SentMessages[]): readonly Group[] {
+  #acrossEpochs(at: number, said: readonly SentMessages[]): readonly DeliveryGroup[] {
     const setting = this.#setting
     const groupOf = (keys: readonly string[], make: (heard: Message[]) => Message[][]) => {
       const numbers = said.flatMap((one) => keys.map((key) => one.get(key) ?? 0))
@@ -148,7 +148,7 @@ export class Alphabet {
         ),
       ),
       groupOf(['Checkpoint 1'], (heard) =>
-        endDeliveries(
+        epochEndDeliveries(
           setting,
           heard.filter((m) => m.type === 'Checkpoint'),
         ),
@@ -156,11 +156,11 @@ export class Alphabet {
     ]
   }
 
-  #asides(): Group {
-    return this.#group('asides', () => asidesOf(this.#setting).map((one) => [one]))
+  #asides(): DeliveryGroup {
+    return this.#group('asides', () => auxiliaryMessagesOf(this.#setting).map((one) => [one]))
   }
 
-  #checkpoints(at: number, index: Index, said: readonly SentMessages[]): Group {
+  #checkpoints(at: number, index: Index, said: readonly SentMessages[]): DeliveryGroup {
     const key = `Checkpoint ${index}`
     const heard = said.map((one) => one.get(key) ?? 0)
     return this.#group(`${key} to ${at}: ${heard.join()}`, () => {
@@ -172,7 +172,7 @@ export class Alphabet {
   }
 
   /** Returns the FetchedBatch messages for an index, which every replica can receive. */
-  #bodies(index: number): Group {
+  #bodies(index: number): DeliveryGroup {
     return this.#group(`bodies ${index}`, () =>
       this.#setting.batches.flatMap(({ batch }) =>
         batch === null ? [] : [[{ type: 'FetchedBatch', index, batch }]],
@@ -184,7 +184,7 @@ export class Alphabet {
    * Returns the Byzantine replica's PRE-PREPAREs, even for views that it does not lead. Each digest
    * is paired with the matching batch and with every wrong one.
    */
-  #lyingPrePrepares(slot: Omit<SlotId, 'digest'>): Group {
+  #lyingPrePrepares(slot: Omit<SlotId, 'digest'>): DeliveryGroup {
     const { batches, nullBatch, ids, byzantine } = this.#setting
     return this.#group(`PrePrepare ${slot.view} ${slot.index}`, () =>
       [...batches, nullBatch].flatMap(({ digest }) =>
@@ -193,7 +193,7 @@ export class Alphabet {
             type: 'Proposed',
             ...slot,
             digest,
-            ...by(ids[byzantine] ?? ''),
+            ...signedBy(ids[byzantine] ?? ''),
           }
           return [{ type: 'PrePrepare', proposed, batch }]
         }),
@@ -207,7 +207,7 @@ export class Alphabet {
     type: 'Prepare' | 'Commit',
     slot: Omit<SlotId, 'digest'>,
     said: readonly SentMessages[],
-  ): Group {
+  ): DeliveryGroup {
     const { ids, byzantine } = this.#setting
     const key = `${type} ${slot.view} ${slot.index}`
     const heard = ids.map((_, place) => (place === at ? 0 : (said[place]?.get(key) ?? 0)))
@@ -220,7 +220,7 @@ export class Alphabet {
   }
 
   #liesOf(type: 'Prepare' | 'Commit', slot: Omit<SlotId, 'digest'>, sender: NodeId): Message[] {
-    return this.#digests().map((digest) => ({ type, ...slot, digest, ...by(sender) }))
+    return this.#digests().map((digest) => ({ type, ...slot, digest, ...signedBy(sender) }))
   }
 
   /** The digests that can be voted for. The null batch only fills gaps, so it needs two indices. */
@@ -231,7 +231,7 @@ export class Alphabet {
   }
 
   /** Returns CommittedBatch messages for the slot, with valid and invalid commit certificates. */
-  #committedBatches(slot: Omit<SlotId, 'digest'>, said: readonly SentMessages[]): Group {
+  #committedBatches(slot: Omit<SlotId, 'digest'>, said: readonly SentMessages[]): DeliveryGroup {
     const { ids, byzantine } = this.#setting
     const batches = [...this.#setting.batches, this.#setting.nullBatch]
     const key = `Commit ${slot.view} ${slot.index}`
@@ -240,7 +240,7 @@ export class Alphabet {
       const q = quorum(ids.length)
       const real = heard.flatMap((number) => this.#heard(number)).filter(isCommit)
       return this.#digests().flatMap((digest) => {
-        const lie: Commit = { type: 'Commit', ...slot, digest, ...by(ids[byzantine] ?? '') }
+        const lie: Commit = { type: 'Commit', ...slot, digest, ...signedBy(ids[byzantine] ?? '') }
         const commits = [...(byzantine < 0 ? [] : [lie]), ...real]
         const same = commits.filter((one) => one.digest === digest)
         const [one] = same
@@ -254,7 +254,7 @@ export class Alphabet {
   }
 
   /** Returns VIEW-CHANGEs singly and in pairs. With the replica's own, two cause every effect. */
-  #viewChanges(at: number, view: number, said: readonly SentMessages[]): Group {
+  #viewChanges(at: number, view: number, said: readonly SentMessages[]): DeliveryGroup {
     const { ids, byzantine } = this.#setting
     const key = `ViewChange ${view}`
     const heard = ids.map((_, place) => (place === at ? 0 : (said[place]?.get(key) ?? 0)))
@@ -274,7 +274,7 @@ export class Alphabet {
     })
   }
 
-  #lyingNewViews(view: number, said: readonly SentMessages[]): Group {
+  #lyingNewViews(view: number, said: readonly SentMessages[]): DeliveryGroup {
     const key = `ViewChange ${view}`
     const heard = said.map((one) => one.get(key) ?? 0)
     const proofs = this.#proofsBelow(view, said)
@@ -314,7 +314,7 @@ export class Alphabet {
     type: 'PrePrepare' | 'NewView',
     of: { readonly view: number; readonly index?: number },
     said: readonly SentMessages[],
-  ): Group {
+  ): DeliveryGroup {
     const { ids, byzantine } = this.#setting
     const place = ids.indexOf(primaryOf(ids, of.view))
     const key = of.index === undefined ? `${type} ${of.view}` : `${type} ${of.view} ${of.index}`
@@ -326,7 +326,7 @@ export class Alphabet {
     return number === undefined || number === 0 ? [] : [this.message(number)]
   }
 
-  #group(key: string, make: () => readonly (readonly Message[])[]): Group {
+  #group(key: string, make: () => readonly (readonly Message[])[]): DeliveryGroup {
     const known = this.#groups.get(key)
     if (known !== undefined) return known
     const deliveries = make().map((messages) => this.#delivery(messages))
@@ -349,11 +349,11 @@ export class Alphabet {
   }
 
   describe(delivery: Delivery): string {
-    return wordsOf(this.#setting, delivery.messages)
+    return describeMessages(this.#setting, delivery.messages)
   }
 }
 
-function isOf(m: PrePrepare, { batches, change }: Setting): boolean {
+function isOf(m: PrePrepare, { batches, change }: PbftSetup): boolean {
   return change === null && m.proposed.digest === present(batches[1]).digest
 }
 

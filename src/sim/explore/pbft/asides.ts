@@ -4,9 +4,9 @@
  */
 import type { Message, SnapshotVote } from '../../../consensus/pbft/messages.js'
 import { weakQuorum } from '../../../consensus/pbft/quorum.js'
-import { by, type Setting } from './setting.js'
+import { type PbftSetup, signedBy } from './setting.js'
 
-export function asidesOf(setting: Setting): Message[] {
+export function auxiliaryMessagesOf(setting: PbftSetup): Message[] {
   return [...statuses(setting), ...batchRequests(setting), ...snapshotLies(setting)]
 }
 
@@ -14,7 +14,7 @@ export function asidesOf(setting: Setting): Message[] {
 const TENURE_CONTINUES = { isOver: false, isUnfit: false }
 
 /** Returns Status messages that claim to lag in each view, active or not, and one that is ahead. */
-function statuses({ views, indices, options }: Setting): Message[] {
+function statuses({ views, indices, options }: PbftSetup): Message[] {
   const behind = Array.from({ length: views }, (_, view) =>
     [true, false].map((active): Message => {
       return { type: 'Status', view, active, stable: 0, executed: 0, ...TENURE_CONTINUES }
@@ -32,7 +32,7 @@ function statuses({ views, indices, options }: Setting): Message[] {
   return [...behind.flat(), ahead]
 }
 
-function batchRequests({ batches, indices }: Setting): Message[] {
+function batchRequests({ batches, indices }: PbftSetup): Message[] {
   return batches.flatMap(({ digest }) =>
     Array.from(
       { length: indices },
@@ -42,7 +42,7 @@ function batchRequests({ batches, indices }: Setting): Message[] {
 }
 
 /** Returns a false snapshot vote, and a proof that repeats this one vote f+1 times. */
-function snapshotLies({ ids, byzantine, batches, options }: Setting): Message[] {
+function snapshotLies({ ids, byzantine, batches, options }: PbftSetup): Message[] {
   const digest = batches[0]?.digest ?? ''
   const vote: SnapshotVote = {
     type: 'SnapshotVote',
@@ -51,7 +51,7 @@ function snapshotLies({ ids, byzantine, batches, options }: Setting): Message[] 
     bytes: 1,
     time: 0,
     history: digest,
-    ...by(ids[byzantine] ?? ''),
+    ...signedBy(ids[byzantine] ?? ''),
   }
   const votes = Array.from({ length: weakQuorum(ids.length) }, () => vote)
   return [vote, { type: 'SnapshotProof', votes }]

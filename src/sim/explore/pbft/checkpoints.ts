@@ -6,13 +6,13 @@ import type { Index } from '../../../consensus/ids.js'
 import type { Checkpoint, Digest, Message, ViewChange } from '../../../consensus/pbft/messages.js'
 import { quorum } from '../../../consensus/pbft/quorum.js'
 import { choicesOf } from './choices.js'
-import { by, type Setting } from './setting.js'
+import { type PbftSetup, signedBy } from './setting.js'
 
 /** The low watermark that a view change claims, and its proof. */
 export type Watermark = Pick<ViewChange, 'stable' | 'checkpoints'>
 
 /** Indices for which a replica keeps votes before any checkpoint is stable. */
-export function checkpointIndices({ options }: Setting): Index[] {
+export function checkpointIndices({ options }: PbftSetup): Index[] {
   const { checkpointInterval, windowIndices } = options
   const count = windowIndices / checkpointInterval
   return Array.from({ length: count }, (_, i) => (i + 1) * checkpointInterval)
@@ -20,7 +20,7 @@ export function checkpointIndices({ options }: Setting): Index[] {
 
 /** Returns two Byzantine CHECKPOINTs. Only the first matches the correct replicas' digest. */
 function liesOf(
-  setting: Setting,
+  setting: PbftSetup,
   index: Index,
   heard: readonly Checkpoint[],
 ): [Checkpoint, Checkpoint] {
@@ -29,14 +29,14 @@ function liesOf(
     type: 'Checkpoint',
     index,
     digest,
-    ...by(ids[byzantine] ?? ''),
+    ...signedBy(ids[byzantine] ?? ''),
   })
   return [lie(heard[0]?.digest ?? batches[0]?.digest ?? ''), lie(nullBatch.digest)]
 }
 
 /** Returns a quorum of matching CHECKPOINTs, including the Byzantine one, or null. */
 function stableProof(
-  setting: Setting,
+  setting: PbftSetup,
   index: Index,
   heard: readonly Checkpoint[],
 ): readonly Checkpoint[] | null {
@@ -47,7 +47,7 @@ function stableProof(
 
 /** Invalid proofs: none, too few votes, one signer repeated, and Q votes that do not agree. */
 function falseProofs(
-  setting: Setting,
+  setting: PbftSetup,
   index: Index,
   heard: readonly Checkpoint[],
 ): (readonly Checkpoint[])[] {
@@ -67,7 +67,7 @@ function falseProofs(
  * stable. `real` holds the votes of correct replicas.
  */
 export function checkpointDeliveries(
-  setting: Setting,
+  setting: PbftSetup,
   of: { readonly at: number; readonly index: Index; readonly real: readonly Checkpoint[] },
 ): Message[][] {
   const { at, index, real } = of
@@ -89,7 +89,7 @@ function sameAs(lie: Checkpoint, heard: readonly Checkpoint[]): Checkpoint[] {
  * Returns every low watermark that would hide an index from a view change. Each comes with invalid
  * proofs, and with the valid proof of every index.
  */
-export function watermarksOf(setting: Setting, heard: readonly Checkpoint[]): Watermark[] {
+export function watermarksOf(setting: PbftSetup, heard: readonly Checkpoint[]): Watermark[] {
   const indices = Array.from({ length: setting.indices }, (_, i) => i + 1)
   const at = (index: Index) => heard.filter((one) => one.index === index)
   const proofs = indices.flatMap((index) => {

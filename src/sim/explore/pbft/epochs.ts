@@ -11,7 +11,7 @@ import { historyBytes, stateBytes } from '../../../consensus/pbft/encoding.js'
 import type { Checkpoint, Commit, Message } from '../../../consensus/pbft/messages.js'
 import { epochOf, firstView } from '../../../consensus/pbft/quorum.js'
 import { choicesOf } from './choices.js'
-import { by, type NamedBatch, replicasIn, type Setting } from './setting.js'
+import { type NamedBatch, type PbftSetup, replicasIn, signedBy } from './setting.js'
 
 export interface EpochSlot {
   readonly view: number
@@ -19,7 +19,7 @@ export interface EpochSlot {
   readonly batches: readonly NamedBatch[]
 }
 
-export function slotsOf({ batches: [a, b, change] }: Setting): EpochSlot[] {
+export function slotsOf({ batches: [a, b, change] }: PbftSetup): EpochSlot[] {
   return [
     { view: 0, index: 1, batches: [present(change)] },
     { view: 0, index: 2, batches: [present(a)] },
@@ -30,7 +30,7 @@ export function slotsOf({ batches: [a, b, change] }: Setting): EpochSlot[] {
 }
 
 /** Returns the replicas whose keys the Byzantine replica can sign with in this epoch. */
-function liarsIn(setting: Setting, epoch: number): NodeId[] {
+function liarsIn(setting: PbftSetup, epoch: number): NodeId[] {
   const { ids, byzantine } = setting
   const removed = epoch === 0 ? [] : ids.filter((id) => !replicasIn(setting, epoch).includes(id))
   return [present(ids[byzantine]), ...removed]
@@ -38,7 +38,7 @@ function liarsIn(setting: Setting, epoch: number): NodeId[] {
 
 /** Returns the messages that can arrive for a slot. `heard` holds the correct replicas' votes. */
 export function slotDeliveries(
-  setting: Setting,
+  setting: PbftSetup,
   { view, index, batches }: EpochSlot,
   heard: readonly Message[],
 ): Message[][] {
@@ -46,9 +46,9 @@ export function slotDeliveries(
   const liars = liarsIn(setting, epoch)
   return batches.flatMap(({ digest, batch }) => {
     const slot = { view, index, digest }
-    const proposed = { type: 'Proposed', ...slot, ...by(present(liars[0]), epoch) } as const
+    const proposed = { type: 'Proposed', ...slot, ...signedBy(present(liars[0]), epoch) } as const
     const votesOf = (type: 'Prepare' | 'Commit'): Message[] => [
-      ...liars.map((liar): Message => ({ type, ...slot, ...by(liar, epoch) })),
+      ...liars.map((liar): Message => ({ type, ...slot, ...signedBy(liar, epoch) })),
       ...heard.filter((m) => m.type === type && m.digest === digest),
     ]
     const commits = votesOf('Commit').filter((m): m is Commit => m.type === 'Commit')
@@ -64,7 +64,7 @@ export function slotDeliveries(
 }
 
 /** Returns the messages that can end the first epoch. `heard` holds the correct CHECKPOINTs. */
-export function endDeliveries(setting: Setting, heard: readonly Checkpoint[]): Message[][] {
+export function epochEndDeliveries(setting: PbftSetup, heard: readonly Checkpoint[]): Message[][] {
   const [first] = heard
   if (first === undefined) return []
   const change = present(setting.change)
@@ -75,7 +75,7 @@ export function endDeliveries(setting: Setting, heard: readonly Checkpoint[]): M
     { change, state },
     { change: { ...change, replica: change.formerKey.length === 0 ? 'n9' : 'n2' }, state },
   ]
-  const lies = liarsIn(setting, 0).map((liar) => ({ ...first, ...by(liar) }))
+  const lies = liarsIn(setting, 0).map((liar) => ({ ...first, ...signedBy(liar) }))
   return someOf([...lies, ...heard]).flatMap((checkpoints): Message[][] => [
     checkpoints,
     [{ type: 'StableCheckpoint', checkpoints }],

@@ -12,7 +12,7 @@ import type {
 import { primaryOf, quorum } from '../../../consensus/pbft/quorum.js'
 import { type Watermark, watermarksOf } from './checkpoints.js'
 import { choicesOf } from './choices.js'
-import { by, type Setting } from './setting.js'
+import { type PbftSetup, signedBy } from './setting.js'
 
 export interface Proofs {
   /** A cache key. Equal sets of proofs have the same key. */
@@ -29,7 +29,7 @@ export interface Proofs {
  * and all messages of views below `view`.
  */
 export function certificatesOf(
-  setting: Setting,
+  setting: PbftSetup,
   given: { readonly view: number; readonly key: string; readonly messages: readonly Message[] },
 ): Proofs {
   const { ids, byzantine, indices, batches, nullBatch } = setting
@@ -43,13 +43,13 @@ export function certificatesOf(
       for (const { digest } of indices > 1 ? [...batches, nullBatch] : batches) {
         const slot = { view, index, digest }
         const sender = primaryOf(ids, view)
-        const proposed: Proposed = { type: 'Proposed', ...slot, ...by(sender) }
+        const proposed: Proposed = { type: 'Proposed', ...slot, ...signedBy(sender) }
         if (ids.indexOf(sender) !== byzantine && !wasProposed(messages, proposed)) continue
         const said = messages
           .filter((m) => m.type === 'Prepare')
           .filter((one) => one.view === view && one.index === index)
         const same = said.filter((one) => one.digest === digest && one.sender !== sender)
-        const lie: Prepare = { type: 'Prepare', ...slot, ...by(ids[byzantine] ?? '') }
+        const lie: Prepare = { type: 'Prepare', ...slot, ...signedBy(ids[byzantine] ?? '') }
         const prepares = byzantine === ids.indexOf(sender) ? same : [lie, ...same]
         if (prepares.length >= q - 1) ofIndex.push({ proposed, prepares: prepares.slice(0, q - 1) })
         else bad.push(...falseProofs({ proposed, prepares, lie, others: said }, q))
@@ -95,7 +95,7 @@ function wasProposed(messages: readonly Message[], wanted: Proposed): boolean {
  * Returns the Byzantine replica's VIEW-CHANGEs. Each has any subset of the valid certificates, or
  * one invalid certificate, and none at or below its own low watermark.
  */
-export function viewChangesOf(setting: Setting, view: number, proofs: Proofs): ViewChange[] {
+export function viewChangesOf(setting: PbftSetup, view: number, proofs: Proofs): ViewChange[] {
   const shown = choicesOf(proofs.good)
   const bad = proofs.bad.map((one) => [one])
   const claims = [
@@ -112,6 +112,6 @@ export function viewChangesOf(setting: Setting, view: number, proofs: Proofs): V
     type: 'ViewChange',
     view,
     ...claim,
-    ...by(setting.ids[setting.byzantine] ?? ''),
+    ...signedBy(setting.ids[setting.byzantine] ?? ''),
   }))
 }

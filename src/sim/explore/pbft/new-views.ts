@@ -8,14 +8,14 @@ import { viewChangeProblem } from '../../../consensus/pbft/proofs.js'
 import { quorum } from '../../../consensus/pbft/quorum.js'
 import { subsets } from './choices.js'
 import { rulesOf } from './normal.js'
-import { by, type Setting } from './setting.js'
+import { type PbftSetup, signedBy } from './setting.js'
 
 /**
  * Returns NEW-VIEWs built from every quorum of view changes, from too few, and from one repeated.
  * Each comes with every list of proposals, starting after the low watermark or at index 1.
  */
 export function newViewsOf(
-  setting: Setting,
+  setting: PbftSetup,
   view: number,
   { real, lies }: { readonly real: readonly ViewChange[]; readonly lies: readonly ViewChange[] },
 ): NewView[] {
@@ -36,7 +36,7 @@ export function newViewsOf(
       view,
       viewChanges,
       isProven: set.every((one) => proven.has(one)),
-    }).map((proposals) => ({ type: 'NewView', view, viewChanges, proposals, ...by(sender) }))
+    }).map((proposals) => ({ type: 'NewView', view, viewChanges, proposals, ...signedBy(sender) }))
   })
 }
 
@@ -45,7 +45,7 @@ export function newViewsOf(
  * that follows from it is tried, as all others are rejected anyway.
  */
 function listsOf(
-  setting: Setting,
+  setting: PbftSetup,
   of: {
     readonly view: number
     readonly viewChanges: readonly ViewChange[]
@@ -59,13 +59,13 @@ function listsOf(
   return [digests.map((digest, i) => proposalOf(setting, { view, index: from + 1 + i, digest }))]
 }
 
-function proposalOf({ ids, byzantine }: Setting, slot: SlotId): Proposed {
-  return { type: 'Proposed', ...slot, ...by(ids[byzantine] ?? '') }
+function proposalOf({ ids, byzantine }: PbftSetup, slot: SlotId): Proposed {
+  return { type: 'Proposed', ...slot, ...signedBy(ids[byzantine] ?? '') }
 }
 
 /** Returns every possible list of proposals for the indices after `from`. */
 function proposalsOf(
-  setting: Setting,
+  setting: PbftSetup,
   { view, from }: { readonly view: number; readonly from: Index },
 ): Proposed[][] {
   const { batches, nullBatch, indices } = setting

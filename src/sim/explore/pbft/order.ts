@@ -3,7 +3,7 @@
  */
 import { clonePlain, type Shared } from '../../../base/plain.js'
 
-export function sameOrder<T>(value: T, shared: Shared): T {
+export function sortedBySigner<T>(value: T, shared: Shared): T {
   const copy = clonePlain(value, shared)
   sort(copy, shared)
   return copy

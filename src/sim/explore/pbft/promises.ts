@@ -8,16 +8,16 @@ import type { Digest, Message } from '../../../consensus/pbft/messages.js'
 import { epochOf } from '../../../consensus/pbft/quorum.js'
 import type { State } from '../../../consensus/pbft/state.js'
 import { type Replica, sentKey } from './replica.js'
-import { replicasIn, type Setting } from './setting.js'
+import { type PbftSetup, replicasIn } from './setting.js'
 
 /** A view that a replica has entered: its low watermark, and the digests proposed after that. */
-export interface Entered {
+export interface EnteredView {
   readonly view: number
   readonly stable: Index
   readonly digests: readonly Digest[]
 }
 
-export interface Facts {
+export interface ReplicaFacts {
   /** By view and index: the digest that the replica prepared, as shown by its COMMIT. */
   readonly prepared: ReadonlyMap<string, Digest>
   readonly committed: readonly {
@@ -25,7 +25,7 @@ export interface Facts {
     readonly view: number
     readonly digest: Digest
   }[]
-  readonly entered: readonly Entered[]
+  readonly entered: readonly EnteredView[]
   /** The highest low watermark of the replica itself or of a view that it entered. */
   readonly stable: Index
   /** The highest index for which the replica has sent a CHECKPOINT. */
@@ -91,7 +91,7 @@ function contentOf(m: Message): string {
 }
 
 /** Checks that only an epoch's replicas sign in it, and that it executes nothing after its end. */
-export function checkEpochs(setting: Setting, s: State, sent: readonly Message[]): string | null {
+export function checkEpochs(setting: PbftSetup, s: State, sent: readonly Message[]): string | null {
   if (setting.change === null) return null
   if (s.replicas.join() !== replicasIn(setting, s.epoch).join())
     return `epochs: it takes ${s.replicas.join(' ')} for the replicas of epoch ${s.epoch}`
@@ -107,14 +107,14 @@ export function checkEpochs(setting: Setting, s: State, sent: readonly Message[]
   return null
 }
 
-export function enteredBy(before: readonly Entered[], s: State): readonly Entered[] {
+export function enteredViews(before: readonly EnteredView[], s: State): readonly EnteredView[] {
   if (!s.active || s.newView === null || before.at(-1)?.view === s.newView.view) return before
   const { view, viewChanges, proposals } = s.newView
   const stable = Math.max(...viewChanges.map((one) => one.stable))
   return [...before, { view, stable, digests: proposals.map((one) => one.digest) }]
 }
 
-export function factsOf({ core, said, entered }: Replica, setting: Setting): Facts {
+export function factsOf({ core, said, entered }: Replica, setting: PbftSetup): ReplicaFacts {
   const prepared = new Map<string, Digest>()
   // Exempt an added replica from the watermark check: it sends no CHECKPOINT in the first epoch.
   let reported = replicasIn(setting, 0).includes(core.state.id) ? 0 : Number.POSITIVE_INFINITY
@@ -133,7 +133,7 @@ export function factsOf({ core, said, entered }: Replica, setting: Setting): Fac
 }
 
 /** Checks the invariants between two replicas, or one with itself. Returns a violation or null. */
-export function judge(a: Facts, b: Facts): string | null {
+export function checkReplicaPair(a: ReplicaFacts, b: ReplicaFacts): string | null {
   for (const one of a.committed) {
     for (const other of b.committed)
       if (

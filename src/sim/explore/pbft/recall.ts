@@ -8,7 +8,7 @@ const CELLS = 2 ** CELLS_LOG2
 /** Exceeds the number of replica states and of deliveries, so that a pair packs into one key. */
 const NUMBERS = 2 ** 26
 
-export class Recall {
+export class TransitionCache {
   readonly #keys = new Float64Array(CELLS)
   readonly #nexts = new Int32Array(CELLS)
 

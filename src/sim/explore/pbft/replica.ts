@@ -16,9 +16,9 @@ import {
 import { checkState, checkTransition } from '../../../consensus/pbft/invariants.js'
 import { NOW_MS } from '../adapter.js'
 import { senderOf } from './alphabet.js'
-import { type Normal, normalise, normaliseSent } from './normal.js'
-import { checkEpochs, checkSent, type Entered, enteredBy } from './promises.js'
-import { type NamedBatch, replicasIn, type Setting } from './setting.js'
+import { type NormalisedProofs, normalise, normaliseSent } from './normal.js'
+import { checkEpochs, checkSent, type EnteredView, enteredViews } from './promises.js'
+import { type NamedBatch, type PbftSetup, replicasIn } from './setting.js'
 
 export interface Replica {
   readonly at: number
@@ -26,7 +26,7 @@ export interface Replica {
   /** The messages sent, by type, view and index. A second one per key would be equivocation. */
   readonly said: ReadonlyMap<string, Message>
   /** The views that the replica has entered, with the proposals of their NEW-VIEWs. */
-  readonly entered: readonly Entered[]
+  readonly entered: readonly EnteredView[]
 }
 
 export type ReplicaEvent =
@@ -35,7 +35,7 @@ export type ReplicaEvent =
   | { readonly type: 'leave' }
   | { readonly type: 'ask'; readonly named: NamedBatch }
 
-export interface Taken {
+export interface ReplicaStepResult {
   /**
    * The replica after the event, or null after a violation. It is the same object as before if
    * nothing was written, sent or executed.
@@ -66,13 +66,13 @@ export function sentKey(m: Message): string | null {
 }
 
 export class Stepper {
-  readonly #setting: Setting
+  readonly #setting: PbftSetup
   readonly #shared: ReadonlySet<object>
-  readonly #normal: Normal = new WeakSet()
+  readonly #normal: NormalisedProofs = new WeakSet()
   /** A copy of a replica's state that the last event left unchanged, reused to avoid cloning. */
   #spare: { readonly of: Replica; readonly state: State } | null = null
 
-  constructor(setting: Setting, shared: ReadonlySet<object>) {
+  constructor(setting: PbftSetup, shared: ReadonlySet<object>) {
     this.#setting = setting
     this.#shared = shared
   }
@@ -89,7 +89,7 @@ export class Stepper {
     return { at, core, said: new Map(), entered: [] }
   }
 
-  take(before: Replica, event: ReplicaEvent): Taken {
+  take(before: Replica, event: ReplicaEvent): ReplicaStepResult {
     const state = this.#copyOf(before)
     const core = new Pbft(state)
     const old = { ...state }
@@ -130,7 +130,7 @@ export class Stepper {
       checkEpochs(this.#setting, state, run.sent) ??
       run.checkApplied(this.#setting)
     if (problem !== null) return { replica: null, broken: `${state.id}: ${problem}` }
-    const entered = enteredBy(before.entered, state)
+    const entered = enteredViews(before.entered, state)
     normalise(state, this.#setting, this.#normal)
     normaliseSent(said, this.#setting)
     return { replica: { at: before.at, core, said, entered }, broken: null }
@@ -196,7 +196,7 @@ class Run {
   }
 
   /** Validity: only requested commands are executed, and only what was committed at the index. */
-  checkApplied({ batches, nullBatch }: Setting): string | null {
+  checkApplied({ batches, nullBatch }: PbftSetup): string | null {
     const { slots, lastExecuted } = this.#core.state
     for (let index = 1; index <= lastExecuted; index++)
       if (slots.get(index)?.executed !== true)

@@ -22,7 +22,7 @@ export interface NamedBatch {
   readonly digest: Digest
 }
 
-export interface Setting {
+export interface PbftSetup {
   /** The ids of all replicas, including one that the scenario adds. */
   readonly ids: readonly NodeId[]
   /** The change that adds or removes the last replica, as the third batch. Null: one epoch. */
@@ -38,7 +38,7 @@ export interface Setting {
   readonly nullBatch: NamedBatch
 }
 
-export function settingOf(world: PbftWorld): Setting {
+export function setupOf(world: PbftWorld): PbftSetup {
   const { digest } = fakeKeys('')
   const named = (name: string, batch: Batch | null): NamedBatch => ({
     name,
@@ -85,13 +85,13 @@ function changeOf({ change, replicas }: PbftWorld, key: Uint8Array): KeyChange |
   return { epoch: 1, replica: `n${replicas}`, formerKey, publicKey, ...addresses, signatures: [] }
 }
 
-export function replicasIn({ ids, change }: Setting, epoch: number): readonly NodeId[] {
+export function replicasIn({ ids, change }: PbftSetup, epoch: number): readonly NodeId[] {
   const isWithout = change !== null && (kindOf(change) === 'add') === (epoch === 0)
   return isWithout ? ids.slice(0, -1) : ids
 }
 
 /** Returns the sender, epoch and (empty) signature fields of a signed message. */
-export function by(
+export function signedBy(
   sender: NodeId,
   epoch = 0,
 ): { sender: NodeId; epoch: number; signature: Uint8Array } {
@@ -99,7 +99,7 @@ export function by(
   return { sender, epoch, signature: EMPTY }
 }
 
-export function nameOf(setting: Setting, digest: Digest): string {
+export function batchNameOf(setting: PbftSetup, digest: Digest): string {
   const all = [...setting.batches, setting.nullBatch]
   return all.find((one) => one.digest === digest)?.name ?? 'unknown'
 }

@@ -1,14 +1,14 @@
 /** Describes messages and replicas for the steps of a counterexample. Slots read as view/index. */
 import type { Message, PreparedCertificate } from '../../../consensus/pbft/messages.js'
 import type { Replica } from './replica.js'
-import { nameOf, type Setting } from './setting.js'
+import { batchNameOf, type PbftSetup } from './setting.js'
 
-export function wordsOf(setting: Setting, messages: readonly Message[]): string {
+export function describeMessages(setting: PbftSetup, messages: readonly Message[]): string {
   return messages.map((one) => words(setting, one)).join(', ')
 }
 
-function words(setting: Setting, m: Message): string {
-  const name = (digest: string) => nameOf(setting, digest)
+function words(setting: PbftSetup, m: Message): string {
+  const name = (digest: string) => batchNameOf(setting, digest)
   switch (m.type) {
     case 'PrePrepare':
       return `PrePrepare ${m.proposed.view}/${m.proposed.index} ${name(m.proposed.digest)}`
@@ -38,25 +38,25 @@ function words(setting: Setting, m: Message): string {
   }
 }
 
-function proof(setting: Setting, { proposed, prepares }: PreparedCertificate): string {
+function proof(setting: PbftSetup, { proposed, prepares }: PreparedCertificate): string {
   const { view, index, digest } = proposed
-  return `${view}/${index}=${nameOf(setting, digest)} by ${signers(prepares)}`
+  return `${view}/${index}=${batchNameOf(setting, digest)} by ${signers(prepares)}`
 }
 
 function signers(statements: readonly { readonly sender: string }[]): string {
   return statements.map((one) => one.sender).join('+') || 'nobody'
 }
 
-export function describeReplica(setting: Setting, { core }: Replica): string {
+export function describeReplica(setting: PbftSetup, { core }: Replica): string {
   const { state } = core
   const slots = [...state.slots.values()]
     .sort((a, b) => a.index - b.index)
     .map((slot) => {
       const { proposed, prepared, committed } = slot
       const parts = [
-        proposed === null ? null : `${nameOf(setting, proposed.digest)} in ${proposed.view}`,
+        proposed === null ? null : `${batchNameOf(setting, proposed.digest)} in ${proposed.view}`,
         prepared === null ? null : `prepared in ${prepared.proposed.view}`,
-        committed === null ? null : `committed ${nameOf(setting, committed[0]?.digest ?? '')}`,
+        committed === null ? null : `committed ${batchNameOf(setting, committed[0]?.digest ?? '')}`,
       ]
       return `${slot.index}: ${parts.filter((part) => part !== null).join(', ') || 'nothing'}`
     })

@@ -8,16 +8,16 @@ import { encodePlain, renamePlain } from '../../../base/plain.js'
 import { Pbft, type State } from '../../../consensus/pbft/index.js'
 import { primaryOf } from '../../../consensus/pbft/quorum.js'
 import { isPrimary } from '../../../consensus/pbft/state.js'
-import { Interned } from '../interned.js'
-import type { OnMoveOf, Space, Tables } from '../space.js'
-import { Alphabet, type Group, type SentMessages } from './alphabet.js'
+import { InternTable } from '../interned.js'
+import type { MoveVisitor, SpaceStatistics, StateSpace } from '../space.js'
+import { DeliverableMessages, type DeliveryGroup, type SentMessages } from './alphabet.js'
 import type { PbftWorld } from './list.js'
 import { normalise, normaliseSent } from './normal.js'
-import { sameOrder } from './order.js'
-import { type Facts, factsOf, judge } from './promises.js'
-import { Recall } from './recall.js'
+import { sortedBySigner } from './order.js'
+import { checkReplicaPair, factsOf, type ReplicaFacts } from './promises.js'
+import { TransitionCache } from './recall.js'
 import { type Replica, type ReplicaEvent, Stepper } from './replica.js'
-import { type NamedBatch, type Setting, settingOf } from './setting.js'
+import { type NamedBatch, type PbftSetup, setupOf } from './setting.js'
 import { describeReplica } from './words.js'
 
 export type Move =
@@ -27,7 +27,7 @@ export type Move =
 
 interface Known {
   readonly replica: Replica
-  readonly facts: Facts
+  readonly facts: ReplicaFacts
   readonly said: SentMessages
   /** Whether the replica has received a proposal. */
   readonly touched: boolean
@@ -46,31 +46,31 @@ interface Effective {
 
 const NODES = 2 ** 26
 
-export class PbftWorlds implements Space<Move> {
+export class PbftWorlds implements StateSpace<Move> {
   readonly width: number
-  readonly #setting: Setting
+  readonly #setting: PbftSetup
   /** Positions of the correct replicas. */
   readonly #honest: readonly number[]
   readonly #shared: ReadonlySet<object>
   readonly #stepper: Stepper
-  readonly #alphabet: Alphabet
-  readonly #nodes = new Interned<Known>()
+  readonly #alphabet: DeliverableMessages
+  readonly #nodes = new InternTable<Known>()
   readonly #effects = new Map<number, readonly Effective[]>()
   readonly #judged = new Map<number, string | null>()
-  readonly #recall = new Recall()
+  readonly #recall = new TransitionCache()
   readonly #renamings: readonly (readonly number[])[]
   readonly #next: Int32Array
   readonly #trial: Int32Array
   #steps = 0
 
   constructor(world: PbftWorld, options: { readonly symmetry?: boolean } = {}) {
-    this.#setting = settingOf(world)
+    this.#setting = setupOf(world)
     const { ids, byzantine, views, options: tuning, batches } = this.#setting
     this.#honest = [...ids.keys()].filter((place) => place !== byzantine)
     this.width = this.#honest.length
     this.#shared = new Set<object>([tuning, ...batches.flatMap(({ batch }) => batch ?? [])])
     this.#stepper = new Stepper(this.#setting, this.#shared)
-    this.#alphabet = new Alphabet(this.#setting)
+    this.#alphabet = new DeliverableMessages(this.#setting)
     const primaries = [...Array(views).keys()].map((view) => ids.indexOf(primaryOf(ids, view)))
     const changed = this.#setting.change?.replica
     const alike = this.#honest.filter(
@@ -81,7 +81,7 @@ export class PbftWorlds implements Space<Move> {
     this.#trial = new Int32Array(this.width)
   }
 
-  get tables(): Tables {
+  get tables(): SpaceStatistics {
     return {
       nodes: this.#nodes.size,
       flights: this.#alphabet.size,
@@ -94,7 +94,7 @@ export class PbftWorlds implements Space<Move> {
     return Int32Array.from(this.#honest, (place) => this.#intern(this.#stepper.first(place)))
   }
 
-  moves(world: Int32Array, onMove: OnMoveOf<Move>): void {
+  moves(world: Int32Array, onMove: MoveVisitor<Move>): void {
     const said: SentMessages[] = this.#setting.ids.map(() => new Map())
     let untouched = true
     for (const [i, place] of this.#honest.entries()) {
@@ -118,7 +118,7 @@ export class PbftWorlds implements Space<Move> {
     i: number,
     { move, second, next, broken }: Effective,
     untouched: boolean,
-    onMove: OnMoveOf<Move>,
+    onMove: MoveVisitor<Move>,
   ): void {
     if (second && untouched) return
     this.#next.set(world)
@@ -140,7 +140,7 @@ export class PbftWorlds implements Space<Move> {
     const key = a * NODES + b
     const known = this.#judged.get(key)
     if (known !== undefined) return known
-    const verdict = judge(this.#known(a).facts, this.#known(b).facts)
+    const verdict = checkReplicaPair(this.#known(a).facts, this.#known(b).facts)
     this.#judged.set(key, verdict)
     return verdict
   }
@@ -162,7 +162,7 @@ export class PbftWorlds implements Space<Move> {
   }
 
   /** Returns the deliveries of a group that change the replica's state or cause a violation. */
-  #heard(number: number, group: Group): readonly Effective[] {
+  #heard(number: number, group: DeliveryGroup): readonly Effective[] {
     const key = number * NODES + group.number + 1
     const known = this.#effects.get(key)
     if (known !== undefined) return known
@@ -240,7 +240,7 @@ export class PbftWorlds implements Space<Move> {
     const { ids } = this.#setting
     const names = new Map(ids.map((id, place) => [id, present(ids[present(to[place])])]))
     const move = <T>(value: T): T =>
-      sameOrder(renamePlain(value, this.#shared, names), this.#shared)
+      sortedBySigner(renamePlain(value, this.#shared, names), this.#shared)
     const { at, core, said, entered } = replica
     const { replicas, configuration } = core.state
     // The list of replicas stays the same, as it determines the primaries.

@@ -3,7 +3,7 @@ import type { Core, Note } from '../../../consensus/contract.js'
 import type { Incident } from '../../../replica/incident/incident.js'
 import { pbftView } from '../pbft-view.js'
 import { raftView } from '../raft-view.js'
-import type { NameOf, ProtocolView } from '../view.js'
+import type { ProtocolView, RequestLabeller } from '../view.js'
 
 export type AnyMessage = { readonly type: string }
 export type AnyCore = Core<AnyMessage, unknown>
@@ -13,7 +13,7 @@ export function viewOf({ protocol }: Incident): ProtocolView<AnyMessage, unknown
 }
 
 /** Labels every request alike, because recordings do not contain commands. */
-export const nameOfRecorded: NameOf = () => 'req'
+export const nameOfRecorded: RequestLabeller = () => 'req'
 
 export function noteWords(incident: Incident, note: Note): { text: string; rule: string } {
   const peer = incident.nodes.find(({ id }) => id === note.peer)?.name

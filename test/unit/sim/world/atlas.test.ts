@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import type { CoreStatus } from '../../../../src/consensus/contract.js'
-import { Atlas } from '../../../../src/sim/atlas.js'
+import { FaultAtlas } from '../../../../src/sim/atlas.js'
 import { Membership } from '../../../../src/sim/membership.js'
 
 const IDS = ['n1', 'n2', 'n3', 'n4', 'n5']
@@ -18,11 +18,11 @@ const NO_STATUS: Omit<CoreStatus, 'commitIndex' | 'configuration'> = {
 
 function atlas(seed: number, ids = IDS, hopeless = false, committed = 1_000) {
   const members = new Membership(ids)
-  return new Atlas(seed, { members, hopeless, committed: () => committed })
+  return new FaultAtlas(seed, { members, hopeless, committed: () => committed })
 }
 
 /** For each of the first indices, the nodes that may lose it. */
-function losers(of: Atlas, ids: readonly string[], through = 400): string[][] {
+function losers(of: FaultAtlas, ids: readonly string[], through = 400): string[][] {
   return Array.from({ length: through }, (_, i) => ids.filter((id) => of.mayLose(id, i + 1, i + 1)))
 }
 
@@ -43,7 +43,7 @@ describe('the atlas, while members change,', () => {
     let passedOn = 0
     for (let seed = 1; seed <= 100; seed++) {
       const members = new Membership(IDS)
-      const of = new Atlas(seed, { members, hopeless: false, committed: () => 1_000 })
+      const of = new FaultAtlas(seed, { members, hopeless: false, committed: () => 1_000 })
       const [before = []] = losers(of, IDS, 1)
       const [loser = ''] = before
       const rest = [...IDS.filter((id) => id !== loser), '9@2']
@@ -60,7 +60,7 @@ describe('the atlas, while members change,', () => {
 
   it('protects a cluster that has shrunk to two members', () => {
     const members = new Membership(IDS)
-    const of = new Atlas(1, { members, hopeless: false, committed: () => 1_000 })
+    const of = new FaultAtlas(1, { members, hopeless: false, committed: () => 1_000 })
     members.stepped(committed(10, ['n1', 'n2'], IDS))
     expect(losers(of, IDS).flat()).toEqual([])
   })
@@ -136,7 +136,7 @@ describe('the atlas', () => {
     const frail = new Set(['n2', 'n5'])
     for (let seed = 1; seed <= 50; seed++) {
       const members = new Membership(IDS)
-      const of = new Atlas(seed, { members, hopeless: false, committed: () => 1_000, frail })
+      const of = new FaultAtlas(seed, { members, hopeless: false, committed: () => 1_000, frail })
       for (const id of IDS) {
         expect(of.mayLoseAll(id)).toBe(frail.has(id))
         expect(of.mayLose(id, 1, 1)).toBe(frail.has(id))

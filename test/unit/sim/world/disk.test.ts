@@ -5,7 +5,7 @@ import { raft } from '../../../../src/consensus/raft/index.js'
 import { DISK_FAILED, type NodeError } from '../../../../src/replica/errors.js'
 import type { Storage } from '../../../../src/replica/storage.js'
 import type { Consensus } from '../../../../src/replica/surroundings.js'
-import { Atlas } from '../../../../src/sim/atlas.js'
+import { FaultAtlas } from '../../../../src/sim/atlas.js'
 import type { Corruption } from '../../../../src/sim/disk/corruption.js'
 import { SimDisk } from '../../../../src/sim/disk/disk.js'
 import { Membership } from '../../../../src/sim/membership.js'
@@ -13,8 +13,8 @@ import { World } from '../../../../src/sim/world.js'
 import { simulatedSurroundings } from '../../../support/surroundings.js'
 
 const members = new Membership(['n1'])
-const ANYTHING = new Atlas(1, { members, hopeless: true, committed: () => 0 })
-const NOTHING = new Atlas(1, { members, hopeless: false, committed: () => 1_000 })
+const ANYTHING = new FaultAtlas(1, { members, hopeless: true, committed: () => 0 })
+const NOTHING = new FaultAtlas(1, { members, hopeless: false, committed: () => 1_000 })
 
 /** A record is the first byte of its batch: 0 at the beginning of a segment. Null stands for lost ones. */
 const BYTES = {

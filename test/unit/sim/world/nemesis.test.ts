@@ -8,11 +8,11 @@ import {
 } from '../../../../src/sim/faults.js'
 import { raftSim } from '../../../../src/sim/index.js'
 import { ledgerApplication } from '../../../../src/sim/ledger-load.js'
-import { STRIKE_KINDS } from '../../../../src/sim/nemesis/kinds.js'
+import { FAULT_GENERATORS } from '../../../../src/sim/nemesis/kinds.js'
 import { Nemesis } from '../../../../src/sim/nemesis/nemesis.js'
 import type { ClientCut } from '../../../../src/sim/node/client-port.js'
 import { sessionCodec } from '../../../../src/sim/sessions.js'
-import { drawSwarm, masked, type SwarmOptions } from '../../../../src/sim/swarm.js'
+import { drawSwarm, type SwarmOptions, withOnlyEnabledFaults } from '../../../../src/sim/swarm.js'
 import { Workload } from '../../../../src/sim/workload.js'
 import { World } from '../../../../src/sim/world.js'
 import { searchSeeds, seedsUntil } from '../../../support/seeds.js'
@@ -25,7 +25,7 @@ function struck(
   { traced = false, seed = 5 } = {},
 ) {
   const drawn = drawSwarm(seed)
-  const swarm = masked({
+  const swarm = withOnlyEnabledFaults({
     ...drawn,
     faultFree: false,
     kinds: new Set(kinds),
@@ -99,7 +99,7 @@ describe('the schedule', { tags: 'slow' }, () => {
 })
 
 describe('every kind of strike', () => {
-  for (const { kind } of STRIKE_KINDS)
+  for (const { kind } of FAULT_GENERATORS)
     it(`${kind} strikes when it alone is enabled`, { tags: 'slow' }, () => {
       // Not every seed loses a snapshot.
       for (const seed of seedsUntil(kind)) {

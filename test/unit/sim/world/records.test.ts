@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { type DurableRecord, damageable } from '../../../../src/sim/disk/records.js'
+import { corruptibleRecords, type DurableRecord } from '../../../../src/sim/disk/records.js'
 
 type Placed = DurableRecord & { readonly syncedAtWrite: number }
 
@@ -44,7 +44,7 @@ const vouchedBy = (some: readonly Placed[]) =>
   new Map(some.map(({ batch: number, syncedAtWrite }) => [number, syncedAtWrite]))
 
 const batches = (some: readonly Placed[], synced: number) =>
-  damageable(some, synced, vouchedBy(some))
+  corruptibleRecords(some, synced, vouchedBy(some))
     .filter(({ record }) => record.kind === 'batch')
     .map(({ record }) => record.batch)
 
@@ -74,7 +74,7 @@ describe('records that may be damaged', () => {
     const isUncertain = (listsFrom: number) => {
       const log = records(batch(1, 0, 45), batch(2, 1, 46), batch(3, 2, 47), batch(4, 3, 48))
       log[3] = { ...log[3]!, listsFrom }
-      return damageable(log, 4, vouchedBy(log))[2]?.uncertain
+      return corruptibleRecords(log, 4, vouchedBy(log))[2]?.uncertain
     }
     expect([0, 45, 46].map(isUncertain)).toEqual([false, false, true])
   })
@@ -90,7 +90,7 @@ describe('records that may be damaged', () => {
       batch(6, 5, 13),
       batch(7, 6, 14),
     )
-    const told = damageable(log, 7, vouchedBy(log))
+    const told = corruptibleRecords(log, 7, vouchedBy(log))
       .filter(({ record }) => record.kind === 'batch')
       .map(({ from, through, uncertain }) => [from, through, uncertain])
     expect(told).toEqual([
