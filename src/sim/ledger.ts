@@ -38,7 +38,7 @@ export function encodeQuery(q: LedgerQuery): Uint8Array {
   return new Writer(8).byte(QUERY_TAGS[q.type]).varint(q.key).finish()
 }
 
-/** Returns null for bytes that no client of the ledger sends. */
+/** Decodes a command. Returns null for bytes that no client of the ledger sends. */
 export function decodeCommand(command: Uint8Array): LedgerCommand | null {
   const r = new Reader(command)
   const tag = r.byte()

@@ -38,7 +38,7 @@ export class Forger {
     this.#macs = new CommitMacs(name, { ...realm, signer: keys.signer }, sendsOnly)
   }
 
-  /** Returns null if the mutation has no encoding, such as an unknown type or a missing field. */
+  /** Signs and encodes a message. Returns null if a mutation has made it impossible to encode. */
   encode(mutated: Message): Uint8Array | null {
     try {
       const bytes = encodeMessage(this.#signed(mutated) as Message)

@@ -32,7 +32,7 @@ const QUEUED_MS = 2_000
 const BURST_MS = 3_000
 /** After the last response, a small write has its normal latency within this time. */
 const RECOVERY_MS = 1_000
-/** With this much memory the log has its default limits, and no snapshot competes with it. */
+/** Memory per member. The log then has its default limits, and no snapshot competes with it. */
 const MEMORY_BYTES = 4 * 1024 ** 3
 
 interface Writer {

@@ -26,13 +26,13 @@ import { TACTICS } from './tactics.js'
 const ROUND_MS = 4_000
 /** The lowest bandwidth per peer that docs/sizing.md#network allows. */
 const MBIT_PER_PEER_MIN = 2
-/** With this much memory the log has its default limits. */
+/** Each replica's memory: enough for the log to have its default limits. */
 const MEMORY_BYTES = 4 * 1024 ** 3
 
 interface Scene extends OutageConditions {
   /** The position of the first faulty replica in the order of primaries. Any others follow it. */
   readonly firstFaulty: number
-  /** Each replica's uplink, divided by the number of its peers. */
+  /** The bandwidth of each replica's uplink, divided by the number of its peers. */
   readonly mbitPerPeer: number
   /** Multiplies the cost of cryptography on the correct replicas. */
   readonly slowdown: number

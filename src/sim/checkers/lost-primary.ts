@@ -9,7 +9,7 @@ import { primaryOf, weakQuorum } from '../../consensus/pbft/quorum.js'
 import { check } from './violation.js'
 
 export class LostPrimaryChecker {
-  /** By view: the honest replicas whose connection from its primary has closed. */
+  /** By view: the correct replicas that have lost their connection from the view's primary. */
   readonly #closed = new Map<number, Set<NodeId>>()
 
   /** Checks one step of a replica. `view` is the replica's view before the step. */

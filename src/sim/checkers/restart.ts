@@ -21,7 +21,7 @@ export function checkVote(id: NodeId, core: Raft, given: NodeId | undefined): vo
   )
 }
 
-/** Without corruption, all synced data must remain, unless unsynced writes replaced it. */
+/** Checks that a restart without corruption kept all synced entries that no write replaced. */
 export function checkLogSurvived(
   id: NodeId,
   core: Raft,

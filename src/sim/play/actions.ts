@@ -189,7 +189,7 @@ export function printActions(actions: readonly Action[]): string {
   return actions.map(({ event, name, on }) => [event, name, ...on].join('.')).join('_')
 }
 
-/** Returns null if the text has invalid actions, or actions on nodes that do not exist. */
+/** Parses the actions in a URL. Returns null if one is invalid or names an unknown node. */
 export function parseActions(text: string, nodes: number): Action[] | null {
   const actions: Action[] = []
   if (text === '') return actions

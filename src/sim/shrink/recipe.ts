@@ -169,7 +169,7 @@ function isCount(value: unknown): value is number {
   return typeof value === 'number' && Number.isSafeInteger(value) && value >= 0
 }
 
-/** Whether it is a count between 1 and 100, such as a cluster size. */
+/** Whether the value is a count between 1 and 100, such as a cluster size. */
 function isSome(value: unknown): value is number {
   return isCount(value) && value >= 1 && value <= 100
 }
