@@ -2,7 +2,7 @@
 import type { Action } from '../../src/sim/play/actions.js'
 import { newPlayer, type Player } from '../../src/sim/play/player.js'
 import type { EntryScene, Scene } from '../../src/sim/play/scene.js'
-import type { Story } from '../../src/sim/play/story.js'
+import type { PlaygroundRun } from '../../src/sim/play/story.js'
 
 export type LogsById = { readonly [id: string]: readonly EntryScene[] }
 
@@ -35,7 +35,7 @@ export class StoppedNodeLogs {
   }
 }
 
-function replayedLog(story: Story, end: Action, id: string): readonly EntryScene[] {
+function replayedLog(story: PlaygroundRun, end: Action, id: string): readonly EntryScene[] {
   const player = newPlayer(story)
   let last: readonly EntryScene[] = []
   // A node that shuts down gracefully keeps running for a while.

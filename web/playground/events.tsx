@@ -1,12 +1,12 @@
 /** The event list, newest first, with the paper's rule for each. A click seeks to that event. */
 import { useState } from 'preact/hooks'
-import type { Happening } from '../../src/sim/play/scene.js'
+import type { LoggedEvent } from '../../src/sim/play/scene.js'
 import { simplifyEvents } from './plain-events.js'
 
 const SHOWN = 80
 
 export function Events(props: {
-  readonly happenings: readonly Happening[]
+  readonly happenings: readonly LoggedEvent[]
   /** Default: ms since the start. */
   readonly timeOf?: (atMs: number) => string
   onSeek(event: number): void

@@ -1,6 +1,6 @@
 /** Plays a lesson part by part. Each part acts, and then runs until its end condition holds. */
 import { newPlayer, type Player } from '../../src/sim/play/player.js'
-import { LinkError, type Story } from '../../src/sim/play/story.js'
+import { LinkError, type PlaygroundRun } from '../../src/sim/play/story.js'
 import type { Lesson, LessonStep } from './lessons.js'
 import type { LessonView } from './messages.js'
 
@@ -21,7 +21,10 @@ export function openLesson(lesson: Lesson, build: string): LessonRun {
   throw new Error(`the lesson ${lesson.id} reaches its end with none of ${SEEDS_MAX} seeds`)
 }
 
-function playerOf({ story }: Lesson, { build, seed }: Pick<Story, 'build' | 'seed'>): Player {
+function playerOf(
+  { story }: Lesson,
+  { build, seed }: Pick<PlaygroundRun, 'build' | 'seed'>,
+): Player {
   return newPlayer({ ...story, build, seed, actions: [] })
 }
 

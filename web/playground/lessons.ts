@@ -1,13 +1,13 @@
 /** Guided lessons that run the real code. `scenarios/` has the same cases with every message. */
 import type { Player } from '../../src/sim/play/player.js'
 import type { CoreScene, EntryScene, NodeScene, Scene } from '../../src/sim/play/scene.js'
-import type { Story } from '../../src/sim/play/story.js'
+import type { PlaygroundRun } from '../../src/sim/play/story.js'
 
 export interface Lesson {
   readonly id: string
   readonly title: string
   readonly about: string
-  readonly story: Omit<Story, 'build' | 'seed' | 'actions'>
+  readonly story: Omit<PlaygroundRun, 'build' | 'seed' | 'actions'>
   readonly parts: readonly LessonStep[]
 }
 

@@ -1,6 +1,6 @@
 /** Encodes the page's URL: a run, and optionally a position in it and a lesson step. */
 import { newPlayer, type Player } from '../../src/sim/play/player.js'
-import { LinkError, type Story } from '../../src/sim/play/story.js'
+import { LinkError, type PlaygroundRun } from '../../src/sim/play/story.js'
 import type { LessonView } from './messages.js'
 
 interface Moment {
@@ -51,7 +51,7 @@ export function parseLessonStep(link: string): LessonView | null {
   return id === null ? null : { id, part: Number(fields.get('step')), isOver: fields.has('done') }
 }
 
-export function playerAt(story: Story, { event, ms, hasActed }: Moment): Player {
+export function playerAt(story: PlaygroundRun, { event, ms, hasActed }: Moment): Player {
   // The player would apply an action only with the next event, so apply the last ones explicitly.
   const last = story.actions.filter((action) => hasActed && action.event === event)
   const player = newPlayer({

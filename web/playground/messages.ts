@@ -1,6 +1,6 @@
 /** The messages between the page and the worker that runs the cluster. */
 import type { ActionName } from '../../src/sim/play/actions.js'
-import type { Happening, Scene } from '../../src/sim/play/scene.js'
+import type { LoggedEvent, Scene } from '../../src/sim/play/scene.js'
 import type { LogsById } from './down-logs.js'
 
 export type WorkerCommand =
@@ -27,7 +27,7 @@ export interface View {
   readonly type: 'view'
   readonly scene: Scene
   /** The latest events, oldest first. Null if they have not changed since the last view. */
-  readonly happenings: readonly Happening[] | null
+  readonly happenings: readonly LoggedEvent[] | null
   /** The link to this run, including all of the user's actions. */
   readonly link: string
   /** Like `link`, but with the current position and lesson step. */

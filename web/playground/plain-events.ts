@@ -1,14 +1,14 @@
 /** Rewords the simulator's events for newcomers, and adds events that span several nodes. */
-import type { Happening } from '../../src/sim/play/scene.js'
+import type { LoggedEvent } from '../../src/sim/play/scene.js'
 
 /** Matches a leader's start of streaming, which shows that a follower has acknowledged. */
 const STREAMS = /^streams to (\S+) from (\d+) on$/
 const PREPARE = /^receives from (\w+): Prepare, view (\d+): index (\d+), digest (\w+)$/
 
-export function simplifyEvents(happenings: readonly Happening[]): Happening[] {
+export function simplifyEvents(happenings: readonly LoggedEvent[]): LoggedEvent[] {
   /** The first vote for each index of a view. Null once a conflicting vote has been reported. */
   const votes = new Map<string, { from: string; digest: string } | null>()
-  return happenings.flatMap((happening): Happening[] => {
+  return happenings.flatMap((happening): LoggedEvent[] => {
     const [, peer, next] = STREAMS.exec(happening.text) ?? []
     if (peer !== undefined) {
       const text = `knows that ${peer} has its log up to entry ${Number(next) - 1}`

@@ -1,6 +1,6 @@
 /** The web worker that runs the simulation, so that the page stays responsive. */
 import { newPlayer, type Player } from '../../src/sim/play/player.js'
-import { LinkError, parseLink, printLink, type Story } from '../../src/sim/play/story.js'
+import { LinkError, type PlaygroundRun, parseLink, printLink } from '../../src/sim/play/story.js'
 import { StoppedNodeLogs } from './down-logs.js'
 import { LessonRun, openLesson } from './lesson-run.js'
 import { LESSONS, type Lesson } from './lessons.js'
@@ -77,7 +77,7 @@ function lessonNamed(name: string): Lesson {
   return chosen
 }
 
-function storyOf(link: string): Story {
+function storyOf(link: string): PlaygroundRun {
   const story = parseLink(link)
   if (story.build !== '' && story.build !== BUILD)
     throw new LinkError(

@@ -10,7 +10,7 @@ import {
 } from '../../sim/explore/explore.js'
 import { PBFT_WORLDS } from '../../sim/explore/pbft/list.js'
 import { RAFT_WORLDS } from '../../sim/explore/raft-worlds.js'
-import type { Found, Progress } from '../../sim/explore/search.js'
+import type { Counterexample, SearchProgress } from '../../sim/explore/search.js'
 import { MAIN } from '../entry.js'
 import { EXIT, usageError } from '../errors.js'
 import { note, print, printJson } from '../output.js'
@@ -52,14 +52,14 @@ function worldOf(of: Omit<World, 'explore'>, explore: World['explore']): World {
 }
 
 /** The result of a search, as printed by --json and sent between processes. */
-interface Outcome extends Progress {
+interface Outcome extends SearchProgress {
   readonly world: string
   readonly verdict: 'passed' | 'failed' | 'skipped'
   readonly complete: boolean
   readonly statesMax: number
   readonly ms: number
   readonly heapBytesMax: number
-  readonly found: Found | null
+  readonly found: Counterexample | null
 }
 
 export async function explore(flags: ExploreFlags): Promise<number> {

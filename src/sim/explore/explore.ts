@@ -4,14 +4,14 @@ import type { PbftWorld } from './pbft/list.js'
 import { PbftWorlds } from './pbft/worlds.js'
 import { raftAdapter } from './raft.js'
 import type { RaftWorld } from './raft-worlds.js'
-import { type Found, type Progress, Search } from './search.js'
+import { type Counterexample, Search, type SearchProgress } from './search.js'
 import { RandomWalks } from './walks.js'
 import { Worlds } from './worlds.js'
 
 export interface Exploration {
-  readonly found: Found | null
+  readonly found: Counterexample | null
   readonly complete: boolean
-  readonly progress: Progress
+  readonly progress: SearchProgress
   advance(worlds: number): boolean
 }
 

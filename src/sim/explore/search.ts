@@ -6,7 +6,7 @@ import { assert, present } from '../../base/assert.js'
 import type { SpaceStatistics, StateSpace } from './space.js'
 import { VisitedStates } from './visited.js'
 
-export interface Found {
+export interface Counterexample {
   readonly broken: string
   /** The counterexample: a line for each move from the initial state. */
   readonly path: readonly string[]
@@ -14,7 +14,7 @@ export interface Found {
   readonly states: number
 }
 
-export interface Progress extends SpaceStatistics {
+export interface SearchProgress extends SpaceStatistics {
   readonly states: number
   /** Number of moves tried, including those that led to known states. */
   readonly transitions: number
@@ -35,7 +35,7 @@ export class Search<V> {
   #depth = 0
   /** The number of the last state at the current depth. */
   #depthEnd = 0
-  #found: Found | null = null
+  #found: Counterexample | null = null
 
   constructor(worlds: StateSpace<V>, first: Int32Array) {
     this.#worlds = worlds
@@ -47,7 +47,7 @@ export class Search<V> {
     this.#visited.add(this.#canonical, -1)
   }
 
-  get found(): Found | null {
+  get found(): Counterexample | null {
     return this.#found
   }
 
@@ -56,7 +56,7 @@ export class Search<V> {
     return this.#found === null && this.#expanded === this.#visited.size
   }
 
-  get progress(): Progress {
+  get progress(): SearchProgress {
     return {
       ...this.#worlds.tables,
       states: this.#visited.size,

@@ -4,7 +4,7 @@
  * search.
  */
 import { pick, type RandomState, seededRandom } from '../../base/random.js'
-import type { Found, Progress } from './search.js'
+import type { Counterexample, SearchProgress } from './search.js'
 import type { StateSpace } from './space.js'
 import { VisitedStates } from './visited.js'
 
@@ -16,7 +16,7 @@ export class RandomWalks<V> {
   readonly #canonical: Int32Array
   #transitions = 0
   #depth = 0
-  #found: Found | null = null
+  #found: Counterexample | null = null
 
   constructor(space: StateSpace<V>, first: Int32Array, seed: number) {
     this.#space = space
@@ -26,7 +26,7 @@ export class RandomWalks<V> {
     this.#random = seededRandom(seed)
   }
 
-  get found(): Found | null {
+  get found(): Counterexample | null {
     return this.#found
   }
 
@@ -35,7 +35,7 @@ export class RandomWalks<V> {
     return false
   }
 
-  get progress(): Progress {
+  get progress(): SearchProgress {
     return {
       ...this.#space.tables,
       states: this.#visited.size,

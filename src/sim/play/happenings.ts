@@ -4,14 +4,14 @@ import type { Index, NodeId } from '../../consensus/ids.js'
 import type { ProtocolChecker } from '../checkers/protocol.js'
 import { decodeCommand, operationWords } from '../ledger.js'
 import type { World } from '../world.js'
-import type { Happening } from './scene.js'
+import type { LoggedEvent } from './scene.js'
 import type { ProtocolView, RequestLabeller } from './view.js'
 
 /** Size of the event log. When it is full, the older half is dropped. */
 const HAPPENINGS_MAX = 20_000
 
 export class EventLog {
-  #all: Happening[] = []
+  #all: LoggedEvent[] = []
   /** Number of log entries dropped so far. The remaining ones keep their numbers. */
   #forgotten = 0
   #news = 0
@@ -31,7 +31,7 @@ export class EventLog {
   }
 
   /** Returns the log entries numbered from `begin` up to, but excluding, `end`. */
-  between(begin: number, end: number): readonly Happening[] {
+  between(begin: number, end: number): readonly LoggedEvent[] {
     return this.#all.slice(Math.max(0, begin - this.#forgotten), Math.max(0, end - this.#forgotten))
   }
 
@@ -41,7 +41,7 @@ export class EventLog {
     return this.#news - later.length
   }
 
-  add(happening: Omit<Happening, 'event' | 'atMs' | 'isDetail'> & { isDetail?: boolean }): void {
+  add(happening: Omit<LoggedEvent, 'event' | 'atMs' | 'isDetail'> & { isDetail?: boolean }): void {
     const { now, events } = this.#world()
     this.#all.push({ event: events, atMs: now, isDetail: false, ...happening })
     if (happening.isDetail !== true) this.#news++

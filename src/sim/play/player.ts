@@ -20,8 +20,8 @@ import { EventLog, nameOfRequest, Recorder } from './happenings.js'
 import { pbftView } from './pbft-view.js'
 import { SwitchableReplica } from './played-replica.js'
 import { raftView } from './raft-view.js'
-import type { Happening, MessageScene, NodeScene, Scene } from './scene.js'
-import type { RunSetup, Story } from './story.js'
+import type { LoggedEvent, MessageScene, NodeScene, Scene } from './scene.js'
+import type { PlaygroundRun, RunSetup } from './story.js'
 import type { ProtocolView } from './view.js'
 
 /** Maximum simulated time that one step advances if nothing notable happens (ms). */
@@ -43,11 +43,11 @@ interface Moment {
 }
 
 export interface Player {
-  readonly story: Story
+  readonly story: PlaygroundRun
   readonly scene: Scene
   /** Length of the event log at the moment that is shown. */
   readonly happenings: number
-  happeningsFrom(number: number): readonly Happening[]
+  happeningsFrom(number: number): readonly LoggedEvent[]
   /** Advances to time `ms`. Stops early if `isEnough` returns true after a new log entry. */
   advanceTo(ms: number, isEnough?: () => boolean): void
   /** Advances to the next notable event. */
@@ -60,7 +60,7 @@ export interface Player {
   act(name: ActionName, on?: readonly string[]): void
 }
 
-export function newPlayer(story: Story): Player {
+export function newPlayer(story: PlaygroundRun): Player {
   if (story.protocol === 'raft') return new SimPlayer(raftSim, raftView, story)
   const isCalm = story.setting.type === 'calm'
   return new SimPlayer(isCalm ? faultFreePbftSim : pbftSim, pbftView, story)
@@ -71,7 +71,7 @@ class SimPlayer<M extends { readonly type: string }, R, O, C extends Core<M, R>>
 {
   readonly #sim: SimProtocol<M, R, O, C>
   readonly #view: ProtocolView<M, R, C>
-  readonly #about: Omit<Story, 'actions'>
+  readonly #about: Omit<PlaygroundRun, 'actions'>
   #actions: readonly Action[]
   /** Number of the user's actions that the current run has executed. */
   #done = 0
@@ -88,7 +88,7 @@ class SimPlayer<M extends { readonly type: string }, R, O, C extends Core<M, R>>
   /** The simulated time that is shown. It may lie between two events. */
   #nowMs = 0
 
-  constructor(sim: SimProtocol<M, R, O, C>, view: ProtocolView<M, R, C>, story: Story) {
+  constructor(sim: SimProtocol<M, R, O, C>, view: ProtocolView<M, R, C>, story: PlaygroundRun) {
     const { actions, ...about } = story
     this.#sim = sim
     this.#view = view
@@ -97,7 +97,7 @@ class SimPlayer<M extends { readonly type: string }, R, O, C extends Core<M, R>>
     ;({ run: this.#run, happenings: this.#happenings, flights: this.#flights } = this.#begin())
   }
 
-  get story(): Story {
+  get story(): PlaygroundRun {
     return { ...this.#about, actions: this.#actions }
   }
 
@@ -127,7 +127,7 @@ class SimPlayer<M extends { readonly type: string }, R, O, C extends Core<M, R>>
     return this.#shown?.happenings ?? this.#happenings.count
   }
 
-  happeningsFrom(number: number): readonly Happening[] {
+  happeningsFrom(number: number): readonly LoggedEvent[] {
     return this.#happenings.between(number, this.happenings)
   }
 

@@ -77,7 +77,7 @@ export interface MessageScene {
 }
 
 /** An event that the user should see. */
-export interface Happening {
+export interface LoggedEvent {
   readonly event: number
   readonly atMs: number
   readonly kind: 'rule' | 'message' | 'life' | 'fault' | 'client' | 'action'

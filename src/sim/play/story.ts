@@ -10,7 +10,7 @@ import { parseRecipe, type Recipe, RecipeError } from '../shrink/recipe.js'
 import { type Action, parseActions, printActions } from './actions.js'
 import type { FaultFreeSetup } from './calm.js'
 
-export interface Story {
+export interface PlaygroundRun {
   /** The version of Quorate that made the run. */
   readonly build: string
   readonly protocol: SimProtocolName
@@ -36,7 +36,7 @@ const NODES_MAX = 9
 const LINK_CHARS_MAX = 100_000
 
 /** Encodes a run as a URL fragment, without the `#`. */
-export function printLink({ build, protocol, seed, setting, actions }: Story): string {
+export function printLink({ build, protocol, seed, setting, actions }: PlaygroundRun): string {
   const fields: [string, string][] = [
     ['protocol', protocol],
     ['seed', String(seed)],
@@ -70,7 +70,7 @@ function settingFields(setting: RunSetup): [string, string][] {
 const quiet: [string, string] = ['clients', 'none']
 
 /** Decodes a run from a URL fragment. Throws LinkError if it is invalid. */
-export function parseLink(text: string): Story {
+export function parseLink(text: string): PlaygroundRun {
   if (text.length > LINK_CHARS_MAX) throw new LinkError('the link is too long')
   const fields = fieldsOf(text)
   const protocol = fields.get('protocol') ?? ''

@@ -5,18 +5,18 @@ import { simProtocols } from '../../../src/sim/index.js'
 import { MODES } from '../../../src/sim/modes.js'
 import { messageArguments } from '../../../src/sim/play/actions.js'
 import { newPlayer, type Player } from '../../../src/sim/play/player.js'
-import { LinkError, parseLink, printLink, type Story } from '../../../src/sim/play/story.js'
+import { LinkError, type PlaygroundRun, parseLink, printLink } from '../../../src/sim/play/story.js'
 import { wholeRun } from '../../../src/sim/shrink/recipe.js'
 import { runUntil, searchSeeds } from '../../support/seeds.js'
 
-const raft: Story = {
+const raft: PlaygroundRun = {
   build: 'b1',
   protocol: 'raft',
   seed: 7,
   setting: { type: 'calm', nodes: 5, hasClient: true },
   actions: [],
 }
-const pbft: Story = {
+const pbft: PlaygroundRun = {
   ...raft,
   protocol: 'pbft',
   setting: { type: 'calm', nodes: 4, hasClient: true },
@@ -175,7 +175,7 @@ describe('a link', () => {
   it('of a seed has the trace hash of quorate sim', { tags: 'slow' }, () => {
     const forMs = 1_000
     const { seed, traceHash } = runUntil('raft', ({ verdict }) => verdict === 'ok', { forMs })
-    const story: Story = {
+    const story: PlaygroundRun = {
       ...raft,
       seed,
       setting: { type: 'seed', job: { ...MODES.raft, seed, forMs } },

@@ -1,6 +1,6 @@
 /** The messages between the incident page and the worker that replays the recordings. */
 import type { IncidentFile } from '../../../src/replica/incident/incident.js'
-import type { Moment } from '../../../src/sim/play/incident/player.js'
+import type { IncidentFrame } from '../../../src/sim/play/incident/player.js'
 import type { Summary } from '../../../src/sim/play/incident/summary.js'
 
 export type WorkerCommand =
@@ -11,5 +11,5 @@ export type WorkerCommand =
 
 export type WorkerReply =
   | { readonly type: 'opened'; readonly summary: Summary }
-  | { readonly type: 'moment'; readonly moment: Moment }
+  | { readonly type: 'moment'; readonly moment: IncidentFrame }
   | { readonly type: 'refused'; readonly why: string }

@@ -2,7 +2,7 @@
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { Span } from '../../../src/replica/incident/spans.js'
 import { timeOfDay } from '../../../src/replica/incident/words.js'
-import type { Moment } from '../../../src/sim/play/incident/player.js'
+import type { IncidentFrame } from '../../../src/sim/play/incident/player.js'
 import type { Summary } from '../../../src/sim/play/incident/summary.js'
 import type { NodeScene } from '../../../src/sim/play/scene.js'
 import { Badge, Panel } from '../../shared/components.js'
@@ -20,7 +20,7 @@ const TONES = { holds: 'good', broken: 'bad', unknown: 'plain' } as const
 
 export function ReplayView(props: {
   readonly summary: Summary
-  readonly moment: Moment
+  readonly moment: IncidentFrame
   readonly episode: Span | null
   send(order: WorkerCommand): void
 }) {
@@ -122,7 +122,7 @@ function around({ fromMs, toMs }: Span, all: Span): Span {
 }
 
 /** Merges recorded and replayed events without duplicates, since an event can be in both. */
-function happeningsAt({ happenings }: Summary, { scene, details }: Moment) {
+function happeningsAt({ happenings }: Summary, { scene, details }: IncidentFrame) {
   const keyOf = (one: (typeof details)[number]) => `${one.atMs.toFixed(1)} ${one.node} ${one.text}`
   const news = happenings
     .filter(({ atMs }) => atMs <= scene.atMs + 0.05)

@@ -1,13 +1,13 @@
 /** A hook that runs the replay in a web worker, and returns its state. */
 import { useEffect, useRef, useState } from 'preact/hooks'
-import type { Moment } from '../../../src/sim/play/incident/player.js'
+import type { IncidentFrame } from '../../../src/sim/play/incident/player.js'
 import type { Summary } from '../../../src/sim/play/incident/summary.js'
 import { workerErrorMessage } from '../words.js'
 import type { WorkerCommand, WorkerReply } from './messages.js'
 
 export interface Replay {
   readonly summary: Summary | null
-  readonly moment: Moment | null
+  readonly moment: IncidentFrame | null
   readonly problem: string
   readonly isOpening: boolean
   send(order: WorkerCommand): void

@@ -6,7 +6,7 @@ import { counted, duration } from '../../../replica/incident/words.js'
 import {
   type CoreScene,
   ENTRIES_SHOWN_MAX,
-  type Happening,
+  type LoggedEvent,
   type MessageScene,
   type NodeScene,
   type Scene,
@@ -22,10 +22,10 @@ const SAME_TIME_MAX = 16
 /** Only the newest indices are shown, so that the logs line up however far a node is behind. */
 const INDICES_SHOWN_MAX = 2 * ENTRIES_SHOWN_MAX
 
-export interface Moment {
+export interface IncidentFrame {
   readonly scene: Scene
   /** The last steps of the replay, oldest first. */
-  readonly details: readonly Happening[]
+  readonly details: readonly LoggedEvent[]
 }
 
 export class IncidentPlayer {
@@ -41,7 +41,7 @@ export class IncidentPlayer {
     this.#atMs = incident.fromMs
   }
 
-  get moment(): Moment {
+  get moment(): IncidentFrame {
     const { nodes, faults, toMs } = this.#incident
     const atMs = this.#atMs
     const cutLinks = faults.flatMap((cause) => {
@@ -149,7 +149,7 @@ export class IncidentPlayer {
     )
   }
 
-  #details(): Happening[] {
+  #details(): LoggedEvent[] {
     return this.#incident.nodes
       .flatMap((node) =>
         (this.#cursorOf(node)?.steps ?? []).flatMap((step) =>
@@ -163,7 +163,7 @@ export class IncidentPlayer {
   }
 
   /** Describes a step's input and notes. Returns an empty list for a routine step. */
-  #wordsOf({ input, effects }: Step): Pick<Happening, 'kind' | 'text' | 'rule'>[] {
+  #wordsOf({ input, effects }: Step): Pick<LoggedEvent, 'kind' | 'text' | 'rule'>[] {
     const notes = effects.flatMap((effect) =>
       effect.type === 'Note'
         ? [{ kind: 'rule', ...noteWords(this.#incident, effect.note) } as const]

@@ -7,7 +7,7 @@ import { describeReplay, type Incident } from '../../../replica/incident/inciden
 import type { Episode } from '../../../replica/incident/ranking.js'
 import { lengthOf, overlapOf, type Span } from '../../../replica/incident/spans.js'
 import { counted, duration } from '../../../replica/incident/words.js'
-import type { Happening } from '../scene.js'
+import type { LoggedEvent } from '../scene.js'
 import { noteWords } from './views.js'
 
 export interface Summary extends Span {
@@ -23,7 +23,7 @@ export interface Summary extends Span {
   readonly checks: readonly Check[]
   readonly lanes: readonly Lane[]
   /** What the nodes recorded, oldest first. */
-  readonly happenings: readonly Happening[]
+  readonly happenings: readonly LoggedEvent[]
 }
 
 export interface EpisodeSummary extends Span {
@@ -138,10 +138,10 @@ function laneOf(incident: Incident, node: NodeHistory): Lane {
   return { node: node.name, roles, faults }
 }
 
-function happeningsOf(incident: Incident, node: NodeHistory): Happening[] {
+function happeningsOf(incident: Incident, node: NodeHistory): LoggedEvent[] {
   const nameOf = (id: string) => incident.nodes.find((one) => one.id === id)?.name ?? id
   const isOpen = new Map<string, boolean>()
-  const words = (seen: Observation): Pick<Happening, 'kind' | 'text' | 'rule'> | null => {
+  const words = (seen: Observation): Pick<LoggedEvent, 'kind' | 'text' | 'rule'> | null => {
     switch (seen.type) {
       case 'note':
         return { kind: 'rule', ...noteWords(incident, seen) }
@@ -166,10 +166,10 @@ function happeningsOf(incident: Incident, node: NodeHistory): Happening[] {
     }
   }
   const at = (atMs: number) => ({ event: atMs, atMs, node: node.name })
-  const life = (atMs: number, text: string): Happening => {
+  const life = (atMs: number, text: string): LoggedEvent => {
     return { ...at(atMs), kind: 'life', text, rule: null, isDetail: false }
   }
-  const fault = (span: Span, words: (time: string) => string): Happening => {
+  const fault = (span: Span, words: (time: string) => string): LoggedEvent => {
     return { ...life(span.toMs, words(duration(lengthOf(span)))), kind: 'fault' }
   }
   return [
