@@ -3,7 +3,6 @@
  * clients that stall.
  */
 import type { X509Certificate } from 'node:crypto'
-import { HEADERS, OK, sendStatusAlone, trailersOf } from './answer.js'
 import type { ClientConnection } from './clients.js'
 import { Errors } from './http2/errors.js'
 import type { HeaderList } from './http2/fields.js'
@@ -11,6 +10,7 @@ import type { Stream, StreamUser } from './http2/stream.js'
 import { MessageReader } from './message-reader.js'
 import { headerText } from './metadata.js'
 import type { MayStall, OpenCalls, StallLimits } from './open-calls.js'
+import { HEADERS, OK, sendStatusAlone, trailersOf } from './response-headers.js'
 import { Code, callerDisconnected, messageFor, RpcError, serverStopped } from './status.js'
 import type { CallContext } from './types.js'
 

@@ -166,7 +166,7 @@ export const BUGS: Bugs = {
     },
   },
   'lock-loss-ignores-compaction': {
-    file: 'client/etcd/line.ts',
+    file: 'client/etcd/wait-queue.ts',
     find: 'if (await deletionOf(calls, key, { ...scope, startRevision: seenAt + 1 })) break',
     replace:
       'if ((await deletionOf(calls, key, { ...scope, startRevision: seenAt + 1 })) || true) break',

@@ -10,9 +10,9 @@ import { ClientError, CompactedError } from '../errors.js'
 import { checkOptions } from '../known-options.js'
 import { type Bytes, rangeRequest } from '../kv.js'
 import { type Calls, callOf } from './calls.js'
-import { writePlace } from './line.js'
 import { giveBackUntil, type Held, type HoldOptions, hold } from './lock.js'
 import { RANGE } from './methods.js'
+import { writePlace } from './wait-queue.js'
 import { Watch } from './watch.js'
 
 /** What the winner of an election holds until it resigns or loses its lease. */

@@ -7,6 +7,7 @@ import { checkOptions } from '../known-options.js'
 import { type Bytes, toBytes } from '../kv.js'
 import type { Calls } from './calls.js'
 import { grantLease, Lease } from './lease.js'
+import type { LockTurn } from './lock-queue.js'
 import {
   awaitTurn,
   type Line,
@@ -16,8 +17,7 @@ import {
   predecessor,
   takePlace,
   takeTicket,
-} from './line.js'
-import type { LockTurn } from './lock-queue.js'
+} from './wait-queue.js'
 
 /** The default lease TTL in seconds. */
 const TTL_S = 10

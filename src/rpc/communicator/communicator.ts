@@ -24,7 +24,7 @@ import { ChangeLog } from './log.js'
 import { tlsTo } from './proof.js'
 import { SnapshotReceiver } from './snapshot-receiver.js'
 import { SnapshotSender } from './snapshot-sender.js'
-import { StateAsker } from './state-asker.js'
+import { StateAsker } from './state-client.js'
 import { StateServer } from './state-server.js'
 import {
   type BootstrapFor,

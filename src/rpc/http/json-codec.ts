@@ -17,7 +17,7 @@ import {
 import { assert } from '../../base/assert.js'
 import { messageOf } from '../../base/error-code.js'
 import { Code, RpcError } from '../status.js'
-import { writeInPieces } from './json-pieces.js'
+import { writeInPieces } from './json-chunks.js'
 import { JsonProblem, splitJson } from './json-text.js'
 
 /** The maximum length of a 64-bit integer in decimal, including its sign. */
