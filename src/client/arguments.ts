@@ -25,7 +25,7 @@ function isWhole(value: unknown): boolean {
   return Number.isInteger(value) || (typeof value !== 'object' && /^-?\d+$/.test(String(value)))
 }
 
-export function whole(what: string, value: number): number {
+export function requireInteger(what: string, value: number): number {
   if (isWhole(value)) return value
   throw invalid(what, 'a whole number', value)
 }

@@ -6,7 +6,7 @@ import { Consistency } from '../gen/quorate/v1/quorate.js'
 import { Code, RpcError } from '../rpc/status.js'
 import type { CallObserver } from '../rpc/types.js'
 import type { Channels } from './channels.js'
-import { markOf } from './key-value-mark.js'
+import { keyValueFlagOf } from './key-value-mark.js'
 import { QUERY, SUBMIT_COMMAND } from './methods.js'
 import { CommandStream } from './stream.js'
 import { type Verdict, verdictOfError } from './verdict.js'
@@ -47,7 +47,14 @@ export class Attempts {
     }
     const { session, seq, ackedThrough, command } = request
     const message = {
-      command: { session, seq, ackedThrough, command, timeoutMs: 0, keyValue: markOf(command) },
+      command: {
+        session,
+        seq,
+        ackedThrough,
+        command,
+        timeoutMs: 0,
+        keyValue: keyValueFlagOf(command),
+      },
     }
     const channel = this.channels.to(to)
     this.channels.call(channel, SUBMIT_COMMAND, message, options).then(
@@ -58,7 +65,11 @@ export class Attempts {
 
   query(to: NodeId, query: Uint8Array, options: AttemptOptions, settle: Settle): void {
     const channel = this.channels.to(to)
-    const request = { query, consistency: Consistency.LINEARIZABLE, keyValue: markOf(query) }
+    const request = {
+      query,
+      consistency: Consistency.LINEARIZABLE,
+      keyValue: keyValueFlagOf(query),
+    }
     this.channels.call(channel, QUERY, request, options).then(
       ({ answer }) => settle({ type: 'Answer', bytes: answer }),
       (error: unknown) => settle(verdictOfError(asRpcError(error))),

@@ -36,7 +36,7 @@ import { ClientError, ofRead, upgradeDenied } from './errors.js'
 import { Login } from './etcd/login.js'
 import { MEMBER_LIST } from './etcd/methods.js'
 import { KeyPrefix } from './key-prefix.js'
-import { markOf } from './key-value-mark.js'
+import { keyValueFlagOf } from './key-value-mark.js'
 import { checkOptions } from './known-options.js'
 import * as kv from './kv.js'
 import {
@@ -60,7 +60,7 @@ import {
 import { type ClientOptions, type Dial, type Settings, settingsOf } from './options.js'
 import { type Caller, callerOf } from './pbft/call-signer.js'
 import { LazyPbftEngine } from './pbft/lazy.js'
-import { type Attempt, type Failure, retried } from './retry.js'
+import { type Attempt, type Failure, runWithRetries } from './retry.js'
 import { clientTls } from './tls.js'
 import { asUser } from './user-channel.js'
 import { type Verdict, verdictOfError } from './verdict.js'
@@ -470,7 +470,7 @@ export class Client {
       attemptTimeoutMs,
       channels: this.#channels,
     } as const
-    return traced(method.path, options.signal, () => retried(retries, next))
+    return traced(method.path, options.signal, () => runWithRetries(retries, next))
   }
 
   /** Closes the client and rejects all pending calls. */
@@ -512,10 +512,10 @@ export class Client {
     const timeoutMs = this.#timeoutOf(options)
     const first = this.#turn++ % this.endpoints.length
     const open = [...this.endpoints.slice(first), ...this.endpoints.slice(0, first)]
-    const request = { query, consistency: Consistency.STALE, keyValue: markOf(query) }
+    const request = { query, consistency: Consistency.STALE, keyValue: keyValueFlagOf(query) }
     const { attemptTimeoutMs } = this.#settings
     const retries = { timeoutMs, attemptTimeoutMs, channels: this.#channels }
-    const { answer } = await retried({ repeat: 'read', ...retries }, () => {
+    const { answer } = await runWithRetries({ repeat: 'read', ...retries }, () => {
       options.signal?.throwIfAborted()
       const node = this.#firstOf(open)
       if (node === undefined) return null
@@ -635,7 +635,7 @@ function errorOf(verdict: Verdict, endpoint: string): ClientError {
  * key-value payloads were built by this client and need no copy.
  */
 function payloadOf(what: string, bytes: unknown): Uint8Array {
-  if (types.isUint8Array(bytes)) return markOf(bytes) === true ? bytes : Buffer.from(bytes)
+  if (types.isUint8Array(bytes)) return keyValueFlagOf(bytes) === true ? bytes : Buffer.from(bytes)
   const given = bytes === null ? 'null' : typeof bytes
   throw new ClientError('InvalidRequest', `a ${what} is a Uint8Array, not ${given}`)
 }

@@ -7,11 +7,11 @@ import { SocketStream } from '../rpc/socket-stream.js'
 import { dialEndpoint } from './dial.js'
 import {
   type Holder,
+  type HolderSocket,
   readHolder,
   SECRET_CHARS,
   SOCKET_FILE,
   SOCKET_PATH_BYTES_MAX,
-  type Socket,
   WANTED_FILE,
 } from './holder.js'
 import type { Dial } from './options.js'
@@ -80,7 +80,7 @@ function dialOn(network: Pick<Network, 'dial'>): Dial {
   return (endpoint) => dialEndpoint(endpoint, { network })
 }
 
-function greeted(socket: Socket, signal: AbortSignal | undefined): Promise<NetSocket | null> {
+function greeted(socket: HolderSocket, signal: AbortSignal | undefined): Promise<NetSocket | null> {
   return new Promise((resolve) => {
     if (signal?.aborted) return resolve(null)
     const abort = (): void => void connection.destroy()
@@ -98,7 +98,7 @@ function greeted(socket: Socket, signal: AbortSignal | undefined): Promise<NetSo
  * Connects to the lock holder's socket, sends the client's secret and checks the holder's. The
  * holder then sends nothing until it gets a request.
  */
-function greet({ address, question, answer }: Socket, onProven: () => void): NetSocket {
+function greet({ address, question, answer }: HolderSocket, onProven: () => void): NetSocket {
   const connection = connect({ path: address }, () => connection.write(question))
   let heard = ''
   const onData = (bytes: Buffer): void => {

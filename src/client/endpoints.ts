@@ -98,7 +98,7 @@ export const OWN_NODE = 'this-node:2379'
 export const OWN_GATEWAY = 'own-gateway:2379'
 
 /** Returns the endpoint's display name for error messages. */
-export function shownEndpoint(endpoint: string): string {
+export function displayEndpoint(endpoint: string): string {
   if (endpoint === OWN_GATEWAY) return 'the replicas'
   return endpoint === OWN_NODE ? 'this node' : endpoint
 }

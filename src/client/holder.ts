@@ -28,7 +28,7 @@ export interface Offer {
   /** The directory's device and inode, so that a copied lock file does not lead to this node. */
   readonly directory: string
   /** How to connect to the node. Absent while the node starts or stops. */
-  readonly socket?: Socket | undefined
+  readonly socket?: HolderSocket | undefined
   /** Why the node has no socket yet, or cannot create SOCKET_FILE in the directory. */
   readonly obstacle?: string | undefined
   /** Why this new member is not ready yet. */
@@ -47,7 +47,7 @@ export type OwnOffer = Omit<Offer, 'directory'>
  * The lock holder's socket address, and two secrets. Both sides authenticate, because any local
  * user can connect to the address or bind it.
  */
-export interface Socket {
+export interface HolderSocket {
   readonly address: string
   /** The secret that a client sends first. */
   readonly question: string

@@ -10,6 +10,6 @@ export function marked(call: Uint8Array): Uint8Array {
 }
 
 /** Returns the `keyValue` field of a request: true if the command or query is for the store. */
-export function markOf(call: Uint8Array): true | undefined {
+export function keyValueFlagOf(call: Uint8Array): true | undefined {
   return MARKED.has(call) || undefined
 }

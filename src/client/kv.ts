@@ -16,7 +16,7 @@ import {
 import { CommandTag, encodeCommand } from '../machine/kv/commands.js'
 import { Code, toCode } from '../rpc/status.js'
 import { chunkLength, writeChunk } from '../rpc/wire.js'
-import { invalid, leaseId, oneOf, whole } from './arguments.js'
+import { invalid, leaseId, oneOf, requireInteger } from './arguments.js'
 import { ClientError } from './errors.js'
 import { marked } from './key-value-mark.js'
 import { rejection } from './verdict.js'
@@ -136,17 +136,17 @@ export function rangeRequest(key: Bytes, options: RangeOptions = {}): RangeReque
   return {
     key: keys.key,
     rangeEnd: keys.rangeEnd,
-    limit: whole('limit', options.limit ?? 0),
-    revision: whole('revision', options.revision ?? 0),
+    limit: requireInteger('limit', options.limit ?? 0),
+    revision: requireInteger('revision', options.revision ?? 0),
     sortOrder: oneOf('sortOrder', SORT_ORDERS, options.sortOrder ?? 'none'),
     sortTarget: oneOf('sortTarget', SORT_TARGETS, options.sortTarget ?? 'key'),
     serializable: false,
     keysOnly: options.keysOnly ?? false,
     countOnly: options.countOnly ?? false,
-    minModRevision: whole('minModRevision', options.minModRevision ?? 0),
-    maxModRevision: whole('maxModRevision', options.maxModRevision ?? 0),
-    minCreateRevision: whole('minCreateRevision', options.minCreateRevision ?? 0),
-    maxCreateRevision: whole('maxCreateRevision', options.maxCreateRevision ?? 0),
+    minModRevision: requireInteger('minModRevision', options.minModRevision ?? 0),
+    maxModRevision: requireInteger('maxModRevision', options.maxModRevision ?? 0),
+    minCreateRevision: requireInteger('minCreateRevision', options.minCreateRevision ?? 0),
+    maxCreateRevision: requireInteger('maxCreateRevision', options.maxCreateRevision ?? 0),
   }
 }
 

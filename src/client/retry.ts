@@ -6,7 +6,7 @@ import { Code, type RpcError } from '../rpc/status.js'
 import type { CallObserver } from '../rpc/types.js'
 import type { Channels } from './channels.js'
 import { publish } from './diagnostics.js'
-import { shownEndpoint } from './endpoints.js'
+import { displayEndpoint } from './endpoints.js'
 import { ClientError, ofRead } from './errors.js'
 import { SILENT } from './liveness.js'
 import { NO_ANSWER_YET, OPEN_ATTEMPTS_MAX, OpenAttempt } from './open-attempt.js'
@@ -33,7 +33,7 @@ export interface Attempt<T> {
   failureOf(thrown: unknown): Failure
 }
 
-export interface Retries {
+export interface RetryOptions {
   readonly repeat: Repeat
   /** The timeout for all attempts together. */
   readonly timeoutMs: number
@@ -64,12 +64,12 @@ type Next<T> = (asked: readonly string[]) => Attempt<T> | null
  * because a quiet member may be either frozen or still working. Rejects with ClientError, or with
  * what `next` throws.
  */
-export function retried<T>(retries: Retries, next: Next<T>): Promise<T> {
+export function runWithRetries<T>(retries: RetryOptions, next: Next<T>): Promise<T> {
   return new Promise((resolve, reject) => new Request(retries, next, resolve, reject).ask())
 }
 
 class Request<T> {
-  readonly #retries: Retries
+  readonly #retries: RetryOptions
   readonly #next: Next<T>
   readonly #resolve: (answer: T) => void
   readonly #reject: (error: unknown) => void
@@ -82,7 +82,7 @@ class Request<T> {
   #unknown: ClientError | null = null
 
   constructor(
-    retries: Retries,
+    retries: RetryOptions,
     next: Next<T>,
     resolve: (answer: T) => void,
     reject: (error: unknown) => void,
@@ -119,7 +119,7 @@ class Request<T> {
   #awaitUpload(sent: OpenAttempt): void {
     const endsAt = Math.max(this.#endsAt, sent.progressAt + this.#retries.timeoutMs)
     const leftMs = Math.ceil(endsAt - performance.now())
-    const text = `${shownEndpoint(sent.endpoint)}: DEADLINE_EXCEEDED: Deadline exceeded`
+    const text = `${displayEndpoint(sent.endpoint)}: DEADLINE_EXCEEDED: Deadline exceeded`
     if (leftMs > 0) this.#timer = setTimeout(() => this.#awaitUpload(sent), leftMs)
     else {
       this.#retries.onSlow?.(sent.endpoint)
@@ -185,7 +185,7 @@ class Request<T> {
     }
     if (sent.hasBegun && endsIfSilent !== true) return
     this.#end()
-    const text = `${shownEndpoint(sent.endpoint)}: ${SILENT}`
+    const text = `${displayEndpoint(sent.endpoint)}: ${SILENT}`
     this.#onFailure(
       sent.hasBegun
         ? { type: 'Unknown', error: new ClientError('Indeterminate', text) }
@@ -264,7 +264,7 @@ export function failureOf(error: RpcError, endpoint: string): Failure {
         error: new ClientError('Overloaded', message, code),
       }
     case 'Unreachable': {
-      const text = `${shownEndpoint(endpoint)}: ${verdict.reason}`
+      const text = `${displayEndpoint(endpoint)}: ${verdict.reason}`
       return { type: 'NotExecuted', error: new ClientError('Unavailable', text) }
     }
     case 'Indeterminate':
@@ -272,7 +272,7 @@ export function failureOf(error: RpcError, endpoint: string): Failure {
         type: message === NO_SPACE ? 'Refused' : 'Unknown',
         error: new ClientError(
           'Indeterminate',
-          `${shownEndpoint(endpoint)}: ${verdict.reason}`,
+          `${displayEndpoint(endpoint)}: ${verdict.reason}`,
           code,
         ),
       }

@@ -12,7 +12,7 @@ import type {
 } from '../gen/quorate/v1/quorate.js'
 import type { RpcError } from '../rpc/status.js'
 import type { CallObserver, Channel, ClientStream } from '../rpc/types.js'
-import { markOf } from './key-value-mark.js'
+import { keyValueFlagOf } from './key-value-mark.js'
 import { SUBMIT_COMMANDS } from './methods.js'
 import { now } from './runner.js'
 import { type Verdict, verdictOfError, verdictOfResult } from './verdict.js'
@@ -61,7 +61,7 @@ export class CommandStream {
       ackedThrough,
       command,
       timeoutMs,
-      keyValue: markOf(command),
+      keyValue: keyValueFlagOf(command),
       queuedAt: now(),
     })
     observer?.began(() => this.#withdraw(request, settle), command.length)

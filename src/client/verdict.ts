@@ -30,7 +30,7 @@ export type Verdict =
   | { readonly type: 'Indeterminate'; readonly reason: string; readonly code: Code | null }
 
 /** The fields of an RpcError that are needed to classify it. */
-export type Failure = Pick<RpcError, 'code' | 'message' | 'trailers' | 'undelivered'>
+export type CallFailure = Pick<RpcError, 'code' | 'message' | 'trailers' | 'undelivered'>
 
 type Meaning = 'NotLeader' | 'NotServing' | 'Overloaded' | 'Rejected'
 
@@ -73,7 +73,7 @@ const REJECTIONS: ReadonlyMap<Code, ClientErrorKind> = new Map([
   [Code.UNIMPLEMENTED, 'NotPermitted'],
 ])
 
-export function verdictOfError(failure: Failure): Verdict {
+export function verdictOfError(failure: CallFailure): Verdict {
   const { code, message: reason, undelivered } = failure
   if (undelivered === 'unsent') return { type: 'Unreachable', reason }
   switch (undelivered === 'refused' ? 'Overloaded' : meaningOf(failure)) {
@@ -97,7 +97,7 @@ const MARKED: ReadonlyMap<Code, Meaning> = new Map([
 ])
 
 /** Returns why the request was not executed, or null if the error does not prove that. */
-function meaningOf({ code, message, trailers }: Failure): Meaning | null {
+function meaningOf({ code, message, trailers }: CallFailure): Meaning | null {
   if (trailers[NOT_EXECUTED] === 'yes') return MARKED.get(code) ?? 'Overloaded'
   const text = `${codeName(code)}: ${message}`
   for (const [meaning, known] of NOT_TAKEN_UP) if (known.test(text)) return meaning
@@ -132,7 +132,7 @@ export function verdictOfResult(outcome: Result['outcome']): Verdict {
 }
 
 /** Returns the leader's endpoint from the error's trailers, or null if it is missing or invalid. */
-function hintOf({ trailers }: Failure): NodeId | null {
+function hintOf({ trailers }: CallFailure): NodeId | null {
   return hintedEndpoint(trailers['quorate-leader-endpoint'] ?? '')
 }
 

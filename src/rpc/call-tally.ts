@@ -2,7 +2,7 @@
 import { Code, codeName } from './status.js'
 import type { Codec, Route } from './types.js'
 
-export interface Tally {
+export interface MethodTally {
   readonly service: string
   readonly method: string
   readonly type: 'unary' | 'bidi_stream'
@@ -13,7 +13,7 @@ export interface Tally {
   /** The number of finished calls, indexed by status code. */
   readonly ended: number[]
   /**
-   * Element i counts calls that took at most `HANDLED_S[i]` and longer than the previous limit. The
+   * Element i counts the calls up to `HANDLING_BUCKETS_S[i]` and above the previous limit. The
    * last element counts those above all limits.
    */
   readonly handled: number[]
@@ -22,17 +22,20 @@ export interface Tally {
 }
 
 interface Durations {
-  /** A histogram of call durations, with the bucket bounds `DOUBLING_S`. */
+  /** A histogram of call durations, with the bucket bounds `DOUBLING_BUCKETS_S`. */
   readonly counts: number[]
   /** The total duration in seconds. */
   sum: number
 }
 
 /** Bucket bounds that double from 1 ms, so a duration's bucket is its bit length in ms. */
-export const DOUBLING_S: readonly number[] = Array.from({ length: 14 }, (_, i) => 2 ** i / 1000)
+export const DOUBLING_BUCKETS_S: readonly number[] = Array.from(
+  { length: 14 },
+  (_, i) => 2 ** i / 1000,
+)
 
 /** The bucket bounds, in seconds, of etcd's histogram of call durations. */
-export const HANDLED_S = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10] as const
+export const HANDLING_BUCKETS_S = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10] as const
 
 /** The metadata key in which etcd's clients send their version. */
 export const CLIENT_VERSION = 'client-api-version'
@@ -59,7 +62,7 @@ export class CallTally {
   /** The total encoded size of the messages received and sent, over all methods. */
   bytesReceived = 0
   bytesSent = 0
-  readonly #byPath = new Map<string, Tally>()
+  readonly #byPath = new Map<string, MethodTally>()
   readonly #byClient = new Map<string, ClientCalls>()
   #lastClient: ClientCalls | null = null
   readonly #slow: SlowCalls | null
@@ -75,9 +78,9 @@ export class CallTally {
       this.#byPath.set(method.path, {
         ...{ service, method: name, type, ...ZEROS },
         ended: [],
-        succeeded: { counts: DOUBLING_S.map(() => 0).concat(0), sum: 0 },
-        failed: { counts: DOUBLING_S.map(() => 0).concat(0), sum: 0 },
-        handled: HANDLED_S.map(() => 0).concat(0),
+        succeeded: { counts: DOUBLING_BUCKETS_S.map(() => 0).concat(0), sum: 0 },
+        failed: { counts: DOUBLING_BUCKETS_S.map(() => 0).concat(0), sum: 0 },
+        handled: HANDLING_BUCKETS_S.map(() => 0).concat(0),
       })
     }
   }
@@ -116,11 +119,11 @@ export class CallTally {
       this.#slow.report(path, ms)
     const seconds = ms / 1000
     const durations = code === Code.OK ? tally.succeeded : tally.failed
-    const bits = Math.min(32 - Math.clz32(ms), DOUBLING_S.length)
+    const bits = Math.min(32 - Math.clz32(ms), DOUBLING_BUCKETS_S.length)
     durations.counts[bits] = (durations.counts[bits] ?? 0) + 1
     durations.sum += seconds
     let place = 0
-    while (seconds > (HANDLED_S[place] ?? Number.POSITIVE_INFINITY)) place++
+    while (seconds > (HANDLING_BUCKETS_S[place] ?? Number.POSITIVE_INFINITY)) place++
     tally.handled[place] = (tally.handled[place] ?? 0) + 1
   }
 
@@ -159,7 +162,7 @@ export class CallTally {
     }
   }
 
-  all(): Iterable<Tally> {
+  all(): Iterable<MethodTally> {
     return this.#byPath.values()
   }
 

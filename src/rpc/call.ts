@@ -9,7 +9,7 @@ import type { HeaderList } from './http2/fields.js'
 import type { Stream, StreamUser } from './http2/stream.js'
 import { MessageReader } from './message-reader.js'
 import { headerText } from './metadata.js'
-import type { MayStall, OpenCalls, StallLimits } from './open-calls.js'
+import type { OpenCalls, Stallable, StallLimits } from './open-calls.js'
 import { HEADERS, OK, sendStatusAlone, trailersOf } from './response-headers.js'
 import { Code, callerDisconnected, messageFor, RpcError, serverStopped } from './status.js'
 import type { CallContext } from './types.js'
@@ -32,7 +32,7 @@ export interface CallOrigin {
   readonly isGzip: boolean
 }
 
-export abstract class Call implements CallContext, StreamUser, MayStall {
+export abstract class Call implements CallContext, StreamUser, Stallable {
   protected readonly stream: Stream
   protected readonly open: OpenCalls
   protected readonly reader: MessageReader

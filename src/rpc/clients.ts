@@ -7,7 +7,7 @@ import { OutputBuffers, Session } from './http2/session.js'
 import type { Settings } from './http2/settings.js'
 import type { Stream } from './http2/stream.js'
 import { http2SettingsOf, PROGRESS_BYTES_MIN, type ServerLimits } from './limits.js'
-import type { MayStall, OpenCalls, StallLimits } from './open-calls.js'
+import type { OpenCalls, Stallable, StallLimits } from './open-calls.js'
 
 const PING_BYTES = 8
 /** The grace period for clients to receive GOAWAY. New requests are served until it ends. */
@@ -86,7 +86,7 @@ function choosesAnotherServer(limits: Readonly<Settings> | null): boolean {
 }
 
 /** A client's connection. Closed if it misses a ping, or stops reading while memory is short. */
-export class ClientConnection implements MayStall {
+export class ClientConnection implements Stallable {
   readonly session: Session
   /** The last tick of the server's coarse clock at which part of any response was sent. */
   sentAt: number

@@ -41,11 +41,11 @@ export interface StallLimits {
 }
 
 /** A call or connection that is ended if its client stops sending or reading. */
-export interface MayStall {
+export interface Stallable {
   endIfStalled(limits: StallLimits): void
 }
 
-interface OpenCall extends MayStall {
+interface OpenCall extends Stallable {
   endIfEndless(): void
 }
 
@@ -56,7 +56,7 @@ export class OpenCalls {
   readonly scheduler: FairScheduler = new FairScheduler()
   readonly #calls = new PassingMap<OpenCall>()
   #lastCall = 0
-  readonly connections: Set<MayStall> = new Set()
+  readonly connections: Set<Stallable> = new Set()
   readonly #timer: NodeJS.Timeout
   /** A coarse clock that is cheap to read: ticks since startup. */
   tick = 0

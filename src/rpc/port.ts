@@ -42,7 +42,7 @@ const BACKLOG = 65_535
  * Extra connections above the limit, so that a full port still serves health probes. Each must
  * request one of the PROBED pages, and is closed after the response.
  */
-export const PROBES_KEPT = 16
+export const PROBE_CONNECTIONS_MAX = 16
 const PROBED = /^\/(health|livez|readyz|metrics|version)(?![^/?])/
 
 /** The event that open HTTP responses get when the server stops, so that streams can end. */
@@ -184,7 +184,7 @@ export class SharedPort implements Port {
 
   #accept(socket: Socket, security: Security): void {
     if (this.#sockets.size >= this.#options.limits.connectionsMax) this.#closeLongestIdle()
-    const kept = this.#http === null ? 0 : PROBES_KEPT
+    const kept = this.#http === null ? 0 : PROBE_CONNECTIONS_MAX
     if (this.#sockets.size >= this.#options.limits.connectionsMax + kept)
       return this.#reject(socket)
     this.#sockets.add(socket)

@@ -25,7 +25,7 @@ export const REST_MS = 3_000
 /** The cache size. Beyond it, the least recently used name is evicted. */
 const NAMES_MAX = 1_024
 
-export interface Found {
+export interface ResolvedAddresses {
   readonly addresses: readonly string[]
   /** True if DNS does not respond, so these are the last known addresses. */
   readonly isStale: boolean
@@ -64,7 +64,7 @@ export class Resolver {
    * Resolves a host name. Queries DNS each time, since an address may change, but falls back to the
    * last result if DNS is slow. Rejects with an error of `dns.lookup`.
    */
-  async find(host: string): Promise<Found> {
+  async find(host: string): Promise<ResolvedAddresses> {
     const name = this.#nameOf(host)
     const lookup = this.#running.get(host) ?? this.#lookUp(host, name)
     const ended = name.addresses === null ? lookup?.untilGivenUp : lookup?.untilLate

@@ -39,7 +39,7 @@ export interface ResponseMemory {
   release(bytes: number): void
 }
 
-export interface Need {
+export interface JobNeeds {
   readonly slot: boolean
   readonly responseBytes: number
   /** What the job keeps in memory while it waits, such as its request. */
@@ -57,7 +57,7 @@ export interface Job {
   reservedBytes: number
 }
 
-interface Waiter extends Need {
+interface Waiter extends JobNeeds {
   readonly job: Job
   resolve(): void
   reject(error: RpcError): void
@@ -112,7 +112,7 @@ export class WorkQueue {
   }
 
   /** Runs work whose slot and memory needs are known in advance. Rejects as `wait` does. */
-  async run<T>(requester: Requester, need: Need, work: (job: Job) => Promise<T>): Promise<T> {
+  async run<T>(requester: Requester, need: JobNeeds, work: (job: Job) => Promise<T>): Promise<T> {
     const job = this.open(requester)
     try {
       if (!this.#tryAdmit(job, need)) await this.wait(job, need)
@@ -161,7 +161,7 @@ export class WorkQueue {
    * Releases the job's slot and bytes, to prevent deadlock, and resolves when its need is met.
    * Rejects with RpcError if the queue is full or the caller leaves.
    */
-  wait(job: Job, need: Need): Promise<void> {
+  wait(job: Job, need: JobNeeds): Promise<void> {
     this.abort(job)
     return new Promise((resolve, reject) => {
       const { waitersMax, heldBytesMax } = this.#limits
@@ -265,12 +265,12 @@ export class WorkQueue {
     return isAssumed ? this.#assumedTimeoutMs - ageMs : ms
   }
 
-  #canAdmit(job: Job, { slot, responseBytes }: Need): boolean {
+  #canAdmit(job: Job, { slot, responseBytes }: JobNeeds): boolean {
     if (slot && this.#running >= this.#limits.width) return false
     return responseBytes === 0 || this.#fits(job, responseBytes)
   }
 
-  #tryAdmit(job: Job, need: Need): boolean {
+  #tryAdmit(job: Job, need: JobNeeds): boolean {
     if (!this.#canAdmit(job, need)) return false
     if (need.slot) this.tryStart(job)
     this.resize(job, need.responseBytes)
@@ -317,7 +317,7 @@ export function isAbandoned(requester: Requester): boolean {
   return requester.cancelled || requester.remainingMs() <= 0
 }
 
-function rejectionOf({ isExecuted }: Need): RpcError {
+function rejectionOf({ isExecuted }: JobNeeds): RpcError {
   if (isExecuted === true) return answerNotBuffered()
   return new RpcError(Code.RESOURCE_EXHAUSTED, 'etcdserver: too many requests')
 }

@@ -21,7 +21,13 @@ import type {
 } from '../rpc/types.js'
 import type { CallVerifier } from './call-verifier.js'
 import { authError, notServing } from './etcd/errors.js'
-import { LEADERLESS_MAX, LeaderStreams, noLeader, openLater, relayed } from './etcd/streams.js'
+import {
+  LEADERLESS_TIMEOUTS_MAX,
+  LeaderStreams,
+  noLeader,
+  openLater,
+  relayed,
+} from './etcd/streams.js'
 import type { Identity } from './etcd/users/identity.js'
 import { type AuditTrail, addressOf, isRefusal, namesIn } from './etcd/users/trail.js'
 import { HTTP_RULES, type HttpPath, type MethodRules, RULES } from './methods.js'
@@ -59,7 +65,7 @@ export interface Gate {
   readonly trail?: AuditTrail | undefined
 }
 
-interface Door extends Gate {
+interface MethodAdmission extends Gate {
   readonly path: string
   readonly rules: MethodRules
   /** The request codec of a unary method. */
@@ -92,7 +98,7 @@ export function admittedCall<Req>(
 
 /** Rejects with RpcError unless the caller may use the HTTP route. */
 export async function admitHttp(gate: Gate, path: HttpPath, context: CallContext): Promise<void> {
-  const door: Door = { ...gate, path, rules: HTTP_RULES[path] }
+  const door: MethodAdmission = { ...gate, path, rules: HTTP_RULES[path] }
   const { identity, rules } = door
   try {
     requireServed(door, null)
@@ -106,11 +112,14 @@ export async function admitHttp(gate: Gate, path: HttpPath, context: CallContext
   }
 }
 
-function admitCall<Req>(door: Door, handler: UnaryHandler<Req, unknown>): typeof handler {
+function admitCall<Req>(
+  door: MethodAdmission,
+  handler: UnaryHandler<Req, unknown>,
+): typeof handler {
   const { rules, identity, trail, path: method } = door
   const inSteps: typeof handler = async (request, context) => {
     try {
-      if (isSentAway(door, request, context)) {
+      if (shouldFailOver(door, request, context)) {
         await sleep(PAUSE_MS)
         if ((door.member?.leaderlessMs?.() ?? 0) > 0) throw notServing(noLeader().message)
       }
@@ -131,7 +140,7 @@ function admitCall<Req>(door: Door, handler: UnaryHandler<Req, unknown>): typeof
   }
   return (request, context) => {
     requireMember(door, context)
-    if (rules.isChange === true || hasUsers(door) || isSentAway(door, request, context))
+    if (rules.isChange === true || hasUsers(door) || shouldFailOver(door, request, context))
       return inSteps(request, context)
     // Fast path: most calls need no extra promise.
     requireServed(door, request)
@@ -140,7 +149,7 @@ function admitCall<Req>(door: Door, handler: UnaryHandler<Req, unknown>): typeof
 }
 
 function admitStream(
-  door: Door,
+  door: MethodAdmission,
   handler: StreamHandler<unknown, unknown>,
   streams: LeaderStreams | null,
 ): typeof handler {
@@ -175,7 +184,7 @@ function admitStream(
  * 2. A client with all three endpoints asks it for a watch.
  * 3. The client must try another member instead of ending the watch.
  */
-function requireMember({ member }: Door, context: CallContext): void {
+function requireMember({ member }: MethodAdmission, context: CallContext): void {
   if (member === undefined) return
   const why = member.unavailable?.() ?? null
   if (why !== null) throw notServing(why)
@@ -192,9 +201,13 @@ function asksForLeader(context: CallContext): boolean {
  * etcd's Go clients are rejected, because they fail over automatically. Others would surface the
  * error, so they wait for a leader.
  */
-function isSentAway({ member, rules }: Door, request: unknown, context: CallContext): boolean {
+function shouldFailOver(
+  { member, rules }: MethodAdmission,
+  request: unknown,
+  context: CallContext,
+): boolean {
   if (member?.leaderlessMs === undefined || rules.isOwn === true) return false
-  if (member.leaderlessMs() < LEADERLESS_MAX * member.electionTimeoutMs) return false
+  if (member.leaderlessMs() < LEADERLESS_TIMEOUTS_MAX * member.electionTimeoutMs) return false
   return isGoClient(context.metadata('user-agent')) && !isSerializable(rules, request)
 }
 
@@ -202,7 +215,7 @@ function isSentAway({ member, rules }: Door, request: unknown, context: CallCont
  * Throws RpcError at a learner, and until a new cluster has its first users. A joining member still
  * serves logins, watches and what an operator needs. `request` is null for a stream.
  */
-function requireServed({ member, identity, rules }: Door, request: unknown): void {
+function requireServed({ member, identity, rules }: MethodAdmission, request: unknown): void {
   const joining = request === null || rules.needs !== 'rights' ? null : member?.joining?.()
   if (joining && !isSerializable(rules, request)) throw notServing(joining)
   if (member?.isLearner?.() === true && rules.atLearner !== true && !isSerializable(rules, request))
@@ -219,7 +232,7 @@ function isSerializable({ maySerialize }: MethodRules, request: unknown): boolea
   }
 }
 
-function hasUsers({ identity, needsSignature }: Door): boolean {
+function hasUsers({ identity, needsSignature }: MethodAdmission): boolean {
   return identity?.enabled ?? needsSignature?.() ?? false
 }
 
@@ -227,7 +240,11 @@ function hasUsers({ identity, needsSignature }: Door): boolean {
  * Authorizes the caller. Returns null if no check is needed, or else a promise that rejects with
  * RpcError if the caller is denied.
  */
-function allow(door: Door, context: CallContext, request?: unknown): Promise<void> | null {
+function allow(
+  door: MethodAdmission,
+  context: CallContext,
+  request?: unknown,
+): Promise<void> | null {
   const { identity, rules } = door
   if (rules.needs === 'nothing' || !hasUsers(door)) return null
   if (identity === undefined)
@@ -239,7 +256,7 @@ function allow(door: Door, context: CallContext, request?: unknown): Promise<voi
 }
 
 async function allowSigned(
-  { signedCalls, codec, path, rules: { needs, role } }: Door,
+  { signedCalls, codec, path, rules: { needs, role } }: MethodAdmission,
   context: CallContext,
   request: unknown,
 ): Promise<void> {
@@ -266,7 +283,7 @@ async function allowLater(
  * Audits a rejected request. It logs no names from the request, because a wrong name may be a
  * password that was typed into the wrong field.
  */
-function report(door: Door, error: unknown, context: CallContext): void {
+function report(door: MethodAdmission, error: unknown, context: CallContext): void {
   const { identity, trail, path: method } = door
   if (trail === undefined || !(error instanceof RpcError) || CHALLENGE in error.trailers) return
   const user = identity?.nameOf(context) ?? ''

@@ -12,7 +12,7 @@ import type { CallerProof, Identity } from './etcd/users/identity.js'
 import type { ServedNode, ServedRequests } from './served-node.js'
 
 /** Returns why the command cannot be proposed, or null. `request` is the decoded command. */
-export function refusal(
+export function commandRefusal(
   command: Command,
   request: Request,
   node: ServedNode,
@@ -38,7 +38,7 @@ export function refusal(
  * Returns a client's request with its user added, also inside the command. Throws RpcError if the
  * client may not send it. `identity` is null if the state machine has no users.
  */
-export function identified(
+export function withUser(
   request: Request,
   call: CallerProof,
   identity: Identity | null,

@@ -20,7 +20,7 @@ import type { SubmitDone } from '../replica/driver/outcomes.js'
 import { quorate } from '../rpc/services.js'
 import { Code, RpcError } from '../rpc/status.js'
 import { type CallContext, type Route, streaming, unary } from '../rpc/types.js'
-import { identified, refusal, toRequest } from './commands.js'
+import { commandRefusal, toRequest, withUser } from './commands.js'
 import { invalid, toRpcError, unavailable } from './errors.js'
 import {
   changeError,
@@ -34,7 +34,7 @@ import { addressOf } from './etcd/users/trail.js'
 import type { ServedNode } from './served-node.js'
 import { SignedIntake } from './signed-intake.js'
 import type { Hear } from './signed-submissions.js'
-import { displaced, type SubmitHooks, serveSubmitStream } from './submit-stream.js'
+import { type SubmitHooks, serveSubmitStream, unrepliedOutcome } from './submit-stream.js'
 
 /** The routes of `quorate.v1`. `identity` and `audit` are null for a machine without users. */
 export function quorateRoutes(
@@ -45,7 +45,7 @@ export function quorateRoutes(
   const hooksOf = ({ path: method }: { readonly path: string }, context: CallContext) => {
     const source = { address: addressOf(context), method }
     const hooks: SubmitHooks = {
-      identify: (request) => identified(request, context, identity, node.requests),
+      identify: (request) => withUser(request, context, identity, node.requests),
       answered: (request, answer) => audit?.answered(request, answer, source),
       refused: (error) => audit?.refused(error, source),
       sender: context,
@@ -105,7 +105,7 @@ function submitCommand(
   const { command } = request
   if (command === undefined) throw invalid('command is not provided')
   const told = toRequest(command)
-  const reason = refusal(command, told, node)
+  const reason = commandRefusal(command, told, node)
   if (reason !== null) throw invalid(reason)
   const sent = identify(told)
   const [asked = sent] = copyIfWasteful([sent])
@@ -132,7 +132,7 @@ function submitCommand(
     if (signed.stored(asked, hear)) return
     const expected = signed.expect(asked, { hear, answered })
     const done: SubmitDone = (outcome) => {
-      if (expected.callOff()) reject(toRpcError(displaced(outcome), endpointOf))
+      if (expected.callOff()) reject(toRpcError(unrepliedOutcome(outcome), endpointOf))
     }
     node.requests.submit(asked, timeoutMs, done, undefined, context)
   })

@@ -17,7 +17,7 @@ import type {
 import type { SubmitOutcome } from '../replica/driver/outcomes.js'
 import { Code, RpcError } from '../rpc/status.js'
 import type { ServerStream } from '../rpc/types.js'
-import { refusal, toRequest } from './commands.js'
+import { commandRefusal, toRequest } from './commands.js'
 import { invalid, unavailable } from './errors.js'
 import type { Sender, ServedNode } from './served-node.js'
 import { SignedIntake } from './signed-intake.js'
@@ -160,7 +160,7 @@ class SubmitStream {
       )
       return
     }
-    for (const wish of listen) this.#listen(wish)
+    for (const subscription of listen) this.#listen(subscription)
     this.#inflight += commands.length
     const taken = this.#taken(commands)
     const requests = copyIfWasteful(taken.map(({ request }) => request))
@@ -181,7 +181,8 @@ class SubmitStream {
         manifest = own
       const request = toRequest(command, manifest)
       const checked =
-        refusal(command, request, this.#node, isUnordered(command)) ?? this.#identified(request)
+        commandRefusal(command, request, this.#node, isUnordered(command)) ??
+        this.#identified(request)
       if (typeof checked !== 'string') taken.push({ command, request: checked })
       else this.#answer({ session, seq, outcome: { $case: 'invalid', value: { reason: checked } } })
     }
@@ -204,20 +205,20 @@ class SubmitStream {
    * replicas then reply to this stream's earlier requests, and this replica to later ones. A
    * rejected subscription does not affect the stream's others.
    */
-  #listen(wish: Uint8Array): void {
-    const principal = latin1Decode(principalOf(wish))
+  #listen(subscription: Uint8Array): void {
+    const principal = latin1Decode(principalOf(subscription))
     const before = this.#listening.get(principal)
-    if (wish.length === PRINCIPAL_BYTES) {
+    if (subscription.length === PRINCIPAL_BYTES) {
       before?.end()
       this.#listening.delete(principal)
       return
     }
-    const listening = this.#node.requests.signed?.listen(wish, this.#hear) ?? null
+    const listening = this.#node.requests.signed?.listen(subscription, this.#hear) ?? null
     // Not an error: a faulty replica that replays proofs may have used up the subscription limit.
     // This stream still gets the replies to its own requests.
     if (listening === 'full') return
     if (listening === null) {
-      this.#refused.push(principalOf(wish))
+      this.#refused.push(principalOf(subscription))
       this.#flushSoon()
       return
     }
@@ -277,7 +278,7 @@ class SubmitStream {
       timeoutMs,
       (outcome) => {
         if (!expected.callOff()) return
-        this.#answer({ session, seq, outcome: toResult(displaced(outcome), this.#node) })
+        this.#answer({ session, seq, outcome: toResult(unrepliedOutcome(outcome), this.#node) })
       },
       { forward: true, isBroadcast: true },
       this.#hooks.sender,
@@ -383,7 +384,9 @@ function bytesOfVouched({ answers }: Vouched): number {
  * Converts the outcome of a signed request that got no reply of its own. A result for its session
  * and seq belonged to another request, so the outcome is unknown.
  */
-export function displaced(outcome: SubmitOutcome): Exclude<SubmitOutcome, { type: 'Answer' }> {
+export function unrepliedOutcome(
+  outcome: SubmitOutcome,
+): Exclude<SubmitOutcome, { type: 'Answer' }> {
   if (outcome.type !== 'Answer') return outcome
   return { type: 'Indeterminate', reason: 'another request used the same session and seq' }
 }

@@ -33,7 +33,7 @@ interface Source extends Lane, TraceTarget {
 }
 
 /** What the client recorded about the traced command. Its times come from `performance.now()`. */
-export interface Sent extends Partial<Pick<Lane, Part>> {
+export interface ClientTrace extends Partial<Pick<Lane, Part>> {
   readonly requests: readonly RequestId[]
   readonly error: string | null
 }
@@ -68,7 +68,7 @@ export class TraceCollector {
   }
 
   /** Collects all nodes' steps, ends their recording, and returns the trace. Never rejects. */
-  async finish({ requests, error, ...steps }: Sent): Promise<CommandTrace> {
+  async finish({ requests, error, ...steps }: ClientTrace): Promise<CommandTrace> {
     const nodes = this.#nodes
     const client = { ...emptyLane(), id: CLIENT, name: CLIENT, ...steps }
     const started = nodes.flatMap((node) => node.started ?? [])

@@ -23,13 +23,13 @@ import { EndpointSync } from '../endpoint-sync.js'
 import { endpointOf } from '../endpoints.js'
 import { ClientError, ofRead } from '../errors.js'
 import { KeyPrefix } from '../key-prefix.js'
-import { failureOf, retried } from '../retry.js'
+import { failureOf, runWithRetries } from '../retry.js'
 import { verdictOfError } from '../verdict.js'
 import { Login, type LoginMember } from './login.js'
 import { AUTHENTICATE, DEFRAGMENT, HASH_KV, MEMBER_LIST, REPORT_BACKUP, STATUS } from './methods.js'
 import type { EtcdClientOptions, EtcdSettings } from './options.js'
-import { type Prefixed, prefixedMethods } from './prefixed-methods.js'
-import { isOfLearner, LastingRefusals } from './refusals.js'
+import { type MethodPrefixer, prefixedMethods } from './prefixed-methods.js'
+import { isLearnerRejection, RejectionWarning } from './refusals.js'
 import { Responses } from './responses.js'
 import { WatchPool } from './watch-pool.js'
 
@@ -70,12 +70,12 @@ export function callOf(repeat: Repeat, options: OwnCallOptions): Call {
 export class Calls {
   endpoints: readonly string[]
   readonly #settings: EtcdSettings
-  readonly refusals: LastingRefusals = new LastingRefusals(() => this.endpoints)
+  readonly refusals: RejectionWarning = new RejectionWarning(() => this.endpoints)
   readonly watches: WatchPool = new WatchPool(this)
   readonly #channels: Channels
   readonly #onClose = new Set<() => void>()
   readonly #login: Login | null
-  readonly #prefixed: Prefixed
+  readonly #prefixed: MethodPrefixer
   closed = false
   #turn = 0
   #inflight = 0
@@ -300,7 +300,7 @@ export class Calls {
       endsIfSilent,
       uploadMsMax,
     }
-    return retried(retries, (asked) => {
+    return runWithRetries(retries, (asked) => {
       signal?.throwIfAborted()
       const channel = this.nextBesides(asked)
       if (channel === null) return null
@@ -317,7 +317,7 @@ export class Calls {
               error: new ClientError('InvalidRequest', error.message, error.code),
             }
           publish('failure', { endpoint: channel.endpoint, reason: error.message })
-          if (isOfLearner(error.message)) this.refusals.note(channel.endpoint, 'learner')
+          if (isLearnerRejection(error.message)) this.refusals.note(channel.endpoint, 'learner')
           return failureOf(error, channel.endpoint)
         },
       }

@@ -40,7 +40,7 @@ import type {
 } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import type { KeyValue } from '../../gen/etcd/api/mvccpb/kv.js'
 import type { UnaryMethod } from '../../rpc/types.js'
-import { leaseId, whole } from '../arguments.js'
+import { leaseId, requireInteger } from '../arguments.js'
 import type { CallTimeout } from '../client.js'
 import { givenEndpoints } from '../endpoints.js'
 import { ClientError, ofRead } from '../errors.js'
@@ -48,8 +48,8 @@ import { checkOptions } from '../known-options.js'
 import * as kv from '../kv.js'
 import { Calls, callOf } from './calls.js'
 import { Election } from './election.js'
-import { askKeepAlive, grantLease, type Lease, type LeaseOptions } from './lease.js'
-import { type HoldOptions, hold, Lock, tryHold } from './lock.js'
+import { grantLease, type Lease, type LeaseOptions, renewLease } from './lease.js'
+import { acquireLock, type HoldOptions, Lock, tryAcquireLock } from './lock.js'
 import * as methods from './methods.js'
 import { type EtcdClientOptions, etcdSettings } from './options.js'
 import { readSnapshot } from './snapshot.js'
@@ -184,7 +184,7 @@ export class EtcdClient {
   /** Waits until this client holds the lock; see `Lock.token` and `Lock.lost`. */
   async lock(name: string, options: HoldOptions = {}): Promise<Lock> {
     checkOptions('lock', options, 'hold')
-    return new Lock(await hold(this.#calls, name, '', options))
+    return new Lock(await acquireLock(this.#calls, name, '', options))
   }
 
   /**
@@ -197,7 +197,7 @@ export class EtcdClient {
    */
   async tryLock(name: string, options: HoldOptions = {}): Promise<Lock | null> {
     checkOptions('tryLock', options, 'hold')
-    const held = await tryHold(this.#calls, name, options)
+    const held = await tryAcquireLock(this.#calls, name, options)
     return held === null ? null : new Lock(held)
   }
 
@@ -212,7 +212,10 @@ export class EtcdClient {
     options: { readonly physical?: boolean } & CallTimeout = {},
   ): Promise<CompactionResponse> {
     checkOptions('compact', options, 'compact')
-    const request = { revision: whole('a revision', revision), physical: options.physical ?? false }
+    const request = {
+      revision: requireInteger('a revision', revision),
+      physical: options.physical ?? false,
+    }
     const call = callOf('write', options)
     return this.#calls.unary(methods.COMPACT, request, call)
   }
@@ -224,7 +227,7 @@ export class EtcdClient {
     checkOptions('grant', options)
     return this.#calls.unary(
       methods.LEASE_GRANT,
-      { TTL: String(whole('ttl', ttl)), ID: leaseId(id) },
+      { TTL: String(requireInteger('ttl', ttl)), ID: leaseId(id) },
       callOf('write', options),
     )
   }
@@ -238,7 +241,7 @@ export class EtcdClient {
   /** Renews a lease once. The response's TTL is 0 if the cluster does not know the lease. */
   async keepAliveOnce(id: string, options: CallTimeout = {}): Promise<LeaseKeepAliveResponse> {
     checkOptions('keepAliveOnce', options)
-    return (await askKeepAlive(this.#calls, leaseId(id), options)).response
+    return (await renewLease(this.#calls, leaseId(id), options)).response
   }
 
   /** Returns a lease's remaining seconds (-1 if it is unknown) and, with `keys`, its keys. */

@@ -10,17 +10,17 @@ import { ClientError, CompactedError } from '../errors.js'
 import { checkOptions } from '../known-options.js'
 import { type Bytes, rangeRequest } from '../kv.js'
 import { type Calls, callOf } from './calls.js'
-import { giveBackUntil, type Held, type HoldOptions, hold } from './lock.js'
+import { acquireLock, type HeldLock, type HoldOptions, releaseLock } from './lock.js'
 import { RANGE } from './methods.js'
-import { writePlace } from './wait-queue.js'
+import { writeQueueKey } from './wait-queue.js'
 import { Watch } from './watch.js'
 
 /** What the winner of an election holds until it resigns or loses its lease. */
 export class Leadership {
   readonly #calls: Calls
-  readonly #held: Held
+  readonly #held: HeldLock
 
-  constructor(calls: Calls, held: Held) {
+  constructor(calls: Calls, held: HeldLock) {
     this.#calls = calls
     this.#held = held
   }
@@ -45,13 +45,13 @@ export class Leadership {
     checkOptions('proclaim', options, 'signal')
     const { signal } = options
     const { place, lease } = this.#held
-    return abortable(signal, () => writePlace(this.#calls, place, lease, { value, signal }))
+    return abortable(signal, () => writeQueueKey(this.#calls, place, lease, { value, signal }))
   }
 
   /** Resigns, so that the next candidate leads. `signal` cancels only the wait, not the request. */
   resign(options?: Pick<CallTimeout, 'signal'>): Promise<void> {
     checkOptions('resign', options, 'signal')
-    return giveBackUntil(this.#held, options?.signal)
+    return releaseLock(this.#held, options?.signal)
   }
 
   /** Resigns at the end of an `await using` block. */
@@ -74,7 +74,7 @@ export class Election {
   /** Waits until this client leads. Observers see `value`. */
   async campaign(value: Bytes, options: HoldOptions = {}): Promise<Leadership> {
     checkOptions('campaign', options, 'hold')
-    return new Leadership(this.#calls, await hold(this.#calls, this.name, value, options))
+    return new Leadership(this.#calls, await acquireLock(this.#calls, this.name, value, options))
   }
 
   /**

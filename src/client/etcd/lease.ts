@@ -19,13 +19,13 @@ import type { CallObserver } from '../../rpc/types.js'
 import { duration, leaseId } from '../arguments.js'
 import type { CallTimeout } from '../client.js'
 import { publish, traced } from '../diagnostics.js'
-import { shownEndpoint } from '../endpoints.js'
+import { displayEndpoint } from '../endpoints.js'
 import { ClientError } from '../errors.js'
 import { checkOptions } from '../known-options.js'
-import { type Attempt, type Failure, failureOf, retried } from '../retry.js'
+import { type Attempt, type Failure, failureOf, runWithRetries } from '../retry.js'
 import { verdictOfError } from '../verdict.js'
 import { type Calls, callOf } from './calls.js'
-import { LockQueues } from './lock-queue.js'
+import { LocalLockQueues } from './lock-queue.js'
 import { LEASE_GRANT, LEASE_KEEP_ALIVE, LEASE_REVOKE, LEASE_TIME_TO_LIVE } from './methods.js'
 
 /**
@@ -65,7 +65,7 @@ export async function grantLease(
 }
 
 /** The state of a lease, as the locks that are attached to it need it. */
-export interface LeaseLife {
+export interface LeaseState {
   /** Aborted when the lease is revoked, released or lost. */
   readonly released: AbortSignal
   readonly isRenewed: boolean
@@ -78,7 +78,7 @@ export class Lease {
   /** The TTL in seconds that the cluster granted, which may be more than requested. */
   readonly ttl: number
   /** Queues this process's acquisitions of each lock name under this lease. */
-  readonly turns: LockQueues = new LockQueues()
+  readonly turns: LocalLockQueues = new LocalLockQueues()
   readonly #calls: Calls
   readonly #lost = new AbortController()
   readonly #released = new AbortController()
@@ -111,7 +111,7 @@ export class Lease {
   }
 
   /** Returns whether the lease is renewed, and a signal for its end. For internal use by locks. */
-  static lifeOf(lease: Lease): LeaseLife {
+  static lifeOf(lease: Lease): LeaseState {
     // Static, because a new instance member would break the types of applications' mocks.
     return #released in lease
       ? { released: lease.#released.signal, isRenewed: lease.#keeps }
@@ -121,7 +121,7 @@ export class Lease {
   /** Renews the lease once and returns its TTL in seconds. Throws `LeaseLost` if it has expired. */
   async keepAliveOnce(options: CallTimeout = {}): Promise<number> {
     checkOptions('keepAliveOnce', options)
-    const { ttl, sentAt } = await askKeepAlive(this.#calls, this.id, options)
+    const { ttl, sentAt } = await renewLease(this.#calls, this.id, options)
     if (ttl <= 0) throw lost(this.id, 'it has expired')
     if (!this.#keeps) this.#state = kept(ttl, sentAt, true)
     return ttl
@@ -223,11 +223,11 @@ export class Lease {
 const RELEASED = 'released'
 
 function lost(id: string, why: string): ClientError {
-  return new ClientError('LeaseLost', `lease ${hexOf(id)} is lost: ${why}`)
+  return new ClientError('LeaseLost', `lease ${leaseIdInHex(id)} is lost: ${why}`)
 }
 
 /** Formats an id as etcd's tools and recipes do. */
-export function hexOf(id: string): string {
+export function leaseIdInHex(id: string): string {
   return BigInt.asUintN(64, BigInt(id)).toString(16)
 }
 
@@ -239,7 +239,7 @@ interface KeepAliveResult {
 }
 
 /** Renews a lease by id, retrying until the timeout. `ttl` is 0 if the lease is unknown. */
-export function askKeepAlive(
+export function renewLease(
   calls: Calls,
   id: string,
   options: CallTimeout,
@@ -262,7 +262,7 @@ export function askKeepAlive(
     },
   })
   return traced(LEASE_KEEP_ALIVE.path, options.signal, () =>
-    retried({ repeat: 'repeatable', channels: calls.channels, ...retries }, (asked) => {
+    runWithRetries({ repeat: 'repeatable', channels: calls.channels, ...retries }, (asked) => {
       options.signal?.throwIfAborted()
       const channel = calls.nextBesides(asked)
       return channel === null ? null : attemptAt(channel.endpoint)
@@ -313,7 +313,7 @@ function keepAlive(
         calls.channels.outages.note(channel, verdictOfError(error))
       }
       const why = error ?? new RpcError(Code.UNAVAILABLE, 'the stream ended without a response')
-      const again = new ClientError('Unavailable', `${shownEndpoint(endpoint)}: ${why.message}`)
+      const again = new ClientError('Unavailable', `${displayEndpoint(endpoint)}: ${why.message}`)
       reject(calls.renewsLogin(why.message) ? again : failureOf(why, endpoint).error)
     })
   })

@@ -2,7 +2,7 @@
  * Serializes local acquisitions of one lock name under one lease. As in etcd's own recipes they all
  * use the same key, so the cluster cannot tell them apart.
  */
-export class LockQueues {
+export class LocalLockQueues {
   readonly #byName = new Map<string, Queue>()
 
   isTaken(name: string): boolean {

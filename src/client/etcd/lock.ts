@@ -10,13 +10,13 @@ import { grantLease, Lease } from './lease.js'
 import type { LockTurn } from './lock-queue.js'
 import {
   awaitTurn,
-  type Line,
-  type LinePosition,
-  leavePlace,
-  lossOf,
+  joinQueue,
+  type LockContender,
+  leaveQueue,
   predecessor,
-  takePlace,
+  type QueuePosition,
   takeTicket,
+  waitForKeyDeletion,
 } from './wait-queue.js'
 
 /** The default lease TTL in seconds. */
@@ -35,8 +35,8 @@ export interface HoldOptions {
 }
 
 /** A position in a lock's wait queue, with its lease and a function that releases it. */
-export interface Held {
-  readonly place: LinePosition
+export interface HeldLock {
+  readonly place: QueuePosition
   readonly lease: Lease
   /** Aborted when the lease is lost or the key is deleted. Default: the lease's signal. */
   readonly lost?: AbortSignal
@@ -44,21 +44,21 @@ export interface Held {
 }
 
 /** Waits until the lock is held. */
-export async function hold(
+export async function acquireLock(
   calls: Calls,
   name: string,
   value: Bytes,
   options: HoldOptions,
-): Promise<Held> {
+): Promise<HeldLock> {
   return (await enter(calls, { name, value: toBytes(value), waits: true }, options)).held
 }
 
 /** Acquires the lock if it is free. Returns null instead of waiting. */
-export async function tryHold(
+export async function tryAcquireLock(
   calls: Calls,
   name: string,
   options: HoldOptions,
-): Promise<Held | null> {
+): Promise<HeldLock | null> {
   throwIfAborted(options.signal)
   if (options.lease?.turns?.isTaken(name) === true) return null
   const { held, isFirst } = await enter(calls, { name, value: '', waits: false }, options)
@@ -70,9 +70,9 @@ export async function tryHold(
 /** Joins the lock's wait queue, and leaves it again if anything fails. */
 async function enter(
   calls: Calls,
-  { name, value, waits }: Pick<Line, 'name' | 'value'> & { readonly waits: boolean },
+  { name, value, waits }: Pick<LockContender, 'name' | 'value'> & { readonly waits: boolean },
   { ttl = TTL_S, lease: given, signal }: HoldOptions,
-): Promise<{ readonly held: Held; readonly isFirst: boolean }> {
+): Promise<{ readonly held: HeldLock; readonly isFirst: boolean }> {
   throwIfAborted(signal)
   // Reject objects and null: they convert to the same few strings, and so would share a lock.
   if (name == null || String(name) === '[object Object]') throw invalid('a name', 'a string', name)
@@ -80,16 +80,16 @@ async function enter(
     throw invalid('lease', 'what client.lease() returns', given)
   const lease = given ?? (await grantLease(calls, ttl, { signal }))
   let turn: LockTurn | null = null
-  let line: Line | null = null
-  let place: LinePosition | null = null
+  let line: LockContender | null = null
+  let place: QueuePosition | null = null
   const giveBack = async () => {
     if (given === undefined) return lease.revoke()
     if (turn === null || turn.isPassedOn()) return
     try {
       // Join again to find our position: an attempt whose response was lost may have created it.
       if (line !== null) {
-        place ??= await takePlace(calls, line)
-        await leavePlace(calls, place)
+        place ??= await joinQueue(calls, line)
+        await leaveQueue(calls, place)
       }
       turn.close()
     } finally {
@@ -102,7 +102,7 @@ async function enter(
     if (given !== undefined) turn = await given.turns.take(name, waiting)
     const ticket = given === undefined ? null : await takeTicket(calls, { name, lease }, waiting)
     line = { name, lease, value, ticket }
-    place = await takePlace(calls, line, waiting)
+    place = await joinQueue(calls, line, waiting)
     if (waits) await awaitTurn(calls, place, waiting)
     const isFirst = waits || (await predecessor(calls, place, waiting)) === null
     waiting.throwIfAborted()
@@ -118,13 +118,16 @@ async function enter(
 }
 
 /** Watches the holder's key. Any client may delete it, which hands the lock to the next waiter. */
-function watched(calls: Calls, held: Held, ownsLease: boolean): Held {
+function watched(calls: Calls, held: HeldLock, ownsLease: boolean): HeldLock {
   const { place, lease } = held
   const { released, isRenewed } = Lease.lifeOf(lease)
   if (released.aborted) return held
   const [deleted, watching] = [new AbortController(), new AbortController()]
   const watch = async (): Promise<void> => {
-    const error = await lossOf(calls, place, { signal: watching.signal, isBackground: !isRenewed })
+    const error = await waitForKeyDeletion(calls, place, {
+      signal: watching.signal,
+      isBackground: !isRenewed,
+    })
     if (watching.signal.aborted) return
     stop()
     if (ownsLease) lease.release()
@@ -149,7 +152,7 @@ function watched(calls: Calls, held: Held, ownsLease: boolean): Held {
  * Releases the lock, and stops waiting for the result when the signal is aborted. The release is
  * sent even if the signal is already aborted, or the lease would be renewed forever.
  */
-export function giveBackUntil(held: Held, signal: AbortSignal | undefined): Promise<void> {
+export function releaseLock(held: HeldLock, signal: AbortSignal | undefined): Promise<void> {
   const given = held.giveBack()
   given.catch(() => {})
   return abortable(signal, () => given)
@@ -160,9 +163,9 @@ export function giveBackUntil(held: Held, signal: AbortSignal | undefined): Prom
  * etcdctl's `lock`.
  */
 export class Lock {
-  readonly #held: Held
+  readonly #held: HeldLock
 
-  constructor(held: Held) {
+  constructor(held: HeldLock) {
     this.#held = held
   }
 
@@ -190,7 +193,7 @@ export class Lock {
    */
   release(options?: Pick<CallTimeout, 'signal'>): Promise<void> {
     checkOptions('release', options, 'signal')
-    return giveBackUntil(this.#held, options?.signal)
+    return releaseLock(this.#held, options?.signal)
   }
 
   /** Releases the lock at the end of an `await using` block. */

@@ -65,7 +65,8 @@ export class Login {
       try {
         return await send(token || null)
       } catch (error) {
-        if (!(error instanceof RpcError) || !isOutdated(error.message) || isRenewed) throw error
+        if (!(error instanceof RpcError) || !isOutdatedToken(error.message) || isRenewed)
+          throw error
         // If another call has fetched a token meanwhile, try it once. It may be outdated too,
         // because a member's restart invalidates all earlier tokens.
         if (this.#token === token || refusals > 0) this.#token = null
@@ -78,7 +79,7 @@ export class Login {
    * rejected login it returns false only once, because the user may be created or changed later.
    */
   renew(reason: string, member: LoginMember): boolean {
-    if (!isOutdated(reason)) return false
+    if (!isOutdatedToken(reason)) return false
     if (this.#isRejected) {
       this.#isRejected = false
       return false
@@ -123,7 +124,7 @@ export class Login {
       this.#isRejected = false
     } catch (error) {
       if (!(error instanceof RpcError)) throw error
-      this.#isRejected = isRejection(error)
+      this.#isRejected = isLoginRejection(error)
       if (error.message !== NOT_ENABLED) throw error
       this.#token = ''
     }
@@ -132,7 +133,7 @@ export class Login {
 }
 
 /** Whether a login has failed because of the user or its password. */
-export function isRejection(error: RpcError): boolean {
+export function isLoginRejection(error: RpcError): boolean {
   // A learner rejects every login, with a code that otherwise means an invalid request.
   const { type } = verdictOfError(error)
   const isOfEndpoint =
@@ -141,6 +142,6 @@ export function isRejection(error: RpcError): boolean {
 }
 
 /** Matches substrings, because a watch's cancel reason embeds the error in other text. */
-export function isOutdated(reason: string): boolean {
+export function isOutdatedToken(reason: string): boolean {
   return OUTDATED.some((text) => reason.includes(text))
 }

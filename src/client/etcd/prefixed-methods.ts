@@ -13,9 +13,9 @@ interface Method<Req, Res> {
 }
 
 /** Maps an etcd method to a variant that adds and removes the client's key prefix. */
-export type Prefixed = <M extends object>(method: M) => M
+export type MethodPrefixer = <M extends object>(method: M) => M
 
-export function prefixedMethods(prefix: KeyPrefix | null): Prefixed {
+export function prefixedMethods(prefix: KeyPrefix | null): MethodPrefixer {
   if (prefix === null) return (method) => method
   const table = new Map([
     row(methods.PUT, { add: (r) => prefix.put(r), remove: (r) => prefix.fromPut(r) }),

@@ -2,7 +2,7 @@
  * Emits one warning if every endpoint keeps rejecting the client for a reason that an operator must
  * fix. Watches, live queries and workers retry forever, and would otherwise hide it.
  */
-import { shownEndpoint } from '../endpoints.js'
+import { displayEndpoint } from '../endpoints.js'
 
 /**
  * Rejections cause a warning once they have lasted this long, with no gap longer than this. The
@@ -15,10 +15,10 @@ const CAUSES = {
   watches: 'has reached its watch limit: close some',
 } as const
 
-export const isOfLearner = (reason: string): boolean =>
+export const isLearnerRejection = (reason: string): boolean =>
   reason.endsWith('rpc not supported for learner')
 
-export class LastingRefusals {
+export class RejectionWarning {
   readonly #endpoints: () => readonly string[]
   readonly #refusing = new Map<string, { readonly since: number; readonly last: number }>()
   #hasWarned = false
@@ -37,7 +37,7 @@ export class LastingRefusals {
     this.#hasWarned = this.#endpoints().every((one) => now - sinceOf(one) >= LASTING_MS)
     if (this.#hasWarned)
       process.emitWarning(
-        `all endpoints keep rejecting this client. ${shownEndpoint(endpoint)} ${CAUSES[cause]}`,
+        `all endpoints keep rejecting this client. ${displayEndpoint(endpoint)} ${CAUSES[cause]}`,
         'QuorateWarning',
       )
   }

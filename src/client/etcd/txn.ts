@@ -8,7 +8,7 @@ import type {
   TxnRequest,
   TxnResponse,
 } from '../../gen/etcd/api/etcdserverpb/rpc.js'
-import { leaseId, oneOf, whole } from '../arguments.js'
+import { leaseId, oneOf, requireInteger } from '../arguments.js'
 import { checkOptions } from '../known-options.js'
 import * as kv from '../kv.js'
 
@@ -33,11 +33,17 @@ export const compare = {
   value: (key: kv.Bytes, is: Comparator, value: kv.Bytes, span?: CompareSpan): Compare =>
     made(key, is, 3, { $case: 'value', value: kv.toBytes(value) }, span),
   version: (key: kv.Bytes, is: Comparator, version: number, span?: CompareSpan): Compare =>
-    made(key, is, 0, { $case: 'version', value: whole('a version', version) }, span),
+    made(key, is, 0, { $case: 'version', value: requireInteger('a version', version) }, span),
   createRevision: (key: kv.Bytes, is: Comparator, revision: number, span?: CompareSpan): Compare =>
-    made(key, is, 1, { $case: 'createRevision', value: whole('a revision', revision) }, span),
+    made(
+      key,
+      is,
+      1,
+      { $case: 'createRevision', value: requireInteger('a revision', revision) },
+      span,
+    ),
   modRevision: (key: kv.Bytes, is: Comparator, revision: number, span?: CompareSpan): Compare =>
-    made(key, is, 2, { $case: 'modRevision', value: whole('a revision', revision) }, span),
+    made(key, is, 2, { $case: 'modRevision', value: requireInteger('a revision', revision) }, span),
   lease: (key: kv.Bytes, is: Comparator, lease: string, span?: CompareSpan): Compare =>
     made(key, is, 4, { $case: 'lease', value: leaseId(lease) }, span),
 } as const

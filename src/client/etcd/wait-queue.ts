@@ -10,15 +10,15 @@ import { ClientError, CompactedError } from '../errors.js'
 import type { Bytes } from '../kv.js'
 import { toBytes } from '../kv.js'
 import type { Calls } from './calls.js'
-import { hexOf, type Lease } from './lease.js'
+import { type Lease, leaseIdInHex } from './lease.js'
 import { TXN } from './methods.js'
 import { compare, op, Txn } from './txn.js'
-import { type OwnWatchOptions, Watch } from './watch.js'
+import { type InternalWatchOptions, Watch } from './watch.js'
 
 /** How long to wait after a failed read of the lock holder's key, before watching it again. */
 const RECHECK_MS = 1_000
 
-export interface LinePosition {
+export interface QueuePosition {
   /** The lock's or election's name, followed by a slash. */
   readonly prefix: string
   readonly key: string
@@ -38,7 +38,7 @@ export interface Ticket {
   readonly revision: number
 }
 
-export interface Line {
+export interface LockContender {
   readonly name: string
   readonly lease: Lease
   readonly value: Bytes
@@ -53,11 +53,11 @@ export interface Line {
  */
 export async function takeTicket(
   calls: Calls,
-  { name, lease }: Pick<Line, 'name' | 'lease'>,
+  { name, lease }: Pick<LockContender, 'name' | 'lease'>,
   signal?: AbortSignal,
 ): Promise<Ticket> {
   // The key lies outside the queue's prefix, but in a range that the lock's users may write.
-  const key = `${name}.tickets/${hexOf(lease.id)}/${randomUUID()}`
+  const key = `${name}.tickets/${leaseIdInHex(lease.id)}/${randomUUID()}`
   const create = txn(calls, signal)
     .if(compare.createRevision(key, '=', 0))
     .success(op.put(key, '', { lease: lease.id }))
@@ -73,14 +73,14 @@ export async function takeTicket(
 }
 
 /** Joins the end of the queue. A retry after an unknown outcome finds the existing position. */
-export async function takePlace(
+export async function joinQueue(
   calls: Calls,
-  line: Line,
+  line: LockContender,
   signal?: AbortSignal,
-): Promise<LinePosition> {
+): Promise<QueuePosition> {
   const { ticket } = line
   const prefix = `${line.name}/`
-  const key = prefix + hexOf(line.lease.id)
+  const key = prefix + leaseIdInHex(line.lease.id)
   const valid = ticket === null ? [] : [compare.createRevision(ticket.key, '=', ticket.revision)]
   const create = txn(calls, signal)
     .if(compare.createRevision(key, '=', 0), ...valid)
@@ -94,14 +94,14 @@ export async function takePlace(
   const place = { prefix, key, revision: kv.createRevision, written: kv.modRevision, ticket }
   // Rewrite the key, so that a delayed request to delete it has no effect.
   if (ticket !== null || !isSame(line.value, kv.value))
-    await writePlace(calls, place, line.lease, line)
+    await writeQueueKey(calls, place, line.lease, line)
   return place
 }
 
 /** Changes the value of a waiter's key. Throws `LeaseLost` if the key was deleted. */
-export async function writePlace(
+export async function writeQueueKey(
   calls: Calls,
-  place: LinePosition,
+  place: QueuePosition,
   lease: Lease,
   { value, signal }: { readonly value: Bytes; readonly signal?: AbortSignal | undefined },
 ): Promise<void> {
@@ -120,7 +120,7 @@ export async function writePlace(
 }
 
 /** Deletes a waiter's key and its guard key. A key that was re-created since is left alone. */
-export async function leavePlace(calls: Calls, place: LinePosition): Promise<void> {
+export async function leaveQueue(calls: Calls, place: QueuePosition): Promise<void> {
   const ticket = place.ticket === null ? [] : [op.delete(place.ticket.key)]
   for (;;) {
     const response = await txn(calls)
@@ -140,7 +140,7 @@ export async function leavePlace(calls: Calls, place: LinePosition): Promise<voi
  */
 export async function awaitTurn(
   calls: Calls,
-  place: LinePosition,
+  place: QueuePosition,
   signal: AbortSignal,
 ): Promise<void> {
   for (;;) {
@@ -153,7 +153,7 @@ export async function awaitTurn(
 /** Returns the key of the preceding waiter and the revision of the read. Null if there is none. */
 export async function predecessor(
   calls: Calls,
-  place: LinePosition,
+  place: QueuePosition,
   signal: AbortSignal,
 ): Promise<{ readonly key: Uint8Array; readonly seenAt: number } | null> {
   const ahead = await txn(calls, signal)
@@ -177,10 +177,10 @@ export async function predecessor(
 }
 
 /** Resolves with `LeaseLost` when the key is deleted. Throws watch errors and abort reasons. */
-export async function lossOf(
+export async function waitForKeyDeletion(
   calls: Calls,
-  { key, revision }: LinePosition,
-  scope: Pick<OwnWatchOptions, 'isBackground'> & { readonly signal: AbortSignal },
+  { key, revision }: QueuePosition,
+  scope: Pick<InternalWatchOptions, 'isBackground'> & { readonly signal: AbortSignal },
 ): Promise<ClientError> {
   const { signal } = scope
   for (let seenAt = revision; ; ) {
@@ -198,7 +198,7 @@ export async function lossOf(
 async function deletionOf(
   calls: Calls,
   key: Bytes,
-  options: OwnWatchOptions & { readonly signal: AbortSignal },
+  options: InternalWatchOptions & { readonly signal: AbortSignal },
 ): Promise<boolean> {
   const watch = new Watch(calls, key, { ...options, only: 'delete' })
   let isDeleted = false
@@ -229,7 +229,7 @@ function isSame(value: Bytes, found: Uint8Array): boolean {
   return Buffer.from(toBytes(value)).equals(found)
 }
 
-function gone(place: Pick<LinePosition, 'key'>): ClientError {
+function gone(place: Pick<QueuePosition, 'key'>): ClientError {
   return new ClientError(
     'LeaseLost',
     `${place.key} was deleted: its lease has expired or was revoked`,

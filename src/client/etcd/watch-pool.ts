@@ -8,8 +8,8 @@ import { publish } from '../diagnostics.js'
 import { ClientError, ofRead } from '../errors.js'
 import { failureOf } from '../retry.js'
 import type { Calls } from './calls.js'
-import { isOutdated, isRejection } from './login.js'
-import { isOfLearner } from './refusals.js'
+import { isLoginRejection, isOutdatedToken } from './login.js'
+import { isLearnerRejection } from './refusals.js'
 import { type Subscription, WatchStream, type WatchStreamEvents } from './watch-stream.js'
 
 /**
@@ -108,7 +108,7 @@ export class WatchPool {
   #onLost(stream: WatchStream, watches: Subscription[], cause: RpcError): void {
     const { endpoint } = stream
     publish('failure', { endpoint, reason: cause.message })
-    if (isOfLearner(cause.message)) this.#calls.refusals.note(endpoint, 'learner')
+    if (isLearnerRejection(cause.message)) this.#calls.refusals.note(endpoint, 'learner')
     if (this.#needsLogin(cause.message)) return this.#logIn(stream, watches)
     const { type, error } = failureOf(cause, endpoint)
     if (type === 'Refused' && (watches.length === 1 || error.kind === 'NotPermitted')) {
@@ -129,7 +129,7 @@ export class WatchPool {
   }
 
   #needsLogin(reason: string): boolean {
-    return this.#calls.settings.user !== null && isOutdated(reason)
+    return this.#calls.settings.user !== null && isOutdatedToken(reason)
   }
 
   #logIn(stream: WatchStream, watches: readonly Subscription[]): void {
@@ -146,7 +146,7 @@ export class WatchPool {
     this.#calls.replaceToken(stream.token).then(
       () => this.#retry(takeWaiting(), null),
       (error: Error) => {
-        if (!(error instanceof RpcError && isRejection(error)))
+        if (!(error instanceof RpcError && isLoginRejection(error)))
           return this.#retry(takeWaiting(), new ClientError('Unavailable', error.message))
         for (const watch of takeWaiting())
           watch.onRejected(new ClientError('NotPermitted', error.message, error.code))

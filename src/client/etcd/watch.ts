@@ -15,7 +15,7 @@ import type {
 } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import type { Event, KeyValue } from '../../gen/etcd/api/mvccpb/kv.js'
 import { isAborted, onAbort } from '../abort.js'
-import { oneOf, whole } from '../arguments.js'
+import { oneOf, requireInteger } from '../arguments.js'
 import { ClientError, CompactedError } from '../errors.js'
 import * as kv from '../kv.js'
 import type { Calls } from './calls.js'
@@ -52,7 +52,7 @@ export interface WatchOptions {
 }
 
 /** Internal options, for the watches that the client itself creates. */
-export interface OwnWatchOptions extends WatchOptions {
+export interface InternalWatchOptions extends WatchOptions {
   /** If true, the watch does not keep the process alive. */
   readonly isBackground?: boolean
 }
@@ -104,9 +104,9 @@ export class Watch implements AsyncIterable<WatchBatch> {
   #settleCreated: { resolve(revision: number): void; reject(error: Error): void } | null = null
 
   constructor(calls: Calls, key: kv.Bytes, options: WatchOptions) {
-    const { signal, isBackground = false }: OwnWatchOptions = options
+    const { signal, isBackground = false }: InternalWatchOptions = options
     this.#calls = calls
-    this.#place = watchFrom(whole('startRevision', options.startRevision ?? 0))
+    this.#place = watchFrom(requireInteger('startRevision', options.startRevision ?? 0))
     const request = createRequest(key, options)
     this.#subscription = {
       isBackground,

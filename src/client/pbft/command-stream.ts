@@ -84,7 +84,7 @@ function isShared(channel: Channel): channel is SharedChannel {
  * Omits a command's manifest (the signed bytes shared by a batch of requests) if the previous
  * command has the same one. Mutates the commands.
  */
-export function manifestsOnce(message: SubmitCommandsRequest): SubmitCommandsRequest {
+export function omitRepeatedManifests(message: SubmitCommandsRequest): SubmitCommandsRequest {
   let before: Uint8Array | undefined
   for (const command of message.commands) {
     const { manifest } = command
@@ -94,7 +94,7 @@ export function manifestsOnce(message: SubmitCommandsRequest): SubmitCommandsReq
   return message
 }
 
-export function refusedToHear(): RpcError {
+export function keyDeniedError(): RpcError {
   return new RpcError(
     Code.PERMISSION_DENIED,
     'the nodes do not reply to this key: they serve only the clients in their cluster file, or run Raft; name such a key and the file (--signing-key, --cluster-file)',
@@ -111,7 +111,7 @@ function ownStream(stream: RawCommandStream, events: CommandEvents): CommandStre
   stream.onMessage(({ results, refused, vouched }) => {
     // Report a denied key before the rejections that it caused.
     if (refused.length > 0) {
-      close(refusedToHear())
+      close(keyDeniedError())
       stream.cancel()
     }
     for (const result of results) if (!over) events.refused(result)
@@ -122,7 +122,7 @@ function ownStream(stream: RawCommandStream, events: CommandEvents): CommandStre
   stream.onEnd(() => stream.end())
   stream.onClose(close)
   return {
-    write: (message) => stream.write(manifestsOnce(message)),
+    write: (message) => stream.write(omitRepeatedManifests(message)),
     // No routing is needed, because all results on this stream are for this client.
     claim: () => {},
     cancel: () => {

@@ -34,7 +34,7 @@ import type { Settings } from '../options.js'
 import { now, Runner } from '../runner.js'
 import { type ConnectedCluster, connectCluster, type PbftTrust } from './connect-cluster.js'
 import { type InFlightRequest, InFlightRequests } from './in-flight-requests.js'
-import type { Loss, ReplicaLink } from './link.js'
+import type { ReplicaLink, StreamLoss } from './link.js'
 import type { SignedReplyBatch } from './signed-reply-batch.js'
 import { Program, Signing } from './signing.js'
 
@@ -46,13 +46,13 @@ const TYPES = { command: 'Command', enable: 'Enable', query: 'Query' } as const
 export interface PbftSetup extends PbftTrust {
   readonly channels: Channels
   /** State shared with other clients. Absent: this client signs and verifies alone. */
-  readonly connections?: Shared
+  readonly connections?: SharedPbftState
   /** Whether a command may overtake a backlog of others. */
   readonly isUrgent?: (command: Uint8Array) => boolean
 }
 
 /** What the clients of a process share in addition to their connections. */
-export interface Shared {
+export interface SharedPbftState {
   signing: Signing | null
   /** One keyring per trusted cluster, so that a signature is verified once for all clients. */
   readonly keyrings: Map<string, Keyring>
@@ -286,7 +286,7 @@ export class PbftEngine {
     this.#denied.delete(endpoint)
   }
 
-  #onLost(link: ReplicaLink, { why, denied, unsent }: Loss): void {
+  #onLost(link: ReplicaLink, { why, denied, unsent }: StreamLoss): void {
     if (this.#closed || this.#cluster?.links.includes(link) === false) return
     this.#cluster?.subscriptions.lost(link)
     this.#unreachable.set(link.endpoint, why)

@@ -10,7 +10,7 @@ import type { Command, Result, VouchedAnswer } from '../../gen/quorate/v1/quorat
 import { Code, RpcError } from '../../rpc/status.js'
 import type { Channel } from '../../rpc/types.js'
 import { asRpcError } from '../attempts.js'
-import { markOf } from '../key-value-mark.js'
+import { keyValueFlagOf } from '../key-value-mark.js'
 import type { Liveness } from '../liveness.js'
 import { takeMessage } from '../stream.js'
 import {
@@ -51,7 +51,7 @@ export interface LinkEvents {
   answered(link: ReplicaLink, batch: SignedReplyBatch, answer: VouchedAnswer): void
   /** The replica rejected a request or abandoned it. */
   refused(link: ReplicaLink, result: Result): void
-  lost(link: ReplicaLink, loss: Loss): void
+  lost(link: ReplicaLink, loss: StreamLoss): void
   up(link: ReplicaLink): void
 }
 
@@ -59,7 +59,7 @@ export interface LinkEvents {
 type Outgoing = Request & { readonly unordered?: true; readonly deadline?: number | undefined }
 
 /** Why a stream was lost. */
-export interface Loss {
+export interface StreamLoss {
   readonly why: string
   /** The replica rejects this client's key. */
   readonly denied: boolean
@@ -87,7 +87,7 @@ export class ReplicaLink {
   #reopenAt = 0
   #askAt = 0
   /** The cause of the last stream loss. Requests fail with it until the stream may be reopened. */
-  #reason: Pick<Loss, 'why' | 'denied'> = { why: 'connection lost', denied: false }
+  #reason: Pick<StreamLoss, 'why' | 'denied'> = { why: 'connection lost', denied: false }
   #outgoing: Outgoing[] = []
   #held = false
   #closed = false
@@ -266,7 +266,7 @@ export class ReplicaLink {
   }
 }
 
-function reasonOf(error: RpcError | null): Pick<Loss, 'why' | 'denied'> {
+function reasonOf(error: RpcError | null): Pick<StreamLoss, 'why' | 'denied'> {
   if (error === null) return { why: 'the stream ended', denied: false }
   return { why: error.message, denied: error.code === Code.PERMISSION_DENIED }
 }
@@ -284,7 +284,7 @@ function toCommand(request: Outgoing): Command {
       deadline === undefined
         ? 0
         : Math.min(TIMER_MS_MAX, Math.max(1, Math.ceil(deadline - performance.now()))),
-    keyValue: markOf(command),
+    keyValue: keyValueFlagOf(command),
     ...(auth === undefined ? {} : { auth }),
     ...(readOnly === undefined ? {} : { readOnly }),
     ...(manifest === undefined ? {} : { manifest }),

@@ -18,9 +18,9 @@ import { takeMessage } from '../stream.js'
 import {
   type CommandEvents,
   type CommandStream,
-  manifestsOnce,
+  keyDeniedError,
+  omitRepeatedManifests,
   type RawCommandStream,
-  refusedToHear,
   SESSIONS_MAX,
 } from './command-stream.js'
 import { SignedReplyBatch } from './signed-reply-batch.js'
@@ -29,7 +29,7 @@ import { SignedReplyBatch } from './signed-reply-batch.js'
  * Maximum number of subscriptions in one message. When the stream is reopened, all clients
  * subscribe again, and a replica rejects messages with too many signatures.
  */
-const MESSAGE_WISHES_MAX = 256
+const MESSAGE_SUBSCRIPTIONS_MAX = 256
 
 export interface SharedStreamEvents {
   /** Opens the stream when the first client needs it, and again after it was lost. */
@@ -102,20 +102,20 @@ export class SharedStream {
   }
 
   #add(share: Share, { commands, listen }: SubmitCommandsRequest): void {
-    for (const wish of listen) this.#subscribe(share, wish)
+    for (const subscription of listen) this.#subscribe(share, subscription)
     for (const command of commands) this.#commands.push(command)
     this.#flushSoon()
   }
 
-  #subscribe(share: Share, wish: Uint8Array): void {
-    const key = latin1Decode(principalOf(wish))
-    if (wish.length === PRINCIPAL_BYTES) {
+  #subscribe(share: Share, subscription: Uint8Array): void {
+    const key = latin1Decode(principalOf(subscription))
+    if (subscription.length === PRINCIPAL_BYTES) {
       this.#unsubscribe(share, key)
       return
     }
     const shares = this.#byKey.get(key) ?? new Set()
     this.#byKey.set(key, shares.add(share))
-    this.#subscriptions.push(wish)
+    this.#subscriptions.push(subscription)
   }
 
   /** Unsubscribes the key if no client needs it any more. */
@@ -139,9 +139,9 @@ export class SharedStream {
   #flush(): void {
     while (this.#stream !== null && !this.#held) {
       const commands = takeMessage(this.#commands)
-      const listen = this.#subscriptions.splice(0, MESSAGE_WISHES_MAX)
+      const listen = this.#subscriptions.splice(0, MESSAGE_SUBSCRIPTIONS_MAX)
       if (commands.length + listen.length === 0) return
-      if (!this.#stream.write(manifestsOnce({ commands, listen }))) this.#held = true
+      if (!this.#stream.write(omitRepeatedManifests({ commands, listen }))) this.#held = true
     }
   }
 
@@ -149,7 +149,7 @@ export class SharedStream {
     // Report denied keys before the rejections that they caused.
     for (const key of refused)
       for (const share of [...(this.#byKey.get(latin1Decode(key)) ?? [])]) {
-        share.lost(refusedToHear())
+        share.lost(keyDeniedError())
         this.leave(share)
       }
     for (const result of results) this.#tell(result.session, (share) => share.refused(result))

@@ -17,14 +17,14 @@ import type { Route } from '../types.js'
 import { Counters } from './counters.js'
 import { Frames } from './frames.js'
 import type { Host } from './host.js'
-import { Incoming } from './incoming.js'
+import { IncomingStreams } from './incoming.js'
 import { PeerLink } from './link.js'
 import { LinkFaults } from './link-faults.js'
-import { ChangeLog } from './log.js'
+import { DedupedEventLog } from './log.js'
 import { tlsTo } from './proof.js'
 import { SnapshotReceiver } from './snapshot-receiver.js'
 import { SnapshotSender } from './snapshot-sender.js'
-import { StateAsker } from './state-client.js'
+import { StateClient } from './state-client.js'
 import { StateServer } from './state-server.js'
 import {
   type BootstrapFor,
@@ -45,9 +45,9 @@ const NEWCOMERS_MAX = 16
 export class Communicator implements CommunicatorPort {
   readonly #host: Host
   readonly #links = new Map<NodeId, PeerLink>()
-  readonly #incoming: Incoming
+  readonly #incoming: IncomingStreams
   readonly #receiver: SnapshotReceiver
-  readonly #asker: StateAsker
+  readonly #asker: StateClient
   readonly #stateServer: StateServer
   /** At most one snapshot transfer per peer. A finished one stays while the peer is blocked. */
   readonly #senders = new Map<NodeId, SnapshotSender>()
@@ -83,7 +83,7 @@ export class Communicator implements CommunicatorPort {
       linkFaults: new LinkFaults(random, (id) => this.#healed(id)),
       frames: new Frames(options.identity.groupId),
       random,
-      log: new ChangeLog(options.log),
+      log: new DedupedEventLog(options.log),
       options,
       dial: (target, onOpen) => network.dial(target, onOpen),
       connect: ({ id, endpoint }, limits, onDial) =>
@@ -104,9 +104,9 @@ export class Communicator implements CommunicatorPort {
       readable: new Map(),
     }
     for (const [id, endpoint] of options.peers) this.#link(id, endpoint)
-    this.#incoming = new Incoming(this.#host, (id) => this.#links.get(id)?.greeted())
+    this.#incoming = new IncomingStreams(this.#host, (id) => this.#links.get(id)?.greeted())
     this.#receiver = new SnapshotReceiver(this.#host)
-    this.#asker = new StateAsker(this.#host)
+    this.#asker = new StateClient(this.#host)
     this.#stateServer = new StateServer(this.#host)
   }
 
@@ -145,7 +145,7 @@ export class Communicator implements CommunicatorPort {
     return this.#links.get(to)?.returnsProbes === true
   }
 
-  arriving(): ReturnType<Incoming['arriving']> {
+  arriving(): ReturnType<IncomingStreams['arriving']> {
     return this.#incoming.arriving()
   }
 

@@ -26,7 +26,7 @@ const NONCE_BYTES = 12
 const BOOTSTRAP_BYTES_MAX = 64 * 1024
 const UID_CHARS_MAX = 128
 
-export const OF_SECOND_CLUSTER: Refusal = {
+export const SECOND_CLUSTER_REFUSAL: Refusal = {
   code: RefusalCode.CLUSTER,
   text: 'a second cluster has formed with the same settings',
 }
@@ -71,7 +71,7 @@ export function makeHello(
 }
 
 /** Returns the features that the sender of a Hello or reply supports, ignoring unknown ones. */
-export function readableBy({ features }: Pick<Hello, 'features'>): Features {
+export function supportedFeaturesOf({ features }: Pick<Hello, 'features'>): Features {
   return featureSet(features.filter(isFeature))
 }
 
@@ -202,7 +202,7 @@ function tooOld(
 ): Refusal | null {
   const problem = (said.machine && members.machines?.problem(id, said.machine)) ?? null
   if (problem !== null) return refuse(RefusalCode.VERSION, problem)
-  const missing = unreadable(members.features(), readableBy(said))
+  const missing = unreadable(members.features(), supportedFeaturesOf(said))
   if (missing.size === 0) return null
   const release = releaseOf(missing)
   return refuse(

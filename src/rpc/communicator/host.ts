@@ -12,7 +12,7 @@ import type { Counters } from './counters.js'
 import type { Frames } from './frames.js'
 import type { Members } from './handshake.js'
 import type { LinkFaults } from './link-faults.js'
-import type { ChangeLog } from './log.js'
+import type { DedupedEventLog } from './log.js'
 import type {
   BootstrapFor,
   CommunicatorLimits,
@@ -31,7 +31,7 @@ export interface Host {
   onDropped?: (to: NodeId, message: Uint8Array, reason: DropReason) => void
   readonly frames: Frames
   readonly random: RandomState
-  readonly log: ChangeLog
+  readonly log: DedupedEventLog
   readonly options: CommunicatorOptions
   readonly dial: Network['dial']
   /** Opens a separate connection to a peer. */

@@ -24,10 +24,10 @@ import {
   concernsDirectory,
   makeChallenge,
   makeReply,
-  OF_SECOND_CLUSTER,
-  readableBy,
   refusalName,
   refusalOf,
+  SECOND_CLUSTER_REFUSAL,
+  supportedFeaturesOf,
 } from './handshake.js'
 import type { Host } from './host.js'
 import { PEER_CHANNEL } from './link.js'
@@ -89,7 +89,7 @@ export function answerHello(host: Host, proof: CallerProof, hello: Hello): Answe
   // Tell a member of a second cluster with the same id that it is in another cluster. If it were
   // told that it was removed, it would exit.
   const isUnlisted = found?.code === RefusalCode.REMOVED || found?.code === RefusalCode.MEMBER
-  const judged = isForeign && isUnlisted ? OF_SECOND_CLUSTER : found
+  const judged = isForeign && isUnlisted ? SECOND_CLUSTER_REFUSAL : found
   // Reject a caller that is looking for another cluster or node right away, because it could not
   // respond to a challenge.
   const isForUs =
@@ -110,7 +110,7 @@ export function answerHello(host: Host, proof: CallerProof, hello: Hello): Answe
   const refusal = missing ?? judged ?? objectionTo(host, hello, proof.isGiven)
   const isUnconfirmed = refusal?.code === RefusalCode.UNCONFIRMED
   const isMember = refusal === null || refusal.code === RefusalCode.VERSION
-  if (isMember) host.readable.set(hello.nodeId, readableBy(hello))
+  if (isMember) host.readable.set(hello.nodeId, supportedFeaturesOf(hello))
   if (refusal === null || isUnconfirmed) {
     if (isNew) host.admit(hello.nodeId, hello)
     if (hello.address !== undefined) host.options.address?.heard(hello.nodeId, hello.address)
@@ -158,7 +158,7 @@ function objectionTo(host: Host, hello: Hello, isProven: boolean): Refusal | nul
   return objection === null ? null : { code: OBJECTIONS[objection.code], text: objection.text }
 }
 
-export class Incoming {
+export class IncomingStreams {
   readonly #host: Host
   readonly #greeted: (id: NodeId) => void
   /** Each peer's most recently accepted stream, which replaces earlier ones. */

@@ -10,7 +10,7 @@ const REFUSALS_AGAIN_MS_MIN = 10_000
 const REASONS_MAX = 8
 
 /** A deduplicating event log. Its maps stay small, because unknown peer names are not stored. */
-export class ChangeLog {
+export class DedupedEventLog {
   readonly #sink: (event: CommunicatorEvent) => void
   readonly #last = new Map<string, string>()
   /** For each peer, the logged reasons why it was unreachable since it was last connected. */

@@ -11,7 +11,12 @@ import {
   type Refusal,
   RefusalCode,
 } from '../../gen/quorate/peer/v1/peer.js'
-import { concernsDirectory, OF_SECOND_CLUSTER, readableBy, refusalName } from './handshake.js'
+import {
+  concernsDirectory,
+  refusalName,
+  SECOND_CLUSTER_REFUSAL,
+  supportedFeaturesOf,
+} from './handshake.js'
 import type { Host } from './host.js'
 import { helloTo, type ListenerProof } from './proof.js'
 import type { Resident } from './types.js'
@@ -107,7 +112,7 @@ export class PeerVerifier {
     if (verdict.type === 'challenged') options.proof?.epochs?.heard(reply)
     if (verdict.type === 'stale' || verdict.type === 'challenged') return verdict
     if (this.#isOfMember(reply) && proof.isEnough) {
-      readable.set(this.#id, readableBy(reply))
+      readable.set(this.#id, supportedFeaturesOf(reply))
       options.machines?.heard(this.#id, reply.machine)
     }
     if (verdict.type === 'welcome') {
@@ -126,7 +131,7 @@ export class PeerVerifier {
     const isOurs = reply.nodeId === this.#id && proof.isEnough
     const { clusterId, nodeId: targetNodeId } = identity
     if (isOurs) options.secondCluster?.met({ ...heard, clusterId, targetNodeId, label: '' })
-    if (refusal.text === OF_SECOND_CLUSTER.text) options.secondCluster?.toldBy(this.#id)
+    if (refusal.text === SECOND_CLUSTER_REFUSAL.text) options.secondCluster?.toldBy(this.#id)
     if (isOurs && refusal.code === RefusalCode.REMOVED)
       options.onRemoved?.(this.#id, hello.bootstrap)
     if (isOurs && refusal.code === RefusalCode.COPY) options.onCopy?.(this.#id)

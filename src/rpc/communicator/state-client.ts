@@ -16,7 +16,7 @@ import { helloTo, ListenerProof } from './proof.js'
 /** The limits of the connection, which accept the largest snapshot part. */
 const CHANNEL = { ...PEER_CHANNEL, receiveBytesMax: 512 * 1024 }
 
-export class StateAsker {
+export class StateClient {
   readonly #host: Host
   readonly #streams = new Map<NodeId, AskingStream>()
 

@@ -20,18 +20,18 @@ import { CallerProof } from './proof.js'
 type StateStream = ServerStream<StateRequest, StateResponse>
 
 /** The maximum pending requests per peer. Further ones are dropped, and the peer retries. */
-const QUESTIONS_MAX = 32
+const PENDING_REQUESTS_MAX = 32
 const HASH_BYTES = 32
 
 export class StateServer {
   readonly #host: Host
-  readonly #pace: Pace
+  readonly #pace: RateLimiter
   /** One stream per peer: a new one ends the previous one. */
   readonly #current = new Map<NodeId, Serving>()
 
   constructor(host: Host) {
     this.#host = host
-    this.#pace = new Pace(host.limits.snapshotBytesPerSecond)
+    this.#pace = new RateLimiter(host.limits.snapshotBytesPerSecond)
   }
 
   route(): Route {
@@ -57,7 +57,7 @@ export class StateServer {
 class Serving {
   readonly #host: Host
   readonly #stream: StateStream
-  readonly #pace: Pace
+  readonly #pace: RateLimiter
   readonly #onWelcome: (from: NodeId) => void
   readonly #proof: CallerProof
   readonly #questions = new Set<string>()
@@ -70,7 +70,7 @@ class Serving {
   constructor(
     host: Host,
     { stream, proof }: { readonly stream: StateStream; readonly proof: CallerProof },
-    pace: Pace,
+    pace: RateLimiter,
     onWelcome: (from: NodeId) => void,
   ) {
     this.#host = host
@@ -127,7 +127,7 @@ class Serving {
       return this.end('malformed part request')
     const name = Buffer.from(part).toString('hex')
     if (!formed || options.parts === undefined || this.#questions.has(name)) return
-    if (this.#questions.size >= QUESTIONS_MAX) return
+    if (this.#questions.size >= PENDING_REQUESTS_MAX) return
     this.#questions.add(name)
     options.parts.asked(snapshot, part, (told) => {
       this.#questions.delete(name)
@@ -166,7 +166,7 @@ class Serving {
  * Limits the combined rate of several senders. They take turns in arrival order, so that a sender
  * with much data cannot block the others.
  */
-export class Pace {
+export class RateLimiter {
   readonly #bytesPerSecond: number
   /** Waiting senders, in arrival order. */
   readonly #waiting = new Set<() => void>()

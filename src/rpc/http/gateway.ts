@@ -16,9 +16,16 @@ import { WorkQueue } from '../work-queue.js'
 import { etcdBindings } from './bindings.js'
 import { HttpContext, onHalfClosed } from './context.js'
 import { readJsonCall } from './json-call.js'
-import { PIECE_BYTES } from './json-chunks.js'
+import { JSON_CHUNK_BYTES } from './json-chunks.js'
 import type { JsonCodec } from './json-codec.js'
-import { byteLengthOf, type JsonBody, late, sendError, sendJson, toHttpError } from './status.js'
+import {
+  byteLengthOf,
+  deadlineExceeded,
+  type JsonBody,
+  sendError,
+  sendJson,
+  toHttpError,
+} from './status.js'
 import { HttpStream } from './stream.js'
 
 export interface GatewayOptions extends Partial<JsonLimits> {
@@ -143,7 +150,7 @@ function stream(
   onHalfClosed(request, response, () =>
     served.fail(new RpcError(Code.CANCELLED, 'context canceled')),
   )
-  context.onDeadline(() => served.fail(late()))
+  context.onDeadline(() => served.fail(deadlineExceeded()))
   if (isEndless(route.method)) response.once(STOPPING, () => served.fail(serverStopped()))
   try {
     route.handler(served, context)
@@ -175,7 +182,7 @@ async function answer(
     tally?.ended(path, error.code, startedAt)
     sendError(response, toHttpError(error))
   }
-  context.onDeadline(() => fail(late()))
+  context.onDeadline(() => fail(deadlineExceeded()))
   if (isEndless(route.method)) response.once(STOPPING, () => fail(serverStopped()))
   try {
     tally?.received(path, bytes.length)
@@ -189,7 +196,7 @@ async function answer(
     sendJson(response, 200, text)
   } catch (thrown) {
     const error = known(thrown, route, options)
-    fail(context.remainingMs() > 0 ? error : late())
+    fail(context.remainingMs() > 0 ? error : deadlineExceeded())
   }
 }
 
@@ -201,7 +208,7 @@ async function textOf(
   { context, response }: Pick<UnaryCall, 'context' | 'response'>,
 ): Promise<JsonBody> {
   if (response.closed) throw callerDisconnected()
-  if (message.length <= PIECE_BYTES) {
+  if (message.length <= JSON_CHUNK_BYTES) {
     const text = json.write(message)
     if (!unread.reserveResponse(text.length)) throw answerNotBuffered()
     response.once('close', () => unread.release(text.length))

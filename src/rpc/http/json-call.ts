@@ -9,7 +9,7 @@ import { Code, type RpcError } from '../status.js'
 import { readBody } from './body.js'
 import { readTimeoutMs } from './context.js'
 import { JsonProblem } from './json-text.js'
-import { type HttpError, late, toHttpError } from './status.js'
+import { deadlineExceeded, type HttpError, toHttpError } from './status.js'
 
 export interface JsonCall {
   readonly messages: readonly Uint8Array[]
@@ -56,7 +56,7 @@ export async function readJsonCall(
     if (askedMs === null) return invalid(`invalid grpc-timeout: ${request.headers['grpc-timeout']}`)
     // The timeout counts from when the whole body had arrived.
     const timeoutMs = askedMs - (performance.now() - wholeAt)
-    return timeoutMs > 0 ? { messages, timeoutMs } : toHttpError(late())
+    return timeoutMs > 0 ? { messages, timeoutMs } : toHttpError(deadlineExceeded())
   } catch (error) {
     return invalid(error instanceof JsonProblem ? error.message : of.known(error).message)
   }

@@ -8,14 +8,14 @@ import type { JsonObject } from '@bufbuild/protobuf'
 import { BinaryReader } from '@bufbuild/protobuf/wire'
 
 /** How many bytes are converted to JSON at a time: about 10 ms of work for small items. */
-export const PIECE_BYTES: number = 64 * 1024
+export const JSON_CHUNK_BYTES: number = 64 * 1024
 
 /**
  * Converts a message to JSON, with one call of `toJson` per chunk. The items of a repeated field
  * must be adjacent, as every encoder writes them. The text is returned in parts, because joining
  * them would need twice the memory.
  */
-export async function writeInPieces(
+export async function writeJsonInChunks(
   message: Uint8Array,
   toJson: (piece: Uint8Array) => JsonObject,
 ): Promise<Buffer[]> {
@@ -51,7 +51,7 @@ function* pieces(message: Uint8Array): Iterable<Uint8Array> {
   while (reader.pos < reader.len) {
     const [, wireType] = reader.tag()
     reader.skip(wireType)
-    if (reader.pos - from < PIECE_BYTES) continue
+    if (reader.pos - from < JSON_CHUNK_BYTES) continue
     yield message.subarray(from, reader.pos)
     from = reader.pos
   }

@@ -17,7 +17,7 @@ import {
 import { assert } from '../../base/assert.js'
 import { messageOf } from '../../base/error-code.js'
 import { Code, RpcError } from '../status.js'
-import { writeInPieces } from './json-chunks.js'
+import { writeJsonInChunks } from './json-chunks.js'
 import { JsonProblem, splitJson } from './json-text.js'
 
 /** The maximum length of a 64-bit integer in decimal, including its sign. */
@@ -72,7 +72,7 @@ export function jsonCodec(request: DescMessage, response: DescMessage): JsonCode
     write: (message) => JSON.stringify(jsonOf(message)),
     writeLong: async (message, beforePart) => {
       if (message.length > JSON_ANSWER_BYTES_MAX) throw tooLarge(message.length)
-      return writeInPieces(message, (piece) => {
+      return writeJsonInChunks(message, (piece) => {
         beforePart?.()
         return jsonOf(piece)
       })

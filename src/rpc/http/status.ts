@@ -35,7 +35,7 @@ export interface HttpError {
   readonly message: string
 }
 
-export function late(): RpcError {
+export function deadlineExceeded(): RpcError {
   return new RpcError(Code.DEADLINE_EXCEEDED, 'context deadline exceeded')
 }
 

@@ -21,7 +21,7 @@ export class OutputBuffers {
   }
 }
 /** How long a closing connection stays open, so that the peer can read why it was ended. */
-const FAREWELL_MS = 1_000
+const LINGER_MS = 1_000
 /** The longest that a PING's ACK is deferred while it waits for other output. */
 const PING_HELD_MS = 1_000
 
@@ -82,13 +82,13 @@ export class Session {
   }
 
   /**
-   * Closes gracefully. A server waits for its open streams. A client closes after FAREWELL_MS,
+   * Closes gracefully. A server waits for its open streams. A client closes after LINGER_MS,
    * whatever the server does.
    */
   close(): void {
     if (!this.#isClient) return this.connection.goAway()
     this.connection.leave()
-    this.stream.clock.after(FAREWELL_MS, () => this.destroy())
+    this.stream.clock.after(LINGER_MS, () => this.destroy())
   }
 
   /** Closes immediately. */
@@ -133,6 +133,6 @@ export class Session {
     if (this.#isEnding) return
     this.#isEnding = true
     this.stream.end()
-    this.stream.clock.after(FAREWELL_MS, () => this.stream.destroy())
+    this.stream.clock.after(LINGER_MS, () => this.stream.destroy())
   }
 }

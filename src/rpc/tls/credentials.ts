@@ -72,7 +72,7 @@ export class Credentials {
     )
     this.#files = [...new Set(files)]
     // Record the files' metadata before reading them, so that a change in between is noticed later.
-    this.#seen = lookOf(this.#files)
+    this.#seen = fileStampOf(this.#files)
     this.#material = materialOf(options)
   }
 
@@ -119,7 +119,7 @@ export class Credentials {
   }
 
   #current(): Material {
-    const look = lookOf(this.#files)
+    const look = fileStampOf(this.#files)
     if (look === this.#seen) return this.#material
     this.#seen = look
     try {
@@ -133,7 +133,7 @@ export class Credentials {
 }
 
 /** Fingerprints the files' metadata. It follows symlinks, which Kubernetes volumes swap. */
-function lookOf(files: readonly string[]): string {
+function fileStampOf(files: readonly string[]): string {
   let look = ''
   for (const file of files) {
     try {

@@ -18,7 +18,7 @@ interface Served {
   onError(error: unknown, path: string): void
 }
 
-export async function answerOwnTables(
+export async function serveLocalTables(
   { routes, onError }: Served,
   path: TablePath,
   fields: Readonly<Record<string, unknown>>,

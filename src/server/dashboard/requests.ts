@@ -234,7 +234,7 @@ export function pageRequests(parts: RequestParts): ReadonlyMap<HttpPath, PageReq
       stored(store)
       parts.requireRead(context, below(nameOf(fields, 'prefix')))
       // Imported lazily, because most nodes never need the tables code.
-      return (await import('./own-tables.js')).answerOwnTables(parts, path, fields, context)
+      return (await import('./own-tables.js')).serveLocalTables(parts, path, fields, context)
     }),
   ])
 }

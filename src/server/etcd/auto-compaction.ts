@@ -20,7 +20,7 @@ const PERIOD_MS_MAX = 3_600_000
 /** How many times per retention period the revision is sampled, which determines the accuracy. */
 const NOTES_PER_PERIOD = 10
 /** Compact ahead of schedule once this many written bytes are older than the retention period. */
-export const EARLY_BYTES = 1024 * 1024
+export const EARLY_COMPACTION_BYTES = 1024 * 1024
 
 interface Note {
   readonly at: number
@@ -77,7 +77,7 @@ export class AutoCompaction {
     while (notes[1] !== undefined && now - notes[1].at >= ms) notes.shift()
     const [oldest] = notes
     if (oldest === undefined || now - oldest.at < ms) return
-    const isEarly = oldest.writtenBytes - this.#compactedBytes >= EARLY_BYTES
+    const isEarly = oldest.writtenBytes - this.#compactedBytes >= EARLY_COMPACTION_BYTES
     if (!isEarly && now - this.#last < Math.min(ms, PERIOD_MS_MAX)) return
     this.#compactedBytes = oldest.writtenBytes
     this.#compact(oldest.revision, now)

@@ -135,7 +135,7 @@ export function maintenanceRoutes(parts: MaintenanceParts): Route[] {
 const EMPTY_STORE_BYTES = 20_480
 
 /** The interval of polling for the new leader during a transfer: one tick, as in etcd. */
-const TRANSFER_LOOK_MS = 20
+const TRANSFER_POLL_MS = 20
 const TRANSFER_MS_MAX = 10_000
 /** The transfer target for an unknown member id. No node has this name. */
 const NOBODY: NodeId = ''
@@ -225,6 +225,6 @@ async function moveLeader(
         Code.UNAVAILABLE,
         'etcdserver: request timed out, leader transfer took too long',
       )
-    await setTimeout(TRANSFER_LOOK_MS)
+    await setTimeout(TRANSFER_POLL_MS)
   }
 }

@@ -68,9 +68,9 @@ const GROWTH_MIN = 1.1
  * The number of consecutive checks that must find free space before the alarm is cleared. The delay
  * lets `alarm disarm` right after `compact` still find the alarm.
  */
-const LOOKS_WITH_SPACE = 20
+const CHECKS_WITH_SPACE = 20
 /** A member that still leads with a full disk after this many checks has found no successor. */
-const LOOKS_LEADING = 2
+const CHECKS_LEADING = 2
 /** Deletions that need no more memory than this are always accepted. */
 const SMALL_DELETION_BYTES = 4 * 1024 * 1024
 /** A response is in memory twice: the session keeps the result, and the caller gets a copy. */
@@ -218,7 +218,7 @@ export class SpaceGuard {
     if (!this.#isActive()) void this.#confirmEnd()
     else if (this.#isOver(this.#rejectedBytes)) this.#looksWithSpace = 0
     else if (this.#isForDisk && disk?.isFull() === false) this.#ask(DEACTIVATE)
-    else if (++this.#looksWithSpace >= LOOKS_WITH_SPACE) this.#ask(DEACTIVATE)
+    else if (++this.#looksWithSpace >= CHECKS_WITH_SPACE) this.#ask(DEACTIVATE)
   }
 
   /**
@@ -268,7 +268,7 @@ export class SpaceGuard {
     const isDue = absent !== undefined && this.#isSettled && compaction?.isAllowed === true
     const hasSpace = isDue && !this.#isOver(this.#anyRequestBytes)
     this.#looksStandingIn = hasSpace ? this.#looksStandingIn + 1 : 0
-    if (hasSpace && this.#looksStandingIn >= LOOKS_WITH_SPACE)
+    if (hasSpace && this.#looksStandingIn >= CHECKS_WITH_SPACE)
       this.#ask(DEACTIVATE, absent.memberID)
   }
 
@@ -357,7 +357,7 @@ export class SpaceGuard {
   #lacksDisk(): boolean {
     const { disk } = this.#parts
     if (this.#votes !== null) return disk?.isFull() === true
-    return disk?.isFull() === true && (disk.isAlone() || this.#looksLeading >= LOOKS_LEADING)
+    return disk?.isFull() === true && (disk.isAlone() || this.#looksLeading >= CHECKS_LEADING)
   }
 
   #admitDeletions(command: Command): void {

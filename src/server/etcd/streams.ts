@@ -74,7 +74,7 @@ export function openLater<In, Out>(
  * The number of election timeouts without a leader after which streams end, and clients that can
  * fail over are rejected. An election normally takes less.
  */
-export const LEADERLESS_MAX = 3
+export const LEADERLESS_TIMEOUTS_MAX = 3
 
 export function noLeader(): RpcError {
   return new RpcError(Code.UNAVAILABLE, 'etcdserver: no leader')
@@ -115,7 +115,7 @@ export class LeaderStreams {
 
   #look(): void {
     this.#leaderless = this.#view.leaderKnown() ? 0 : this.#leaderless + 1
-    if (this.#leaderless < LEADERLESS_MAX) return
+    if (this.#leaderless < LEADERLESS_TIMEOUTS_MAX) return
     for (const stream of [...this.#open]) stream.fail(noLeader())
     this.#open.clear()
     this.#rest()

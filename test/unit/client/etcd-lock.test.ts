@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { expect, it, vi } from 'vitest'
 import type { Calls } from '../../../src/client/etcd/calls.js'
 import type { Lease } from '../../../src/client/etcd/lease.js'
-import { hold, type Lock } from '../../../src/client/etcd/lock.js'
+import { acquireLock, type Lock } from '../../../src/client/etcd/lock.js'
 import { etcdClients } from './both.js'
 
 /** The watch may report a deletion before the response to it arrives. */
@@ -16,7 +16,7 @@ it("cancelling a lock request keeps the caller's own lease alive", async () => {
     giveUp.abort()
     throw new Error('given up')
   }
-  const held = hold({ unary } as unknown as Calls, 'B', '', { lease, signal: giveUp.signal })
+  const held = acquireLock({ unary } as unknown as Calls, 'B', '', { lease, signal: giveUp.signal })
   await expect(held).rejects.toThrow()
   expect(release).not.toHaveBeenCalled()
 })

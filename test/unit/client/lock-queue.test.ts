@@ -1,12 +1,12 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { expect, it } from 'vitest'
-import { LockQueues } from '../../../src/client/etcd/lock-queue.js'
+import { LocalLockQueues } from '../../../src/client/etcd/lock-queue.js'
 
 const patient = new AbortController().signal
 
 it('grants the lock in the order of the requests, without cancelled ones', async () => {
-  const turns = new LockQueues()
+  const turns = new LocalLockQueues()
   const first = await turns.take('a', patient)
   const happened: string[] = []
   const hurried = new AbortController()
@@ -30,7 +30,7 @@ it('grants the lock in the order of the requests, without cancelled ones', async
 it('keeps no memory of cancelled requests', { tags: 'slow' }, async () => {
   setFlagsFromString('--expose-gc')
   const collect: () => void = runInNewContext('gc')
-  const turns = new LockQueues()
+  const turns = new LocalLockQueues()
   await turns.take('a', patient)
   const tries = 5_000
   collect()

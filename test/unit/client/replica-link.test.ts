@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { Liveness } from '../../../src/client/liveness.js'
-import { type Loss, ReplicaLink } from '../../../src/client/pbft/link.js'
+import { ReplicaLink, type StreamLoss } from '../../../src/client/pbft/link.js'
 import { Code, RpcError } from '../../../src/rpc/status.js'
 import type { Channel } from '../../../src/rpc/types.js'
 
@@ -12,7 +12,7 @@ test.each([
 ])(
   'after code %i a request that follows immediately gets the same reason again',
   async (code, why, denied) => {
-    const losses: Loss[] = []
+    const losses: StreamLoss[] = []
     const lost: (() => void)[] = []
     const unary = () => Promise.reject(new RpcError(code, why))
     const link = new ReplicaLink('127.0.0.1:1', { unary } as unknown as Channel, 1_000, {

@@ -1,7 +1,7 @@
 /** Which errors of members and of the transport allow a retry. */
 import { expect, it } from 'vitest'
 import { compare, op, repeatOf, Txn } from '../../../src/client/etcd/txn.js'
-import { failureOf, retried } from '../../../src/client/retry.js'
+import { failureOf, runWithRetries } from '../../../src/client/retry.js'
 import { Code, RpcError } from '../../../src/rpc/status.js'
 import { noSpace } from '../../../src/server/etcd/errors.js'
 
@@ -56,7 +56,7 @@ it.each([
   'a %s that is rejected after code %i may have had an effect: %s',
   async (repeat, code, mayHaveEffect) => {
     const errors = [new RpcError(code, 'not leader'), new RpcError(Code.NOT_FOUND, 'no such lease')]
-    const result = retried({ repeat, timeoutMs: 5_000, attemptTimeoutMs: 5_000 }, () => ({
+    const result = runWithRetries({ repeat, timeoutMs: 5_000, attemptTimeoutMs: 5_000 }, () => ({
       endpoint: 'n1',
       send: () => Promise.reject(errors.shift()),
       failureOf: (thrown) => failureOf(thrown as RpcError, 'n1'),
@@ -76,7 +76,9 @@ it('a read whose last attempt meets the deadline still names the refusal before 
     failureOf: (thrown: unknown) => failureOf(thrown as RpcError, 'n1'),
   }
   const retries = { repeat: 'read', timeoutMs: 60_000, attemptTimeoutMs: 60_000 } as const
-  await expect(retried(retries, () => (errors.length > 0 ? attempt : null))).rejects.toMatchObject({
+  await expect(
+    runWithRetries(retries, () => (errors.length > 0 ? attempt : null)),
+  ).rejects.toMatchObject({
     kind: 'Unavailable',
     message: expect.stringMatching(/Deadline exceeded; before that: .*no leader/),
   })

@@ -6,7 +6,7 @@ import { gzipSync } from 'node:zlib'
 import { afterEach, describe, expect, test } from 'vitest'
 import { PREFACE } from '../../../src/rpc/http2/frames.js'
 import { CLIENT_PORT_LIMITS, type ServerLimits } from '../../../src/rpc/limits.js'
-import { PROBES_KEPT } from '../../../src/rpc/port.js'
+import { PROBE_CONNECTIONS_MAX } from '../../../src/rpc/port.js'
 import { createServer } from '../../../src/rpc/server.js'
 import { Code, type RpcError } from '../../../src/rpc/status.js'
 import { type CallContext, streaming, type UnaryMethod, unary } from '../../../src/rpc/types.js'
@@ -191,7 +191,9 @@ describe('bytes', () => {
     expect(await ask('GET /healthy HTTP/1.1\r\nHost: h\r\n\r\n')).toBe('')
     expect(await ask('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')).toBe('')
     expect(rejected).toBe(3)
-    const silent = await Promise.all(Array.from({ length: PROBES_KEPT }, () => dial(w.port)))
+    const silent = await Promise.all(
+      Array.from({ length: PROBE_CONNECTIONS_MAX }, () => dial(w.port)),
+    )
     expect(await readAll(await dial(w.port))).toBe('')
     expect(rejected).toBe(4)
     for (const socket of silent) socket.destroy()

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { ANSWER_NOT_BUFFERED, Code } from '../../../src/rpc/status.js'
-import { type Need, type WorkLimits, WorkQueue } from '../../../src/rpc/work-queue.js'
+import { type JobNeeds, type WorkLimits, WorkQueue } from '../../../src/rpc/work-queue.js'
 import { TestCaller } from '../../support/caller.js'
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'performance'] }))
@@ -14,7 +14,7 @@ function rig(limits: Partial<WorkLimits> = {}) {
   const all = { width: 1, waitersMax: 99, responseBytesMax: 100, heldBytesMax: 100, ...limits }
   const queue = new WorkQueue(all, memory)
   const ended: string[] = []
-  const start = (name: string, need: Partial<Need> = {}, caller = new TestCaller()) => {
+  const start = (name: string, need: Partial<JobNeeds> = {}, caller = new TestCaller()) => {
     const work = () => new Promise((resolve) => setTimeout(resolve, JOB_MS))
     queue.run(caller, { slot: true, responseBytes: 0, heldBytes: 0, ...need }, work).then(
       () => ended.push(name),

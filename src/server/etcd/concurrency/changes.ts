@@ -4,7 +4,7 @@ import type { WatchHub } from '../../../machine/watch/hub.js'
 import type { Watcher, WatchRange, WatchSink } from '../../../machine/watch/watcher.js'
 
 /** Passes a range's changes to `sink` until they are compacted. Returns a function that stops. */
-export function follow(
+export function watchRange(
   hub: WatchHub,
   range: WatchRange,
   from: number,
@@ -29,7 +29,7 @@ export function follow(
  * Resolves when one of the keys has or may have been deleted at or after the revision. Rejects with
  * the signal's reason.
  */
-export function oneDeleted(
+export function waitForAnyDeletion(
   hub: WatchHub,
   keys: readonly string[],
   from: number,
@@ -58,6 +58,6 @@ export function oneDeleted(
       if (versions.some(({ deleted }) => deleted)) end()
     }
     const sink = { writable: true, events, compacted: end }
-    for (const key of keys) stops.push(follow(hub, { key, end: '' }, from, sink))
+    for (const key of keys) stops.push(watchRange(hub, { key, end: '' }, from, sink))
   })
 }

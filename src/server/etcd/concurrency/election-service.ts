@@ -14,13 +14,13 @@ import { type CallContext, type Route, streaming, unary } from '../../../rpc/typ
 import { notServing } from '../errors.js'
 import { deleteOp, Keyspace, putOp } from './keyspace.js'
 import {
-  asOfAClient,
   awaitTurn,
+  joinQueue,
   type LockParts,
   leaseOf,
   prefixOf,
   signalOf,
-  takePlace,
+  withEtcdLockCode,
 } from './lock-order.js'
 import { observe } from './observe.js'
 
@@ -28,12 +28,12 @@ export function electionRoutes(parts: LockParts): Route[] {
   return [
     unary(etcdElection.campaign, (request, context) =>
       campaign(parts, request, context).catch((error: unknown) => {
-        throw asOfAClient(error)
+        throw withEtcdLockCode(error)
       }),
     ),
     unary(etcdElection.proclaim, ({ leader, value }, context) =>
       proclaim(parts, leader, value, context).catch((error: unknown) => {
-        throw asOfAClient(error)
+        throw withEtcdLockCode(error)
       }),
     ),
     unary(etcdElection.leader, ({ name }, context) => leader(parts, name, context)),
@@ -53,7 +53,7 @@ async function campaign(
   const keys = new Keyspace(parts, context)
   const prefix = prefixOf(name)
   const lease = await leaseOf(parts, asked, context)
-  const place = await takePlace(keys, prefix, { lease, value })
+  const place = await joinQueue(keys, prefix, { lease, value })
   const leader = { name, key: place.key, rev: place.rev, lease }
   // If the lease was already a candidate, it keeps its position, and only its value is updated.
   if (place.found !== null && !equalBytes(place.found, value))

@@ -16,13 +16,13 @@ import { CommandTag } from '../../../machine/kv/commands.js'
 import { THIS_NODE } from '../../../rpc/work-queue.js'
 import { type CommandCall, type CommandParts, runCommand } from '../commands.js'
 
-export interface Found {
+export interface KeyLookup {
   readonly kv: KeyValue | null
   /** The store's revision at the read. */
   readonly revision: number
 }
 
-export interface Done {
+export interface TxnOutcome {
   readonly succeeded: boolean
   readonly revision: number
   /** The key that the transaction's first operation read, if it was a read. */
@@ -39,7 +39,7 @@ const CREATED = 1
  * Returns a context for requests that must run even if the caller has disconnected. They keep the
  * caller's permissions.
  */
-export function untilDone(call: CommandCall): CommandCall {
+export function detachedCall(call: CommandCall): CommandCall {
   return {
     ...THIS_NODE,
     yieldTurn: () => Promise.resolve(),
@@ -54,7 +54,7 @@ export function untilDone(call: CommandCall): CommandCall {
  */
 function withoutReservation(call: CommandCall): CommandCall {
   return {
-    ...untilDone(call),
+    ...detachedCall(call),
     peer: call.peer,
     path: call.path,
     get cancelled() {
@@ -77,20 +77,20 @@ export class Keyspace {
 
   /** Returns a Keyspace whose requests still run after the call has ended. */
   afterwards(): Keyspace {
-    return new Keyspace(this.#parts, untilDone(this.#call))
+    return new Keyspace(this.#parts, detachedCall(this.#call))
   }
 
-  get(key: Uint8Array): Promise<Found> {
+  get(key: Uint8Array): Promise<KeyLookup> {
     return this.#find(rangeOf(key))
   }
 
   /** Returns the key with this prefix that was created first. */
-  first(prefix: Uint8Array): Promise<Found> {
+  first(prefix: Uint8Array): Promise<KeyLookup> {
     return this.#find(oneOf(prefix, ASCEND))
   }
 
   /** Returns the newest key with this prefix that was created at or before the revision. */
-  lastUpTo(prefix: Uint8Array, revision: number): Promise<Found> {
+  lastUpTo(prefix: Uint8Array, revision: number): Promise<KeyLookup> {
     return this.#find({ ...oneOf(prefix, DESCEND), maxCreateRevision: revision })
   }
 
@@ -103,7 +103,7 @@ export class Keyspace {
     revision: number,
     then: RequestOp[],
     otherwise: RequestOp[] = [],
-  ): Promise<Done> {
+  ): Promise<TxnOutcome> {
     const compare: Compare = {
       result: 0,
       target: CREATED,
@@ -119,7 +119,7 @@ export class Keyspace {
     return { succeeded, revision: header?.revision ?? 0, kv }
   }
 
-  async #find(request: RangeRequest): Promise<Found> {
+  async #find(request: RangeRequest): Promise<KeyLookup> {
     const bytes = await this.#run(CommandTag.RANGE, RangeRequest.encode(request).finish())
     const { kvs, header } = RangeResponse.decode(bytes)
     return { kv: kvs[0] ?? null, revision: header?.revision ?? 0 }

@@ -12,8 +12,8 @@ import type { WatchHub } from '../../../machine/watch/hub.js'
 import { Code, RpcError } from '../../../rpc/status.js'
 import type { CallContext } from '../../../rpc/types.js'
 import { type CommandCall, type CommandParts, runCommand } from '../commands.js'
-import { freeLeaseId } from '../lease/lease-id.js'
-import { oneDeleted } from './changes.js'
+import { randomLeaseId } from '../lease/lease-id.js'
+import { waitForAnyDeletion } from './changes.js'
 import { deleteOp, getOp, type Keyspace, putOp } from './keyspace.js'
 
 export interface LockParts extends CommandParts {
@@ -46,14 +46,14 @@ export async function leaseOf(
   context: CommandCall,
 ): Promise<string> {
   if (asked !== '0') return asked
-  const ID = freeLeaseId()
+  const ID = randomLeaseId()
   const request = LeaseGrantRequest.encode({ TTL: String(LEASE_TTL_S), ID }).finish()
   const response = await runCommand(parts, CommandTag.LEASE_GRANT, request, context)
   return LeaseGrantResponse.decode(response).ID
 }
 
 /** Joins a lock's queue by creating a key for the lease, unless that key exists. */
-export async function takePlace(
+export async function joinQueue(
   keys: Keyspace,
   prefix: Uint8Array,
   { lease, value }: { readonly lease: string; readonly value: Uint8Array },
@@ -88,7 +88,7 @@ export async function awaitTurn(
       if (before.kv === null) return own.revision
       isOurs = true
       const watched = [latin1Decode(before.kv.key), latin1Decode(place.key)]
-      await oneDeleted(parts.hub, watched, before.revision + 1, signal)
+      await waitForAnyDeletion(parts.hub, watched, before.revision + 1, signal)
     }
   } catch (error) {
     if (!isOurs) throw error
@@ -110,7 +110,7 @@ export function signalOf(context: CallContext): AbortSignal {
  * Returns the error with the code that etcd uses. etcd's lock service calls its own server as a
  * client, which turns these codes into UNKNOWN but keeps the text.
  */
-export function asOfAClient(error: unknown): unknown {
+export function withEtcdLockCode(error: unknown): unknown {
   const codes: readonly Code[] = [
     Code.NOT_FOUND,
     Code.INVALID_ARGUMENT,

@@ -8,25 +8,25 @@ import { type CallContext, type Route, unary } from '../../../rpc/types.js'
 import { runCommand } from '../commands.js'
 import { Keyspace } from './keyspace.js'
 import {
-  asOfAClient,
   awaitTurn,
+  joinQueue,
   type LockParts,
   leaseOf,
   prefixOf,
   signalOf,
-  takePlace,
+  withEtcdLockCode,
 } from './lock-order.js'
 
 export function lockRoutes(parts: LockParts): Route[] {
   return [
     unary(etcdLock.lock, (request, context) =>
       lock(parts, request, context).catch((error: unknown) => {
-        throw asOfAClient(error)
+        throw withEtcdLockCode(error)
       }),
     ),
     unary(etcdLock.unlock, ({ key }, context) =>
       unlock(parts, key, context).catch((error: unknown) => {
-        throw asOfAClient(error)
+        throw withEtcdLockCode(error)
       }),
     ),
   ]
@@ -40,7 +40,7 @@ async function lock(
   const keys = new Keyspace(parts, context)
   const prefix = prefixOf(name)
   const lease = await leaseOf(parts, asked, context)
-  const place = await takePlace(keys, prefix, { lease, value: EMPTY })
+  const place = await joinQueue(keys, prefix, { lease, value: EMPTY })
   const revision = await awaitTurn(parts, keys, prefix, place, signalOf(context))
   return { header: parts.headers.of(revision), key: place.key }
 }

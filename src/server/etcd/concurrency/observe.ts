@@ -14,8 +14,8 @@ import type { WatchSink } from '../../../machine/watch/watcher.js'
 import { RpcError } from '../../../rpc/status.js'
 import type { ServerStream } from '../../../rpc/types.js'
 import type { CommandCall } from '../commands.js'
-import { follow } from './changes.js'
-import { Keyspace, untilDone } from './keyspace.js'
+import { watchRange } from './changes.js'
+import { detachedCall, Keyspace } from './keyspace.js'
 import { type LockParts, prefixOf } from './lock-order.js'
 
 /** The stream's backpressure state. A slow reader catches up from history, as a watcher does. */
@@ -44,7 +44,7 @@ export function observe(
   stream.onMessage(({ name }) => {
     if (asked) return
     asked = true
-    const keys = new Keyspace(parts, untilDone(call))
+    const keys = new Keyspace(parts, detachedCall(call))
     run({ ...parts, keys, reader, tell }, prefixOf(name), closed.signal).catch((error: unknown) => {
       if (!(error instanceof RpcError)) throw error
       stream.fail(error)
@@ -122,6 +122,6 @@ function changes(
       compacted: end,
     }
     reader.drained = () => hub.drained(sink)
-    stop = follow(hub, range, from, sink)
+    stop = watchRange(hub, range, from, sink)
   })
 }

@@ -16,7 +16,7 @@ import type { EtcdBackend } from '../backend.js'
 import { answerOf } from '../commands.js'
 import type { Headers } from '../header.js'
 
-export type KeptAlive =
+export type KeepAliveOutcome =
   /** `ttl`: seconds from now on; 0 if the lease does not exist. */
   { readonly ttl: number; readonly revision: number } | RpcError
 
@@ -27,7 +27,7 @@ const WAITING_MAX = 200_000
 
 interface PendingKeepAlive {
   readonly id: string
-  readonly done: (outcome: KeptAlive) => void
+  readonly done: (outcome: KeepAliveOutcome) => void
 }
 
 export class KeepAlives {
@@ -43,7 +43,7 @@ export class KeepAlives {
   }
 
   /** Queues a keep-alive for the lease. Calls `done` once, asynchronously. */
-  ask(id: string, done: (outcome: KeptAlive) => void): void {
+  ask(id: string, done: (outcome: KeepAliveOutcome) => void): void {
     if (this.#waiting.length >= WAITING_MAX) {
       const error = new RpcError(Code.RESOURCE_EXHAUSTED, 'etcdserver: too many requests')
       this.#soon(() => done(error))
@@ -108,7 +108,7 @@ export function serveKeepAlives(
   }
   stream.onMessage(({ ID }) => {
     if (++unanswered === UNANSWERED_MAX) stream.pause()
-    const done = (outcome: KeptAlive): void => {
+    const done = (outcome: KeepAliveOutcome): void => {
       if (--unanswered === UNANSWERED_LOW) stream.resume()
       if (!isOpen) return
       if (outcome instanceof RpcError) {

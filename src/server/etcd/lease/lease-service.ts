@@ -7,7 +7,7 @@ import type { EtcdBackend } from '../backend.js'
 import { type CommandParts, runCommand } from '../commands.js'
 import { notServing } from '../errors.js'
 import { KeepAlives, serveKeepAlives } from './keep-alives.js'
-import { freeLeaseId } from './lease-id.js'
+import { randomLeaseId } from './lease-id.js'
 
 export interface LeaseParts extends CommandParts {
   /**
@@ -59,5 +59,5 @@ function withId(request: Uint8Array): Uint8Array {
     return request
   }
   if (decoded.ID !== '0') return request
-  return LeaseGrantRequest.encode({ ...decoded, ID: freeLeaseId() }).finish()
+  return LeaseGrantRequest.encode({ ...decoded, ID: randomLeaseId() }).finish()
 }

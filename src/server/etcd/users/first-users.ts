@@ -51,7 +51,9 @@ export class FirstUsers {
   get isDone(): boolean {
     const { auth, isNewSetting = false } = this.#parts
     const isDue = () =>
-      this.#hasBegun || auth.revision <= REVISION || (isNewSetting && wereNeverOn(auth.capture()))
+      this.#hasBegun ||
+      auth.revision <= REVISION ||
+      (isNewSetting && wasAuthNeverEnabled(auth.capture()))
     this.#isDone ||= auth.enabled || !isDue()
     return this.#isDone
   }
@@ -98,7 +100,7 @@ export class FirstUsers {
  * revision reveals changes that left no trace in the state. Disabling authentication is such a
  * change, and more are needed if `root` or its role has since been removed.
  */
-export function wereNeverOn({ revision, users, roles }: AuthState): boolean {
+export function wasAuthNeverEnabled({ revision, users, roles }: AuthState): boolean {
   const ofUsers = users.reduce((sum, user) => sum + 1 + user.roles.length, 0)
   const ofRoles = roles.reduce((sum, role) => sum + 1 + role.permissions.length, 0)
   const unexplained = revision - 1 - ofUsers - ofRoles

@@ -18,7 +18,7 @@ import type { CallContext } from '../../../rpc/types.js'
 import type { EtcdBackend } from '../backend.js'
 import { authError, etcdError } from '../errors.js'
 import type { Jwts } from './jwts.js'
-import { digestOf, indexOf, newSecret, type SimpleTokens } from './simple-tokens.js'
+import { digestOf, loginIndexOf, newSecret, type SimpleTokens } from './simple-tokens.js'
 
 export type CallerProof = Pick<CallContext, 'metadata' | 'certificate'>
 
@@ -175,7 +175,7 @@ export class Identity {
     const token = tokenOf(call) ?? ''
     if (jwts !== undefined)
       return token === '' || jwts.userOf(token) !== null ? null : jwts.verify(token)
-    const index = indexOf(token)
+    const index = loginIndexOf(token)
     return index === null || index <= this.#parts.appliedIndex() ? null : this.#catchUp()
   }
 

@@ -91,7 +91,7 @@ export function digestOf(secret: string): string {
 }
 
 /** Returns the index of the token's login entry, or null if it is not a simple token. */
-export function indexOf(token: string): number | null {
+export function loginIndexOf(token: string): number | null {
   const index = TOKEN.exec(token)?.[2]
   return index === undefined ? null : Number(index)
 }

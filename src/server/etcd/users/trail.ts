@@ -21,13 +21,13 @@ export interface Change {
 
 export class AuditTrail {
   readonly #log: AuditLog
-  readonly #refusals: Refusals
+  readonly #refusals: RefusalLogLimiter
   #logins = 0
   #requests = 0
 
   constructor(log: AuditLog) {
     this.#log = log
-    this.#refusals = new Refusals({
+    this.#refusals = new RefusalLogLimiter({
       report: (refusal, count) => log.warn({ ...refusal, count }, 'a request was refused'),
       later: (ms, callback) => setTimeout(callback, ms).unref(),
     })
@@ -103,7 +103,7 @@ export interface Refusal {
   readonly reason: string
 }
 
-export interface RefusalsOptions {
+export interface RefusalLogOptions {
   report(refusal: Refusal, count: number): void
   later(ms: number, callback: () => void): void
 }
@@ -122,11 +122,11 @@ interface Source {
  * Rate-limits the logging of rejected requests to one line a second per user and address. Each line
  * has the number of rejections since the previous one.
  */
-export class Refusals {
-  readonly #options: RefusalsOptions
+export class RefusalLogLimiter {
+  readonly #options: RefusalLogOptions
   readonly #sources = new Map<string, Source>()
 
-  constructor(options: RefusalsOptions) {
+  constructor(options: RefusalLogOptions) {
     this.#options = options
   }
 

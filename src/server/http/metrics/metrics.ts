@@ -24,7 +24,7 @@ import {
   type ServerView,
 } from './server.js'
 import { readArchive, readBackups, readStore, readWatch, type StoreNumbers } from './store.js'
-import { Times } from './times.js'
+import { BackgroundMetrics } from './times.js'
 import { readWork, type WorkQueues } from './work.js'
 
 export interface MetricsView extends About {
@@ -74,7 +74,7 @@ const SYNCS_AT_ONCE = 256
 export class Metrics {
   readonly #registry = new Registry()
   readonly #register = new Register(this.#registry)
-  readonly times = new Times(this.#registry)
+  readonly times = new BackgroundMetrics(this.#registry)
   readonly #fsync = new Histogram({
     name: 'etcd_disk_wal_fsync_duration_seconds',
     help: 'Duration of each fdatasync of the log.',

@@ -1,10 +1,10 @@
 /** Metrics of clients' calls and of the traffic with peers: `grpc_server_`, `etcd_network_`. */
 import {
   type CallTally,
-  DOUBLING_S,
+  DOUBLING_BUCKETS_S,
   goCodeName,
-  HANDLED_S,
-  type Tally,
+  HANDLING_BUCKETS_S,
+  type MethodTally,
 } from '../../../rpc/call-tally.js'
 import type { Buckets, Register, Sample } from './register.js'
 import { hex } from './server.js'
@@ -23,7 +23,7 @@ export interface PeerNumbers {
 const CALL = ['grpc_service', 'grpc_method', 'grpc_type']
 
 export function readCalls(to: Register, tally: CallTally): void {
-  const each = (read: (call: Tally) => number) => (): Sample[] =>
+  const each = (read: (call: MethodTally) => number) => (): Sample[] =>
     [...tally.all()].map((call) => ({ labels: labelsOf(call), value: read(call) }))
   to.counters(
     'grpc_server_started_total',
@@ -53,7 +53,7 @@ export function readCalls(to: Register, tally: CallTally): void {
     {
       name: 'grpc_server_handling_seconds',
       help: 'Duration of each call.',
-      bounds: HANDLED_S,
+      bounds: HANDLING_BUCKETS_S,
     },
     () =>
       [...tally.all()]
@@ -68,7 +68,7 @@ export function readCalls(to: Register, tally: CallTally): void {
     {
       name: 'etcd_server_request_duration_seconds',
       help: 'Request latency, by request type.',
-      bounds: DOUBLING_S,
+      bounds: DOUBLING_BUCKETS_S,
     },
     () => [...tally.all()].flatMap(durationsOf),
   )
@@ -94,11 +94,11 @@ export function readCalls(to: Register, tally: CallTally): void {
   )
 }
 
-function labelsOf({ service, method, type }: Tally): Record<string, string> {
+function labelsOf({ service, method, type }: MethodTally): Record<string, string> {
   return { grpc_service: service, grpc_method: method, grpc_type: type }
 }
 
-function durationsOf(call: Tally): Buckets[] {
+function durationsOf(call: MethodTally): Buckets[] {
   const type = requestTypeOf(call)
   if (type === null) return []
   return [
@@ -108,13 +108,13 @@ function durationsOf(call: Tally): Buckets[] {
 }
 
 /** Returns etcd's name for the request, or null if etcd does not time it. */
-function requestTypeOf({ service, method }: Tally): string | null {
+function requestTypeOf({ service, method }: MethodTally): string | null {
   if (service === 'etcdserverpb.KV') return method === 'Compact' ? 'Compaction' : method
   if (service === 'etcdserverpb.Auth') return method.startsWith('Auth') ? method : `Auth${method}`
   return ['LeaseGrant', 'LeaseRevoke', 'Alarm'].includes(method) ? method : null
 }
 
-function handled(call: Tally): Sample[] {
+function handled(call: MethodTally): Sample[] {
   const samples: Sample[] = []
   for (const [code, value] of call.ended.entries())
     if (value !== undefined)

@@ -5,7 +5,7 @@ import { collectDefaultMetrics, Gauge, Registry } from 'prom-client'
  * Interval at which the delay of the event loop is measured (ms). prom-client's default of 10 ms
  * would be half of an idle node's work.
  */
-const LOOK_MS = 100
+const SAMPLE_INTERVAL_MS = 100
 const LAGS = ['min', 'max', 'mean', 'p50', 'p90', 'p99']
 /** Larger event loop delays are dropped: without samples, the reported minimum is 2^63 ns. */
 const SECONDS_MAX = 1e9
@@ -25,7 +25,7 @@ export function processMetrics(): Registry {
 }
 
 export function readProcess(registry: Registry): void {
-  collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: LOOK_MS })
+  collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: SAMPLE_INTERVAL_MS })
   for (const name of LAGS) {
     const gauge = registry.getSingleMetric(`nodejs_eventloop_lag_${name}_seconds`)
     if (!(gauge instanceof Gauge)) continue
@@ -33,7 +33,7 @@ export function readProcess(registry: Registry): void {
     const set = gauge.set.bind(gauge)
     gauge.set = (labels: object | number, seconds?: number) => {
       if (typeof labels === 'number' || seconds === undefined || !(seconds < SECONDS_MAX)) return
-      set(labels, Math.max(0, seconds - LOOK_MS / 1_000))
+      set(labels, Math.max(0, seconds - SAMPLE_INTERVAL_MS / 1_000))
     }
   }
 }

@@ -4,7 +4,7 @@ import { Counter, Gauge, Histogram, type Registry } from 'prom-client'
 const powersOfTwo = (first: number, count: number) =>
   Array.from({ length: count }, (_, i) => first * 2 ** i)
 
-export class Times {
+export class BackgroundMetrics {
   readonly #registry: Registry
   readonly #hash: Histogram
   readonly #hashAt: Histogram

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { KvMachine } from '../../../../src/machine/kv/kv-machine.js'
 import {
   AutoCompaction,
-  EARLY_BYTES,
+  EARLY_COMPACTION_BYTES,
   type Retention,
 } from '../../../../src/server/etcd/auto-compaction.js'
 import type { EtcdBackend } from '../../../../src/server/etcd/backend.js'
@@ -102,7 +102,7 @@ it('only the leader compacts, and a new leader knows what is old', async () => {
 })
 
 it('periodic: a busy store always has a period of history, and at most a tenth more', async () => {
-  const { run, kv } = setup({ mode: 'periodic', ms: 30 * MINUTE }, EARLY_BYTES)
+  const { run, kv } = setup({ mode: 'periodic', ms: 30 * MINUTE }, EARLY_COMPACTION_BYTES)
   await run(30)
   for (let minute = 30; minute < 100; minute++) {
     await run(1)
@@ -112,7 +112,7 @@ it('periodic: a busy store always has a period of history, and at most a tenth m
 })
 
 it('periodic: a store with few writes is compacted once per period', async () => {
-  const { at, run } = setup({ mode: 'periodic', ms: 30 * MINUTE }, EARLY_BYTES / 100)
+  const { at, run } = setup({ mode: 'periodic', ms: 30 * MINUTE }, EARLY_COMPACTION_BYTES / 100)
   await run(90)
   expect(at.map(([minute]) => minute)).toEqual([30, 60])
 })

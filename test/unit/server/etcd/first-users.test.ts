@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { AuthStore } from '../../../../src/machine/auth/auth-store.js'
-import { wereNeverOn } from '../../../../src/server/etcd/users/first-users.js'
+import { wasAuthNeverEnabled } from '../../../../src/server/etcd/users/first-users.js'
 
 const user = (name: string) => ({ name, passwordHash: 'hash', noPassword: false })
 const RANGE = { key: 'a', end: '' }
@@ -34,7 +34,7 @@ it.each<[Step[]]>([
   [['add web', 'add app', 'permit', 'grant app', 'new password', 'new password']],
   [['add web', 'add app', 'add root', 'add the role root', 'grant root']],
 ])('the store proves that users were never on after %j', (steps) => {
-  expect(wereNeverOn(after(steps).capture())).toBe(true)
+  expect(wasAuthNeverEnabled(after(steps).capture())).toBe(true)
 })
 
 it('no store proves it in which they were on', () => {
@@ -43,8 +43,8 @@ it('no store proves it in which they were on', () => {
     fc.property(steps, steps, (before, later) => {
       const auth = after([...before, 'add root', 'grant root'])
       expect(auth.enable()).toBeNull()
-      expect(wereNeverOn(after([...later, 'disable'], auth).capture())).toBe(false)
-      expect(wereNeverOn(after(later, auth).capture())).toBe(false)
+      expect(wasAuthNeverEnabled(after([...later, 'disable'], auth).capture())).toBe(false)
+      expect(wasAuthNeverEnabled(after(later, auth).capture())).toBe(false)
     }),
     { numRuns: 1_000 },
   )

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { KvMachine } from '../../../../src/machine/kv/kv-machine.js'
 import { Code, RpcError } from '../../../../src/rpc/status.js'
 import type { CommandOutcome, EtcdBackend } from '../../../../src/server/etcd/backend.js'
-import { KeepAlives, type KeptAlive } from '../../../../src/server/etcd/lease/keep-alives.js'
+import { type KeepAliveOutcome, KeepAlives } from '../../../../src/server/etcd/lease/keep-alives.js'
 import { command } from '../../machine/helpers.js'
 
 /** A store that applies commands when the test says so. */
@@ -51,7 +51,7 @@ test('joins the renewals of one turn into one command, and answers each', async 
   const { machine, keepAlives, asked, turn, open } = setup()
   machine.apply(command.grant('7', 9), { index: 0, time: 0 })
   machine.apply(command.grant('8', 5), { index: 0, time: 0 })
-  const told: KeptAlive[] = []
+  const told: KeepAliveOutcome[] = []
   for (const id of ['8', '1', '7', '8']) keepAlives.ask(id, (outcome) => told.push(outcome))
   await turn()
   expect(asked).toHaveLength(1)
@@ -82,7 +82,7 @@ test('queues renewals while commands are in progress, and then joins them', asyn
 test('reports the reason to all if nothing can be ordered', async () => {
   const { keepAlives, answer, turn, open } = setup()
   answer({ type: 'NotLeader', leader: null })
-  const told: KeptAlive[] = []
+  const told: KeepAliveOutcome[] = []
   for (const id of ['1', '2']) keepAlives.ask(id, (outcome) => told.push(outcome))
   await turn()
   await open()

@@ -19,7 +19,7 @@ import { SpaceGuard } from '../../../../src/server/etcd/space-guard.js'
 import { asCluster, Identity } from '../../../../src/server/etcd/users/identity.js'
 import { type Bcrypt, Passwords } from '../../../../src/server/etcd/users/passwords.js'
 import { SimpleTokens } from '../../../../src/server/etcd/users/simple-tokens.js'
-import type { Times } from '../../../../src/server/http/metrics/times.js'
+import type { BackgroundMetrics } from '../../../../src/server/http/metrics/times.js'
 
 type Refusal =
   | { readonly type: 'NotLeader'; readonly leader: null }
@@ -61,7 +61,7 @@ export class Member {
   constructor(
     quotaBytes: number | null = null,
     watchesMax?: number,
-    times?: Times,
+    times?: BackgroundMetrics,
     bcrypt: Bcrypt | null = null,
   ) {
     this.hub = new WatchHub(this.kv, { soon: setImmediate, now: () => performance.now() })

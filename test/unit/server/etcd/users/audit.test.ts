@@ -2,7 +2,11 @@ import { expect, test, vi } from 'vitest'
 import { etcdAuth } from '../../../../../src/rpc/etcd-services.js'
 import { admitted } from '../../../../../src/server/admission.js'
 import { SimpleTokens } from '../../../../../src/server/etcd/users/simple-tokens.js'
-import { AuditTrail, type Refusal, Refusals } from '../../../../../src/server/etcd/users/trail.js'
+import {
+  AuditTrail,
+  type Refusal,
+  RefusalLogLimiter,
+} from '../../../../../src/server/etcd/users/trail.js'
 import { refusal } from '../member.js'
 import { callsOf } from './calls.js'
 
@@ -89,7 +93,7 @@ test('a rejected watch is a line, although its stream goes on', async () => {
 test('rejections of one user and address are reported once a second, with their number', () => {
   const reports: [string, number][] = []
   const timers: (() => void)[] = []
-  const refusals = new Refusals({
+  const refusals = new RefusalLogLimiter({
     report: ({ user }, count) => reports.push([user, count]),
     later: (_, callback) => timers.push(callback),
   })

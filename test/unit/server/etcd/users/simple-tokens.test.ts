@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import {
   digestOf,
-  indexOf,
+  loginIndexOf,
   newSecret,
   SimpleTokens,
 } from '../../../../../src/server/etcd/users/simple-tokens.js'
@@ -21,8 +21,8 @@ test('a token has the form of etcd', () => {
   const { login } = setup()
   const token = login('ann', 22)
   expect(token).toMatch(/^[a-zA-Z]{16}\.22$/)
-  expect(indexOf(token)).toBe(22)
-  expect(indexOf('a.b')).toBeNull()
+  expect(loginIndexOf(token)).toBe(22)
+  expect(loginIndexOf('a.b')).toBeNull()
 })
 
 test('only the whole token is valid', () => {
