@@ -48,7 +48,7 @@ const FILES_MS_MAX = 30_000
  * const result = await node.submit(Buffer.from('add 1'))
  */
 export async function createNode(options: NodeOptions | SoleNodeOptions): Promise<EmbeddedNode> {
-  const node = await startForProgram(options)
+  const node = await startEmbeddedNode(options)
   const embedded = embed(node, options)
   await serveDirectory(node, digestsOf(options))
   return embedded
@@ -107,7 +107,7 @@ export function embed(node: RunningNode, options: NodeOptions | SoleNodeOptions)
 }
 
 /** Starts a node whose errors and warnings name options instead of flags. Throws NodeError. */
-export async function startForProgram(
+export async function startEmbeddedNode(
   options: NodeOptions | SoleNodeOptions,
   more: Pick<NodeParts, 'host' | 'signal' | 'onWaiting'> & { config?: Partial<NodeConfig> } = {},
 ): Promise<RunningNode> {

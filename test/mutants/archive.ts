@@ -91,7 +91,7 @@ export const BUGS: Bugs = {
   },
   'archive-blocked-by-its-first-start': {
     file: 'node/archive/sources.ts',
-    find: 'const isUnused = neverHadState(found)',
+    find: 'const isUnused = neverHadBackup(found)',
     replace: 'const isUnused = false',
     why: 'After a crash before the first backup, no instance can start on a new disk.',
     caughtBy: BY_WRITERS,

@@ -7,7 +7,7 @@ import { EtcdClient } from '../../src/client/index.js'
 import { createNode, type EmbeddedNode, type SoleNodeOptions } from '../../src/index.js'
 import { readArchiveRecord } from '../../src/node/data/archive-record.js'
 import { realDisk } from '../../src/node/host/disk.js'
-import { borrow } from '../../src/node/shared/borrow.js'
+import { borrowDirectory } from '../../src/node/shared/borrow.js'
 import { openTables } from '../../src/tables/index.js'
 import { quorate } from './support/cluster.js'
 import { embedded, PATIENT, POLL } from './support/embedded-nodes.js'
@@ -49,7 +49,7 @@ async function site() {
 /** Returns a client of the node as a command runs it. */
 async function borrowed(dataDir: string): Promise<EtcdClient> {
   const end = new AbortController()
-  const running = borrow(dataDir, { signal: end.signal, archive: undefined, warn() {} })
+  const running = borrowDirectory(dataDir, { signal: end.signal, archive: undefined, warn() {} })
   await expect.poll(() => connectToDirectory(dataDir), POLL).not.toBeNull()
   const client = new EtcdClient((await connectToDirectory(dataDir))!.clientOptions)
   onTestFinished(() => {

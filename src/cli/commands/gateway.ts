@@ -6,7 +6,7 @@ import type { Signer } from '../../consensus/authentication/suite.js'
 import type { ClusterKeys } from '../../crypto/cluster-file.js'
 import type { Address, TlsConfig } from '../../node/config.js'
 import type { GatewayConfig } from '../../node/gateway/config.js'
-import { checkReach } from '../../node/rules/ports.js'
+import { checkExposure } from '../../node/rules/ports.js'
 import { checkKey, clusterOf, type KeyFlag, signerOf } from '../cluster-keys.js'
 import { complain, usageError } from '../errors.js'
 import { openLog } from '../log/open-log.js'
@@ -103,7 +103,7 @@ function portTlsOf(flags: GatewayFlags, listen: Address): { readonly tls?: TlsCo
   const risk = "gets the permissions of this gateway's key"
   const missing = missingFlags(values, ['cert-file', 'trusted-ca-file'])
   const caller = { isProgram: false, warn: complain }
-  checkReach({ urls, addresses: [listen], risk, missing, insecure }, caller)
+  checkExposure({ urls, addresses: [listen], risk, missing, insecure }, caller)
   const { tls } = tlsOf(values, { clients: [listen], peers: [], metrics: [] }, () => urls)
   return tls === undefined ? {} : { tls }
 }

@@ -12,10 +12,10 @@ import { nodeSuite } from '../../crypto/node.js'
 import { STORE } from '../../machine/identity.js'
 import { KvMachine } from '../../machine/kv/kv-machine.js'
 import type { DataDirIdentity } from '../../node/directory/data-dir.js'
-import { nativeHasher, PARTS, recoverCore } from '../../node/directory/storage.js'
+import { nativeHasher, recoverCore, SNAPSHOT_HASHING } from '../../node/directory/storage.js'
 import { nodeFileSystem } from '../../node/host/file-system.js'
 import { LocalReplica } from '../../node/local-replica.js'
-import { backupOf, type Pieces } from '../../node/restore/write-backup.js'
+import { type BackupChunks, backupOf } from '../../node/restore/write-backup.js'
 import { dataRefused } from '../../replica/errors.js'
 import { SNAPSHOT_FOLDER, snapshotHasher, WAL_FOLDER } from '../../replica/storage.js'
 import { describe } from '../../wal/refusal.js'
@@ -29,7 +29,10 @@ const USE_ANOTHER = 'save a backup from another replica'
  * Builds a backup from a stopped replica's directory. Correct replicas give the same bytes at the
  * same index. Throws NodeError and CliError.
  */
-export async function backupOfReplica(dir: string, identity: DataDirIdentity): Promise<Pieces> {
+export async function backupOfReplica(
+  dir: string,
+  identity: DataDirIdentity,
+): Promise<BackupChunks> {
   const { nodeId, clusterId, genesis, formed, machine: kind = STORE } = identity
   if (kind.name !== STORE.name)
     throw dataRefused(
@@ -63,7 +66,7 @@ async function recoverReadOnly(dir: string, { nodeId, clusterId }: DataDirIdenti
   const crypto = { digest: nodeSuite.digest, sign: () => EMPTY }
   const options = { ...DEFAULT_OPTIONS, clusterId, crypto }
   const snapshots = new SnapshotStore(nodeFileSystem, join(dir, SNAPSHOT_FOLDER), {
-    newHasher: snapshotHasher(nativeHasher, PARTS),
+    newHasher: snapshotHasher(nativeHasher, SNAPSHOT_HASHING),
     soon: setImmediate,
   })
   const notes = new Set<string>()

@@ -7,7 +7,7 @@ import { join, resolve } from 'node:path'
 import { clusterIdOf } from '../../crypto/cluster-id.js'
 import { alarmName } from '../../machine/kv/alarms.js'
 import type { InitialMember } from '../../node/config.js'
-import { quoted } from '../../node/directory/etcd-directory.js'
+import { shellQuote } from '../../node/directory/etcd-directory.js'
 import { IDENTITY_FILE } from '../../node/directory/files.js'
 import { urlsOf } from '../../node/directory/known.js'
 import { setOwnFilesAside } from '../../node/directory/own-files.js'
@@ -19,7 +19,7 @@ import {
   readEtcdDirectory,
 } from '../../node/restore/etcd-member.js'
 import type { EtcdMember } from '../../node/restore/etcd-membership.js'
-import type { Growing } from '../../node/restore/growing.js'
+import type { SeededCluster } from '../../node/restore/growing.js'
 import { dataRefused } from '../../replica/errors.js'
 import { complain, usageError } from '../errors.js'
 import { print } from '../output.js'
@@ -34,7 +34,7 @@ interface TakeOverFlags {
   readonly undo?: boolean
 }
 
-type Listed = Growing['listed']
+type Listed = SeededCluster['listed']
 
 /** Converts the etcd directory at `path`, or with `--undo` sets Quorate's files aside again. */
 export async function takeOver(
@@ -82,7 +82,7 @@ export async function takeOver(
   const { uid } = statSync(from)
   if (process.getuid?.() === 0 && uid !== 0)
     complain(
-      `the new files ${dryRun ? 'would ' : ''}belong to root; for etcd's user, run: chown -R ${uid} ${quoted(dataDir)}`,
+      `the new files ${dryRun ? 'would ' : ''}belong to root; for etcd's user, run: chown -R ${uid} ${shellQuote(dataDir)}`,
     )
 }
 
@@ -117,13 +117,13 @@ function describe({ store, members, alarms, log }: EtcdData): void {
 function printSteps(listed: Listed, first: string, dataDir: string): void {
   const named = listed.filter(({ name }) => name !== '')
   const flagOf = ({ peerUrls }: Listed[number]) =>
-    `--initial-advertise-peer-urls ${quoted(peerUrls.join())}`
+    `--initial-advertise-peer-urls ${shellQuote(peerUrls.join())}`
   for (const one of named.filter(({ name }) => name === first))
-    print(`Start ${first} with ${flagOf(one)} --data-dir ${quoted(dataDir)}`)
+    print(`Start ${first} with ${flagOf(one)} --data-dir ${shellQuote(dataDir)}`)
   for (const one of named.filter(({ name }) => name !== first))
     print(`Start ${one.name} with ${flagOf(one)} --initial-cluster-state existing`)
   const cluster = named.flatMap(({ name, peerUrls }) => peerUrls.map((url) => `${name}=${url}`))
-  print(`Give each --initial-cluster ${quoted(cluster.join())}`)
+  print(`Give each --initial-cluster ${shellQuote(cluster.join())}`)
   if (named.length > 1) print('Take over no other directory: it would create a second cluster.')
 }
 

@@ -1,9 +1,14 @@
 import { join } from 'node:path'
 import type { Log } from '../../base/log.js'
-import { isOfMember, readContents } from '../../node/directory/directory-contents.js'
+import { belongsToMember, readContents } from '../../node/directory/directory-contents.js'
 import { MEMBERS_FILE } from '../../node/directory/files.js'
 import { urlOf } from '../../node/directory/known.js'
-import { onDisk, pathExists, readIfExists, replaceFile } from '../../node/host/small-file.js'
+import {
+  pathExists,
+  readIfExists,
+  replaceFile,
+  withDiskErrors,
+} from '../../node/host/small-file.js'
 import { usageError } from '../errors.js'
 import { dataDirOf, settingOf, type Values } from '../serve-values.js'
 import type { RawSetting } from '../serve-written.js'
@@ -55,7 +60,7 @@ export async function discover(
       .set('data-dir', { value: dataDir, from: '--data-dir' })
   // Query DNS again after a failed first start, since the records may have been corrected.
   const isSettled =
-    values['discovery-srv'] === undefined || isOfMember(contents) || contents.hasVoted
+    values['discovery-srv'] === undefined || belongsToMember(contents) || contents.hasVoted
   const kept = hasStarted && isSettled ? readIfExists(file) : null
   if (kept !== null) {
     const [name = '', cluster = ''] = kept.split('\n')
@@ -86,6 +91,6 @@ export async function discover(
     )
   return {
     written: withFound(found, ways[0] ?? 'discovery'),
-    keep: () => onDisk(file, () => replaceFile(file, `${found.name}\n${found.cluster}\n`)),
+    keep: () => withDiskErrors(file, () => replaceFile(file, `${found.name}\n${found.cluster}\n`)),
   }
 }

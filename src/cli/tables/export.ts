@@ -1,7 +1,7 @@
 /** `tables export`: writes tables, queues and cron jobs as JSON lines. */
 import { statSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { writeWhole } from '../../node/restore/write-backup.js'
+import { writeAtomically } from '../../node/restore/write-backup.js'
 import { exportTables, noTotals, type Totals } from '../../tables/tools/export.js'
 import { CliError, complain, lineOf, usageError } from '../errors.js'
 import { escapeJsonControls } from '../format/visible.js'
@@ -73,7 +73,7 @@ export function exportAll(
     }
     try {
       if (file === '-') for await (const text of pieces()) await write(text)
-      else await writeWhole(resolve(file), bytes())
+      else await writeAtomically(resolve(file), bytes())
     } catch (error) {
       throw new CliError(codeOf(error), `the export is incomplete: ${lineOf(error)}`)
     } finally {

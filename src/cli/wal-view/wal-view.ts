@@ -6,7 +6,7 @@ import { Sha256 } from '../../base/sha256.js'
 import { decodeCommitMark } from '../../consensus/commit-mark.js'
 import type { EntryId, Protocol } from '../../consensus/contract.js'
 import { type ProtocolName, protocols } from '../../consensus/protocols.js'
-import { identityIn } from '../../node/directory/data-dir.js'
+import { parseIdentity } from '../../node/directory/data-dir.js'
 import { IDENTITY_FILE } from '../../node/directory/files.js'
 import { nodeFileSystem } from '../../node/host/file-system.js'
 import { type Inspection, inspectWal } from '../../wal/inspect.js'
@@ -86,7 +86,7 @@ function markBeside(dir: string): EntryId | null {
 export function readMachineName(dir: string): string | undefined {
   try {
     const text = readFileSync(join(dirname(dir), IDENTITY_FILE), 'utf8')
-    return identityIn(dirname(dir), text).machine?.name
+    return parseIdentity(dirname(dir), text).machine?.name
   } catch {
     return undefined
   }

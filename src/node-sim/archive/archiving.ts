@@ -9,9 +9,9 @@ import { check, Violation } from '../../sim/checkers/violation.js'
 // Preload the module that nodes import lazily, as run.ts does.
 import '../../node/archive/archiver.js'
 import type { ObjectStore } from '../../node/archive/objects.js'
-import { chainTo, lineageIn, Replay } from '../../node/archive/replay.js'
-import { survey } from '../../node/archive/survey.js'
-import type { Wanted } from '../../node/config.js'
+import { chainTo, Replay, selectLineage } from '../../node/archive/replay.js'
+import { listArchive } from '../../node/archive/survey.js'
+import type { RestoreTarget } from '../../node/config.js'
 import { attempt, type Cluster } from '../cluster.js'
 import { BUCKET_FAULTS, BUCKET_URL, bucketSnapshot, SimBucket } from './bucket.js'
 import { describeStore, StateHistory } from './state-history.js'
@@ -75,7 +75,7 @@ export class ArchiveWorkload {
       this.#revision = present(header).revision
     }
     const headIs = async () =>
-      ((await survey(this.#objects)).lineages[0]?.head.revision ?? 0) >= this.#revision
+      ((await listArchive(this.#objects)).lineages[0]?.head.revision ?? 0) >= this.#revision
     await cluster.sleep(Math.max(0, cluster.faultsEndAt - cluster.world.now))
     await write()
     await cluster.until('the archive has the last write', headIs, 500)
@@ -97,7 +97,7 @@ export class ArchiveWorkload {
     this.#bucket.latencyMs = 0
 
     // Restart the node from an old copy of its directory.
-    const original = lineageIn(this.#objects, await survey(this.#objects), undefined)
+    const original = selectLineage(this.#objects, await listArchive(this.#objects), undefined)
     this.#history.isRecording = false
     lone.disk.files.restoreImage(image)
     lone.start()
@@ -191,7 +191,7 @@ export class ArchiveWorkload {
     const cluster = this.#cluster
     const { world } = cluster
     const [objects, unpruned] = [this.#objects, bucketSnapshot(this.#bucket.everPut)]
-    const [found, whole] = [await survey(objects), await survey(unpruned)]
+    const [found, whole] = [await listArchive(objects), await listArchive(unpruned)]
     check(!this.#isLossReported, 'no-loss', () => 'a leader reports objects as lost')
     check(found.lineages.length <= 1, 'no-fork', () => 'the archive of one cluster is forked')
     const [[lineage], [unprunedLineage]] = [found.lineages, whole.lineages]
@@ -241,7 +241,7 @@ export class ArchiveWorkload {
 
   #requireReal(
     store: Store,
-    { at = Number.POSITIVE_INFINITY, revision = store.revision }: Wanted,
+    { at = Number.POSITIVE_INFINITY, revision = store.revision }: RestoreTarget,
   ): void {
     const state = describeStore(store)
     const firstAt = this.#history.firstAt.get(state)
@@ -254,9 +254,9 @@ export class ArchiveWorkload {
     check(firstAt <= at + SKEW_MS, 'on-time', () => `a restore to ${at} has a write of ${firstAt}`)
   }
 
-  #restore(objects: ObjectStore, wanted: Wanted): Promise<Store | NodeError> {
+  #restore(objects: ObjectStore, wanted: RestoreTarget): Promise<Store | NodeError> {
     const restore = async (): Promise<Store> => {
-      const lineage = lineageIn(objects, await survey(objects), wanted.branch)
+      const lineage = selectLineage(objects, await listArchive(objects), wanted.branch)
       const chain = await chainTo(objects, lineage, wanted)
       const bytes = await objects.get(chain.backup.name, 0, chain.backup.bytes - SUM_BYTES)
       const read = (at: number, length: number) => bytes.subarray(at, at + length)

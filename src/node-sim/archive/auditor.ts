@@ -2,7 +2,7 @@
 
 import type { ObjectStore } from '../../node/archive/objects.js'
 import { forgetBranch } from '../../node/archive/retention.js'
-import { type Lineage, survey } from '../../node/archive/survey.js'
+import { type Lineage, listArchive } from '../../node/archive/survey.js'
 import { check, Violation } from '../../sim/checkers/violation.js'
 import { bucketSnapshot, type SimBucket } from './bucket.js'
 import { restoreIn, writesIn } from './instance.js'
@@ -72,7 +72,7 @@ export class ArchiveAuditor {
 
   async #shownIn(objects: ObjectStore): Promise<ListedLineage[]> {
     const shown: ListedLineage[] = []
-    const { lineages } = await survey(objects)
+    const { lineages } = await listArchive(objects)
     for (const lineage of lineages) {
       const key = [lineage.head.name, lineage.backups.at(-1)?.name, idsOf(lineages)].join()
       let writes = this.#states.get(key)

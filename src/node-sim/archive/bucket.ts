@@ -4,7 +4,7 @@ import {
   type Chunks,
   type ListedObject,
   type ListRange,
-  missing,
+  missingObjectFailure,
   ObjectError,
   type ObjectStore,
 } from '../../node/archive/objects.js'
@@ -121,7 +121,7 @@ class BucketClient implements ObjectStore {
 
   async get(name: string, from: number, bytes: number): Promise<Uint8Array> {
     const part = await this.#send(() => this.#objects.get(name)?.subarray(from, from + bytes))
-    if (part?.length !== bytes) throw new ObjectError(BUCKET_URL, missing(name))
+    if (part?.length !== bytes) throw new ObjectError(BUCKET_URL, missingObjectFailure(name))
     return part
   }
 

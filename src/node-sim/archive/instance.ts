@@ -10,10 +10,10 @@ import type { Problem } from '../../gen/quorate/v1/quorate.js'
 import { isMachineBackup, type MachineBackup } from '../../machine/backup/own-machine.js'
 import type { Store } from '../../machine/kv/store.js'
 import type { ObjectStore } from '../../node/archive/objects.js'
-import { type RebuiltState, rebuild } from '../../node/archive/restore.js'
-import { retryIfPruned, sourceIn } from '../../node/archive/sources.js'
-import type { ArchiveConfig, Restore } from '../../node/config.js'
-import { type Target, writeParts } from '../../node/restore/data-dir.js'
+import { type RebuiltState, rebuildState } from '../../node/archive/restore.js'
+import { findRestoreSource, retryIfPruned } from '../../node/archive/sources.js'
+import type { ArchiveConfig, RestoreConfig } from '../../node/config.js'
+import { type RestoreDestination, writeDirectoryFiles } from '../../node/restore/data-dir.js'
 import { restoreOf } from '../../node/rules/archive.js'
 import type { RawSettings } from '../../node/rules/raw-settings.js'
 import { attempt, type Cluster, DATA_DIR } from '../cluster.js'
@@ -25,7 +25,7 @@ import { describeStore } from './state-history.js'
 const SUM_BYTES = 32
 const NAME = 'n1'
 const TOKEN = 'writers'
-const TARGET: Target = {
+const TARGET: RestoreDestination = {
   dataDir: DATA_DIR,
   members: [NAME],
   owner: { clusterId: clusterIdOf(TOKEN, [NAME]), nodeId: NAME, protocol: 'raft' },
@@ -75,7 +75,7 @@ export class ArchivingInstance {
       const result = await retryIfPruned(objects, () => restoreIn(objects, present(restore)))
       await site.restored(settings, result && writesIn(result.state))
       if (result !== null)
-        await writeParts(
+        await writeDirectoryFiles(
           result.state,
           { ...TARGET, ...result.mark },
           DATA_DIR,
@@ -158,9 +158,9 @@ export function newJournal(): Journal {
 /** Rebuilds a state from the archive, or returns null if it is empty. Throws NodeError. */
 export async function restoreIn(
   objects: ObjectStore,
-  from: Partial<Restore>,
+  from: Partial<RestoreConfig>,
 ): Promise<RebuiltState | null> {
-  const source = await sourceIn(objects, from.wanted ?? {})
+  const source = await findRestoreSource(objects, from.wanted ?? {})
   if (source.type === 'Empty') return null
   const bytes = await objects.get(source.backup.name, 0, source.backup.bytes - SUM_BYTES)
   const read = (at: number, length: number) => bytes.subarray(at, at + length)
@@ -169,7 +169,7 @@ export async function restoreIn(
     isOfStore: !isMachineBackup(bytes),
     close() {},
   }
-  return rebuild(source, backup, TARGET, { ...from, warn() {} })
+  return rebuildState(source, backup, TARGET, { ...from, warn() {} })
 }
 
 export function writesIn(state: Store | MachineBackup): number[] {

@@ -7,7 +7,7 @@ import { EtcdClient } from '../../client/etcd/client.js'
 import { localClient } from '../../node/embedded/local-client.js'
 import type { Node } from '../../node/node.js'
 import { batchReaderOf } from '../../node/shared/batch-reader.js'
-import { endOf, stop } from '../../node/shared/holder.js'
+import { checkpointAndStop, untilStopped } from '../../node/shared/holder.js'
 import { connect } from '../../rpc/channel.js'
 import { Database } from '../../tables/database.js'
 import type { HolderStore } from '../../tables/store/holder-store.js'
@@ -83,9 +83,9 @@ async function connectTo(
     const close = (): Promise<void> => {
       cluster.mark('holder-closed')
       member.isStopping = true
-      return stop(node)
+      return checkpointAndStop(node)
     }
-    return { isHolder: true, newClient: () => localClient(node), ended: endOf(node), close }
+    return { isHolder: true, newClient: () => localClient(node), ended: untilStopped(node), close }
   }
   const network = cluster.network.of(member.machine, process)
   const options = {

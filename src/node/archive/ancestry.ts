@@ -8,7 +8,7 @@ import type { Node } from '../node.js'
 import type { Journal } from './journal.js'
 import type { Branch, RestorePoint } from './names.js'
 import { findResumePosition, type ResumePosition } from './resume-position.js'
-import { type Lineage, type Survey, sharesMember } from './survey.js'
+import { type ArchiveListing, type Lineage, sharesMember } from './survey.js'
 
 const MEMBERS_MAX = 12
 
@@ -75,7 +75,7 @@ export class BranchTracker {
   }
 
   /** Continues the archived history at `position`. If that is null, starts a new history. */
-  begin(found: Survey, position: ResumePosition | null): void {
+  begin(found: ArchiveListing, position: ResumePosition | null): void {
     assert(this.#branch === null && this.#parent === null, 'a leader chooses its parent once')
     this.observe(found, position?.lineage)
     this.isFork = this.isOvertaken
@@ -89,7 +89,7 @@ export class BranchTracker {
     this.#isRestored = !isOwn
   }
 
-  observe({ lineages }: Survey, ownLineage: Lineage | undefined): void {
+  observe({ lineages }: ArchiveListing, ownLineage: Lineage | undefined): void {
     assert(
       ownLineage === undefined || lineages.includes(ownLineage),
       "a leader's line is in its survey",
@@ -129,7 +129,7 @@ export class BranchTracker {
     this.#branch = null
   }
 
-  lineageIn(found: Survey): Lineage | undefined {
+  lineageIn(found: ArchiveListing): Lineage | undefined {
     return (
       found.lineages.find(({ branch }) => branch.id === this.#branch?.id) ??
       this.resumePositionIn(found)?.lineage ??
@@ -140,7 +140,7 @@ export class BranchTracker {
     )
   }
 
-  resumePositionIn(found: Survey): ResumePosition | null {
+  resumePositionIn(found: ArchiveListing): ResumePosition | null {
     const { node, journal } = this.#context
     return findResumePosition(found, {
       members: membersOf(node),
@@ -156,7 +156,7 @@ export class BranchTracker {
    * node's last branch, across runs that uploaded nothing. The ranges of a copied store and its
    * original then always overlap, which reveals the fork.
    */
-  #claimSince({ branches }: Survey, { isOwn, lineage }: ResumePosition): void {
+  #claimSince({ branches }: ArchiveListing, { isOwn, lineage }: ResumePosition): void {
     const { node } = this.#context
     if (!isAlone(node) || (isOwn && !lineage.branch.isRecorded)) return
     const { ownBranches } = node.data

@@ -11,7 +11,7 @@ import {
   inParallel,
   type ListedObject,
   type ListRange,
-  missing,
+  missingObjectFailure,
   ObjectError,
   type ObjectStore,
 } from './objects.js'
@@ -64,7 +64,7 @@ export class Folder implements ObjectStore {
       const read = await file
         ?.read(Buffer.allocUnsafe(bytes), 0, bytes, from)
         .finally(() => file.close())
-      if (read?.bytesRead !== bytes) throw new ObjectError(this.url, missing(name))
+      if (read?.bytesRead !== bytes) throw new ObjectError(this.url, missingObjectFailure(name))
       return read.buffer
     })
   }

@@ -32,7 +32,7 @@ export interface RestorePoint {
  * The object that holds a restore point: a full backup, or an incremental upload ("piece") with the
  * changes since the previous point.
  */
-export interface StoredPoint extends RestorePoint, ListedObject {
+export interface StoredRestorePoint extends RestorePoint, ListedObject {
   readonly branch: string
 }
 
@@ -138,14 +138,17 @@ export function parseBranch(name: string): Branch | null {
   }
 }
 
-export function parsePiece(branch: string, { name, bytes }: ListedObject): StoredPoint | null {
+export function parsePiece(
+  branch: string,
+  { name, bytes }: ListedObject,
+): StoredRestorePoint | null {
   const [, left, ...state] = PIECE.exec(name) ?? []
   if (left === undefined) return null
   const sequence = SEQUENCE_MAX - Number(left)
   return { name: `${piecesFolder(branch)}/${name}`, bytes, branch, sequence, ...stateOf(state) }
 }
 
-export function parseBackup({ name, bytes }: ListedObject): StoredPoint | null {
+export function parseBackup({ name, bytes }: ListedObject): StoredRestorePoint | null {
   const [, ...fields] = BACKUP.exec(name) ?? []
   const [branch, sequence] = fields.slice(4)
   if (branch === undefined) return null

@@ -1,10 +1,10 @@
 /** Lists the archive's contents for a leader, and polls cheaply for changes while it is idle. */
 import { BACKUPS, BRANCHES } from './names.js'
 import { collect, type ObjectStore } from './objects.js'
-import { piecesOf, type Survey, survey } from './survey.js'
+import { type ArchiveListing, listArchive, piecesOf } from './survey.js'
 
 export class ArchivePoller {
-  last: Survey | null = null
+  last: ArchiveListing | null = null
   /**
    * The last restore point of the branch that this leader continues. If that branch's writer is
    * still running, its next upload forks the archive.
@@ -23,14 +23,14 @@ export class ArchivePoller {
   }
 
   /** Lists the archive. `own` is the branch that has this store's newest restore point. */
-  async survey(isComplete: boolean, own?: string): Promise<Survey> {
+  async survey(isComplete: boolean, own?: string): Promise<ArchiveListing> {
     const { last } = this
     const known = [
       own,
       this.parentTip?.id,
       ...(last?.lineages ?? []).map(({ branch }) => branch.id),
     ]
-    const found = await survey(this.#objects, isComplete ? undefined : known)
+    const found = await listArchive(this.#objects, isComplete ? undefined : known)
     const before = new Set((last ?? found).branches.map(({ id }) => id))
     this.#hasNewBranch = found.branches.some(({ id }) => !before.has(id))
     this.last = found

@@ -19,7 +19,7 @@ export function progressOf(objects: readonly ListedObject[], report: Report): Pr
 }
 
 /** Throttles `report` to one message per interval. Short operations report nothing. */
-export function everyFewSeconds(report?: Report): Report {
+export function throttleReports(report?: Report): Report {
   let dueAt = performance.now() + REPORT_MS
   return (text) => {
     if (performance.now() < dueAt) return

@@ -9,25 +9,31 @@ import { importStore } from '../../machine/backup/import.js'
 import { AT_REST } from '../../machine/kv/leases.js'
 import type { Store } from '../../machine/kv/store.js'
 import { dataRefused, type NodeError } from '../../replica/errors.js'
-import type { Wanted } from '../config.js'
+import type { RestoreTarget } from '../config.js'
 import { timeText } from '../host/times.js'
 import { storeHashAt } from './journal.js'
 import { StoreMetadata } from './metadata.js'
-import type { RestorePoint, StoredPoint } from './names.js'
+import type { RestorePoint, StoredRestorePoint } from './names.js'
 import { chunksOf, inParallel, type ObjectStore, READ_BYTES } from './objects.js'
 import { type PieceRecord, readPiece } from './piece.js'
 import type { Progress } from './progress.js'
-import { type Lineage, piecesOf, REQUESTS_AT_ONCE, type Survey, undoneTo } from './survey.js'
+import {
+  type ArchiveListing,
+  type Lineage,
+  piecesOf,
+  REQUESTS_AT_ONCE,
+  rollbackTargetOf,
+} from './survey.js'
 
 const COLLECTED_AT_ONCE = 100_000
 
 /** A full backup, and the consecutive incremental uploads that follow it. */
 export interface RestoreChain {
-  readonly backup: StoredPoint
-  readonly pieces: readonly StoredPoint[]
+  readonly backup: StoredRestorePoint
+  readonly pieces: readonly StoredRestorePoint[]
 }
 
-export function endOf({ backup, pieces }: RestoreChain): StoredPoint {
+export function lastPointOf({ backup, pieces }: RestoreChain): StoredRestorePoint {
   return pieces.at(-1) ?? backup
 }
 
@@ -39,7 +45,7 @@ export function pointText({
   return `${timeText(time)} (${revision === 0 ? `index ${index}` : `revision ${revision}`})`
 }
 
-export function orphanText(orphan: StoredPoint): string {
+export function orphanedBranchText(orphan: StoredRestorePoint): string {
   return `the branch ${orphan.branch} is missing in branches/, so its changes up to ${pointText(orphan)} cannot be restored (\`quorate snapshot forget\` deletes them)`
 }
 
@@ -48,9 +54,9 @@ export function orphanText(orphan: StoredPoint): string {
  * Otherwise returns the history that contains most of the branch `id`, so that an id stays valid
  * when later leaders add branches. Throws NodeError.
  */
-export function lineageIn(
+export function selectLineage(
   { url }: ObjectStore,
-  { lineages }: Survey,
+  { lineages }: ArchiveListing,
   id: string | undefined,
 ): Lineage {
   if (lineages.length === 0)
@@ -77,13 +83,13 @@ export function lineageHeadsText(lineages: readonly Lineage[]): string {
 export async function chainFrom(
   objects: ObjectStore,
   lineage: Lineage,
-  backup: StoredPoint,
+  backup: StoredRestorePoint,
 ): Promise<RestoreChain> {
   const last = (lineage.backups[lineage.backups.indexOf(backup) + 1] ?? lineage.head).sequence
   const ranges = lineage.ranges.filter(({ branch, sequence }) => {
     return !branch.isWhole && sequence > backup.sequence && (branch.parent?.sequence ?? 0) < last
   })
-  const bySequence = new Map<number, StoredPoint>()
+  const bySequence = new Map<number, StoredRestorePoint>()
   const listings = inParallel(ranges, REQUESTS_AT_ONCE, async ({ branch, sequence }) => {
     for await (const piece of piecesOf(objects, branch.id, { through: Math.min(sequence, last) })) {
       if (piece.sequence <= backup.sequence) return
@@ -91,7 +97,7 @@ export async function chainFrom(
     }
   })
   for await (const _ of listings);
-  const pieces: StoredPoint[] = []
+  const pieces: StoredRestorePoint[] = []
   for (let at = backup.sequence + 1; bySequence.has(at); at++)
     pieces.push(present(bySequence.get(at)))
   return { backup, pieces }
@@ -101,7 +107,7 @@ export async function chainFrom(
 export async function chainTo(
   objects: ObjectStore,
   lineage: Lineage,
-  wanted: Wanted,
+  wanted: RestoreTarget,
 ): Promise<RestoreChain> {
   const { at = Number.POSITIVE_INFINITY, revision } = wanted
   const refusal = (why: string) => dataRefused(`${objects.url} ${why}`)
@@ -116,7 +122,7 @@ export async function chainTo(
   const chain = await chainFrom(objects, lineage, backup)
   const count = chain.pieces.findIndex(({ time }) => time > at) + 1
   if (count > 0) return { backup, pieces: chain.pieces.slice(0, count) }
-  const end = endOf(chain)
+  const end = lastPointOf(chain)
   const isWhole = lineage.ranges.some(({ branch }) => branch.id === end.branch && branch.isWhole)
   if (isWhole || end.sequence === lineage.head.sequence || end.time === at) return chain
   const next = lineage.backups.find(({ sequence }) => sequence > end.sequence)
@@ -142,10 +148,10 @@ async function chainToRevision(
       backup.revision === revision ? { pieces: [] } : await chainFrom(objects, lineage, backup)
     const count = pieces.findIndex((one) => one.revision >= revision) + 1
     const chain = { backup, pieces: count > 0 ? pieces.slice(0, count) : pieces }
-    const end = endOf(chain)
+    const end = lastPointOf(chain)
     highest = Math.max(highest, end.revision)
     if (end.revision < revision) continue
-    if (undoneTo(lineage, { sequence: end.sequence, revision }) === null) return chain
+    if (rollbackTargetOf(lineage, { sequence: end.sequence, revision }) === null) return chain
     undone ??= chain
   }
   if (undone !== undefined) return undone
@@ -195,9 +201,9 @@ export class Replay {
    * Replays changes up to the restore target. Verifies the store's hash after each incremental
    * upload that is replayed in full. Throws NodeError.
    */
-  async run(wanted: Wanted, progress?: Progress): Promise<void> {
+  async run(wanted: RestoreTarget, progress?: Progress): Promise<void> {
     const objects = this.#objects
-    const begin = async (piece: StoredPoint) => {
+    const begin = async (piece: StoredRestorePoint) => {
       return { piece, start: await objects.get(piece.name, 0, Math.min(piece.bytes, READ_BYTES)) }
     }
     for await (const { piece, start } of inParallel(this.#chain.pieces, REQUESTS_AT_ONCE, begin)) {
@@ -235,7 +241,7 @@ export class Replay {
   }
 
   /** Applies one record. Returns false once the restore target is reached. */
-  #apply(record: PieceRecord, { at, revision }: Wanted, piece: StoredPoint): boolean {
+  #apply(record: PieceRecord, { at, revision }: RestoreTarget, piece: StoredRestorePoint): boolean {
     const store = this.#store
     switch (record.type) {
       case 'ChangeBatch':

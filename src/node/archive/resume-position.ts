@@ -4,7 +4,7 @@
  */
 import type { DirectoryOrigin } from '../directory/data-dir.js'
 import { type Branch, parseOrigin, type RestoredState, type RestorePoint } from './names.js'
-import { type Lineage, type Survey, sharesMember } from './survey.js'
+import { type ArchiveListing, type Lineage, sharesMember } from './survey.js'
 
 export interface WriterState {
   /** The hashes of the members' directory uids, as in `Branch.members`. */
@@ -32,7 +32,7 @@ export interface ResumePosition {
 }
 
 export function findResumePosition(
-  { lineages, branches }: Survey,
+  { lineages, branches }: ArchiveListing,
   writer: WriterState,
 ): ResumePosition | null {
   const positions = lineages.flatMap((lineage): ResumePosition | [] => {

@@ -7,12 +7,12 @@ import { type Branch, branchName, RENEW_SUFFIX, type RestorePoint } from './name
 import { collect, inParallel, type ObjectStore } from './objects.js'
 import { lineageHeadsText } from './replay.js'
 import {
+  type ArchiveListing,
   type Lineage,
+  listArchive,
   orphanedHeads,
   piecesOf,
   REQUESTS_AT_ONCE,
-  type Survey,
-  survey,
 } from './survey.js'
 
 /**
@@ -22,7 +22,7 @@ import {
  */
 export async function prune(
   objects: ObjectStore,
-  found: Survey,
+  found: ArchiveListing,
   own: string,
   since: number,
 ): Promise<void> {
@@ -52,7 +52,7 @@ export async function prune(
 
 /** Resolves a fork by deleting the history that ends in branch `id`. Returns its last state. */
 export async function forgetBranch(objects: ObjectStore, id: string): Promise<RestorePoint> {
-  const found = await survey(objects)
+  const found = await listArchive(objects)
   // Match only a history's last branch. If an ancestor's id matched, running the command again
   // could delete a second history.
   const lineage = found.lineages.find(({ branch }) => branch.id === id)
@@ -68,7 +68,7 @@ export async function forgetBranch(objects: ObjectStore, id: string): Promise<Re
 /** Deletes the objects that a running store wrote after its branch had been deleted. */
 async function forgetOrphan(
   objects: ObjectStore,
-  found: Survey,
+  found: ArchiveListing,
   id: string,
 ): Promise<RestorePoint> {
   const orphan = (await orphanedHeads(objects)).find(({ branch }) => branch === id)
@@ -85,7 +85,7 @@ async function forgetOrphan(
 /** Deletes the objects of one archived history, except those that it shares with `others`. */
 export async function deleteLineage(
   objects: ObjectStore,
-  found: Survey,
+  found: ArchiveListing,
   lineage: Lineage,
   others: readonly Lineage[],
 ): Promise<void> {
@@ -112,7 +112,7 @@ function lastSharedSequence(a: Lineage, b: Lineage): number {
 
 async function deleteBackup(
   objects: ObjectStore,
-  { renewed }: Survey,
+  { renewed }: ArchiveListing,
   name: string,
 ): Promise<void> {
   if (renewed.has(name)) await objects.delete(name + RENEW_SUFFIX)

@@ -2,8 +2,8 @@
 import { mkdtemp, open, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { dataRefused, NodeError } from '../../replica/errors.js'
-import type { Wanted } from '../config.js'
-import { makeDirectory, onDisk } from '../host/small-file.js'
+import type { RestoreTarget } from '../config.js'
+import { makeDirectory, withDiskErrors } from '../host/small-file.js'
 import { isBackup } from '../restore/backup-folder.js'
 import { type Location, parentOf } from '../rules/location.js'
 import { BACKUPS, BRANCHES } from './names.js'
@@ -16,8 +16,14 @@ import {
   openObjectStore,
 } from './objects.js'
 import type { Progress } from './progress.js'
-import { chainTo, lineageIn, orphanText, pointText, type RestoreChain } from './replay.js'
-import { type Lineage, neverHadState, orphanedHeads, survey } from './survey.js'
+import {
+  chainTo,
+  orphanedBranchText,
+  pointText,
+  type RestoreChain,
+  selectLineage,
+} from './replay.js'
+import { type Lineage, listArchive, neverHadBackup, orphanedHeads } from './survey.js'
 
 const READS_MAX = 10
 
@@ -38,13 +44,13 @@ export type RestoreSource = { readonly objects: ObjectStore } & (
  */
 export async function withSource<T>(
   location: Location,
-  wanted: Wanted,
+  wanted: RestoreTarget,
   access: ObjectStoreOptions,
   use: (source: RestoreSource) => Promise<T>,
 ): Promise<T> {
   const objects = await openObjectStore(location, access)
   return retryIfPruned(objects, async () => {
-    const source = await sourceIn(objects, wanted)
+    const source = await findRestoreSource(objects, wanted)
     const single = source.type === 'Empty' ? await singleObject(location, access) : null
     return use(single ?? source).finally(() => single?.objects.close())
   }).finally(() => objects.close())
@@ -69,11 +75,14 @@ export async function retryIfPruned<T>(objects: ObjectStore, read: () => Promise
 }
 
 /** Selects what to restore. Throws NodeError if there are objects but none is restorable. */
-export async function sourceIn(objects: ObjectStore, wanted: Wanted): Promise<RestoreSource> {
-  const found = await survey(objects)
-  const isUnused = neverHadState(found)
+export async function findRestoreSource(
+  objects: ObjectStore,
+  wanted: RestoreTarget,
+): Promise<RestoreSource> {
+  const found = await listArchive(objects)
+  const isUnused = neverHadBackup(found)
   if (found.branches.length > 0 && !isUnused) {
-    const lineage = lineageIn(objects, found, wanted.branch)
+    const lineage = selectLineage(objects, found, wanted.branch)
     const { head } = lineage
     const isPastHead =
       wanted.revision === undefined && (wanted.at ?? Number.POSITIVE_INFINITY) > head.time
@@ -81,7 +90,7 @@ export async function sourceIn(objects: ObjectStore, wanted: Wanted): Promise<Re
       isPastHead && (await orphanedHeads(objects)).find(({ time }) => time >= head.time)
     if (orphan)
       throw dataRefused(
-        `${objects.url}: ${orphanText(orphan)}; the last restorable point before it is ${pointText(head)}`,
+        `${objects.url}: ${orphanedBranchText(orphan)}; the last restorable point before it is ${pointText(head)}`,
       )
     const chain = await chainTo(objects, lineage, wanted)
     return { type: 'Archive', objects, lineage, chain, backup: chain.backup }
@@ -91,7 +100,7 @@ export async function sourceIn(objects: ObjectStore, wanted: Wanted): Promise<Re
   if (!isUnused)
     await requireEmpty(objects).catch(async (error: unknown) => {
       // List the archive again: a crashed node's first upload may have arrived in the meantime.
-      if (!neverHadState(await survey(objects))) throw error
+      if (!neverHadBackup(await listArchive(objects))) throw error
     })
   return { type: 'Empty', objects }
 }
@@ -136,7 +145,7 @@ async function singleObject(
 }
 
 /** Calls `use` with the object's local path. Bucket objects are downloaded to `scratch`. */
-export async function withFile<T>(
+export async function withLocalFile<T>(
   objects: ObjectStore,
   object: ListedObject,
   scratch: string,
@@ -147,13 +156,13 @@ export async function withFile<T>(
     progress?.(object.bytes)
     return use(objects.pathOf(object.name))
   }
-  const folder = await onDisk(scratch, async () => {
+  const folder = await withDiskErrors(scratch, async () => {
     await makeDirectory(scratch)
     return mkdtemp(join(scratch, 'quorate-'))
   })
   try {
     const path = join(folder, 'backup.db')
-    await onDisk(scratch, async () => {
+    await withDiskErrors(scratch, async () => {
       const file = await open(path, 'wx', 0o600)
       try {
         for await (const chunk of chunksOf(objects, object)) {

@@ -17,7 +17,7 @@ import {
   piecesFolder,
   RENEW_SUFFIX,
   type RestoredState,
-  type StoredPoint,
+  type StoredRestorePoint,
 } from './names.js'
 import {
   collect,
@@ -37,19 +37,19 @@ export interface BranchRange {
 /** One store's archived history: its newest leader's branch, and that branch's ancestors. */
 export interface Lineage {
   readonly branch: Branch
-  readonly head: StoredPoint
+  readonly head: StoredRestorePoint
   /** The branches that make up the history, oldest first. `backups` is in the same order. */
   readonly ranges: readonly BranchRange[]
-  readonly backups: readonly StoredPoint[]
+  readonly backups: readonly StoredRestorePoint[]
 }
 
-export interface Survey {
+export interface ArchiveListing {
   /** The sorted names of all objects in `backups/` and `branches/`. */
   readonly names: readonly string[]
   /** The newest restore point of each branch that was examined, by branch id. */
-  readonly heads: ReadonlyMap<string, StoredPoint | undefined>
+  readonly heads: ReadonlyMap<string, StoredRestorePoint | undefined>
   readonly branches: readonly Branch[]
-  readonly backups: readonly StoredPoint[]
+  readonly backups: readonly StoredRestorePoint[]
   /** The names of the backups that have a `snapshot renew` marker. */
   readonly renewed: ReadonlySet<string>
   /** The store histories, newest first. More than one means that the archive is forked. */
@@ -66,10 +66,10 @@ export const REQUESTS_AT_ONCE = 16
  * Lists the archive. With `quickFor`, assumes that each old branch ends where its successor begins,
  * except for the branches in `quickFor`. This bounds the number of requests. Throws NodeError.
  */
-export async function survey(
+export async function listArchive(
   objects: ObjectStore,
   quickFor?: readonly (string | undefined)[],
-): Promise<Survey> {
+): Promise<ArchiveListing> {
   const announced = await collect(objects.list(BRANCHES))
   const branches = branchesOf(objects, announced)
   const listed = await collect(objects.list(BACKUPS))
@@ -83,7 +83,7 @@ export async function survey(
     asked.map(({ name }) => `${BACKUPS}/${name.slice(0, -RENEW_SUFFIX.length)}`),
   )
   backups.sort((a, b) => a.sequence - b.sequence)
-  const heads = new Map<string, StoredPoint | undefined>()
+  const heads = new Map<string, StoredRestorePoint | undefined>()
   const recent = branches.slice(-RECENT_BRANCHES)
   const isWanted = (one: Branch) => !quickFor || quickFor.includes(one.id) || recent.includes(one)
   const findHead = async ({ id, isWhole }: Branch): Promise<void> => {
@@ -119,7 +119,7 @@ export async function survey(
 }
 
 /** True if every store that started this archive stopped before its first backup arrived. */
-export function neverHadState({ names, branches, backups, lineages }: Survey): boolean {
+export function neverHadBackup({ names, branches, backups, lineages }: ArchiveListing): boolean {
   const isBegun = names.some((name) => name.startsWith(FIRST_BRANCH_PREFIX))
   const hasPoints = backups.length > 0 || lineages.length > 0
   return (
@@ -131,7 +131,7 @@ export function neverHadState({ names, branches, backups, lineages }: Survey): b
  * If a restore has rolled the store back past the given state, returns the state that it rolled
  * back to. Otherwise returns null.
  */
-export function undoneTo(
+export function rollbackTargetOf(
   { ranges }: Lineage,
   { sequence, revision }: RestoredState,
 ): RestoredState | null {
@@ -152,7 +152,7 @@ export function undoneTo(
  * Returns the newest restore point of each branch that has data but no object in `branches/`. Such
  * a branch belongs to no history, so a restore would silently fall back to its parent.
  */
-export async function orphanedHeads(objects: ObjectStore): Promise<StoredPoint[]> {
+export async function orphanedHeads(objects: ObjectStore): Promise<StoredRestorePoint[]> {
   // List the branches last, because a leader writes its branch object before any data.
   const folders = await objects.folders(CHANGES)
   const backups = (await collect(objects.list(BACKUPS))).flatMap((one) => parseBackup(one) ?? [])
@@ -174,7 +174,7 @@ export async function* piecesOf(
   objects: ObjectStore,
   branch: string,
   { through, ...range }: Pick<ListRange, 'pageHint'> & { readonly through?: number } = {},
-): AsyncGenerator<StoredPoint, undefined> {
+): AsyncGenerator<StoredRestorePoint, undefined> {
   const from = through === undefined ? range : { ...range, after: pieceListingStart(through) }
   for await (const listed of objects.list(piecesFolder(branch), from)) {
     const piece = parsePiece(branch, listed)
@@ -197,9 +197,9 @@ function branchesOf(objects: ObjectStore, listed: readonly ListedObject[]): Bran
 
 function lineageTo(
   branch: Branch,
-  head: StoredPoint,
+  head: StoredRestorePoint,
   byId: ReadonlyMap<string, Branch>,
-  backups: readonly StoredPoint[],
+  backups: readonly StoredRestorePoint[],
 ): Lineage {
   const ranges = new Map<string, BranchRange>()
   let end: Branch['parent'] = { id: branch.id, sequence: head.sequence, index: head.index }

@@ -15,9 +15,9 @@ import {
 import type { ListedObject, ObjectStore } from './objects.js'
 import { HistoryCompactedError, writePiece } from './piece.js'
 import { ArchivePoller } from './poller.js'
-import { chainFrom, endOf } from './replay.js'
+import { chainFrom, lastPointOf } from './replay.js'
 import { prune } from './retention.js'
-import type { Survey } from './survey.js'
+import type { ArchiveListing } from './survey.js'
 import {
   backupChunks,
   type CapturedState,
@@ -322,7 +322,12 @@ export class ArchiveWriter {
   }
 
   /** Returns the backup from which `head`, on the branch `tip`, can be restored, or null. */
-  async #baseIn(found: Survey, tip: string | undefined, head: RestorePoint, listsPieces: boolean) {
+  async #baseIn(
+    found: ArchiveListing,
+    tip: string | undefined,
+    head: RestorePoint,
+    listsPieces: boolean,
+  ) {
     const lineage = [...found.lineages, ...found.late].find(({ ranges }) =>
       ranges.some(({ branch, sequence }) => branch.id === tip && sequence >= head.sequence),
     )
@@ -330,7 +335,7 @@ export class ArchiveWriter {
     const base = lineage?.backups.findLast(({ sequence }) => sequence <= this.#sequence)
     if (lineage === undefined || base === undefined) return null
     if (!listsPieces || base.sequence >= head.sequence) return base
-    const end = endOf(await chainFrom(this.#context.objects, lineage, base))
+    const end = lastPointOf(await chainFrom(this.#context.objects, lineage, base))
     return end.sequence >= head.sequence ? base : null
   }
 

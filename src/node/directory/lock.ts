@@ -12,7 +12,7 @@ import { dataRefused } from '../../replica/errors.js'
 import type { Disk, Lock } from '../host/disk.js'
 import { bindLockSocket, closeServer, IN_USE, tryLock } from '../host/file-lock.js'
 import { unlinkIfExists } from '../host/file-names.js'
-import { onDisk, pathExists } from '../host/small-file.js'
+import { pathExists, withDiskErrors } from '../host/small-file.js'
 import { LOCKED_FILE } from './files.js'
 import { HolderFile, REFRESH_INTERVAL_MS } from './holder-file.js'
 
@@ -85,23 +85,23 @@ export class DirectoryLock implements Lock {
 
   /** Locks the directory without waiting. Returns null if another process has the kernel's lock. */
   static async takeIfFree(path: string, offer?: OwnOffer): Promise<DirectoryLock | null> {
-    const socket = await onDisk(path, () => bindLockSocket(path))
+    const socket = await withDiskErrors(path, () => bindLockSocket(path))
     if (socket === IN_USE) return null
     let fd: number | null = null
     let lock: DirectoryLock | null = null
     try {
-      fd = await onDisk(path, () => openSync(join(path, LOCKED_FILE), 'a+', 0o600))
+      fd = await withDiskErrors(path, () => openSync(join(path, LOCKED_FILE), 'a+', 0o600))
       if (!tryLock(path, fd, true)) return null
       // Fail if the inodes cannot be read. Without them `isInPlace` would always be false, and this
       // process would never be published as the holder.
-      const ids = await onDisk(path, () => ({
+      const ids = await withDiskErrors(path, () => ({
         file: inodeOf(join(path, LOCKED_FILE)),
         directory: inodeOf(path),
       }))
-      const holderFile = await onDisk(path, () => new HolderFile(path, offer))
-      await onDisk(path, () => holderFile.acquire())
+      const holderFile = await withDiskErrors(path, () => new HolderFile(path, offer))
+      await withDiskErrors(path, () => holderFile.acquire())
       if (offer?.isBorrowed !== true)
-        await onDisk(path, () => unlinkIfExists(join(path, RECALL_FILE)))
+        await withDiskErrors(path, () => unlinkIfExists(join(path, RECALL_FILE)))
       lock = new DirectoryLock(path, fd, socket, holderFile, ids)
       return lock
     } finally {
@@ -205,7 +205,7 @@ export async function requireUnlocked(path: string): Promise<void> {
   try {
     const file = join(path, LOCKED_FILE)
     if (!pathExists(file)) return
-    const fd = await onDisk(path, () => openSync(file, 'r+'))
+    const fd = await withDiskErrors(path, () => openSync(file, 'r+'))
     try {
       if (!tryLock(path, fd, false)) throw inUse(path)
     } finally {

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
 import type { Disk } from '../host/disk.js'
-import { nullIfMissing, onDisk } from '../host/small-file.js'
+import { nullIfMissing, withDiskErrors } from '../host/small-file.js'
 import { UID_FILE } from './files.js'
 
 export const UID: RegExp = /^[0-9a-f]{32}$/
@@ -11,7 +11,7 @@ export const UID: RegExp = /^[0-9a-f]{32}$/
  * cluster may already have bound the member to it even if the response was lost.
  */
 export function uidOf(dataDir: string, disk: Disk): Promise<string> {
-  return onDisk(dataDir, async () => {
+  return withDiskErrors(dataDir, async () => {
     await disk.makeDirectory(dataDir)
     const file = join(dataDir, UID_FILE)
     const known = await disk.read(file).catch((error: unknown) => nullIfMissing(file, error))

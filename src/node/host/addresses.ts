@@ -27,7 +27,7 @@ export async function bind(
       }
     } catch (error) {
       await server.close(0)
-      throw portTaken(what, hostPort(address), messageOf(error))
+      throw listenError(what, hostPort(address), messageOf(error))
     }
   }
   const first = addresses.find((one) => 'host' in one) ?? addresses[0]
@@ -71,7 +71,7 @@ export function addressesOf({ address, others = [] }: InitialMember): readonly L
   return [address, ...others]
 }
 
-export function isSame(a: ListenAddress, b: ListenAddress): boolean {
+export function isSameAddress(a: ListenAddress, b: ListenAddress): boolean {
   return 'path' in a === 'path' in b && hostPort(a) === hostPort(b)
 }
 
@@ -84,7 +84,7 @@ export function isWildcard(host: string): boolean {
   return host === '0.0.0.0' || host === '::'
 }
 
-export function portTaken(what: string, where: string, why: string): NodeError {
+export function listenError(what: string, where: string, why: string): NodeError {
   return new NodeError(USAGE, `${what} cannot listen on ${where}: ${why}; ${remedyFor(why)}`)
 }
 

@@ -9,7 +9,7 @@ import { dirname } from 'node:path'
 import { systemCode } from '../../base/error-code.js'
 import type { Log } from '../../base/log.js'
 import type { NodeConfig, TlsConfig } from '../config.js'
-import { makeDirectory, onDisk, replaceFile } from './small-file.js'
+import { makeDirectory, replaceFile, withDiskErrors } from './small-file.js'
 
 /** Creates missing certificates, and replaces expired ones. Throws NodeError. */
 export async function makeOwnCertificates(
@@ -25,7 +25,7 @@ export async function makeOwnCertificates(
       { port, certificate: config.certFile },
       'the certificate is self-signed: traffic is encrypted, but not authenticated',
     )
-    await onDisk(dataDir, () => makeFiles(config, config.selfSigned))
+    await withDiskErrors(dataDir, () => makeFiles(config, config.selfSigned))
   }
 }
 

@@ -226,7 +226,7 @@ function syncDirectorySync(path: string): void {
 }
 
 /** Runs `act` and turns its errors into a NodeError about the data directory. */
-export async function onDisk<T>(dataDir: string, act: () => T | Promise<T>): Promise<T> {
+export async function withDiskErrors<T>(dataDir: string, act: () => T | Promise<T>): Promise<T> {
   try {
     return await act()
   } catch (error) {

@@ -9,7 +9,7 @@ import { unavailable } from '../../server/errors.js'
 import { notServing } from '../../server/etcd/errors.js'
 import type { Node } from '../node.js'
 import { pagesFolder } from '../pages.js'
-import { callersOf } from './http.js'
+import { allowedCallersOf } from './http.js'
 
 export function dashboardOf(
   node: Node,
@@ -34,7 +34,7 @@ export function dashboardOf(
         const [problem] = node.status.diagnose().problems
         throw problem === undefined ? error : unavailable(warningOf(problem))
       }),
-    access: { names: callersOf(config).hosts, hasUsers },
+    access: { names: allowedCallersOf(config).hosts, hasUsers },
     folder: pagesFolder(),
     mayWrite: config.dashboard === 'write',
     self: node.name,

@@ -28,7 +28,7 @@ export interface HttpParts extends PageParts {
 }
 
 export function httpListener(config: HttpConfig, parts: HttpParts): RequestListener {
-  const callers = callersOf(config)
+  const callers = allowedCallersOf(config)
   const pages = createPages(parts)
   // The JSON gateway is created at its first request, because loading its descriptors would take a
   // tenth of the node's startup time.
@@ -71,7 +71,7 @@ export function httpListener(config: HttpConfig, parts: HttpParts): RequestListe
   }
 }
 
-export function callersOf(config: HttpConfig): CallersAllowed {
+export function allowedCallersOf(config: HttpConfig): CallersAllowed {
   const { http, listenClients, advertiseClients, initialCluster } = config
   const addresses = [...initialCluster.map(({ address }) => address), ...listenClients]
   const names = addresses.flatMap((address) => ('host' in address ? [address.host] : []))

@@ -9,7 +9,7 @@ import { dataRefused, diskFailed } from '../../replica/errors.js'
 import { unlinkIfExists } from '../host/file-names.js'
 import { pathExists } from '../host/small-file.js'
 import { openBackup, statOfSource, withBackupPath } from './backup-file.js'
-import { type Pieces, writeBackup } from './write-backup.js'
+import { type BackupChunks, writeBackup } from './write-backup.js'
 
 const NAME = /^quorate-(\d{4}-\d\d-\d\dT\d\d)(\d\d)(\d\d\.\d{3}Z)\.db$/
 /** A partial file that has not been modified for this long is deleted as abandoned. */
@@ -43,7 +43,7 @@ export function backupAt(path: string): string {
 export async function saveInFolder(
   folder: string,
   source: string,
-  pieces: Pieces,
+  pieces: BackupChunks,
   { keep = Number.POSITIVE_INFINITY, warn }: SaveOptions,
 ): Promise<string> {
   removeAbandoned(folder)
@@ -51,7 +51,7 @@ export async function saveInFolder(
   const path = join(folder, nextBackupName(older.at(-1), warn))
   let position = 0
   await writeBackup(resolve(path), source, pieces, (part) => {
-    position = verifiedPosition(part)
+    position = verifyBackup(part)
   })
   for (const name of older.toReversed().slice(keep - 1)) {
     const file = join(folder, name)
@@ -67,7 +67,7 @@ export async function saveInFolder(
 
 export function reasonToKeep(file: string, newPosition: number): string | null {
   try {
-    if (verifiedPosition(file) <= newPosition) return null
+    if (verifyBackup(file) <= newPosition) return null
     return `${file} has a later state than the new backup, so it may belong to another cluster`
   } catch (error) {
     return messageOf(error)
@@ -75,7 +75,7 @@ export function reasonToKeep(file: string, newPosition: number): string | null {
 }
 
 /** Verifies a whole backup. Returns the store's revision, or a custom state machine's log index. */
-export function verifiedPosition(path: string): number {
+export function verifyBackup(path: string): number {
   const { file, isOfStore, close } = openBackup(path, { skipHashCheck: false, sumNeeded: true })
   try {
     return isOfStore

@@ -39,16 +39,16 @@ export function salvage(folder: string, records: readonly WalRecord[]): SalvageR
   let best: SalvageResult | null = null
   for (const index of [...indices.sort((a, b) => b - a), 0]) {
     const entries = entriesAfter(index, records)
-    if (best !== null && index + entries.length < best.index + (isWhole(best) ? 1 : 0)) continue
+    if (best !== null && index + entries.length < best.index + (hasNoLosses(best) ? 1 : 0)) continue
     const found = salvageFrom(folder, index, entries)
     if (found === null || found.savedKeys === 0) continue
     const isBetter = best === null || found.index > best.index || found.savedKeys > best.savedKeys
-    if (isBetter || isWhole(found)) best = found
+    if (isBetter || hasNoLosses(found)) best = found
   }
   return best
 }
 
-export function isWhole({ lost, uncertain }: Losses): boolean {
+export function hasNoLosses({ lost, uncertain }: Losses): boolean {
   return lost.length + uncertain.length === 0
 }
 

@@ -10,7 +10,7 @@ import { syncDirectory, syncFile } from '../host/small-file.js'
 
 const SUM_BYTES = 32
 
-export type Pieces = AsyncIterable<Uint8Array> | Iterable<Uint8Array>
+export type BackupChunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>
 
 /**
  * Writes a backup to `path`, and replaces any older file only once the new one is complete and
@@ -19,21 +19,23 @@ export type Pieces = AsyncIterable<Uint8Array> | Iterable<Uint8Array>
 export async function writeBackup(
   path: string,
   source: string,
-  pieces: Pieces,
+  pieces: BackupChunks,
   verify?: (part: string) => void,
 ): Promise<void> {
   // Reject a second writer, which would mix its bytes into the same temporary file.
   if (writing.has(path)) throw new NodeError(USAGE, `${path} is already being written`)
   writing.add(path)
-  await writeWhole(path, checked(pieces, source), verify).finally(() => writing.delete(path))
+  await writeAtomically(path, verifyChunks(pieces, source), verify).finally(() =>
+    writing.delete(path),
+  )
 }
 
 const writing = new Set<string>()
 
 /** Writes any content to a temporary file, syncs it, and renames it to `path`. */
-export async function writeWhole(
+export async function writeAtomically(
   path: string,
-  pieces: Pieces,
+  pieces: BackupChunks,
   verify?: (part: string) => void,
 ): Promise<void> {
   const part = `${path}.part`
@@ -68,7 +70,10 @@ export function* backupOf(
 }
 
 /** Passes a backup's chunks on. Throws NodeError unless the last chunk is the others' checksum. */
-export async function* checked(pieces: Pieces, source: string): AsyncGenerator<Uint8Array> {
+export async function* verifyChunks(
+  pieces: BackupChunks,
+  source: string,
+): AsyncGenerator<Uint8Array> {
   const hash = createHash('sha256')
   let last: Uint8Array = new Uint8Array(0)
   for await (const piece of pieces) {

@@ -13,7 +13,7 @@ interface Range {
  * An option's valid values: an integer range, a set of strings, or a type. `ofFlag` is the narrower
  * range of the corresponding flag. A nonzero value outside `ofFlag` only causes a warning.
  */
-export type Accepted =
+export type AcceptedValues =
   | (Range & { readonly ofFlag?: Range })
   | { readonly oneOf: readonly string[] }
   | { readonly type: 'boolean' | 'list' }
@@ -22,7 +22,7 @@ export interface ServeOption {
   readonly flag: string
   /** The option's name, with a dot for a nested field. */
   readonly option: string
-  readonly accepts?: Accepted
+  readonly accepts?: AcceptedValues
 }
 
 /** The options whose values are checked. Those of custom state machines have no flag. */
@@ -96,7 +96,7 @@ function unknown(option: string): string {
 }
 
 /** Returns a description of the valid values, or null if the value is valid. */
-function unmet(accepts: Accepted, value: unknown): string | null {
+function unmet(accepts: AcceptedValues, value: unknown): string | null {
   if ('oneOf' in accepts)
     return accepts.oneOf.some((one) => one === value) ? null : accepts.oneOf.join(' or ')
   if ('min' in accepts) {

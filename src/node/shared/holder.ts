@@ -8,7 +8,7 @@ import { SharedPort } from '../../rpc/port.js'
 import { dialSocket } from '../../rpc/socket-stream.js'
 import type { ConnectAttempt, Connection } from '../../tables/store/opener.js'
 import { isSingleNode, type NodeConfig } from '../config.js'
-import { startForProgram } from '../create-node.js'
+import { startEmbeddedNode } from '../create-node.js'
 import { type DirectoryLock, lockDirectory } from '../directory/lock.js'
 import { localClient } from '../embedded/local-client.js'
 import type { Lock } from '../host/disk.js'
@@ -59,7 +59,7 @@ export async function runAsLockHolder(
     lock.isInPlace ? error : directoryRemovedError(lock.path)
   const kept = isSole(options) ? { keepEntries: LONE_KEEP_ENTRIES } : {}
   const limits = { segmentBytes: SEGMENT_BYTES, ...kept, ...options.limits }
-  const node = await startForProgram(
+  const node = await startEmbeddedNode(
     { ...options, limits },
     {
       config: { isStrict: true, checkpointBytes: CHECKPOINT_BYTES, ...borrowed },
@@ -80,7 +80,7 @@ export async function runAsLockHolder(
   requireInPlace = () => void (lock.isInPlace || node.life.fail(directoryRemovedError(lock.path)))
   const looks = setInterval(requireInPlace, IN_PLACE_MS).unref()
   node.life.atEnd('replica', () => clearInterval(looks))
-  const ended = endOf(node)
+  const ended = untilStopped(node)
     .catch((error: unknown) => Promise.reject(causeOf(error)))
     .finally(() => node.life.released.then(() => lock.release()))
   ended.catch(() => {})
@@ -94,7 +94,7 @@ export async function runAsLockHolder(
     joining: () => node.status.joining(),
     checkArchive: ownArchiveCheck(node),
     ended,
-    close: () => stop(node).then(() => ended.catch(() => {})),
+    close: () => checkpointAndStop(node).then(() => ended.catch(() => {})),
   }
 }
 
@@ -105,7 +105,7 @@ export function directoryRemovedError(path: string): NodeError {
 }
 
 /** Resolves when the node has stopped. Rejects if it has failed or was removed from its cluster. */
-export async function endOf(node: RunningNode): Promise<void> {
+export async function untilStopped(node: RunningNode): Promise<void> {
   await node.closed
   const { refused } = node.dataDir.identity
   if (refused !== undefined) throw dataRefused(refused)
@@ -115,7 +115,7 @@ export async function endOf(node: RunningNode): Promise<void> {
  * Stops the node. Writes a checkpoint first, while it still serves, so that the next process to run
  * the node replays little.
  */
-export async function stop(node: RunningNode): Promise<void> {
+export async function checkpointAndStop(node: RunningNode): Promise<void> {
   const { replica, data, protocol } = node
   const index = replica.appliedIndex()
   const entries = index - (replica.core?.snapshotIndex ?? index)

@@ -18,7 +18,7 @@ import { STARTS_FILE } from '../directory/files.js'
 import { membersAtStartup, type StoredMembership, writeMembers } from '../directory/known.js'
 import { openDirectory, openFiles } from '../directory/storage.js'
 import type { Disk } from '../host/disk.js'
-import { onDisk } from '../host/small-file.js'
+import { withDiskErrors } from '../host/small-file.js'
 import { Lifecycle } from '../life.js'
 import { etcdMembers } from '../members/etcd-ids.js'
 import { raftOf } from '../protocols/raft.js'
@@ -72,7 +72,7 @@ export function joinCopiedCluster(
     // Delete the peers' startup records. Otherwise a peer would be rejected as outdated if its
     // directory was copied before the original's last restart.
     const starts = dataDir.file(STARTS_FILE)
-    if (await disk.exists(starts)) await onDisk(starts, () => disk.remove(starts))
+    if (await disk.exists(starts)) await withDiskErrors(starts, () => disk.remove(starts))
     const before = dataDir.identity.newCluster
     // Remember an earlier `--force-new-cluster`: the flag must take effect only once, even if the
     // copied node's settings still contain it.

@@ -31,7 +31,7 @@ import {
   ownerOf,
   sharesAddress,
   withMoves,
-  withRemembered,
+  withStoredMembership,
 } from '../directory/known.js'
 import { lockDirectory } from '../directory/lock.js'
 import { type Move, type Moves, readMoves, writeMoves } from '../directory/moves-file.js'
@@ -82,7 +82,7 @@ export async function detectMove(
   const { clusterId } = ownerOf(config)
   if (moves.copied?.clusterId === clusterId) {
     const known = await joinCopiedCluster(config, moves.copied, parts.log, disk)
-    return await detectMove(given, withRemembered(config, known), parts)
+    return await detectMove(given, withStoredMembership(config, known), parts)
   }
   const recorded = withMoves(membersAtStartup(config), moves.pending)
   const self = recorded.find(({ id }) => id === config.name)

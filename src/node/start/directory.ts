@@ -13,14 +13,14 @@ import {
 import { writeMembers } from '../directory/known.js'
 import { setAside } from '../directory/set-aside.js'
 import type { Disk } from '../host/disk.js'
-import { onDisk } from '../host/small-file.js'
+import { withDiskErrors } from '../host/small-file.js'
 
 /**
  * Moves a node's files into `former-UID`. The directory itself stays, as it may be a mount point.
  * The restore marker and the identity file move last, so that an interrupted move is resumed.
  */
 export function moveAside(dataDir: string, uid: string, disk: Disk, log: Log): Promise<void> {
-  return onDisk(dataDir, async () => {
+  return withDiskErrors(dataDir, async () => {
     const rank = (name: string) => [RESTORING_FOLDER, IDENTITY_FILE].indexOf(name)
     const names = (await disk.list(dataDir))
       .filter((name) => isQuorateFile(name) && !LOCKS.includes(name))
@@ -41,7 +41,7 @@ export async function bindToMember(
   { proof: _, ...admitted }: JoinResponse,
   disk: Disk,
 ): Promise<void> {
-  await onDisk(dataDir, () => disk.replace(join(dataDir, UID_FILE), uid))
+  await withDiskErrors(dataDir, () => disk.replace(join(dataDir, UID_FILE), uid))
   if (!(await writeMembers(dataDir, admitted, disk)))
     throw diskFailed(`${dataDir}: no space left on the disk`)
 }

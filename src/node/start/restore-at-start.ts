@@ -13,7 +13,7 @@ import { Store } from '../../machine/kv/store.js'
 import { SessionMachine } from '../../machine/machine.js'
 import type { MachineIdentity, StateMachine } from '../../machine/state-machine.js'
 import { restoredClusterToken } from '../auto-join/restored.js'
-import type { NodeConfig, Restore } from '../config.js'
+import type { NodeConfig, RestoreConfig } from '../config.js'
 import { initialNames, membersAtStartup } from '../directory/known.js'
 import { setFailedStartAside } from '../directory/set-aside.js'
 import type { Host } from '../host/host.js'
@@ -65,7 +65,7 @@ export async function restoreAtStart(
  * random, so that no directory of an earlier cluster can take part. Throws NodeError.
  */
 export async function restoreFirstMember(
-  from: Restore,
+  from: RestoreConfig,
   config: NodeConfig,
   { machine, log }: { readonly machine?: StateMachine; readonly log: Log },
 ): Promise<void> {
@@ -89,7 +89,7 @@ export async function restoreFirstMember(
 }
 
 function optionsOf(
-  { path: _, ...from }: Restore,
+  { path: _, ...from }: RestoreConfig,
   { archive }: NodeConfig,
   { machine, log }: { readonly machine: StateMachine | undefined; readonly log: Log },
 ): Omit<RestoreOptions, 'warn'> {

@@ -2,7 +2,7 @@
 import type { MachineBackup } from '../../machine/backup/own-machine.js'
 import type { Store } from '../../machine/kv/store.js'
 import { backupAt } from '../restore/backup-folder.js'
-import { type Target, writeRestored } from '../restore/data-dir.js'
+import { type RestoreDestination, writeRestored } from '../restore/data-dir.js'
 import {
   isArchived,
   loadBackupState,
@@ -18,7 +18,7 @@ import {
  */
 export async function restoreMember(
   from: string,
-  target: Target,
+  target: RestoreDestination,
   options: RestoreOptions,
 ): Promise<Store | MachineBackup | null> {
   if (isArchived(from) || options.isOwnArchive === true)

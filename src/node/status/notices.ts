@@ -19,7 +19,7 @@ const LINES_PER_SECOND_MAX = 10
  */
 const ETCD_GUESS = 'took too long, leader is overloaded likely from slow disk'
 
-export class Notices {
+export class OperatorLog {
   readonly slow: SlowWork
   isEmbedded = false
   readonly #config: Pick<NodeConfig, 'name' | 'timing'>

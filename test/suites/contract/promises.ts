@@ -1,7 +1,7 @@
 /** Each promise, written once. docs/promises.md has them in words. */
 import { expect } from 'vitest'
 import { Client } from '../../../src/client/index.js'
-import { survey } from '../../../src/node/archive/survey.js'
+import { listArchive } from '../../../src/node/archive/survey.js'
 import type { Program } from './program.js'
 import type { Scene, Settings } from './scene.js'
 import { sleep, until } from './site.js'
@@ -206,7 +206,7 @@ export const PROMISES = {
 
   async archive(scene) {
     const { url, objects } = scene.site.archive
-    const archived = async () => (await survey(objects)).lineages[0]?.head.revision ?? -1
+    const archived = async () => (await listArchive(objects)).lineages[0]?.head.revision ?? -1
     const program = await scene.start({ flags: { archive: url }, options: { archive: url } })
     await program.put('key', 'first')
     await until('the first backup', async () => (await archived()) >= 0)

@@ -6,7 +6,7 @@ import { toServeConfig } from '../../../src/cli/serve-config.js'
 import { settle } from '../../../src/cli/serve-directory.js'
 import { sourcesOf } from '../../../src/cli/serve-written.js'
 import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
-import { embed, startForProgram } from '../../../src/node/create-node.js'
+import { embed, startEmbeddedNode } from '../../../src/node/create-node.js'
 import { Gateway } from '../../../src/node/gateway/gateway.js'
 import { readKeys } from '../../../src/node/protocols/key-files.js'
 import { BUCKET_URL, SimBucket } from '../../../src/node-sim/archive/bucket.js'
@@ -59,7 +59,7 @@ function siteOf(cluster: Cluster): Site {
       copyClusterFile(options.name, options.pbft?.clusterFile)
       const limits = { ...options.limits, ...SEGMENTS }
       return embed(
-        await startForProgram({ ...options, limits }, { host: machine.hostOf(outside) }),
+        await startEmbeddedNode({ ...options, limits }, { host: machine.hostOf(outside) }),
         options,
       )
     },

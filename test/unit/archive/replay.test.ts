@@ -3,13 +3,13 @@ import { describe, expect, it } from 'vitest'
 import { Folder } from '../../../src/node/archive/folder.js'
 import { FORMAT } from '../../../src/node/archive/names.js'
 import { chunksOf, collect, READ_BYTES } from '../../../src/node/archive/objects.js'
-import { sourceIn } from '../../../src/node/archive/sources.js'
-import type { Wanted } from '../../../src/node/config.js'
+import { findRestoreSource } from '../../../src/node/archive/sources.js'
+import type { RestoreTarget } from '../../../src/node/config.js'
 import { bucketSnapshot } from '../../../src/node-sim/archive/bucket.js'
 import { folderWith } from '../../support/disk-steps.js'
 import { begun, restoredRevision, Written } from './written.js'
 
-const restore = ({ objects }: Written, wanted?: Wanted) =>
+const restore = ({ objects }: Written, wanted?: RestoreTarget) =>
   restoredRevision(bucketSnapshot(objects), wanted)
 
 it('restores each revision from its first to its last millisecond, across backups and leaders', async () => {
@@ -80,8 +80,8 @@ describe('a restore refuses', () => {
     archive.objects.delete(archive.branch('b'))
     archive.piece()
     const folder = new Folder(folderWith(...archive.objects.keys()))
-    await expect(sourceIn(folder, {})).rejects.toThrow('is missing in branches/')
-    expect(await sourceIn(folder, { at: 1_000 })).toMatchObject({ type: 'Archive' })
+    await expect(findRestoreSource(folder, {})).rejects.toThrow('is missing in branches/')
+    expect(await findRestoreSource(folder, { at: 1_000 })).toMatchObject({ type: 'Archive' })
   })
 
   it('a file that is a byte shorter than it was listed', async () => {

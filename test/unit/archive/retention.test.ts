@@ -1,8 +1,8 @@
 import { expect, it, vi } from 'vitest'
 import { collect, type ObjectStore } from '../../../src/node/archive/objects.js'
 import { deleteLineage, forgetBranch, prune } from '../../../src/node/archive/retention.js'
-import { retryIfPruned, sourceIn } from '../../../src/node/archive/sources.js'
-import { orphanedHeads, piecesOf, survey } from '../../../src/node/archive/survey.js'
+import { findRestoreSource, retryIfPruned } from '../../../src/node/archive/sources.js'
+import { listArchive, orphanedHeads, piecesOf } from '../../../src/node/archive/survey.js'
 import { bucketSnapshot } from '../../../src/node-sim/archive/bucket.js'
 import { begun, restoredRevision, type Written } from './written.js'
 
@@ -25,7 +25,7 @@ async function contentOf(objects: ObjectStore) {
   const pieces: number[] = []
   for (const id of await objects.folders('changes'))
     for (const { revision } of await collect(piecesOf(objects, id))) pieces.push(revision)
-  const { backups } = await survey(objects)
+  const { backups } = await listArchive(objects)
   return { backups: backups.map(({ revision }) => revision), pieces: pieces.sort() }
 }
 
@@ -37,7 +37,7 @@ it.each([
   const archive = ofThreeLeaders()
   for (let allowed = 0, isDone = false; !isDone; allowed++) {
     const objects = bucketSnapshot(archive.objects)
-    const pruneOnce = async () => prune(objects, await survey(objects), archive.id, since)
+    const pruneOnce = async () => prune(objects, await listArchive(objects), archive.id, since)
     const remove = objects.delete.bind(objects)
     let left = allowed
     objects.delete = (name) => (left-- > 0 ? remove(name) : Promise.reject(new Error('crashed')))
@@ -67,13 +67,13 @@ function forked(): ObjectStore {
 it('prunes nothing of a forked archive', async () => {
   const objects = forked()
   const remove = vi.spyOn(objects, 'delete')
-  await prune(objects, await survey(objects), 'c'.repeat(12), 6_000)
+  await prune(objects, await listArchive(objects), 'c'.repeat(12), 6_000)
   expect(remove).not.toHaveBeenCalled()
 })
 
 it('drops one history of a fork, and keeps the last piece that both have', async () => {
   const objects = forked()
-  const found = await survey(objects)
+  const found = await listArchive(objects)
   const [newest, ...others] = found.lineages
   await deleteLineage(objects, found, newest!, others)
   expect(await contentOf(objects)).toEqual({ backups: [1], pieces: [2, 3, 4] })
@@ -83,7 +83,7 @@ it('drops one history of a fork, and keeps the last piece that both have', async
 it('forgets only a branch that is listed, or one whose objects are in no history', async () => {
   const objects = forked()
   await expect(forgetBranch(objects, 'b'.repeat(12))).rejects.toThrow('no history that ends in')
-  await objects.delete((await survey(objects)).names.find((name) => name.includes('_dddd'))!)
+  await objects.delete((await listArchive(objects)).names.find((name) => name.includes('_dddd'))!)
   await forgetBranch(objects, 'd'.repeat(12))
   expect(await orphanedHeads(objects)).toEqual([])
   expect(await restoredRevision(objects)).toBe(6)
@@ -93,13 +93,13 @@ it('repeats a read whose backup is pruned meanwhile, and no other', async () => 
   const archive = ofThreeLeaders()
   const objects = bucketSnapshot(archive.objects)
   const oldest = await retryIfPruned(objects, async () => {
-    const found = await survey(objects)
+    const found = await listArchive(objects)
     await prune(objects, found, archive.id, 5_000)
     await objects.get(found.backups[0]!.name, 0, 1)
     return found.backups[0]
   })
   expect(oldest).toMatchObject({ revision: 5 })
-  const tooOld = vi.fn(() => sourceIn(objects, { at: 1_000 }))
+  const tooOld = vi.fn(() => findRestoreSource(objects, { at: 1_000 }))
   await expect(retryIfPruned(objects, tooOld)).rejects.toThrow('nothing as old')
   expect(tooOld).toHaveBeenCalledOnce()
 })

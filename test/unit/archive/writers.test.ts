@@ -7,9 +7,9 @@ import { Folder } from '../../../src/node/archive/folder.js'
 import { Journal } from '../../../src/node/archive/journal.js'
 import { FIRST_BRANCH_PREFIX } from '../../../src/node/archive/names.js'
 import { findResumePosition, type WriterState } from '../../../src/node/archive/resume-position.js'
-import { sourceIn } from '../../../src/node/archive/sources.js'
-import { survey } from '../../../src/node/archive/survey.js'
-import { claimUndo } from '../../../src/node/archive/undo.js'
+import { findRestoreSource } from '../../../src/node/archive/sources.js'
+import { listArchive } from '../../../src/node/archive/survey.js'
+import { recordRollback } from '../../../src/node/archive/undo.js'
 import { bucketSnapshot } from '../../../src/node-sim/archive/bucket.js'
 import { folderWith } from '../../support/disk-steps.js'
 import { begun, Written } from './written.js'
@@ -27,7 +27,7 @@ function upToThree(): Written {
 
 describe('the place of a store', () => {
   const position = async ({ objects }: Written, writer: Partial<WriterState>) =>
-    findResumePosition(await survey(bucketSnapshot(objects)), { ...STRANGER, ...writer })
+    findResumePosition(await listArchive(bucketSnapshot(objects)), { ...STRANGER, ...writer })
 
   it.each<[string, Partial<WriterState>]>([
     ['a restore whose head has moved', { mark: { archiveOrigin: `${A}-2-2` } }],
@@ -81,7 +81,7 @@ describe('the settings of an undo', () => {
     const archive = upToThree()
     const objects = bucketSnapshot(archive.objects)
     const claim = async (more = {}) =>
-      claimUndo(objects, (await survey(objects)).lineages[0]!, { ...undo, ...more })
+      recordRollback(objects, (await listArchive(objects)).lineages[0]!, { ...undo, ...more })
     expect([await claim(), await claim()]).toEqual([true, true])
     await objects.put(archive.piece(), [])
     await expect(claim({ restored: { sequence: 3, revision: 3 } })).rejects.toThrow(
@@ -96,8 +96,8 @@ describe('the settings of an undo', () => {
     archive.branch('b', { parent: { id: A, sequence: 3, index: 3, restored: SECOND } })
     archive.backup({ sequence: 4 })
     const objects = bucketSnapshot(archive.objects)
-    const [lineage] = (await survey(objects)).lineages
-    await expect(claimUndo(objects, lineage!, { ...undo, hasPeers: true })).rejects.toThrow(
+    const [lineage] = (await listArchive(objects)).lineages
+    await expect(recordRollback(objects, lineage!, { ...undo, hasPeers: true })).rejects.toThrow(
       'already',
     )
   })
@@ -107,7 +107,7 @@ describe('an archive without a backup', () => {
   it('is empty only if none has ever arrived', async () => {
     const archive = new Written()
     archive.branch('a')
-    const source = () => sourceIn(bucketSnapshot(archive.objects), {})
+    const source = () => findRestoreSource(bucketSnapshot(archive.objects), {})
     await expect(source()).rejects.toThrow('has no backup')
     archive.objects.set(FIRST_BRANCH_PREFIX + A, new Uint8Array(0))
     expect(await source()).toMatchObject({ type: 'Empty' })
@@ -118,14 +118,14 @@ describe('an archive without a backup', () => {
   it('is empty if the first object of a crashed start arrives during the look', async () => {
     const objects = bucketSnapshot(new Written().objects)
     objects.isEmpty = () => objects.put(FIRST_BRANCH_PREFIX + A, []).then(() => false)
-    expect(await sourceIn(objects, {})).toMatchObject({ type: 'Empty' })
+    expect(await findRestoreSource(objects, {})).toMatchObject({ type: 'Empty' })
   })
 
   it('is empty if a crash has left only its first folder', async () => {
     const path = folderWith()
     mkdirSync(join(path, 'branches'))
-    expect(await sourceIn(new Folder(path), {})).toMatchObject({ type: 'Empty' })
+    expect(await findRestoreSource(new Folder(path), {})).toMatchObject({ type: 'Empty' })
     mkdirSync(join(path, 'backups'))
-    await expect(sourceIn(new Folder(path), {})).rejects.toThrow('is not empty')
+    await expect(findRestoreSource(new Folder(path), {})).rejects.toThrow('is not empty')
   })
 })

@@ -10,9 +10,9 @@ import {
 } from '../../../src/node/archive/names.js'
 import type { ObjectStore } from '../../../src/node/archive/objects.js'
 import { writePiece } from '../../../src/node/archive/piece.js'
-import { chainTo, lineageIn, Replay } from '../../../src/node/archive/replay.js'
-import { survey } from '../../../src/node/archive/survey.js'
-import type { Wanted } from '../../../src/node/config.js'
+import { chainTo, Replay, selectLineage } from '../../../src/node/archive/replay.js'
+import { listArchive } from '../../../src/node/archive/survey.js'
+import type { RestoreTarget } from '../../../src/node/config.js'
 import { backupOf, readerOf } from '../backup/helpers.js'
 import { speak } from '../machine/helpers.js'
 
@@ -76,8 +76,11 @@ export function begun(): Written {
   return archive
 }
 
-export async function restoredRevision(objects: ObjectStore, wanted: Wanted = {}): Promise<number> {
-  const lineage = lineageIn(objects, await survey(objects), wanted.branch)
+export async function restoredRevision(
+  objects: ObjectStore,
+  wanted: RestoreTarget = {},
+): Promise<number> {
+  const lineage = selectLineage(objects, await listArchive(objects), wanted.branch)
   const chain = await chainTo(objects, lineage, wanted)
   const backup = await objects.get(chain.backup.name, 0, chain.backup.bytes)
   const replay = new Replay(objects, chain, readerOf(backup))

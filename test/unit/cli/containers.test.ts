@@ -4,7 +4,7 @@ import { expect, it } from 'vitest'
 import { parse } from 'yaml'
 import { toServeConfig } from '../../../src/cli/serve-config.js'
 import { merge, sourcesOf } from '../../../src/cli/serve-written.js'
-import { callersOf } from '../../../src/node/ports/http.js'
+import { allowedCallersOf } from '../../../src/node/ports/http.js'
 
 interface Service {
   readonly build?: object
@@ -28,6 +28,6 @@ it.each(services)('%s answers under its name, and compacts', (name, { environmen
   const { node } = toServeConfig(
     merge(sourcesOf({}, String, Object.fromEntries(env) as NodeJS.ProcessEnv)),
   )
-  expect(callersOf(node).hosts).toContain(name)
+  expect(allowedCallersOf(node).hosts).toContain(name)
   expect(node.limits.autoCompaction).not.toBeNull()
 })

@@ -22,7 +22,7 @@ import { RotatingFile } from '../../../src/cli/log/rotating-file.js'
 import { toServeConfig } from '../../../src/cli/serve-config.js'
 import { gatherSettings } from '../../../src/cli/serve-written.js'
 import { DEFAULT_TIMING } from '../../../src/node/config.js'
-import { Notices } from '../../../src/node/status/notices.js'
+import { OperatorLog } from '../../../src/node/status/notices.js'
 import { lacks } from '../../support/facilities.js'
 
 const AT = Date.UTC(2026, 0, 2, 15, 4, 5, 60)
@@ -217,7 +217,7 @@ it('logs ten slow entries a second, and counts the others', () => {
   const log = { info() {}, error() {}, warn: (fields: object) => void lines.push(fields) }
   let now = 0
   const parts = { log, memberOf: () => '1', now: () => now }
-  const notices = new Notices({ name: 'n1', timing: DEFAULT_TIMING }, parts)
+  const notices = new OperatorLog({ name: 'n1', timing: DEFAULT_TIMING }, parts)
   for (let index = 0; index < 50; index++) notices.applied(index, index % 2 === 0 ? 101 : 100)
   now = 1_000
   notices.applied(50, 250)

@@ -16,7 +16,7 @@ import { callInit, NO_GRANT } from '../../../src/node/auto-join/init-call.js'
 import { InquiryClient } from '../../../src/node/auto-join/inquiry.js'
 import type { NodeConfig } from '../../../src/node/config.js'
 import { readIdentity } from '../../../src/node/directory/data-dir.js'
-import { withRemembered } from '../../../src/node/directory/known.js'
+import { withStoredMembership } from '../../../src/node/directory/known.js'
 import {
   type Moves,
   NO_MOVES,
@@ -63,7 +63,7 @@ async function start(stage: Stage, { members = RECORDED, nodeId = 'n1', ...more 
   const cluster = { nodeId, clusterId: 'c', etcdClusterId: '1', clusterToken: 't', members }
   const warnings: string[] = []
   const parts = { ...stage.parts, onWaiting: (why: string) => warnings.push(why) }
-  const finding = detectMove(given, withRemembered(given, cluster), parts)
+  const finding = detectMove(given, withStoredMembership(given, cluster), parts)
   const moves = finding.then((config) => config.moves?.pending)
   await stage.within(500, moves)
   return {

@@ -16,7 +16,7 @@ import { DirectoryLock } from '../../../src/node/directory/lock.js'
 import { descriptorsMax } from '../../../src/node/host/descriptors.js'
 import { realDisk } from '../../../src/node/host/disk.js'
 import { writeRestored } from '../../../src/node/restore/data-dir.js'
-import { writeWhole } from '../../../src/node/restore/write-backup.js'
+import { writeAtomically } from '../../../src/node/restore/write-backup.js'
 import { lockAsOwner } from '../../../src/node/shared/directory.js'
 import { folderWith, observe } from '../../support/disk-steps.js'
 import { lacks } from '../../support/facilities.js'
@@ -25,7 +25,7 @@ const OWNER = { clusterId: 'c', nodeId: 'n1', protocol: 'raft' } as const
 const RENAMING_WRITES: Record<string, (root: string) => unknown> = {
   'a small file': (root) => realDisk.replace(join(root, 'a'), 'text'),
   'a synchronous write': (root) => realDisk.replaceNow(join(root, 'a'), 'text'),
-  'a backup': (root) => writeWhole(join(root, 'a'), [Uint8Array.of(1)]),
+  'a backup': (root) => writeAtomically(join(root, 'a'), [Uint8Array.of(1)]),
   'an archive': (root) => new Folder(root).put('a', [Uint8Array.of(1)]),
   'a restore': (dataDir) => writeRestored(new Store(), { dataDir, owner: OWNER, members: ['n1'] }),
 }

@@ -9,7 +9,7 @@ import { DEFAULT_LIMITS } from '../../../src/node/config.js'
 import { clusterOf, DataDir } from '../../../src/node/directory/data-dir.js'
 import { readContents } from '../../../src/node/directory/directory-contents.js'
 import { LOCKS } from '../../../src/node/directory/files.js'
-import { ownerOf, readMembers, withRemembered } from '../../../src/node/directory/known.js'
+import { ownerOf, readMembers, withStoredMembership } from '../../../src/node/directory/known.js'
 import { setOwnFilesAside } from '../../../src/node/directory/own-files.js'
 import { setFailedStartAside } from '../../../src/node/directory/set-aside.js'
 import { realDisk } from '../../../src/node/host/disk.js'
@@ -148,7 +148,7 @@ it('a copy of a copy joins its new cluster after a crash, and forgets the starts
       peers: { n1: '127.0.0.1:1' },
     })
     const known = await readMembers(dataDir)
-    const config = known === null ? given : withRemembered(given, known)
+    const config = known === null ? given : withStoredMembership(given, known)
     await joinCopiedCluster(config, copiedBy(share, ownerOf(config).clusterId), SILENT, realDisk)
   }
   const prepare = async () => {

@@ -6,7 +6,7 @@ import { Folder } from '../../../src/node/archive/folder.js'
 import { realDisk } from '../../../src/node/host/disk.js'
 import { removeIfExistsSync } from '../../../src/node/host/small-file.js'
 import { writeRestored } from '../../../src/node/restore/data-dir.js'
-import { writeWhole } from '../../../src/node/restore/write-backup.js'
+import { writeAtomically } from '../../../src/node/restore/write-backup.js'
 import { folderWith, observe, stepsOf } from '../../support/disk-steps.js'
 import { lacks } from '../../support/facilities.js'
 
@@ -71,7 +71,7 @@ describe.skipIf(lacks('directory syncs'))('against a power loss', () => {
 
   it('a backup is synced, and then its name', async () => {
     const root = folderWith()
-    const steps = await stepsOf(root, () => writeWhole(join(root, 'a'), [Uint8Array.of(1)]))
+    const steps = await stepsOf(root, () => writeAtomically(join(root, 'a'), [Uint8Array.of(1)]))
     expect(steps).toEqual(['sync a.part', 'rename a.part a', 'sync .'])
   })
 

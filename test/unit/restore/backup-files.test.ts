@@ -6,11 +6,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { exportMachine, importMachine } from '../../../src/machine/backup/own-machine.js'
 import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
 import { SessionMachine } from '../../../src/machine/machine.js'
-import {
-  backupAt,
-  saveInFolder,
-  verifiedPosition,
-} from '../../../src/node/restore/backup-folder.js'
+import { backupAt, saveInFolder, verifyBackup } from '../../../src/node/restore/backup-folder.js'
 import { withBackup } from '../../../src/node/restore/restore.js'
 import { writeBackup } from '../../../src/node/restore/write-backup.js'
 import { afterEachCrash, folderWith } from '../../support/disk-steps.js'
@@ -97,6 +93,6 @@ describe('a folder of backups', () => {
       return folder
     }
     for await (const folder of afterEachCrash(prepare, (one) => save(one, 1, 'a', 'b')))
-      expect(verifiedPosition(backupAt(folder))).toBe(2)
+      expect(verifyBackup(backupAt(folder))).toBe(2)
   })
 })
