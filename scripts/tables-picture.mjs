@@ -46,7 +46,7 @@ const browser = await chromium.launch({
 })
 try {
   const [url] = await once(createInterface(command.stdout), 'line')
-  const page = await browser.newPage({ viewport: { width: 1_100, height: 690 } })
+  const page = await browser.newPage({ viewport: { width: 1_220, height: 690 } })
   await page.goto(`${url}#tables?name=users`)
   await page.getByLabel('Search and sort by').selectOption('team')
   await page.getByRole('searchbox').fill('support')
