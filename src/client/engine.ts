@@ -48,11 +48,9 @@ interface PendingCall {
   readonly reject: (error: ClientError) => void
   /** The last attempt's failure, if there was one. */
   last: Verdict | null
-  /**
-   * Number of attempts that may have been executed: pending ones, and those with an unclear result.
-   */
+  /** Number of attempts that may have been executed: those pending or with an unknown outcome. */
   unknown: number
-  /** Set when the outcome is certain; the core is then told to finish. */
+  /** The error for the caller, set once it is certain that the operation was not executed. */
   refusal: ClientError | null
   /** Pending attempts. `latest` is the number of the core's newest attempt that awaits this one. */
   readonly open: { readonly observer: OpenAttempt; readonly isForwarded: boolean; latest: number }[]
@@ -64,7 +62,7 @@ const FINISH = encodeOk(EMPTY)
 export class Engine {
   readonly #core: ClientState
   readonly #nodes: NodeId[]
-  /** Number of configured endpoints. The others were learned, oldest first. */
+  /** The number of configured endpoints in `#nodes`. Learned ones follow them, oldest first. */
   #given: number
   readonly #settings: Settings
   readonly #attempts: Attempts
@@ -74,7 +72,7 @@ export class Engine {
   readonly #unreachable = new Map<NodeId, string>()
   /** Followers asked to forward to a leader that this client cannot reach, and until when. */
   readonly #forwardUntil = new Map<NodeId, number>()
-  /** One probe for each endpoint that has overdue commands. */
+  /** For each endpoint with overdue commands, the probe that checks whether it still leads. */
   #probes = new Map<NodeId, LeaderProbe>()
   #opening: Verdict | null = null
   #lastId = OPENING
@@ -105,7 +103,6 @@ export class Engine {
     })
   }
 
-  /** Configured and learned endpoints. */
   get nodes(): readonly NodeId[] {
     return this.#nodes
   }
@@ -156,7 +153,10 @@ export class Engine {
     this.#calls.clear()
   }
 
-  /** Ticks the core, naming overdue attempts that are merely slow. A retry would slow them more. */
+  /**
+   * Passes the time to the core, with the operations that are overdue but still making progress.
+   * The core does not retry those, because a retry would slow them further.
+   */
   #tick(at: number): void {
     const inFlight = new Set<number>()
     const probes = new Map<NodeId, LeaderProbe>()
@@ -271,11 +271,14 @@ export class Engine {
     return !this.#closed && operation?.attempt?.number === attempt
   }
 
-  /** Switches to forwarding through the follower if it names a leader that is unreachable. */
+  /**
+   * Returns whether to send commands through this follower for a while. That is needed if the
+   * leader that it names is unreachable from this client.
+   */
   #startsForwarding(follower: NodeId, verdict: Verdict): boolean {
     if (verdict.type !== 'NotLeader') return false
     const { leader, isLeaderHidden } = verdict
-    // Containers may all advertise one address, which leads back to the follower.
+    // A follower may name its own address as the leader's, if all containers advertise the same.
     if (isLeaderHidden !== true && leader !== follower) {
       const { channels } = this.#attempts
       if (leader === null || !(this.#unreachable.has(leader) || channels.avoids(leader)))
@@ -292,8 +295,9 @@ export class Engine {
   }
 
   /**
-   * Returns true if a query should await a pending attempt: the node already has the query, or a
-   * response is arriving. A sole endpoint gets it twice, as it may be a proxy with a frozen node.
+   * Returns true if a query should wait for a pending attempt instead of being sent again: the node
+   * already has the query, or a response is arriving. If there is only one endpoint, it gets the
+   * query twice, because it may be a proxy with a frozen node behind it.
    */
   #waitsForOpen(call: PendingCall, to: NodeId, attempt: number): boolean {
     const { attemptTimeoutMs } = this.#settings
@@ -335,13 +339,13 @@ export class Engine {
   }
 
   /**
-   * Ends operations that no node would execute. If the session was rejected, this ends all that
-   * wait for it.
+   * Fails an operation that every node would reject. If the rejected request was to open the
+   * session, fails all operations that wait for the session.
    */
   #refuse(attempt: number, id: number, error: ClientError): void {
     const refused = id === OPENING ? [...this.#calls.keys()] : [id]
     for (const one of refused) this.#finish(one, error)
-    // An earlier attempt may have been executed, so this rejection decides nothing.
+    // Keep retrying an operation that was not failed above: an earlier attempt may have executed.
     this.#runner.feed({ type: 'Reply', attempt, id, outcome: { type: 'Unreachable' } })
   }
 
@@ -357,7 +361,7 @@ export class Engine {
     if (call === undefined || call.unknown > 0) return
     call.refusal = error
     this.#runner.feed({ type: 'Reply', attempt: 0, id, outcome: { type: 'Answer', bytes: FINISH } })
-    // If the operation is still queued, the core ignores the result and may yet execute it.
+    // Clear the error. The core ignores the result of a queued operation, and may yet execute it.
     call.refusal = null
   }
 
@@ -365,7 +369,7 @@ export class Engine {
     if (this.#nodes.includes(endpoint)) return
     this.#nodes.push(endpoint)
     if (this.#nodes.length <= this.#given + HINTED_ENDPOINTS_MAX) return
-    // Evict the oldest hint. If nodes restart under new addresses, the newest one is right.
+    // Evict the oldest learned endpoint: if nodes restart at new addresses, the newest is valid.
     for (const oldest of this.#nodes.splice(this.#given, 1)) {
       this.#unreachable.delete(oldest)
       this.#forwardUntil.delete(oldest)

@@ -21,7 +21,6 @@ import {
   writeNumber,
 } from './wire.js'
 
-/** Maximum number of messages in one frame. */
 export const FRAME_MESSAGES_MAX = 1_024
 /** Maximum size of a Hello, and so of everything that an unverified caller can send. */
 export const HELLO_BYTES_MAX = 128 * 1024
@@ -44,7 +43,7 @@ function encodeFrame(frame: PeerFrame): Uint8Array {
   let length = numberLength(frame.configurationEpoch) + numberLength(frame.groupId)
   for (const bytes of frame.messages) length += chunkLength(bytes.length)
   if (frame.crc32c !== 0) length += 5
-  // A message that is nearly all of the frame is not copied.
+  // Avoid copying a message that makes up nearly all of the frame.
   const inner = frame.messages.find((bytes) => isWorthWrappingInPlace(bytes, length))
   const out = Buffer.allocUnsafe(chunkLength(length) - (inner?.length ?? 0))
   let innerAt = 0
@@ -64,7 +63,7 @@ function encodeFrame(frame: PeerFrame): Uint8Array {
     : wrapInPlace(out.subarray(0, innerAt), inner, out.subarray(innerAt))
 }
 
-/** Throws if the frame is malformed or too large. The messages are views of the bytes. */
+/** Decodes a frame, as views of `bytes`, or a Hello. Throws if malformed or too large. */
 function decode(bytes: Uint8Array): ExchangeRequest {
   if (bytes[0] !== FRAME) {
     if (bytes.length > HELLO_BYTES_MAX) throw new RangeError('no frame, and too large for a Hello')
@@ -117,7 +116,7 @@ export function firstMessageOf(partial: Uint8Array): Uint8Array | null {
   return r.ok && field === tag(3, BYTES) ? r.take(Math.min(length, r.left)) : null
 }
 
-/** Skips fields of later versions. */
+/** Skips an unknown field, which a later release may have added. */
 function skip(r: Reader, type: number): void {
   if (type === VARINT) r.varint()
   else if (type === FIXED64) r.take(8)

@@ -1,6 +1,7 @@
 /**
- * A replica's side of a confirmed backup (docs/internals/pbft-security.md). It freezes the store at
- * the ordered command, signs the digest of its file, and sends the file on request.
+ * A replica's side of a confirmed backup (docs/internals/pbft-security.md). It freezes the store
+ * when the backup command is applied, signs the digest of the backup file, and sends the file on
+ * request.
  */
 import { createHash } from 'node:crypto'
 import { setImmediate as nextLoop } from 'node:timers/promises'
@@ -26,7 +27,7 @@ import { Code, RpcError } from '../rpc/status.js'
 import type { ServerStream } from '../rpc/types.js'
 import { type Backups, REPORT_MS_MAX, SLICE_MS } from './etcd/backups.js'
 
-/** The maximum number of frozen stores. A further one evicts one that no client has claimed. */
+/** The maximum number of frozen stores. A new backup evicts a store that no client has claimed. */
 const HELD_MAX = 4
 /** A frozen store pins garbage in memory, so it is dropped if its client is silent this long. */
 const SILENCE_MS_MAX = 30_000
@@ -83,7 +84,7 @@ export class ConfirmedBackups {
     stream.onClose(stopWaiting)
     stream.onMessage(({ step }) => {
       if (claim !== null || step?.$case !== 'claim') return
-      // Check the size, because the claim is unauthenticated and is retained for a while.
+      // Check the size of the client's claim, as it is unauthenticated and kept for a while.
       if (step.value.id.length + step.value.signature.length !== BACKUP_ID_BYTES + SIGNATURE_BYTES)
         return stream.fail(new RpcError(Code.INVALID_ARGUMENT, 'the claim is malformed'))
       claim = { id: new Uint8Array(step.value.id), signature: new Uint8Array(step.value.signature) }
@@ -104,7 +105,7 @@ export class ConfirmedBackups {
     const silence = setTimeout(() => this.#drop(held), SILENCE_MS_MAX).unref()
     const held: Held = { ...order, store: this.#setup.kv.freeze(), silence, isClaimed: false }
     this.#held.set(id, held)
-    // Deferred, because this runs in the middle of applying an entry.
+    // Wake the waiting calls later, because this runs in the middle of applying an entry.
     setImmediate(() => {
       for (const look of this.#waiting) look()
     })
@@ -131,7 +132,7 @@ export class ConfirmedBackups {
     return voice.suite.verifier(principal).verify(bytes, signature)
   }
 
-  /** Serves the call of the client that has ordered the backup. */
+  /** Serves the backup's client: confirms the digest, and sends the file on request. */
   #attend(stream: Stream, held: Held): void {
     const { backups } = this.#setup
     const before = backups.record.last
@@ -150,7 +151,8 @@ export class ConfirmedBackups {
         backups.ended(step.value.error || null, step.value.isSource)
         stream.end()
       } else if (held.isConfirmed && !isSent && this.#blocksWrites(held)) {
-        // Otherwise one replica's slow transfer could keep all other replicas' stores full.
+        // Drop the frozen store, which blocks writes. Otherwise a slow download from one replica
+        // could keep all other replicas' stores full.
         held.whyDropped = 'its store became full meanwhile, and needed the space'
         this.#drop(held)
       }
@@ -186,7 +188,7 @@ export class ConfirmedBackups {
 
   async *#pieces(held: Held): AsyncGenerator<Uint8Array> {
     const { voice, lie } = this.#setup
-    // Replicas may execute the same entry in different views, so the file has a fixed term.
+    // Use a fixed term in the file, because replicas may execute the same entry in different views.
     const origin = { clusterId: voice.clusterId, appliedIndex: held.index, term: 1 }
     const steps = exportStore(held.store, origin)
     for (let until = 0; ; ) {

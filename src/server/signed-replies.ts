@@ -1,6 +1,6 @@
 /**
- * Signs a replica's replies and delivers them. The replies to one listener in a turn are signed
- * together, and all replies of a turn share one signature.
+ * Signs a PBFT replica's replies and delivers them. Replies are batched per listener (a subscribed
+ * stream), and all batches of one event loop turn share one signature.
  */
 
 import { EMPTY } from '../base/bytes.js'
@@ -32,20 +32,20 @@ import type {
 } from './signed-submissions.js'
 
 /**
- * Maximum number of listening streams, in total and per key. Others only get replies to their own
- * requests.
+ * Maximum number of reply subscriptions, in total and per client key. Further streams get only the
+ * replies to their own requests.
  */
 const LISTENERS_MAX = 4_096
 const LISTENERS_OF_KEY_MAX = 16
-/** The maximum size of the results under one seal, which must fit into one message. */
+/** The maximum size of the results in one signed batch, which must fit into one message. */
 const SEALED_BYTES_MAX = 256 * 1024
 /**
- * A result of at least this size is sent once per turn, however often it was requested. Signing it
- * costs more than detecting duplicates.
+ * A result of at least this size is sent once per event loop turn, however often it was requested.
+ * Signing it costs more than detecting duplicates.
  */
 const LARGE_BYTES = 16 * 1024
 
-/** The maximum bytes of unordered read results per turn. Further reads are declined. */
+/** The maximum bytes of unordered read results per event loop turn. Further reads are declined. */
 const READ_BYTES_MAX = 16 * 1024 * 1024
 
 export interface SignedRepliesSetup {
@@ -58,7 +58,7 @@ export interface SignedRepliesSetup {
     /** Returns a request's cached result, but never another client's. */
     storedAnswer(request: Request): Uint8Array | null
   }
-  /** As in `Replica`. Absent: all reads have to be ordered. */
+  /** Serves a query from local state, without ordering it. If absent, all reads are ordered. */
   readUnordered?(request: Request, done: (read: UnorderedAnswer | null) => void): void
   /** Fault injection: returns what is sent instead of a result, or null for nothing. */
   readonly lie?: ((answer: Uint8Array) => Uint8Array | null) | null
@@ -80,7 +80,7 @@ interface Listener {
   readonly hear: Hear
 }
 
-/** The replies for one listener under one seal. */
+/** The replies to one listener that are signed, or given a MAC, together. */
 interface ReplyBatch {
   readonly hear: Hear
   /** The replies, in the same order as `answers`. */
@@ -96,7 +96,7 @@ const NOT_SIGNED =
 
 export class SignedReplies implements SignedSubmissions {
   readonly #setup: SignedRepliesSetup
-  /** The listeners by client key. */
+  /** The streams that are subscribed to replies, by client key. */
   readonly #listeners = new Map<string, Set<Listener>>()
   #listenerCount = 0
   /** The waiters by request digest. The driver limits the number of waiting requests. */
@@ -137,7 +137,8 @@ export class SignedReplies implements SignedSubmissions {
   }
 
   /**
-   * Waits for a request, identified by its digest. With session and seq instead:
+   * Registers a waiter for a request's reply, by the request's digest. Session and seq would not
+   * do:
    * 1. A waits for its request (4, 9).
    * 2. B, with another key, gets a request (4, 9) ordered first. It is rejected, as the session
    *    belongs to A.
@@ -170,7 +171,7 @@ export class SignedReplies implements SignedSubmissions {
     return { principal, end: () => this.#unlisten(principal, listener) }
   }
 
-  /** To be called for each entry, in order, after the state machine has applied it. */
+  /** Replies to an entry's requests. Call it for each entry, in order, after applying the entry. */
   applied(entry: Entry, answers: readonly Uint8Array[]): void {
     const isHeard = this.#listenerCount > 0 || this.#expected.size > 0
     entry.requests.forEach((request, i) => {
@@ -180,18 +181,17 @@ export class SignedReplies implements SignedSubmissions {
     })
   }
 
-  /** Sends the reply to an ordered read that has finished after its entry. */
+  /** Sends the reply to an ordered read that finished only after its entry was applied. */
   reply(request: Request, answer: Uint8Array): void {
     this.#answered(request, answer)
     forgetDigest(request)
   }
 
-  /** Whether a client listens for the replies to this request's key. */
+  /** Whether any stream is subscribed to the replies for this request's client key. */
   hasListener(request: Request): boolean {
     return this.#listenerCount > 0 && this.#listeners.has(latin1Decode(principalOf(request.auth)))
   }
 
-  /** Identifies a request by its digest. */
   keyOf(request: Request): string {
     return latin1Decode(this.#digest(request))
   }
@@ -213,7 +213,7 @@ export class SignedReplies implements SignedSubmissions {
     const expecting = this.#expected.get(key)
     if (expecting === undefined) return []
     const waiting = [...expecting]
-    // Cancelling after this returns false.
+    // Empty the set, so that a later attempt to cancel one of these waits returns false.
     expecting.clear()
     this.#expected.delete(key)
     return waiting
@@ -248,7 +248,7 @@ export class SignedReplies implements SignedSubmissions {
     const told = toldOf(due)
     const view = this.#setup.view()
     const seals = this.#seals(told, view)
-    // Trace replies only now, as they are queued before the driver records the execution.
+    // Record the replies in the trace only now: they were queued before the execution was recorded.
     for (const { request, hear } of due) if (hear.length > 0) this.#setup.onReply?.(request)
     told.forEach(({ hear, answers, asked }, i) => {
       const voucher = { replica: this.#setup.replica, view, seal: seals[i] ?? EMPTY }
@@ -259,8 +259,8 @@ export class SignedReplies implements SignedSubmissions {
   }
 
   /**
-   * Returns a MAC for clients that accept one and get few replies, and one common signature for the
-   * others.
+   * Authenticates each batch: with a MAC if its client accepts one and gets few replies, and
+   * otherwise with one signature for all such batches.
    */
   #seals(told: readonly ReplyBatch[], view: number): Uint8Array[] {
     const { replica, voice } = this.#setup
@@ -280,8 +280,8 @@ export class SignedReplies implements SignedSubmissions {
   }
 
   /**
-   * Returns the key shared with the one client that sent all of the requests, or null if they are
-   * from several or it needs a signature.
+   * Returns the MAC key shared with the client that sent all of the batch's requests. Null if they
+   * are from several clients, or if the client needs a signature.
    */
   #keyFor({ replies }: ReplyBatch): Uint8Array | null {
     const { keyring } = this.#setup

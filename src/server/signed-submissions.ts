@@ -18,37 +18,37 @@ export interface Vouched {
 }
 
 /**
- * Receives all replies of a turn together. `asked` is the number of requests, since large replies
- * are sent once.
+ * Receives a batch of replies. `asked` is the number of requests that it covers, which can exceed
+ * the number of replies because a large reply is sent only once.
  */
 export type Hear = (vouched: Vouched, asked: number) => void
 
-/** A caller that waits for one request. */
+/** A caller that waits for the reply to one request. */
 export interface ReplyWaiter {
-  /** Null if the client's listener receives the reply. */
+  /** Receives the reply. Null if the client gets it through its subscription instead. */
   readonly hear: Hear | null
-  /** The request was applied, and its reply was delivered. */
+  /** Called after the request was applied and its reply was delivered. */
   answered(request: Request, answer: Uint8Array): void
 }
 
 export interface SignedSubmissions {
   /**
    * Returns why the request may not be proposed, or null if a permitted client has signed it.
-   * `isUnordered`: it is only for `read`.
+   * `isUnordered` is set for a query that is served without ordering.
    */
   refusal(request: Request, isUnordered?: boolean): string | null
   /** Serves a query without ordering it, or calls `declined`. */
   read(request: Request, waiting: ReplyWaiter, declined: () => void): void
   /**
-   * Sends the reply to a request that was executed and not acknowledged, so that it need not be
-   * ordered again. Returns false if there is none.
+   * Sends the cached reply to a request that was already executed, so that it need not be ordered
+   * again. Returns false if none is cached.
    */
   stored(request: Request, hear: Hear): boolean
   /** Notifies the caller when exactly this request is applied, unless it is cancelled first. */
   expect(request: Request, waiting: ReplyWaiter): Expected
   /**
-   * Sends the replies to all requests under the client's key to `hear`. Returns the key (latin1)
-   * and a function to stop, null if the proof is invalid, or `full` if there are too many
+   * Subscribes `hear` to the replies to all requests under the client's key. Returns the key
+   * (latin1) and a function to stop, null if the proof is invalid, or `full` if there are too many
    * listeners.
    */
   listen(proof: Uint8Array, hear: Hear): Listening | 'full' | null
@@ -60,6 +60,6 @@ export interface Listening {
 }
 
 export interface Expected {
-  /** Returns false if the reply was or is being delivered. */
+  /** Cancels the wait. Returns false if the reply was, or is being, delivered. */
   callOff(): boolean
 }

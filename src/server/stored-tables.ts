@@ -13,7 +13,10 @@ const DEFAULT_PREFIX = '/tables/'
 const PREFIXES_MAX = 10
 const PREFIX_BYTES_MAX = 256
 const LEASE_VISITS_MAX = 10_000
-/** The limit per prefix. A table has a folder for rows, one for deletions, and two per index. */
+/**
+ * The maximum key folders visited per prefix while looking for queues. A table has one folder for
+ * rows, one for deletions, and two per index.
+ */
 const FOLDER_VISITS_MAX = 1_000
 const OF_QUEUE = /^([\w-]{1,64}(?:~cron)?)~(?:due\/|dead\/|dead~deleted$)/
 
@@ -28,7 +31,7 @@ export class StoredTables {
     this.#keys = keys
   }
 
-  /** `now`: ms since 1970. */
+  /** Returns the gauges of the tables under each prefix. `now` is in ms since 1970. */
   gauges(now: number): Promise<Gauges[]> {
     this.#findPrefixes()
     const all = Array.from(this.#known, ([prefix, queues]) => {
@@ -53,7 +56,7 @@ export class StoredTables {
     for (const lease of this.#keys.leases.all()) {
       if (++visits > LEASE_VISITS_MAX) return
       if (!isReserveLease(lease.id)) continue
-      // The lease has the receipt key, and possibly a ticket key before it.
+      // A writer's lease has its receipt key, possibly after a ticket key.
       const [first = '', second = first] = lease.keys
       const receipt = `${WRITERS}/${lease.id}`
       if (second.endsWith(receipt)) add(second.slice(0, -receipt.length))

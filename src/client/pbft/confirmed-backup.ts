@@ -20,13 +20,16 @@ import { Code, RpcError } from '../../rpc/status.js'
 import type { ClientStream } from '../../rpc/types.js'
 import { Responses } from '../etcd/responses.js'
 
-/** The minimum transfer per timeout. An idle timeout alone would let a replica trickle forever. */
+/**
+ * The minimum number of bytes that a replica must send per timeout period. With only an idle
+ * timeout, a faulty replica could send slowly forever.
+ */
 const BYTES_PER_TIMEOUT = 4 * 1024 * 1024
 /** Time for f+1 replicas to hash their stores. */
 const CONFIRM_MS_MAX = 600_000
 /** Replicas retain the backup's state only while the client sends keep-alives. */
 const KEEP_ALIVE_MS = 5_000
-/** Truncates error texts, which a faulty replica controls. */
+/** The maximum length of a reported error text, which a faulty replica controls. */
 const REASON_CHARS_MAX = 200
 
 type Stream = ClientStream<ConfirmBackupResponse, ConfirmBackupRequest>
@@ -55,10 +58,10 @@ interface Source {
   isRefused: boolean
 }
 
-/** Too few replicas have confirmed a backup, or none has sent it. */
+/** Too few replicas have confirmed a backup, or none has sent the confirmed file. */
 export class UnconfirmedError extends Error {}
 
-/** One replica has failed, and another may be asked. */
+/** The download from one replica has failed, and another may be tried. */
 class SourceError extends Error {}
 
 export class ConfirmedBackup {
@@ -82,8 +85,8 @@ export class ConfirmedBackup {
 
   /**
    * Passes the file's chunks to `write`, and returns the replicas that confirmed it. If the
-   * iterator throws, `write` must discard the chunks and rethrow; it is then called for another
-   * replica.
+   * iterator throws, `write` must discard the chunks and rethrow; `write` is then called again with
+   * another replica's file.
    */
   async save(write: (pieces: AsyncIterable<Uint8Array>) => Promise<void>): Promise<NodeId[]> {
     const { sum, tookMs } = await this.#agreement()
@@ -122,7 +125,10 @@ export class ConfirmedBackup {
     )
   }
 
-  /** Waits for f+1 matching digests, then as long again plus a timeout, to expose a false one. */
+  /**
+   * Waits until f+1 replicas have signed the same digest. Then waits for the others as long again,
+   * plus one timeout, so that a replica with a different digest can be reported.
+   */
   async #agreement(): Promise<{ readonly sum: BackupSum; readonly tookMs: number }> {
     const { keyring, timeoutMs } = this.#setup
     const needed = weakQuorum(keyring.replicaKeys.newest.length)
@@ -156,7 +162,8 @@ export class ConfirmedBackup {
     const greeting = (await source.responses.next(timeoutMs))?.step
     if (greeting?.$case !== 'replica' || !keyring.replicaKeys.has(greeting.value))
       throw new Error('it is not a replica of the cluster')
-    // Prefer the known name. With a false one, a replica could get a claim for another's copy.
+    // Prefer the name in the cluster file. By reporting a false name, a replica could obtain our
+    // signed request for another replica's copy of the backup.
     source.replica ??= greeting.value
     const copy = { clusterId, replica: source.replica, id }
     const claim = { id, signature: signer.sign(downloadRequestBytes(copy)) }
@@ -170,29 +177,29 @@ export class ConfirmedBackup {
     return sum
   }
 
-  /** Returns the distinct replicas that signed this sum. One may serve several endpoints. */
+  /** Returns the replicas that signed this size and digest, each once even with two endpoints. */
   #signers(sum: BackupSum): NodeId[] {
     const same = this.#sources.filter((one) => one.sum !== null && isSame(one.sum, sum))
     return [...new Set(same.flatMap(({ replica }) => replica ?? []))].sort()
   }
 
-  /** Yields the file, and its checksum only if it is the confirmed one. */
+  /** Yields the file's chunks, and then its checksum. Throws unless it is the confirmed file. */
   async *#pieces(source: Source, sum: BackupSum, hashingMs: number): AsyncGenerator<Uint8Array> {
     const { timeoutMs } = this.#setup
     const hash = createHash('sha256')
-    // A replica measures its store again before the first byte.
+    // Allow extra time, because a replica measures its store again before it sends the first byte.
     const limitMs = timeoutMs + 2 * hashingMs
     let leftMs = limitMs
     source.stream.write({ step: { $case: 'send', value: true } })
     for (let size = 0; size < sum.size; ) {
       const asked = performance.now()
       const piece = await nextPiece(source, leftMs)
-      // The time that the caller takes to write does not count.
+      // Count only the wait for the replica, not the time that the caller takes to write.
       leftMs -= performance.now() - asked
       if (leftMs <= 0) throw new SourceError(TOO_SLOW)
       leftMs = Math.min(limitMs, leftMs + (timeoutMs * piece.length) / BYTES_PER_TIMEOUT)
       size += piece.length
-      // Each chunk costs the caller a write, so tiny chunks could also stall the download.
+      // Reject tiny chunks: each costs the caller a write, so they could stall the download.
       if (piece.length < PAGE_BYTES) throw new SourceError(`${FALSE}: a page is incomplete`)
       if (size > sum.size) throw new SourceError(`${FALSE}: it is longer than the confirmed one`)
       hash.update(piece)

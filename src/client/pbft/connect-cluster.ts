@@ -26,7 +26,7 @@ import { ReplySubscriptions } from './reply-subscriptions.js'
 import { fingerprint, type Trust, trustOnFirstUse } from './trust.js'
 
 const AGAIN_MS_MAX = 3_200
-/** The fraction of `primaryMs` for which a query waits for Q matching replies. */
+/** The fraction of `primaryMs` for which an unordered query waits for a quorum of equal replies. */
 const UNORDERED_SHARE = 0.2
 
 /**
@@ -34,13 +34,14 @@ const UNORDERED_SHARE = 0.2
  * files.
  */
 export interface PbftTrust {
-  /** The trusted replicas. Absent: taken from the network, if Q endpoints agree on them. */
+  /** The trusted replicas. If absent, they are fetched from a quorum of the endpoints. */
   readonly cluster?: Trust
-  /** The client's key. Absent: a new one that is never stored. */
+  /** The client's signing key. If absent, a new key is generated and never stored. */
   readonly signer?: Signer
   /**
-   * Shared by clients of one process and cluster, so that each signature is verified once. Absent:
-   * the keyring of the clients with the same `connections`, or one of its own.
+   * Verifies replies. It can be shared by clients of one process and cluster, so that each
+   * signature is verified once. If absent, clients with the same `connections` share one, and
+   * others have their own.
    */
   readonly keyring?: Keyring
   /** Called once when keys are taken from the network. */
@@ -52,11 +53,11 @@ interface ClusterOptions {
   readonly settings: Settings
   readonly channels: Channels
   readonly trust: PbftTrust
-  /** Shared keyrings by cluster. */
+  /** The keyrings shared with other clients, by the cluster's fingerprint. */
   readonly keyrings: Map<string, Keyring>
   readonly signer: Signer
   readonly events: Omit<LinkEvents, 'liveness' | 'key' | 'proof' | 'expected' | 'learn'> & {
-    /** The keyring may know a later epoch now. */
+    /** Called after a replica has reported epoch proofs, so the keyring may know a later epoch. */
     learned(): void
   }
 }
@@ -65,16 +66,15 @@ interface ClusterOptions {
 export interface ConnectedCluster {
   readonly core: PbftClientState
   readonly voice: Voice
-  /** The replicas' keys. */
   readonly keyring: Keyring
-  /** Updated in place when the membership changes. */
+  /** One link per replica. The array is updated in place when the membership changes. */
   readonly links: readonly ReplicaLink[]
   readonly subscriptions: ReplySubscriptions<ReplicaLink>
   /** Links the replicas of the keyring's newest epoch, and returns the core's `Epoch` input. */
   follow(): PbftClientInput
 }
 
-/** Throws ClientError if the endpoints do not agree on the replicas, and KeyError. */
+/** Connects to all replicas. Throws KeyError, or ClientError if the endpoints disagree on them. */
 export async function connectCluster(meeting: ClusterOptions): Promise<ConnectedCluster> {
   const { endpoints, settings, channels, trust, signer, events } = meeting
   const { dialTimeoutMs: timeoutMs } = settings
@@ -108,7 +108,7 @@ export async function connectCluster(meeting: ClusterOptions): Promise<Connected
   channels.liveness.endpoints = () => links.map(({ endpoint }) => endpoint)
   const relink = (changes: readonly KeyChange[]) =>
     followChanges(links, changes, { endpoints, linkTo })
-  // The configured endpoints may predate membership changes in the cluster file.
+  // Apply the cluster file's membership changes, which may be newer than the given endpoints.
   if (links.length < replicas.length) relink(cluster.changes ?? [])
   const subscriptions = new ReplySubscriptions(links, core.faultyMax)
   let linked = core.epoch
@@ -172,7 +172,7 @@ function keyringOf({ trust, keyrings }: ClusterOptions, cluster: Trust): Keyring
   return keyring
 }
 
-/** Verifies replies and nothing else. Throws KeyError. */
+/** Returns a keyring that verifies only replicas' signatures, not clients'. Throws KeyError. */
 export function replyKeyring({ clusterId, replicas, changes = [] }: Trust): Keyring {
   const nobody = { clients: [], allowAnonymousClients: false }
   const realm = { suite: nodeSuite, clusterId, epoch: FIRST_EPOCH }

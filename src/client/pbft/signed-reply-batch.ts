@@ -1,7 +1,7 @@
 /**
  * Replies of one replica under one signature, or under one MAC if they are all for one client that
- * shares a key with the replica. On a shared connection a signature is for many clients. Clients
- * that share a keyring verify it once.
+ * shares a key with the replica. On a shared connection, one signature covers replies to many
+ * clients. Clients that share a keyring verify it once.
  */
 
 import { equalBytes } from '../../base/bytes.js'
@@ -14,7 +14,7 @@ import type { VouchedAnswer, VouchedAnswers, Voucher } from '../../gen/quorate/v
 export class SignedReplyBatch {
   readonly answers: readonly VouchedAnswer[]
   readonly #voucher: Voucher
-  /** The keyring that verified the signature or, for a MAC, the client's key. */
+  /** Who has verified the batch: a keyring for a signature, or a client's public key for a MAC. */
   #keyring: Keyring | null = null
   #client: Uint8Array | null = null
   #isGood = false
@@ -24,7 +24,7 @@ export class SignedReplyBatch {
     this.#voucher = voucher ?? { replica: '', view: 0, seal: new Uint8Array(0) }
   }
 
-  /** The replica that the batch names. Verified by `isAuthentic`. */
+  /** The replica that the batch claims to come from. `isAuthentic` verifies the claim. */
   get replica(): NodeId {
     return this.#voucher.replica
   }
@@ -45,8 +45,8 @@ export class SignedReplyBatch {
   }
 
   /**
-   * A MAC is for one client only, so it is computed once, however many clients a faulty replica
-   * sends the batch to.
+   * Verifies the batch's MAC. A MAC is valid for one client only, so it is computed once, even if a
+   * faulty replica addresses the batch to many clients.
    */
   #isMaced(voice: Voice): boolean {
     const { publicKey } = voice.signer

@@ -18,8 +18,9 @@ import type { Request } from '../../consensus/contract.js'
 import { nodeSuite } from '../../crypto/node.js'
 
 /**
- * With fewer clients, signing individually is cheaper. Every replica verifies the shared key's
- * signature, but only the primary verifies a client's own, as the others check its MACs.
+ * The minimum number of clients for signing with the process-wide key. With fewer, individual
+ * signatures are cheaper. Every replica verifies the shared key's signature, but only the primary
+ * verifies a client's own, as the others check its MACs.
  */
 const WARRANTED_CLIENTS_MIN = 5
 
@@ -36,7 +37,7 @@ export class Signing {
   readonly #program: Program | null
   #askers: SigningClient[] = []
 
-  /** Without a `program` all clients sign for themselves. */
+  /** Without a process-wide signer, each client signs its own requests. */
   constructor(program: Program | null = null) {
     this.#program = program
   }
@@ -62,7 +63,7 @@ export class Signing {
   }
 }
 
-/** Runs work for several clients. An error of one client's key does not affect the others. */
+/** Runs work for several clients and defers errors, so that one failure affects no other client. */
 class ErrorCollector {
   #failed = false
   #why: unknown
@@ -77,7 +78,6 @@ class ErrorCollector {
     }
   }
 
-  /** Throws the last error, if any. */
   end(): void {
     if (this.#failed) throw this.#why
   }
@@ -90,7 +90,7 @@ function signAlone(asker: SigningClient, requests: readonly Request[]): void {
 interface UnsignedRequests {
   readonly asker: SigningClient
   readonly requests: readonly Request[]
-  /** All but requests that open a session, which the client has to sign itself. */
+  /** The requests that belong to a session. The client must sign a request to open one itself. */
   readonly inSession: readonly Request[]
 }
 
@@ -98,8 +98,8 @@ interface UnsignedRequests {
 export class Program {
   #signer: Signer | null = null
   /**
-   * The newest warrant of each client. Its first use costs the replicas as much as a signature of
-   * the client.
+   * Each client's newest warrant, which delegates its session to this key. Warrants are reused,
+   * because the replicas must verify the client's signature on each new one.
    */
   readonly #warrants = new WeakMap<
     SigningClient,
@@ -107,8 +107,8 @@ export class Program {
   >()
 
   /**
-   * Signs for all clients with requests in a session, if there are enough. Otherwise each signs for
-   * itself.
+   * Signs the requests of all clients with the process-wide key, if enough of them have requests in
+   * a session. Otherwise each client signs its own.
    */
   sign(askers: readonly SigningClient[], errors: ErrorCollector): void {
     const asked = askers.flatMap((asker): UnsignedRequests[] => {

@@ -45,7 +45,7 @@ export class LinkFaults {
     return isBlocked(this.#plan, to)
   }
 
-  /** Decides whether one message is dropped, delayed or duplicated. Each call draws anew. */
+  /** Decides at random whether one message is dropped, delayed or duplicated. */
   fate(to: NodeId, link: LinkClock, nowMs: number): DeliveryDecision {
     return decideDelivery(this.#plan, to, link, nowMs, this.#random)
   }
@@ -58,7 +58,7 @@ export class LinkFaults {
     for (const id of before) if (!this.isBlocked(id)) this.#onHealed(id)
   }
 
-  /** Replaces all other faults. They end after `ttlMs` or, if 0, with the next call. */
+  /** Replaces the injected faults except partitions. They last for `ttlMs` (0: unlimited). */
   setFaults(targets: readonly TargetFaults[], ttlMs: number): void {
     this.#plan = { ...this.#plan, targets: [...targets] }
     this.#faultsEnd.set(targets.length > 0 ? ttlMs : 0, () => this.setFaults([], 0))
@@ -74,7 +74,7 @@ export class LinkFaults {
 class Expiry {
   #pending: { readonly timer: NodeJS.Timeout; readonly at: number } | null = null
 
-  /** At least 1 while the timer is pending, otherwise 0. */
+  /** The remaining time: at least 1 ms while the timer is pending, otherwise 0. */
   get leftMs(): number {
     return this.#pending === null ? 0 : Math.max(1, Math.ceil(this.#pending.at - performance.now()))
   }

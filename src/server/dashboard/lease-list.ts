@@ -1,6 +1,6 @@
 /**
- * Lists leases, and the locks and elections that use them. Their keys are `NAME/LEASE`, and the
- * oldest one holds the name.
+ * Lists leases, and the locks and elections that use them. Each contender has a key `NAME/LEASE`,
+ * and the oldest key holds the lock or leads.
  */
 
 import type { Leases } from '../../machine/kv/leases.js'
@@ -12,9 +12,7 @@ const LEASES_MAX = 200
 const KEYS_MAX = 5
 /** Maximum number of leases that are searched for locks and elections. */
 const VISITS_MAX = 2_000
-/**
- * Maximum number of keys that are checked in total, including those that the caller may not read.
- */
+/** Maximum number of keys checked in total, including those that the caller may not read. */
 const KEY_VISITS_MAX = 10_000
 const CLAIMS_MAX = 200
 const VALUE_BYTES_MAX = 200
@@ -28,7 +26,7 @@ interface Candidate {
   readonly claim: Omit<LockHolder, 'waiting'>
 }
 
-/** `agreedMs`: the time on the clock of leases. `mayRead`: whether the caller may read a key. */
+/** Lists leases and their locks. `agreedMs` is the cluster's time, by which leases expire. */
 export function listLeases(
   store: LeaseStore,
   agreedMs: number,
@@ -41,7 +39,7 @@ export function listLeases(
   for (const lease of store.leases.all()) {
     if (++visits > VISITS_MAX) break
     const id = BigInt(lease.id).toString(16)
-    // Over PBFT the deadline is later than the TTL says.
+    // Cap the remaining time at the TTL, because over PBFT the deadline has an extra margin.
     const leftMs = Math.min(lease.deadline - agreedMs, lease.ttl * 1_000)
     const leftSeconds = Math.max(0, Math.ceil(leftMs / 1_000))
     const keys: string[] = []

@@ -29,7 +29,7 @@ const CODES: Partial<Record<TablesErrorKind, Code>> = {
   Indeterminate: Code.DEADLINE_EXCEEDED,
 }
 
-/** Fields of the page's JSON, not checked. */
+/** The fields of a dashboard request's JSON body, not validated yet. */
 type Fields = Readonly<Record<string, unknown>>
 
 interface Call {
@@ -96,7 +96,7 @@ async function row({ tables, fields, options }: Call): Promise<RowAnswer> {
   return { revision, text: text ?? JSON.stringify(row) ?? '', dates, expires }
 }
 
-/** A `text` of null deletes the row. */
+/** Saves a row if its revision is unchanged, or deletes it if `text` is null. */
 async function saveRow({ tables, fields, options }: Call): Promise<SavedAnswer> {
   const [table, key] = [textOf(fields, 'table'), keyOfText(textOf(fields, 'key'))]
   const { revision: ifRevision } = fields
@@ -157,10 +157,10 @@ async function cancelJobs(call: Call): Promise<JobsChangedAnswer> {
   return { count: Number(await tables.cancel(queue, textOf(fields, 'id'), { ...options, state })) }
 }
 
-/** Returns options that stop a batch operation once the page stops waiting. */
+/** Returns options that stop a bulk operation once the browser stops waiting for it. */
 function whileAwaited({ context, options }: Call) {
   let isStopped = false
-  // A node's port keeps a connection open that the browser has closed, so `cancelled` stays false.
+  // Use the callback, as `cancelled` stays false: the port keeps a half-closed connection open.
   context.onCancelled(() => {
     isStopped = true
   })

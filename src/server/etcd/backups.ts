@@ -1,6 +1,6 @@
 /**
- * Backups: this member's state as a file, sent as fast as the client reads. Nothing is
- * written to disk, a few blobs are in memory, and writes continue meanwhile.
+ * Streams this member's state to a client as a backup file, as fast as the client reads. Nothing is
+ * written to disk, only a few chunks are in memory, and writes continue meanwhile.
  */
 import { createHash } from 'node:crypto'
 import { setImmediate as nextLoop } from 'node:timers/promises'
@@ -15,7 +15,7 @@ import { ETCD_VERSION } from './version.js'
 /** Yields chunks of the file, null while it does other work, and the file's size once known. */
 export type BackupSteps = Generator<Uint8Array | number | null, undefined>
 
-/** Exports the store as an etcd database file, frozen at the first `next`. */
+/** Exports the store as an etcd database file, in its state at the generator's first step. */
 export function* storeBackup(kv: { freeze(): FrozenStore }, origin: BackupOrigin): BackupSteps {
   const store = kv.freeze()
   try {
@@ -30,11 +30,11 @@ export type BackupStream = Pick<
   'write' | 'onDrain' | 'onClose' | 'end' | 'fail'
 >
 
-/** Maximum number of backups at once, as each keeps garbage in memory. */
+/** Maximum number of concurrent backups. Each one keeps old versions of the store in memory. */
 const BACKUPS_MAX = 2
-/** Time after which a client that does not read is disconnected, for the same reason. */
+/** A client that does not read for this long is disconnected, because its backup holds memory. */
 const STALL_MS_MAX = 60_000
-/** Length of a slice, after which other work gets its turn. */
+/** How long a backup may work before it yields to the event loop. */
 export const SLICE_MS = 4
 /** How long a client has after the last byte to verify a backup and report the result. */
 export const REPORT_MS_MAX = 600_000
@@ -57,7 +57,10 @@ export class Backups {
     return this.#savedAt === null ? null : (performance.now() - this.#savedAt) / 1_000
   }
 
-  /** `error`: null if it was saved. `isSource`: whether it was read from this member. */
+  /**
+   * Records a backup's outcome (`error` is null if saved). `isSource` is true if this member served
+   * the file.
+   */
   ended(error: string | null, isSource = true): void {
     clearTimeout(this.#unreported)
     if (error === null && isSource) this.#savedAt = performance.now()
@@ -65,14 +68,17 @@ export class Backups {
   }
 
   /**
-   * Called when a client has left. Its backup counts as failed unless the record changes from
-   * `before` in time, as it does if the client reports to another member.
+   * Called when a client disconnects without reporting a result. Its backup counts as failed if the
+   * backup record is still `before` after a timeout. The client may yet report to another member.
    */
   abandoned(before: LastBackups): void {
     if (this.record.last === before) this.#awaitReport(() => this.record.last === before)
   }
 
-  /** Yields the same chunks as `send`, within this process. `check` throws to stop early. */
+  /**
+   * Yields a backup's chunks and its hash, for a reader in this process. `check` throws to stop
+   * early.
+   */
   async *read(check: () => void): AsyncGenerator<Uint8Array, void> {
     if (this.#open >= BACKUPS_MAX) throw tooMany()
     this.#open++
@@ -92,7 +98,10 @@ export class Backups {
     }
   }
 
-  /** `isReported`: the client will report the result. Otherwise a sent backup counts as saved. */
+  /**
+   * Streams a backup. It counts as saved once it is sent, unless the client will report the result
+   * (`isReported`).
+   */
   send(stream: BackupStream, isReported = false): void {
     if (this.#open >= BACKUPS_MAX) return stream.fail(tooMany())
     this.#open++
@@ -106,13 +115,13 @@ export class Backups {
       steps.return(undefined)
       this.#open--
       if (!isReported) this.#sent(error)
-      // The report of a client that gives up may overtake the end of its stream.
+      // Wait for the client's report, unless it gave up and its report arrived before the close.
       else if (error === null || this.record.last === before) this.#awaitReport()
     })
     sending.goOn()
   }
 
-  /** Records a transfer without a report. It cannot clear a failure that a client reported. */
+  /** Records a backup whose client sends no report. Success does not clear a reported failure. */
   #sent(error: RpcError | null): void {
     const { savedAtMs, failedAtMs, error: before } = this.record.last
     if (error !== null) this.ended(`${CUT_OFF}: ${error.message}`)
@@ -170,7 +179,7 @@ class Sending {
     }
   }
 
-  /** Returns false if the client has to read first. */
+  /** Runs one export step. Returns false if the stream is full, so the client has to read first. */
   #step(): boolean {
     const { done, value } = this.#steps.next()
     if (done === true) {

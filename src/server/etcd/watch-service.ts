@@ -19,12 +19,9 @@ export interface WatchParts extends WatchStreamParts {
   caughtUp(): boolean
   /** Interval of progress reports for watches that request them (ms). */
   readonly progressMs: number
-  /**
-   * To be awaited before a watch begins, so that the store's revision is known. Absent if it always
-   * is.
-   */
+  /** Fetches the cluster's revision before a watch starts. Absent if the node has its own store. */
   readonly refresh?: () => Promise<void>
-  /** Absent if the cluster cannot have users. */
+  /** Authorizes watches. Absent if the cluster cannot have users. */
   readonly identity?: Identity
   /** Maximum number of watches of the node. Default 1,000,000. */
   readonly watchesMax?: number
@@ -58,7 +55,10 @@ export function watchRoutes(parts: WatchParts): Route[] {
   ]
 }
 
-/** Formats permission errors as etcd's clients expect: in grpc-go's format, with the code name. */
+/**
+ * Returns the permission check for a stream's watches. It formats errors as etcd's clients expect:
+ * in grpc-go's format, with the code name.
+ */
 function refusesOf(
   identity: Identity,
   context: CallerProof,
@@ -97,7 +97,7 @@ export function serveWatches(
   }
   const watches = new WatchStream(output, parts, quota)
   const timer = setInterval(() => watches.sendProgressNotifications(), parts.progressMs).unref()
-  /** Requests handled in this turn. */
+  /** The number of requests handled in this event loop turn. */
   let taken = 0
   const nextTurn = (): void => {
     const wasHeld = taken >= TAKEN_AT_ONCE
@@ -116,13 +116,13 @@ export function serveWatches(
   })
 }
 
-/** Maximum number of waiting requests. At this number the stream is paused. */
+/** The maximum number of watch requests that wait for a refresh. The stream is then paused. */
 const WAITING_MAX = 1_024
 
 type WatchCall = ServerStream<WatchRequest, WatchResponse>
 
 /**
- * Wraps the stream for a server without its own store. Requests keep their order, and each create
+ * Wraps the stream for a gateway, which has no store. Requests keep their order, and each create
  * request waits for the cluster's revision, from a refresh that started after it arrived.
  */
 function refreshed(stream: WatchCall, refresh: () => Promise<void>): WatchCall {
