@@ -9,7 +9,7 @@ import { defineMachine, stateMap } from '../dist/define/index.js'
 import { isolated } from '../dist/machine/isolated.js'
 import { MACHINE_LIMITS } from '../dist/machine/limits.js'
 import { SessionMachine } from '../dist/machine/machine.js'
-import { programBytes } from '../dist/rpc/program-bytes.js'
+import { copyForApplication } from '../dist/rpc/program-bytes.js'
 
 const [megabytes = 100, valueBytes = 200, rounds = 9] = process.argv.slice(2).map(Number)
 const COMMANDS_PER_ROUND = 10_000
@@ -33,7 +33,7 @@ const shop = defineMachine({
 })
 
 const newMachine = () =>
-  new SessionMachine(isolated(shop.create(), programBytes), MACHINE_LIMITS, READABLE)
+  new SessionMachine(isolated(shop.create(), copyForApplication), MACHINE_LIMITS, READABLE)
 
 function filled(size) {
   const machine = newMachine()

@@ -60,6 +60,6 @@ export const INNER_TYPES = [
   'LocalLockQueues',
   'MessageFns',
   'Recipe',
-  'Signing',
+  'SigningBatcher',
   'SwarmOptions',
 ]

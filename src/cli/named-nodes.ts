@@ -1,6 +1,6 @@
 /** Finds the nodes that a command names, or all of them, and sends each the same request. */
 import type { Client } from '../client/client.js'
-import { followsHint } from '../client/endpoints.js'
+import { mayFollowHint } from '../client/endpoints.js'
 import { Code } from '../rpc/status.js'
 import {
   type EndpointStatus,
@@ -63,7 +63,7 @@ export async function fetchMemberStatuses(
   )
   const asked = seen.map(({ endpoint }) => endpoint)
   const urls = list?.members.flatMap(({ clientURLs }) => clientURLs.slice(0, 1)) ?? []
-  const endpoints = urls.filter((url) => followsHint(asked, url)).join()
+  const endpoints = urls.filter((url) => mayFollowHint(asked, url)).join()
   if (endpoints === '') return seen
   const others = endpointsOf({ ...flags, endpoints }).filter((one) => !asked.includes(one))
   if (others.length === 0) return seen

@@ -30,9 +30,9 @@ import { Channels } from './channels.js'
 import { publish, traced } from './diagnostics.js'
 import { dialWith } from './dial.js'
 import { EndpointSync } from './endpoint-sync.js'
-import { endpointOf, followsHint, givenEndpoints } from './endpoints.js'
+import { endpointOf, givenEndpoints, mayFollowHint } from './endpoints.js'
 import { Engine } from './engine.js'
-import { ClientError, ofRead, upgradeDenied } from './errors.js'
+import { asReadError, ClientError, upgradeDenied } from './errors.js'
 import { Login } from './etcd/login.js'
 import { MEMBER_LIST } from './etcd/methods.js'
 import { KeyPrefix } from './key-prefix.js'
@@ -458,7 +458,7 @@ export class Client {
         failureOf: (thrown) => {
           const verdict = this.#failed(node, thrown)
           const leader = verdict.type === 'NotLeader' ? verdict.leader : null
-          const isFollowed = leader !== null && followsHint(this.endpoints, leader)
+          const isFollowed = leader !== null && mayFollowHint(this.endpoints, leader)
           if (isFollowed && tried.size <= this.endpoints.length) open = [leader, ...open]
           return { type: AT_LEADER[verdict.type], error: errorOf(verdict, node) }
         },
@@ -527,7 +527,7 @@ export class Client {
           if (!(error instanceof ClientError)) throw error
           return {
             type: error.kind === 'InvalidRequest' ? 'Refused' : 'NotExecuted',
-            error: ofRead(error),
+            error: asReadError(error),
           }
         },
       }
@@ -545,7 +545,7 @@ export class Client {
     try {
       return await this.#call(endpoint, method, request, options)
     } catch (error) {
-      throw error instanceof ClientError ? ofRead(error) : error
+      throw error instanceof ClientError ? asReadError(error) : error
     }
   }
 

@@ -26,7 +26,7 @@ import {
   type SharedChannel,
 } from './pbft/command-stream.js'
 import { SharedStream } from './pbft/shared-stream.js'
-import type { Signing } from './pbft/signing.js'
+import type { SigningBatcher } from './pbft/signing.js'
 import { clientTls, type TlsOptions } from './tls.js'
 
 /** The options of `Connections`. */
@@ -52,7 +52,7 @@ export class Connections {
    * PBFT: signs the requests of all clients. Created when first needed, so that Raft clients do not
    * load the elliptic curve code.
    */
-  signing: Signing | null = null
+  signing: SigningBatcher | null = null
   /** PBFT: a keyring for each trusted cluster, which remembers verified signatures. */
   readonly keyrings = new Map<string, Keyring>()
   readonly #clientsMax: number

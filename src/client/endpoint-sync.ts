@@ -4,7 +4,7 @@ import { TIMER_MS_MAX } from '../base/timers.js'
 import type { MemberListResponse } from '../gen/etcd/api/etcdserverpb/rpc.js'
 import { invalid } from './arguments.js'
 import { publish } from './diagnostics.js'
-import { followsHint, parseEndpoints } from './endpoints.js'
+import { mayFollowHint, parseEndpoints } from './endpoints.js'
 
 /** The maximum number of URLs that are taken from a member list. */
 const ENDPOINTS_MAX = 64
@@ -74,7 +74,9 @@ export class EndpointSync {
       .flatMap(({ isLearner, clientURLs }) => (isLearner ? [] : clientURLs))
       .map((url) => parseEndpoints([url]))
       .flatMap((parsed) => ('bad' in parsed ? [] : parsed.endpoints))
-    return [...new Set(urls)].filter((url) => followsHint(this.#given, url)).slice(0, ENDPOINTS_MAX)
+    return [...new Set(urls)]
+      .filter((url) => mayFollowHint(this.#given, url))
+      .slice(0, ENDPOINTS_MAX)
   }
 
   async #ask(endpoint: string): Promise<MemberListResponse | null> {

@@ -57,7 +57,7 @@ export function endpointOf(text: string, secure = false): string {
  * plaintext, which would expose its data, and a plaintext client has no certificates for TLS. A
  * remote node must not redirect the client to a local Unix socket.
  */
-export function followsHint(endpoints: readonly string[], hint: string): boolean {
+export function mayFollowHint(endpoints: readonly string[], hint: string): boolean {
   return endpoints.some(
     (one) => isSecure(one) === isSecure(hint) && (isSocket(one) || !isSocket(hint)),
   )

@@ -25,14 +25,14 @@ import { Code } from '../rpc/status.js'
 import { onAbort } from './abort.js'
 import type { Attempts } from './attempts.js'
 import { publish } from './diagnostics.js'
-import { followsHint } from './endpoints.js'
+import { mayFollowHint } from './endpoints.js'
 import { ClientError } from './errors.js'
 import { LeaderProbe } from './leader-probe.js'
-import { SILENT } from './liveness.js'
+import { UNRESPONSIVE_REASON } from './liveness.js'
 import { NO_ANSWER_YET, OPEN_ATTEMPTS_MAX, OpenAttempt } from './open-attempt.js'
 import { HINTED_ENDPOINTS_MAX, type Settings } from './options.js'
 import { now, Runner } from './runner.js'
-import { SESSIONS } from './sessions.js'
+import { SESSION_CODEC } from './sessions.js'
 import type { Verdict } from './verdict.js'
 
 /** Interval for checking deadlines and retries while there are operations. */
@@ -91,7 +91,7 @@ export class Engine {
       attemptTimeoutMs: settings.attemptTimeoutMs,
       backoffMsMin: BACKOFF_MS_MIN,
       backoffMsMax: BACKOFF_MS_MAX,
-      session: SESSIONS,
+      session: SESSION_CODEC,
     })
     this.#runner = new Runner({
       step: (input) => {
@@ -200,7 +200,7 @@ export class Engine {
     const call = this.#calls.get(id)
     const { channels } = this.#attempts
     if (channels.avoids(to)) {
-      const outcome = { type: 'Unreachable', reason: `${to}: ${SILENT}` } as const
+      const outcome = { type: 'Unreachable', reason: `${to}: ${UNRESPONSIVE_REASON}` } as const
       if (call === undefined) this.#opening = outcome
       else if (!saysWhy(call.last)) call.last = outcome
       return this.#runner.feed({ type: 'Reply', attempt: effect.attempt, id, outcome })
@@ -221,7 +221,7 @@ export class Engine {
     if (!isQuery) sent.observer.requestBytes = effect.request.command.length
     if (!isQuery && !isForwarded) sent.observer.lossCheck = () => this.#lossCheck(to)
     sent.observer.waitAt(channels, () => {
-      const outcome = { type: 'Indeterminate', reason: SILENT } as const
+      const outcome = { type: 'Indeterminate', reason: UNRESPONSIVE_REASON } as const
       this.#runner.feed({ type: 'Reply', attempt: sent.latest, id, outcome })
     })
     const settle = (said: Verdict) => {
@@ -313,7 +313,7 @@ export class Engine {
   #followed(verdict: Verdict): Verdict {
     if (verdict.type !== 'NotLeader' || verdict.leader === null) return verdict
     const given = this.#nodes.slice(0, this.#given)
-    return followsHint(given, verdict.leader)
+    return mayFollowHint(given, verdict.leader)
       ? verdict
       : { ...verdict, leader: null, isLeaderHidden: true }
   }

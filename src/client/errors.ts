@@ -53,7 +53,7 @@ export class ClientError extends Error implements QuorateError {
 }
 
 /** Converts Indeterminate to Unavailable, since a read has no unknown outcome. */
-export function ofRead(error: ClientError): ClientError {
+export function asReadError(error: ClientError): ClientError {
   if (error.kind !== 'Indeterminate') return error
   return new ClientError('Unavailable', error.message, error.code)
 }

@@ -24,7 +24,7 @@ export const RECALL_FILE = 'lock.wanted'
 export const SOCKET_PATH_BYTES_MAX = 103
 export const SECRET_CHARS = 32
 
-export interface Offer {
+export interface SharingInfo {
   /** The directory's device and inode, so that a copied lock file does not lead to this node. */
   readonly directory: string
   /** How to connect to the node. Absent while the node starts or stops. */
@@ -41,7 +41,7 @@ export interface Offer {
   readonly options?: Readonly<Record<string, string>> | undefined
 }
 
-export type OwnOffer = Omit<Offer, 'directory'>
+export type OwnOffer = Omit<SharingInfo, 'directory'>
 
 /**
  * The lock holder's socket address, and two secrets. Both sides authenticate, because any local
@@ -73,7 +73,7 @@ export interface Holder {
   /** The holder's display name, e.g. `process 12 on web-2`. The host may be a container's name. */
   readonly name: string
   /** How to reach the lock holder's node. Null if it does not share the directory. */
-  readonly offer: Offer | null
+  readonly offer: SharingInfo | null
 }
 
 /** Reads the lock file, which a killed process may have left. Null if missing. Throws fs errors. */

@@ -4,7 +4,7 @@
  */
 const MARKED = new WeakSet<Uint8Array>()
 
-export function marked(call: Uint8Array): Uint8Array {
+export function markAsKeyValue(call: Uint8Array): Uint8Array {
   MARKED.add(call)
   return call
 }

@@ -2,7 +2,7 @@
 
 import { unknownOptions } from '../base/unknown-options.js'
 import type { CallTimeout } from './client.js'
-import type { OwnCallOptions } from './etcd/calls.js'
+import type { InternalCallOptions } from './etcd/calls.js'
 
 const CALL = ['timeoutMs', 'signal']
 const SPAN = ['prefix', 'rangeEnd']
@@ -52,7 +52,7 @@ const KNOWN = {
 }
 
 /** Internal options that tables pass. The type forces every new one to be listed here. */
-const OWN: Record<Exclude<keyof OwnCallOptions, keyof CallTimeout>, true> = {
+const OWN: Record<Exclude<keyof InternalCallOptions, keyof CallTimeout>, true> = {
   endsIfSilent: true,
   answerBytesMax: true,
   uploadMsMax: true,

@@ -18,7 +18,7 @@ import { Code, toCode } from '../rpc/status.js'
 import { chunkLength, writeChunk } from '../rpc/wire.js'
 import { invalid, leaseId, oneOf, requireInteger } from './arguments.js'
 import { ClientError } from './errors.js'
-import { marked } from './key-value-mark.js'
+import { markAsKeyValue } from './key-value-mark.js'
 import { rejection } from './verdict.js'
 
 /** A key or value. A string is encoded as UTF-8. */
@@ -182,21 +182,23 @@ function span(key: Bytes, options: { readonly rangeEnd?: Bytes; readonly prefix?
 }
 
 export function encodePut(request: PutRequest): Uint8Array {
-  return marked(
+  return markAsKeyValue(
     encodePlainPut(request) ?? encodeCommand(CommandTag.PUT, PutRequest.encode(request).finish()),
   )
 }
 
 export function encodeDelete(request: DeleteRangeRequest): Uint8Array {
-  return marked(encodeCommand(CommandTag.DELETE_RANGE, DeleteRangeRequest.encode(request).finish()))
+  return markAsKeyValue(
+    encodeCommand(CommandTag.DELETE_RANGE, DeleteRangeRequest.encode(request).finish()),
+  )
 }
 
 export function encodeTxn(request: TxnRequest): Uint8Array {
-  return marked(encodeCommand(CommandTag.TXN, TxnRequest.encode(request).finish()))
+  return markAsKeyValue(encodeCommand(CommandTag.TXN, TxnRequest.encode(request).finish()))
 }
 
 export function encodeRange(request: RangeRequest): Uint8Array {
-  return marked(encodeCommand(CommandTag.RANGE, RangeRequest.encode(request).finish()))
+  return markAsKeyValue(encodeCommand(CommandTag.RANGE, RangeRequest.encode(request).finish()))
 }
 
 export const decodePut = (result: Uint8Array): PutResponse => decode(result, PutResponse)

@@ -12,7 +12,7 @@ import { publish } from './diagnostics.js'
 import { ResponseHistory } from './response-history.js'
 
 /** The reason given for an unresponsive endpoint, in errors and in the `failure` event. */
-export const SILENT = 'no response, although another endpoint responds'
+export const UNRESPONSIVE_REASON = 'no response, although another endpoint responds'
 
 const IGNORED = { encode: () => EMPTY, decode: () => null }
 /**
@@ -215,7 +215,8 @@ export class Liveness {
 
   #declareSilent(channel: Channel, { waiters }: Waiting): void {
     const health = this.#healthOf(channel)
-    if (!health.isSilent) publish('failure', { endpoint: channel.endpoint, reason: SILENT })
+    if (!health.isSilent)
+      publish('failure', { endpoint: channel.endpoint, reason: UNRESPONSIVE_REASON })
     health.isSilent = true
     for (const [key, waiter] of waiters) {
       waiters.delete(key)

@@ -7,8 +7,8 @@ import type { CallObserver } from '../rpc/types.js'
 import type { Channels } from './channels.js'
 import { publish } from './diagnostics.js'
 import { displayEndpoint } from './endpoints.js'
-import { ClientError, ofRead } from './errors.js'
-import { SILENT } from './liveness.js'
+import { asReadError, ClientError } from './errors.js'
+import { UNRESPONSIVE_REASON } from './liveness.js'
 import { NO_ANSWER_YET, OPEN_ATTEMPTS_MAX, OpenAttempt } from './open-attempt.js'
 import { verdictOfError } from './verdict.js'
 
@@ -185,7 +185,7 @@ class Request<T> {
     }
     if (sent.hasBegun && endsIfSilent !== true) return
     this.#end()
-    const text = `${displayEndpoint(sent.endpoint)}: ${SILENT}`
+    const text = `${displayEndpoint(sent.endpoint)}: ${UNRESPONSIVE_REASON}`
     this.#onFailure(
       sent.hasBegun
         ? { type: 'Unknown', error: new ClientError('Indeterminate', text) }
@@ -232,7 +232,7 @@ class Request<T> {
     // Add the earlier rejection: the last attempt may have had almost no time left.
     if (rejection !== null && unknown.code === Code.DEADLINE_EXCEEDED)
       unknown.message += `; before that: ${rejection.message}`
-    this.#fail(ofRead(unknown))
+    this.#fail(asReadError(unknown))
   }
 
   #fail(error: unknown): void {

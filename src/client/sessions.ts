@@ -4,7 +4,7 @@ import type { SessionCodec } from '../consensus/client/session.js'
 import { decodeAnswer } from '../machine/answers.js'
 import { MACHINE_LIMITS } from '../machine/limits.js'
 
-export const SESSIONS: SessionCodec = {
+export const SESSION_CODEC: SessionCodec = {
   openCommand: EMPTY,
   idleMsMax: MACHINE_LIMITS.sessionIdleMsMax,
   answersMax: MACHINE_LIMITS.sessionAnswersMax,

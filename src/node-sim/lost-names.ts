@@ -3,7 +3,7 @@
  * undone, so it comes at the end of a run.
  */
 import { shuffled } from '../base/random.js'
-import { REST_MS } from '../rpc/resolver.js'
+import { HUNG_NAME_PAUSE_MS } from '../rpc/resolver.js'
 import { check } from '../sim/checkers/violation.js'
 import type { Cluster } from './cluster.js'
 import type { Member } from './member.js'
@@ -25,7 +25,7 @@ export function hangDnsLookups(cluster: Cluster, { machine }: Member, ms: number
   const timeoutMs = cluster.one(2_000, TIMEOUT_MS)
   const end = network.dns.silence((host) => isAll || isOfMember(host), timeoutMs)
   world.after(ms, end)
-  cluster.faultsEndAt = Math.max(cluster.faultsEndAt, world.now + ms + REST_MS)
+  cluster.faultsEndAt = Math.max(cluster.faultsEndAt, world.now + ms + HUNG_NAME_PAUSE_MS)
   // Reset some connections, because only new connections look up a name.
   for (const stream of [...network.streams])
     if (isOfMember(stream.remote.replace(/:\d+$/, '')) && !stream.isConnecting && world.chance(0.5))
@@ -67,7 +67,7 @@ async function loseHosts(cluster: Cluster, write: Write): Promise<void> {
   }
   // Wait until the lost names have timed out once. The first lookup cannot know that it will hang,
   // but later ones must not fill the thread pool.
-  await cluster.sleep(TIMEOUT_MS + REST_MS + world.int(3_000, 5_000))
+  await cluster.sleep(TIMEOUT_MS + HUNG_NAME_PAUSE_MS + world.int(3_000, 5_000))
   const askedAt = world.now
   await network.dns.poolOf({ ...staying, process: staying.process }).lookUp('database')
   const ms = world.now - askedAt

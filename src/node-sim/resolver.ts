@@ -1,5 +1,5 @@
 /** Simulated DNS. Each process has a small thread pool, so a hanging lookup delays others. */
-import { REST_MS, Resolver } from '../rpc/resolver.js'
+import { HUNG_NAME_PAUSE_MS, Resolver } from '../rpc/resolver.js'
 import { check } from '../sim/checkers/violation.js'
 import type { World } from '../sim/world.js'
 import type { SimProcess } from './runtime.js'
@@ -51,7 +51,7 @@ export class SimDns {
 
   /** Whether a process may have used a cached address for this name, because a lookup hung. */
   hasHung(host: string, since: number): boolean {
-    return (this.#hungUntil.get(host) ?? Number.NEGATIVE_INFINITY) + REST_MS >= since
+    return (this.#hungUntil.get(host) ?? Number.NEGATIVE_INFINITY) + HUNG_NAME_PAUSE_MS >= since
   }
 
   /** Calls `done` once, with the machine of the name, or with null after a timeout. */

@@ -1,5 +1,5 @@
 /** One end of a simulated TCP connection. Bytes arrive in order, in arbitrary chunks, or never. */
-import type { ByteStream, Reached, StreamClock } from '../rpc/byte-stream.js'
+import type { ByteStream, ConnectedAddress, StreamClock } from '../rpc/byte-stream.js'
 import type { World } from '../sim/world.js'
 import type { NetworkPlan } from './network.js'
 import type { SimProcess } from './runtime.js'
@@ -51,7 +51,7 @@ export class SimStream implements ByteStream {
   isClosed = false
   isResolving = false
   hasStaleAddress = false
-  reached: Reached | null = null
+  reached: ConnectedAddress | null = null
   drains = 0
   readonly #links: StreamNetwork
   #peer: SimStream | null = null

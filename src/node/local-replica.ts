@@ -11,7 +11,7 @@ import { SessionMachine } from '../machine/machine.js'
 import type { StateMachine } from '../machine/state-machine.js'
 import type { Driver } from '../replica/driver/driver.js'
 import type { Replica } from '../replica/replica.js'
-import { programBytes } from '../rpc/program-bytes.js'
+import { copyForApplication } from '../rpc/program-bytes.js'
 
 /** A replica of either protocol. */
 export type RunningReplica = Omit<Replica<never, never>, 'driver' | 'recorder'> & {
@@ -34,7 +34,7 @@ export class LocalReplica {
   constructor(name: NodeId, machine: StateMachine, genesis?: Genesis) {
     this.#name = name
     this.machine = new SessionMachine(
-      isolated(machine, programBytes),
+      isolated(machine, copyForApplication),
       MACHINE_LIMITS,
       featuresAt(genesis),
     )

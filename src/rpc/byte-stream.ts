@@ -26,7 +26,7 @@ export interface ByteStream {
   /** True if the host name has several addresses of one IP version. Default false. */
   readonly hasAlternatives?: boolean
   /** The address that accepted the dial. Null or absent until then, and for a Unix socket. */
-  readonly reached?: Reached | null
+  readonly reached?: ConnectedAddress | null
   /** True while a write is pending. Write again after `onDrain`. */
   readonly isBlocked: boolean
   readonly isClosed: boolean
@@ -46,7 +46,7 @@ export interface ByteStream {
   holdProcess(holds: boolean): void
 }
 
-export interface Reached {
+export interface ConnectedAddress {
   /** The `address:port` that accepted the connection. It can be dialled without a DNS lookup. */
   readonly authority: string
   /** The time from the end of the DNS lookup to the connection: at least one round trip. */

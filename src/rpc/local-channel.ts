@@ -6,7 +6,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { PassingMap } from '../base/passing-map.js'
 import { TIMER_MS_MAX } from '../base/timers.js'
 import { LocalStream } from './local-stream.js'
-import { programBytes } from './program-bytes.js'
+import { copyForApplication } from './program-bytes.js'
 import { Code, callerDisconnected, RpcError } from './status.js'
 import type {
   CallContext,
@@ -58,7 +58,7 @@ export class LocalChannel implements Channel {
         const route = this.#server.routes.get(method.path)
         if (route?.kind !== 'unary') throw unknown(method.path)
         const response = await route.handler(route.method.request.decode(bytes), call)
-        return method.response.decode(programBytes(route.method.response.encode(response)))
+        return method.response.decode(copyForApplication(route.method.response.encode(response)))
       }
       answer()
         .then(resolve, (error: unknown) => reject(this.#asRpcError(error, method.path)))

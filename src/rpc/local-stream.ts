@@ -1,6 +1,6 @@
 /** One end of an in-process streaming call, with the same flow control as a call over a socket. */
 import { present } from '../base/assert.js'
-import { programBytes } from './program-bytes.js'
+import { copyForApplication } from './program-bytes.js'
 import { Code, RpcError } from './status.js'
 import type { ClientStream, Codec, ServerStream } from './types.js'
 
@@ -62,7 +62,7 @@ export class LocalStream<In, Out> implements ClientStream<In, Out>, ServerStream
     if (this.#hasEnded || this.#status !== undefined) return false
     const encoded = this.#out.encode(message)
     // Copy the bytes, because several watches may share one encoded message.
-    const bytes = this.#owner === null ? new Uint8Array(encoded) : programBytes(encoded)
+    const bytes = this.#owner === null ? new Uint8Array(encoded) : copyForApplication(encoded)
     this.#other.#inbox.push(bytes)
     this.#other.#inboxBytes += bytes.length
     this.#other.#wake()

@@ -21,7 +21,7 @@ const WAIT_MS_MAX = 20_000
  * The pause before a name whose lookup hung is looked up again. It exceeds the redial backoff, so
  * that other names get a turn.
  */
-export const REST_MS = 3_000
+export const HUNG_NAME_PAUSE_MS = 3_000
 /** The cache size. Beyond it, the least recently used name is evicted. */
 const NAMES_MAX = 1_024
 
@@ -97,7 +97,7 @@ export class Resolver {
   #lookUp(host: string, name: Name): Lookup | null {
     if (name.hungAt !== null) {
       const isTaken = [...this.#running.values()].some(({ mayHang }) => mayHang)
-      if (isTaken || performance.now() < name.hungAt + REST_MS) return null
+      if (isTaken || performance.now() < name.hungAt + HUNG_NAME_PAUSE_MS) return null
     }
     let isLate = false
     const ended = this.#ask(host).then(

@@ -3,7 +3,7 @@ import type { X509Certificate } from 'node:crypto'
 import { writeSync } from 'node:fs'
 import { connect, isIP, type LookupFunction, Socket } from 'node:net'
 import { messageOf } from '../base/error-code.js'
-import type { ByteStream, Reached, StreamClock, Target } from './byte-stream.js'
+import type { ByteStream, ConnectedAddress, StreamClock, Target } from './byte-stream.js'
 import { SYSTEM_RESOLVER } from './resolver.js'
 import { certificateOf } from './tls/acceptor.js'
 import { connectTls } from './tls/dial.js'
@@ -96,7 +96,7 @@ export class SocketStream implements ByteStream {
   isResolving = false
   hasStaleAddress = false
   hasAlternatives = false
-  reached: Reached | null = null
+  reached: ConnectedAddress | null = null
   drains = 0
   readonly #socket: Socket
   readonly #isTls: boolean

@@ -26,10 +26,10 @@ import {
   LeaderStreams,
   noLeader,
   openLater,
-  relayed,
+  wrapStream,
 } from './etcd/streams.js'
 import type { Identity } from './etcd/users/identity.js'
-import { type AuditTrail, addressOf, isRefusal, namesIn } from './etcd/users/trail.js'
+import { type AuditTrail, addressOf, auditSubjectOf, isRefusal } from './etcd/users/trail.js'
 import { HTTP_RULES, type HttpPath, type MethodRules, RULES } from './methods.js'
 
 /**
@@ -54,7 +54,7 @@ export interface MemberView {
 }
 
 /** What admission control consults. The checks that need an absent field are skipped. */
-export interface Gate {
+export interface AdmissionParts {
   /** The member's state. Only etcd's API has admission rules that depend on it. */
   readonly member?: MemberView | undefined
   readonly identity?: Identity | undefined
@@ -65,14 +65,14 @@ export interface Gate {
   readonly trail?: AuditTrail | undefined
 }
 
-interface MethodAdmission extends Gate {
+interface MethodAdmission extends AdmissionParts {
   readonly path: string
   readonly rules: MethodRules
   /** The request codec of a unary method. */
   readonly codec?: Codec<unknown> | undefined
 }
 
-export function admitted(routes: readonly Route[], gate: Gate): Route[] {
+export function withAdmission(routes: readonly Route[], gate: AdmissionParts): Route[] {
   const { member, identity, needsSignature, signedCalls, trail } = gate
   const streams = member === undefined ? null : new LeaderStreams(member)
   return routes.map((route): Route => {
@@ -88,16 +88,20 @@ export function admitted(routes: readonly Route[], gate: Gate): Route[] {
 }
 
 /** Applies a method's admission rules to `step`, which runs instead of the method's handler. */
-export function admittedCall<Req>(
+export function withCallAdmission<Req>(
   { path }: UnaryMethod<Req, unknown>,
-  gate: Gate,
+  gate: AdmissionParts,
   step: UnaryHandler<Req, unknown>,
 ): typeof step {
   return admitCall({ ...gate, path, rules: present(RULES.get(path)) }, step)
 }
 
 /** Rejects with RpcError unless the caller may use the HTTP route. */
-export async function admitHttp(gate: Gate, path: HttpPath, context: CallContext): Promise<void> {
+export async function admitHttp(
+  gate: AdmissionParts,
+  path: HttpPath,
+  context: CallContext,
+): Promise<void> {
   const door: MethodAdmission = { ...gate, path, rules: HTTP_RULES[path] }
   const { identity, rules } = door
   try {
@@ -131,7 +135,12 @@ function admitCall<Req>(
       const before = identity?.nameOf(context) ?? ''
       const response = await handler(request, context)
       const user = identity?.admittedAs(context) ?? before
-      trail?.changed({ user, address: addressOf(context), method, subject: namesIn(request) })
+      trail?.changed({
+        user,
+        address: addressOf(context),
+        method,
+        subject: auditSubjectOf(request),
+      })
       return response
     } catch (error) {
       report(door, error, context)
@@ -170,7 +179,10 @@ function admitStream(
       return fail(error)
     }
     const closing = streams !== null && asksForLeader(context) ? streams.watch(own) : {}
-    const stream = relayed(own, door.trail === undefined ? closing : { fail, refused, ...closing })
+    const stream = wrapStream(
+      own,
+      door.trail === undefined ? closing : { fail, refused, ...closing },
+    )
     const allowed = allow(door, context)
     if (allowed === null) handler(stream, context)
     else openLater(stream, allowed, (later) => handler(later, context))

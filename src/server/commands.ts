@@ -8,7 +8,7 @@ import { decodeVersion } from '../consensus/machine-version.js'
 import { impliesEnables, requestProblem } from '../consensus/request-validation.js'
 import type { Command } from '../gen/quorate/v1/quorate.js'
 import { ADMIN_CHANGES_DISABLED } from '../machine/admin-changes.js'
-import type { CallerProof, Identity } from './etcd/users/identity.js'
+import type { CallerCredentials, Identity } from './etcd/users/identity.js'
 import type { ServedNode, ServedRequests } from './served-node.js'
 
 /** Returns why the command cannot be proposed, or null. `request` is the decoded command. */
@@ -40,7 +40,7 @@ export function commandRefusal(
  */
 export function withUser(
   request: Request,
-  call: CallerProof,
+  call: CallerCredentials,
   identity: Identity | null,
   { signed }: Pick<ServedRequests, 'signed'>,
 ): Request {

@@ -4,15 +4,15 @@ import type { TargetFaults } from '../gen/quorate/v1/faults.js'
 import { faultInjection } from '../rpc/services.js'
 import { type Route, unary } from '../rpc/types.js'
 import { invalid } from './errors.js'
-import { shutRoute } from './etcd/shut.js'
+import { stubRoute } from './etcd/stub-routes.js'
 import type { FaultSwitch } from './served-node.js'
 
 /** The maximum TTL of a fault: one day. A TTL that overflows a timer would expire at once. */
 const TTL_MS_MAX = 86_400_000
 
-export function shutFaultRoutes(): Route[] {
+export function stubFaultRoutes(): Route[] {
   const why = 'fault injection is disabled on this node: start it with --enable-fault-injection'
-  return Object.values(faultInjection).map(shutRoute(why))
+  return Object.values(faultInjection).map(stubRoute(why))
 }
 
 export function faultRoutes(faults: FaultSwitch): Route[] {

@@ -33,7 +33,7 @@ import type { Identity } from './etcd/users/identity.js'
 import { addressOf } from './etcd/users/trail.js'
 import type { ServedNode } from './served-node.js'
 import { SignedIntake } from './signed-intake.js'
-import type { Hear } from './signed-submissions.js'
+import type { ReplySink } from './signed-submissions.js'
 import { type SubmitHooks, serveSubmitStream, unrepliedOutcome } from './submit-stream.js'
 
 /** The routes of `quorate.v1`. `identity` and `audit` are null for a machine without users. */
@@ -127,7 +127,7 @@ function submitCommand(
       )
       return
     }
-    const hear: Hear = ({ answers: [first], voucher }) =>
+    const hear: ReplySink = ({ answers: [first], voucher }) =>
       resolve({ answer: first?.answer ?? EMPTY, voucher: { ...voucher } })
     if (signed.stored(asked, hear)) return
     const expected = signed.expect(asked, { hear, answered })

@@ -41,8 +41,14 @@ export interface ServedRequests {
    */
   machineRefusal?(isKeyValue: boolean, request?: Request): string | null
   /** Submits a request to the log. PBFT skips an ordered read whose `sender` has disconnected. */
-  submit(request: Request, timeoutMs: number, done: SubmitDone, way?: Way, sender?: Sender): void
-  read(timeoutMs: number, done: ReadDone, way?: Way): void
+  submit(
+    request: Request,
+    timeoutMs: number,
+    done: SubmitDone,
+    way?: RoutingOptions,
+    sender?: Sender,
+  ): void
+  read(timeoutMs: number, done: ReadDone, way?: RoutingOptions): void
   /**
    * Queries the state machine as it is now. Returns a promise if that takes long. The query has the
    * permissions of the client key `principal`, and stops when the `requester` disconnects.
@@ -83,7 +89,7 @@ export interface ServedMembers {
 
 export type Sender = Pick<Requester, 'peer' | 'path' | 'cancelled'>
 
-export interface Way {
+export interface RoutingOptions {
   /** Whether a node that does not lead forwards the request, and waits while there is no leader. */
   readonly forward: boolean
   /** PBFT: true if the client contacts a backup only when it broadcasts to all replicas. */

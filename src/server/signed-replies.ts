@@ -24,9 +24,9 @@ import type { NodeId } from '../consensus/ids.js'
 import { NO_ANSWER } from '../machine/answers.js'
 import type { UnorderedAnswer } from '../replica/replica.js'
 import type {
-  Expected,
-  Hear,
-  Listening,
+  ReplySink,
+  ReplySubscription,
+  ReplyWait,
   ReplyWaiter,
   SignedSubmissions,
 } from './signed-submissions.js'
@@ -72,17 +72,17 @@ interface PendingReply {
   readonly request: Request
   readonly digest: Uint8Array
   readonly answered: RequestResult
-  readonly hear: readonly Hear[]
+  readonly hear: readonly ReplySink[]
   readonly waiting: readonly ReplyWaiter[]
 }
 
 interface Listener {
-  readonly hear: Hear
+  readonly hear: ReplySink
 }
 
 /** The replies to one listener that are signed, or given a MAC, together. */
 interface ReplyBatch {
-  readonly hear: Hear
+  readonly hear: ReplySink
   /** The replies, in the same order as `answers`. */
   readonly replies: PendingReply[]
   readonly answers: RequestResult[]
@@ -119,7 +119,7 @@ export class SignedReplies implements SignedSubmissions {
     return null
   }
 
-  stored(request: Request, hear: Hear): boolean {
+  stored(request: Request, hear: ReplySink): boolean {
     const answer = this.#setup.machine.storedAnswer(request)
     if (answer === null) return false
     this.#push(request, this.#digest(request), { answer, hear: [hear], waiting: [] })
@@ -144,7 +144,7 @@ export class SignedReplies implements SignedSubmissions {
    *    belongs to A.
    * 3. A is told that its request was rejected, although it is executed.
    */
-  expect(request: Request, waiting: ReplyWaiter): Expected {
+  expect(request: Request, waiting: ReplyWaiter): ReplyWait {
     const key = this.keyOf(request)
     const all = this.#expected.get(key) ?? new Set()
     this.#expected.set(key, all.add(waiting))
@@ -157,7 +157,7 @@ export class SignedReplies implements SignedSubmissions {
     }
   }
 
-  listen(proof: Uint8Array, hear: Hear): Listening | 'full' | null {
+  listen(proof: Uint8Array, hear: ReplySink): ReplySubscription | 'full' | null {
     const { keyring, replica } = this.#setup
     if (this.#listenerCount >= LISTENERS_MAX) return 'full'
     const key = keyring.verifyListen(replica, proof)
@@ -199,7 +199,7 @@ export class SignedReplies implements SignedSubmissions {
   #answered(request: Request, answer: Uint8Array): void {
     const digest = this.#digest(request)
     const waiting = this.#takeExpecting(digest)
-    const hear: Hear[] = []
+    const hear: ReplySink[] = []
     for (const one of this.#listeners.get(latin1Decode(principalOf(request.auth))) ?? [])
       hear.push(one.hear)
     for (const one of waiting) if (one.hear !== null) hear.push(one.hear)
@@ -302,8 +302,8 @@ export class SignedReplies implements SignedSubmissions {
 /** Groups the replies by listener, preserving their order. */
 function toldOf(due: readonly PendingReply[]): readonly ReplyBatch[] {
   const all: ReplyBatch[] = []
-  const newest = new Map<Hear, ReplyBatch>()
-  const large = new Map<Hear, Set<string>>()
+  const newest = new Map<ReplySink, ReplyBatch>()
+  const large = new Map<ReplySink, Set<string>>()
   for (const reply of due)
     for (const one of reply.hear) {
       const { answered } = reply

@@ -9,10 +9,10 @@ import type { Request } from '../consensus/contract.js'
 import type { NodeId } from '../consensus/ids.js'
 
 /**
- * Signed results of a replica. The seal is a signature (Keyring.verifyReplies), or a MAC for the
- * client (verifyRepliesMac).
+ * Replies of one replica, authenticated by `seal`: a signature (Keyring.verifyReplies), or a MAC
+ * for the client (verifyRepliesMac).
  */
-export interface Vouched {
+export interface AuthenticatedReplies {
   readonly voucher: { readonly replica: NodeId; readonly view: number; readonly seal: Uint8Array }
   readonly answers: RequestResult[]
 }
@@ -21,12 +21,12 @@ export interface Vouched {
  * Receives a batch of replies. `asked` is the number of requests that it covers, which can exceed
  * the number of replies because a large reply is sent only once.
  */
-export type Hear = (vouched: Vouched, asked: number) => void
+export type ReplySink = (vouched: AuthenticatedReplies, asked: number) => void
 
 /** A caller that waits for the reply to one request. */
 export interface ReplyWaiter {
   /** Receives the reply. Null if the client gets it through its subscription instead. */
-  readonly hear: Hear | null
+  readonly hear: ReplySink | null
   /** Called after the request was applied and its reply was delivered. */
   answered(request: Request, answer: Uint8Array): void
 }
@@ -43,23 +43,23 @@ export interface SignedSubmissions {
    * Sends the cached reply to a request that was already executed, so that it need not be ordered
    * again. Returns false if none is cached.
    */
-  stored(request: Request, hear: Hear): boolean
+  stored(request: Request, hear: ReplySink): boolean
   /** Notifies the caller when exactly this request is applied, unless it is cancelled first. */
-  expect(request: Request, waiting: ReplyWaiter): Expected
+  expect(request: Request, waiting: ReplyWaiter): ReplyWait
   /**
    * Subscribes `hear` to the replies to all requests under the client's key. Returns the key
    * (latin1) and a function to stop, null if the proof is invalid, or `full` if there are too many
    * listeners.
    */
-  listen(proof: Uint8Array, hear: Hear): Listening | 'full' | null
+  listen(proof: Uint8Array, hear: ReplySink): ReplySubscription | 'full' | null
 }
 
-export interface Listening {
+export interface ReplySubscription {
   readonly principal: string
   end(): void
 }
 
-export interface Expected {
+export interface ReplyWait {
   /** Cancels the wait. Returns false if the reply was, or is being, delivered. */
   callOff(): boolean
 }

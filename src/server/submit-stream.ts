@@ -22,11 +22,11 @@ import { invalid, unavailable } from './errors.js'
 import type { Sender, ServedNode } from './served-node.js'
 import { SignedIntake } from './signed-intake.js'
 import type {
-  Hear,
-  Listening,
+  AuthenticatedReplies,
+  ReplySink,
+  ReplySubscription,
   ReplyWaiter,
   SignedSubmissions,
-  Vouched,
 } from './signed-submissions.js'
 
 /** Maximum number of commands in flight. The stream then pauses until half have finished. */
@@ -83,7 +83,7 @@ class SubmitStream {
   readonly #held: SubmitCommandsRequest[] = []
   #inflight = 0
   #results: Result[] = []
-  #vouched: Vouched[] = []
+  #vouched: AuthenticatedReplies[] = []
   /** Number of queued replies, and their bytes. */
   #vouchedAnswers = 0
   #vouchedBytes = 0
@@ -94,18 +94,18 @@ class SubmitStream {
   #ended = false
   #closed = false
   /** PBFT: this stream's reply subscriptions, by client key in latin1. */
-  readonly #listening = new Map<string, Listening>()
+  readonly #listening = new Map<string, ReplySubscription>()
   /**
    * Receives the replies to all requests under the client keys that this stream is subscribed to,
    * whichever replica they were sent to.
    */
-  readonly #hear: Hear = (vouched) => {
+  readonly #hear: ReplySink = (vouched) => {
     // Drop replies while too many are unread. The client can retry its requests.
     if (this.#vouchedAnswers < INFLIGHT_MAX && this.#vouchedBytes < UNREAD_BYTES_MAX)
       this.#vouch(vouched)
   }
   /** Receives the replies to this stream's own requests, for client keys without a subscription. */
-  readonly #hearOwn: Hear = (vouched, asked) => {
+  readonly #hearOwn: ReplySink = (vouched, asked) => {
     this.#inflight -= asked
     // Only a stream with subscriptions may drop replies when its client does not read.
     if (this.#listening.size > 0) this.#hear(vouched, asked)
@@ -302,7 +302,7 @@ class SubmitStream {
     this.#flushSoon()
   }
 
-  #vouch(vouched: Vouched): void {
+  #vouch(vouched: AuthenticatedReplies): void {
     if (this.#closed) return
     this.#vouched.push(vouched)
     this.#vouchedAnswers += vouched.answers.length
@@ -374,7 +374,7 @@ function bytesOfResult({ outcome }: Result): number {
   return outcome?.$case === 'answer' ? outcome.value.length : 0
 }
 
-function bytesOfVouched({ answers }: Vouched): number {
+function bytesOfVouched({ answers }: AuthenticatedReplies): number {
   let bytes = 0
   for (const { answer } of answers) bytes += answer.length
   return bytes

@@ -3,9 +3,9 @@ import { randomBytes } from 'node:crypto'
 import { present } from '../../base/assert.js'
 import { Channels } from '../../client/channels.js'
 import type { Client } from '../../client/client.js'
-import { endpointOf, followsHint } from '../../client/endpoints.js'
-import { ClientError, ofRead } from '../../client/errors.js'
-import { marked } from '../../client/key-value-mark.js'
+import { endpointOf, mayFollowHint } from '../../client/endpoints.js'
+import { asReadError, ClientError } from '../../client/errors.js'
+import { markAsKeyValue } from '../../client/key-value-mark.js'
 import { CONFIRM_BACKUP } from '../../client/methods.js'
 import { ConfirmedBackup, UnconfirmedError } from '../../client/pbft/confirmed-backup.js'
 import { replyKeyring } from '../../client/pbft/connect-cluster.js'
@@ -66,7 +66,7 @@ function withAllReplicas(flags: ClientFlags, { replicas, endpoints }: ClusterKey
 
 async function order(client: Client, id: Uint8Array, cluster: ClusterKeys): Promise<string | null> {
   try {
-    const [code] = await client.submit(marked(encodeCommand(CommandTag.BACKUP, id)))
+    const [code] = await client.submit(markAsKeyValue(encodeCommand(CommandTag.BACKUP, id)))
     if (code === Code.OK) return null
     if (code === Code.UNIMPLEMENTED) return 'replicas confirm backups after quorate upgrade finish'
     throw new CliError(
@@ -77,7 +77,7 @@ async function order(client: Client, id: Uint8Array, cluster: ClusterKeys): Prom
     if (!(error instanceof ClientError)) throw error
     if (error.kind === 'InvalidRequest' && (await runsOwnMachine(client, cluster)))
       return 'replicas confirm only backups of the key-value store'
-    throw ofRead(error)
+    throw asReadError(error)
   }
 }
 
@@ -103,7 +103,7 @@ function replicasAt(
   for (const [name, listed] of cluster.endpoints)
     for (const endpoint of dialed(listed)) if (found.has(endpoint)) found.set(endpoint, name)
   for (const { replica, addresses } of replicaKeys.changes.slice(cluster.changes?.length))
-    if (addresses?.endpoint && followsHint(given, addresses.endpoint))
+    if (addresses?.endpoint && mayFollowHint(given, addresses.endpoint))
       found.set(endpointOf(addresses.endpoint), replica)
   return new Map([...found].filter(([, name]) => name === undefined || replicaKeys.has(name)))
 }

@@ -21,7 +21,7 @@ import type { CallTimeout } from '../client.js'
 import { publish, traced } from '../diagnostics.js'
 import { EndpointSync } from '../endpoint-sync.js'
 import { endpointOf } from '../endpoints.js'
-import { ClientError, ofRead } from '../errors.js'
+import { asReadError, ClientError } from '../errors.js'
 import { KeyPrefix } from '../key-prefix.js'
 import { failureOf, runWithRetries } from '../retry.js'
 import { verdictOfError } from '../verdict.js'
@@ -30,7 +30,7 @@ import { AUTHENTICATE, DEFRAGMENT, HASH_KV, MEMBER_LIST, REPORT_BACKUP, STATUS }
 import type { EtcdClientOptions, EtcdSettings } from './options.js'
 import { type MethodPrefixer, prefixedMethods } from './prefixed-methods.js'
 import { isLearnerRejection, RejectionWarning } from './refusals.js'
-import { Responses } from './responses.js'
+import { ResponseReader } from './responses.js'
 import { WatchPool } from './watch-pool.js'
 
 /** The methods that a member serves without a leader, which is when operators need them most. */
@@ -53,7 +53,7 @@ export interface Call {
 }
 
 /** Internal options for tables, whose writes are safe to retry. Applications cannot set them. */
-export interface OwnCallOptions extends CallTimeout {
+export interface InternalCallOptions extends CallTimeout {
   /** If true, a write fails as Indeterminate as soon as its endpoint is found unresponsive. */
   readonly endsIfSilent?: boolean
   /** For reads: a larger response is rejected before it is downloaded. */
@@ -62,7 +62,7 @@ export interface OwnCallOptions extends CallTimeout {
   readonly uploadMsMax?: number
 }
 
-export function callOf(repeat: Repeat, options: OwnCallOptions): Call {
+export function callOf(repeat: Repeat, options: InternalCallOptions): Call {
   const { timeoutMs, signal, endsIfSilent, answerBytesMax, uploadMsMax } = options
   return { repeat, timeoutMs, signal, endsIfSilent, answerBytesMax, uploadMsMax }
 }
@@ -185,7 +185,7 @@ export class Calls {
           metadata,
           observer,
         })
-        const responses = new Responses(stream, signal)
+        const responses = new ResponseReader(stream, signal)
         const first = await responses.next(ms).catch((error: unknown) => {
           this.#channels.outages.note(channel, verdictOfError(asRpcError(error)))
           throw error
@@ -204,7 +204,7 @@ export class Calls {
     } catch (thrown) {
       signal?.throwIfAborted()
       this.#throwIfClosed()
-      throw thrown instanceof RpcError ? ofRead(failureOf(thrown, endpoint).error) : thrown
+      throw thrown instanceof RpcError ? asReadError(failureOf(thrown, endpoint).error) : thrown
     } finally {
       responses.cancel()
     }

@@ -43,7 +43,7 @@ import type { UnaryMethod } from '../../rpc/types.js'
 import { leaseId, requireInteger } from '../arguments.js'
 import type { CallTimeout } from '../client.js'
 import { givenEndpoints } from '../endpoints.js'
-import { ClientError, ofRead } from '../errors.js'
+import { asReadError, ClientError } from '../errors.js'
 import { checkOptions } from '../known-options.js'
 import * as kv from '../kv.js'
 import { Calls, callOf } from './calls.js'
@@ -53,7 +53,7 @@ import { acquireLock, type HoldOptions, Lock, tryAcquireLock } from './lock.js'
 import * as methods from './methods.js'
 import { type EtcdClientOptions, etcdSettings } from './options.js'
 import { readSnapshot } from './snapshot.js'
-import { isSerializable, repeatOf, Txn } from './txn.js'
+import { isSerializable, retryClassOf, Txn } from './txn.js'
 import { Watch, type WatchOptions } from './watch.js'
 
 /** The options of a read by `EtcdClient`. */
@@ -164,7 +164,10 @@ export class EtcdClient {
     checkOptions('txn', options)
     return new Txn(async (request): Promise<TxnResponse> => {
       kv.checkTxn(request)
-      const call = { serializable: isSerializable(request), ...callOf(repeatOf(request), options) }
+      const call = {
+        serializable: isSerializable(request),
+        ...callOf(retryClassOf(request), options),
+      }
       return this.#calls.unary(methods.TXN, request, call)
     })
   }
@@ -543,7 +546,7 @@ export class EtcdClient {
     try {
       return await this.#calls.at(endpoint, method, request, timeoutMs, signal)
     } catch (error) {
-      throw error instanceof ClientError ? ofRead(error) : error
+      throw error instanceof ClientError ? asReadError(error) : error
     }
   }
 

@@ -2,7 +2,7 @@
 import { Code, RpcError } from '../../rpc/status.js'
 import type { ClientStream } from '../../rpc/types.js'
 
-export class Responses<Res> {
+export class ResponseReader<Res> {
   readonly #stream: ClientStream<Res, never>
   readonly #received: Res[] = []
   #ended: { readonly error: RpcError | null } | null = null

@@ -5,7 +5,7 @@ import { endpointOf } from '../endpoints.js'
 import { failureOf } from '../retry.js'
 import type { Calls } from './calls.js'
 import { SNAPSHOT } from './methods.js'
-import { Responses } from './responses.js'
+import { ResponseReader } from './responses.js'
 
 /** The idle timeout. It is long because a member measures its store before the first byte. */
 const SILENCE_MS_MAX = 60_000
@@ -26,7 +26,7 @@ export async function* readSnapshot(
   // Omit the `hasleader` metadata, so that a member without a leader also serves the snapshot.
   const metadata = reports === true ? { [REPORTS_BACKUP]: 'true' } : {}
   const { stream } = calls.streamAt(member, SNAPSHOT, {}, { metadata })
-  const responses = new Responses(stream, signal)
+  const responses = new ResponseReader(stream, signal)
   try {
     for (;;) {
       const next = await responses.next(SILENCE_MS_MAX)

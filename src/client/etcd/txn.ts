@@ -121,9 +121,9 @@ export class Txn {
 }
 
 /** Classifies the transaction for retries: `read` if it only reads, otherwise `write`. */
-export function repeatOf(request: TxnRequest): Repeat {
+export function retryClassOf(request: TxnRequest): Repeat {
   const reads = [...request.success, ...request.failure].every(({ request: one }) => {
-    if (one?.$case === 'requestTxn') return repeatOf(one.value) === 'read'
+    if (one?.$case === 'requestTxn') return retryClassOf(one.value) === 'read'
     return one === undefined || one.$case === 'requestRange'
   })
   return reads ? 'read' : 'write'

@@ -5,7 +5,7 @@
 import { backoffMs } from '../../consensus/client/retry.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import { publish } from '../diagnostics.js'
-import { ClientError, ofRead } from '../errors.js'
+import { asReadError, ClientError } from '../errors.js'
 import { failureOf } from '../retry.js'
 import type { Calls } from './calls.js'
 import { isLoginRejection, isOutdatedToken } from './login.js'
@@ -102,7 +102,7 @@ export class WatchPool {
     }
     const error = new RpcError(Code.UNAVAILABLE, reason || 'the server ended the watch')
     const queued = reason === FULL ? stream.takeUnsent() : []
-    this.#retry([watch, ...queued], ofRead(failureOf(error, stream.endpoint).error))
+    this.#retry([watch, ...queued], asReadError(failureOf(error, stream.endpoint).error))
   }
 
   #onLost(stream: WatchStream, watches: Subscription[], cause: RpcError): void {
@@ -125,7 +125,7 @@ export class WatchPool {
     if (splits) this.#lastGroup += 2
     for (const [at, watch] of watches.entries())
       watch.group = splits ? this.#lastGroup - (at % 2) : 0
-    this.#retry(watches, ofRead(error))
+    this.#retry(watches, asReadError(error))
   }
 
   #needsLogin(reason: string): boolean {

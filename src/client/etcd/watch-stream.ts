@@ -11,7 +11,7 @@ import type {
 import { Code, RpcError } from '../../rpc/status.js'
 import type { Channel, ClientStream } from '../../rpc/types.js'
 import type { ClientError } from '../errors.js'
-import { SILENT } from '../liveness.js'
+import { UNRESPONSIVE_REASON } from '../liveness.js'
 import { isLeaderless } from '../outages.js'
 import { verdictOfError } from '../verdict.js'
 import type { Calls } from './calls.js'
@@ -211,7 +211,7 @@ export class WatchStream {
   }
 
   #observe(kind: 'call' | 'stream'): () => void {
-    const onSilent = (): void => this.abort(SILENT)
+    const onSilent = (): void => this.abort(UNRESPONSIVE_REASON)
     return this.#calls.channels.liveness.wait(this.#channel, kind, { onSilent })
   }
 

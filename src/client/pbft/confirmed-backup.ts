@@ -18,7 +18,7 @@ import type { ConfirmBackupRequest, ConfirmBackupResponse } from '../../gen/quor
 import { PAGE_BYTES } from '../../machine/backup/bolt-format.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import type { ClientStream } from '../../rpc/types.js'
-import { Responses } from '../etcd/responses.js'
+import { ResponseReader } from '../etcd/responses.js'
 
 /**
  * The minimum number of bytes that a replica must send per timeout period. With only an idle
@@ -51,7 +51,7 @@ interface Setup {
 interface Source {
   readonly endpoint: string
   readonly stream: Stream
-  readonly responses: Responses<ConfirmBackupResponse>
+  readonly responses: ResponseReader<ConfirmBackupResponse>
   replica: NodeId | undefined
   /** The size and digest that the replica has signed. */
   sum: BackupSum | null
@@ -75,7 +75,7 @@ export class ConfirmedBackup {
     this.#setup = setup
     this.#sources = [...setup.endpoints].map(([endpoint, replica]) => {
       const stream = setup.open(endpoint)
-      const responses = new Responses(stream, undefined, { hasMoreRequests: true })
+      const responses = new ResponseReader(stream, undefined, { hasMoreRequests: true })
       return { endpoint, replica, stream, responses, sum: null, isRefused: false }
     })
     this.#keepAlive = setInterval(() => {

@@ -17,10 +17,10 @@ import { decodeEpochProof } from '../../consensus/pbft/codec.js'
 import { faultsMax } from '../../consensus/pbft/quorum.js'
 import { nodeSuite } from '../../crypto/node.js'
 import type { Channels } from '../channels.js'
-import { followsHint, formatEndpoint, parseEndpoint } from '../endpoints.js'
+import { formatEndpoint, mayFollowHint, parseEndpoint } from '../endpoints.js'
 import { STATUS } from '../methods.js'
 import type { Settings } from '../options.js'
-import { SESSIONS } from '../sessions.js'
+import { SESSION_CODEC } from '../sessions.js'
 import { type LinkEvents, ReplicaLink } from './link.js'
 import { ReplySubscriptions } from './reply-subscriptions.js'
 import { fingerprint, type Trust, trustOnFirstUse } from './trust.js'
@@ -142,7 +142,7 @@ function followChanges(
     if (kindOf(change) === 'remove') close((link) => link.replica === replica)
     const parsed = parseEndpoint(addresses?.endpoint ?? '')
     const endpoint = parsed === null ? null : formatEndpoint(parsed)
-    if (endpoint === null || !followsHint(of.endpoints, endpoint)) continue
+    if (endpoint === null || !mayFollowHint(of.endpoints, endpoint)) continue
     close((link) => link.endpoint === endpoint)
     links.push(of.linkTo(endpoint, replica))
   }
@@ -160,7 +160,7 @@ function newCore({ replicas, changes = [] }: Trust, settings: Settings): PbftCli
     unorderedMs: Math.ceil(primaryMs * UNORDERED_SHARE),
     againMsMin: primaryMs,
     againMsMax: AGAIN_MS_MAX,
-    session: SESSIONS,
+    session: SESSION_CODEC,
   })
 }
 

@@ -36,7 +36,7 @@ import { type ConnectedCluster, connectCluster, type PbftTrust } from './connect
 import { type InFlightRequest, InFlightRequests } from './in-flight-requests.js'
 import type { ReplicaLink, StreamLoss } from './link.js'
 import type { SignedReplyBatch } from './signed-reply-batch.js'
-import { Program, Signing } from './signing.js'
+import { ProcessSigner, SigningBatcher } from './signing.js'
 
 /** The maximum delay in detecting deadlines and lost replies. A tick takes 4 µs per client. */
 const TICK_MS = 25
@@ -53,7 +53,7 @@ export interface PbftSetup extends PbftTrust {
 
 /** What the clients of a process share in addition to their connections. */
 export interface SharedPbftState {
-  signing: Signing | null
+  signing: SigningBatcher | null
   /** One keyring per trusted cluster, so that a signature is verified once for all clients. */
   readonly keyrings: Map<string, Keyring>
 }
@@ -69,7 +69,7 @@ export class PbftEngine {
   readonly #channels: Channels
   readonly #trust: PbftSetup
   readonly #signer: Signer
-  readonly #signing: Signing
+  readonly #signing: SigningBatcher
   readonly #runner: Runner<PbftClientInput>
   readonly #calls = new Map<number, PendingCall>()
   readonly #unreachable = new Map<string, string>()
@@ -408,8 +408,8 @@ export class PbftEngine {
   }
 }
 
-function signingOf({ connections }: PbftSetup): Signing {
-  if (connections === undefined) return new Signing()
-  connections.signing ??= new Signing(new Program())
+function signingOf({ connections }: PbftSetup): SigningBatcher {
+  if (connections === undefined) return new SigningBatcher()
+  connections.signing ??= new SigningBatcher(new ProcessSigner())
   return connections.signing
 }

@@ -10,7 +10,7 @@ import type { Request } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
 import type { ConnectedCluster } from './connect-cluster.js'
 import type { ReplicaLink } from './link.js'
-import type { Signing, SigningClient } from './signing.js'
+import type { SigningBatcher, SigningClient } from './signing.js'
 
 /**
  * A sent request without a response counts as lost after this time. A replica responds to each copy
@@ -44,7 +44,7 @@ export interface InFlightRequest {
 
 export class InFlightRequests implements SigningClient {
   readonly voice: Voice
-  readonly #signing: Signing
+  readonly #signing: SigningBatcher
   readonly #links: readonly ReplicaLink[]
   readonly #core: PbftClientState
   readonly #byNumber = new Map<string, InFlightRequest>()
@@ -57,7 +57,7 @@ export class InFlightRequests implements SigningClient {
 
   constructor(
     { voice, links, core }: Pick<ConnectedCluster, 'voice' | 'links' | 'core'>,
-    signing: Signing,
+    signing: SigningBatcher,
   ) {
     this.voice = voice
     this.#signing = signing

@@ -33,12 +33,12 @@ export interface SigningClient {
   signed(requests: readonly Request[]): void
 }
 
-export class Signing {
-  readonly #program: Program | null
+export class SigningBatcher {
+  readonly #program: ProcessSigner | null
   #askers: SigningClient[] = []
 
   /** Without a process-wide signer, each client signs its own requests. */
-  constructor(program: Program | null = null) {
+  constructor(program: ProcessSigner | null = null) {
     this.#program = program
   }
 
@@ -95,7 +95,7 @@ interface UnsignedRequests {
 }
 
 /** The process-wide signing key. It is generated on first use and never stored. */
-export class Program {
+export class ProcessSigner {
   #signer: Signer | null = null
   /**
    * Each client's newest warrant, which delegates its session to this key. Warrants are reused,

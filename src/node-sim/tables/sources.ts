@@ -1,7 +1,7 @@
 /** Starts the processes of service instances, and connects them to the cluster. */
 import { ClientError } from '../../client/errors.js'
 import { EtcdClient } from '../../client/etcd/client.js'
-import { repeatOf, Txn } from '../../client/etcd/txn.js'
+import { retryClassOf, Txn } from '../../client/etcd/txn.js'
 import { localClient } from '../../node/embedded/local-client.js'
 import { connect } from '../../rpc/channel.js'
 import { hasKind } from '../../tables/api/errors.js'
@@ -89,7 +89,8 @@ export function withLostResponses(
           .if(...compare)
           .success(...success)
           .failure(...failure)
-        const isHit = !cluster.isOver && repeatOf(request) === 'write' && cluster.world.chance(rate)
+        const isHit =
+          !cluster.isOver && retryClassOf(request) === 'write' && cluster.world.chance(rate)
         if (travel !== undefined) await travel()
         if (!isHit) return txn.commit().finally(travel)
         setTimeout(() => attempt(() => txn.commit()), cluster.one(1, 1, 50, 600))

@@ -6,7 +6,7 @@ import { type ErrorKind, withKind } from '../../base/error-kind.js'
 import { TIMER_MS_MAX } from '../../base/timers.js'
 import { READABLE } from '../../consensus/features.js'
 import { encodeVersion } from '../../consensus/machine-version.js'
-import { programBytes } from '../../rpc/program-bytes.js'
+import { copyForApplication } from '../../rpc/program-bytes.js'
 import { RpcError } from '../../rpc/status.js'
 import { THIS_NODE } from '../../rpc/work-queue.js'
 import type { CommandOutcome } from '../../server/etcd/backend.js'
@@ -212,7 +212,7 @@ export function requireTime(timeoutMs: unknown): void {
 /** Returns a copy of the result, which the caller may modify. Throws SubmitError. */
 export function resultOf(submitted: CommandOutcome): Uint8Array {
   // Copied because the session keeps these bytes for repeated requests and for snapshots.
-  if (submitted.type === 'Result') return programBytes(submitted.result)
+  if (submitted.type === 'Result') return copyForApplication(submitted.result)
   throw errorOf(submitted)
 }
 

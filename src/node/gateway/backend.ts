@@ -4,7 +4,7 @@
  */
 
 import { ClientError } from '../../client/errors.js'
-import { marked } from '../../client/key-value-mark.js'
+import { markAsKeyValue } from '../../client/key-value-mark.js'
 import type { Operation } from '../../consensus/client/state.js'
 import { encodeFeatures } from '../../consensus/features.js'
 import { decodeAnswer } from '../../machine/answers.js'
@@ -44,7 +44,7 @@ export function gatewayBackend(
     }
   }
   const submit: EtcdBackend['submit'] = async (command, timeoutMs, readOnly = false) => {
-    const outcome = await ask(readOnly ? 'query' : 'command', marked(command), timeoutMs)
+    const outcome = await ask(readOnly ? 'query' : 'command', markAsKeyValue(command), timeoutMs)
     if (outcome.type === 'Result' && outcome.result[0] === Code.OK)
       events.saw(revisionOf(outcome.result.subarray(1)))
     return outcome

@@ -8,7 +8,7 @@ import { type Log, SILENT } from '../../base/log.js'
 import { Channels } from '../../client/channels.js'
 import { Client } from '../../client/client.js'
 import { dialEndpoint } from '../../client/dial.js'
-import { marked } from '../../client/key-value-mark.js'
+import { markAsKeyValue } from '../../client/key-value-mark.js'
 import { type Dial, settingsOf } from '../../client/options.js'
 import { replyKeyring } from '../../client/pbft/connect-cluster.js'
 import { protocolOf } from '../../client/pbft/detect.js'
@@ -29,7 +29,7 @@ import { createServer } from '../../rpc/server.js'
 import type { Route, Server } from '../../rpc/types.js'
 import type { EtcdBackend } from '../../server/etcd/backend.js'
 import { answerOf } from '../../server/etcd/commands.js'
-import { Outcomes } from '../../server/etcd/outcomes.js'
+import { OutcomeCounters } from '../../server/etcd/outcomes.js'
 import { withReflection } from '../../server/reflection/service.js'
 import { bind } from '../host/addresses.js'
 import { memoryMax } from '../host/memory.js'
@@ -64,7 +64,7 @@ export class Gateway {
   readonly #feed: ChangeFeed
   readonly #hub: WatchHub
   readonly #health: HealthCheck
-  readonly #outcomes = new Outcomes()
+  readonly #outcomes = new OutcomeCounters()
   readonly #identity: GatewayIdentity
   #ended: () => void = () => {}
   #server: Server | null = null
@@ -165,7 +165,7 @@ export class Gateway {
     const unused = { listen: { host: '0.0.0.0', port: 0 }, http: { hosts: [], origins: [] } }
     const gateway = new Gateway({ ...config, ...unused }, SILENT, undefined, true)
     try {
-      await gateway.#engine.run('query', marked(ALARMS), config.commandTimeoutMs)
+      await gateway.#engine.run('query', markAsKeyValue(ALARMS), config.commandTimeoutMs)
     } catch (error) {
       await gateway.close()
       throw error

@@ -6,17 +6,17 @@ import { Registry } from 'prom-client'
 import { VERSION } from '../../base/version.js'
 import type { WatchNumbers } from '../../machine/watch/hub.js'
 import type { CallTally } from '../../rpc/call-tally.js'
-import type { Outcomes } from '../../server/etcd/outcomes.js'
-import { readCalls } from '../../server/http/metrics/network.js'
-import { readProcess } from '../../server/http/metrics/process.js'
-import { Register } from '../../server/http/metrics/register.js'
-import { describe, readOutcomes } from '../../server/http/metrics/server.js'
-import { readWatch } from '../../server/http/metrics/store.js'
+import type { OutcomeCounters } from '../../server/etcd/outcomes.js'
+import { registerCallMetrics } from '../../server/http/metrics/network.js'
+import { registerProcessMetrics } from '../../server/http/metrics/process.js'
+import { MetricRegistrar } from '../../server/http/metrics/register.js'
+import { registerBuildInfo, registerOutcomeMetrics } from '../../server/http/metrics/server.js'
+import { registerWatchMetrics } from '../../server/http/metrics/store.js'
 
 export interface GatewayMetricSources {
   readonly memberId: string
   readonly tally: CallTally
-  readonly outcomes: Readonly<Outcomes>
+  readonly outcomes: Readonly<OutcomeCounters>
   readonly watch: () => WatchNumbers
   answers(): boolean
   view(): number
@@ -30,9 +30,9 @@ export class GatewayMetrics {
   readonly #registry = new Registry()
 
   constructor(numbers: GatewayMetricSources) {
-    const to = new Register(this.#registry)
-    readProcess(this.#registry)
-    describe(to, { version: VERSION, protocol: 'pbft', memberId: numbers.memberId })
+    const to = new MetricRegistrar(this.#registry)
+    registerProcessMetrics(this.#registry)
+    registerBuildInfo(to, { version: VERSION, protocol: 'pbft', memberId: numbers.memberId })
     to.gauge('etcd_server_has_leader', 'Whether f+1 replicas respond.', () =>
       numbers.answers() ? 1 : 0,
     )
@@ -50,9 +50,9 @@ export class GatewayMetrics {
       'Signatures of replies that were already verified.',
       () => numbers.signatures().remembered,
     )
-    readCalls(to, numbers.tally)
-    readOutcomes(to, numbers.outcomes)
-    readWatch(to, numbers.watch, numbers.tally)
+    registerCallMetrics(to, numbers.tally)
+    registerOutcomeMetrics(to, numbers.outcomes)
+    registerWatchMetrics(to, numbers.watch, numbers.tally)
   }
 
   async text(): Promise<{ type: string; text: string }> {

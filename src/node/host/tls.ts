@@ -6,7 +6,7 @@ import { NodeError } from '../../replica/errors.js'
 import type { ServerTls } from '../../rpc/tls/acceptor.js'
 import { Credentials, type CredentialsOptions, type Expiry } from '../../rpc/tls/credentials.js'
 import type { ClientTls } from '../../rpc/tls/dial.js'
-import { addressProblem, commonNameOf, isFor } from '../../rpc/tls/names.js'
+import { addressProblem, commonNameOf, isValidForHost } from '../../rpc/tls/names.js'
 import { TlsError } from '../../rpc/tls/pem.js'
 import type { PeerTlsConfig, TlsConfig } from '../config.js'
 
@@ -166,7 +166,7 @@ function nameProblem(
   const name = commonNameOf(certificate)
   if (allowedNames.length > 0 && !allowedNames.includes(name))
     return `its common name is not one of ${allowedNames.join(', ')}`
-  if (allowedHosts.length > 0 && !allowedHosts.some((host) => isFor(certificate, host)))
+  if (allowedHosts.length > 0 && !allowedHosts.some((host) => isValidForHost(certificate, host)))
     return `it is valid for none of ${allowedHosts.join(', ')}`
   return null
 }

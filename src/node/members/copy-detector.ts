@@ -15,7 +15,7 @@ import {
 } from '../../consensus/formation/member-starts.js'
 import type { NodeId } from '../../consensus/ids.js'
 import { dataRefused, NodeError } from '../../replica/errors.js'
-import { NOT_AT_ADDRESS, type Objection, type Resident } from '../../rpc/communicator/types.js'
+import { type AddressOwner, NOT_AT_ADDRESS, type Objection } from '../../rpc/communicator/types.js'
 import { GO_ON_WITHOUT } from '../../wal/refusal.js'
 import type { StartsFile } from '../directory/starts-file.js'
 
@@ -154,7 +154,7 @@ export class CopyDetector {
   }
 
   /** Returns why the calling peer is rejected, or null once its startup record is on disk. */
-  objection(start: SealedStart, isProven: boolean, resident: () => Resident): Objection | null {
+  objection(start: SealedStart, isProven: boolean, resident: () => AddressOwner): Objection | null {
     const { id } = start
     if (this.#isReplayed(start, isProven))
       return {
@@ -187,7 +187,7 @@ export class CopyDetector {
    *
    * Startup number 1 is exempt, because a copy never has that number.
    */
-  #notAtAddress(start: SealedStart, resident: () => Resident): Objection | null {
+  #notAtAddress(start: SealedStart, resident: () => AddressOwner): Objection | null {
     if (start.number === 1 || this.#own?.met.judge(start) !== 'newer') return null
     const found = resident()
     if (found === 'caller') return null

@@ -13,10 +13,15 @@ import { type ConnectOptions, connect } from '../../rpc/channel.js'
 import { peer } from '../../rpc/services.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import { type CallContext, type Route, unary } from '../../rpc/types.js'
-import { type PassOn, UNREADABLE_CHANGE } from '../../server/etcd/member-changes.js'
+import { type ForwardToLeader, UNREADABLE_CHANGE } from '../../server/etcd/member-changes.js'
 import { noLeader } from '../../server/etcd/streams.js'
-import { type CallerProof, type Identity, tokenOf } from '../../server/etcd/users/identity.js'
-import { type AuditTrail, addressOf, isRefusal, namesIn } from '../../server/etcd/users/trail.js'
+import { type CallerCredentials, type Identity, tokenOf } from '../../server/etcd/users/identity.js'
+import {
+  type AuditTrail,
+  addressOf,
+  auditSubjectOf,
+  isRefusal,
+} from '../../server/etcd/users/trail.js'
 import type { PeerAuth } from '../config.js'
 import { endpointsOf } from '../directory/known.js'
 import type { RaftNode } from '../protocols/raft-membership.js'
@@ -56,7 +61,7 @@ interface FollowerParts {
 export function forwardToLeader(
   node: RaftNode,
   { peerAuth, toPeers, users }: FollowerParts,
-): PassOn {
+): ForwardToLeader {
   const { secret, mode } = peerAuth
   const proof = new CallProof(secret, PURPOSE)
   return async (method, request, call, timeoutMs) => {
@@ -118,7 +123,7 @@ export function forwardedChangesRoute(
       return sent.user
     }
     // Ignore the certificate, which identifies the follower and not the user.
-    const call: CallerProof = { metadata: (key) => context.metadata(key), certificate: null }
+    const call: CallerCredentials = { metadata: (key) => context.metadata(key), certificate: null }
     if (users.enabled && sent.user !== '' && tokenOf(call) === null)
       throw new RpcError(Code.PERMISSION_DENIED, UNPROVEN_USER)
     await users.untilKnown(call)
@@ -140,7 +145,7 @@ export function forwardedChangesRoute(
     const { method, handler } = route
     const request = method.request.decode(sent.request)
     const answer = await handler(request, context)
-    trail.changed({ ...source, user, subject: namesIn(request) })
+    trail.changed({ ...source, user, subject: auditSubjectOf(request) })
     const response = { response: method.response.encode(answer), proof: EMPTY }
     return { ...response, proof: proof.of(responseBytes(sent, response)) }
   })

@@ -8,10 +8,10 @@ import { CLIENT_PORT_LIMITS, limitsWithin, PEER_PORT_LIMITS } from '../../rpc/li
 import { createServer } from '../../rpc/server.js'
 import { quorate } from '../../rpc/services.js'
 import { type Route, streaming, unary } from '../../rpc/types.js'
-import { admitted } from '../../server/admission.js'
-import { shutRoute } from '../../server/etcd/shut.js'
+import { withAdmission } from '../../server/admission.js'
+import { stubRoute } from '../../server/etcd/stub-routes.js'
 import { CommandAudit } from '../../server/etcd/users/command-audit.js'
-import { faultRoutes, shutFaultRoutes } from '../../server/fault-service.js'
+import { faultRoutes, stubFaultRoutes } from '../../server/fault-service.js'
 import { healthRoutes } from '../../server/health-service.js'
 import { incidentRoutes } from '../../server/incident-service.js'
 import { quorateRoutes } from '../../server/quorate-service.js'
@@ -123,7 +123,7 @@ export async function listenToClients(node: Node): Promise<OpenPort | null> {
   const onRejected = rejectionReporter({ log, metrics }, { port: 'client', ...limits, advice })
   const ready = node.status.readiness.connectable
   const options = { tally, limits, network, http1, onError, onRejected, ready, ...secure }
-  const shut = config.enableFaultInjection ? [] : shutFaultRoutes()
+  const shut = config.enableFaultInjection ? [] : stubFaultRoutes()
   const server = createServer({ ...options, routes: withReflection([...routes, ...shut]) })
   const bound = await bind(server, config.listenClients, 'the client port')
   const endpoint = config.advertiseClients[0] ?? bound
@@ -173,7 +173,7 @@ export function clientRoutes(node: Node, callers: CallerKind): Route[] {
   ]
   const gate = kv === null ? {} : { ...users, trail }
   const routes = [
-    ...admitted(own, gate),
+    ...withAdmission(own, gate),
     ...backupRoutesOf(node),
     ...etcdRoutes(node, callers),
     ...healthRoutesOf(node),
@@ -192,12 +192,12 @@ function backupRoutesOf(node: Node): Route[] {
     return {}
   })
   const gate = { identity: requests.users?.identity, ...signatureGate(node), trail: requests.audit }
-  return admitted([route], gate)
+  return withAdmission([route], gate)
 }
 
 function confirmationRouteOf({ data: { confirmedBackups } }: Node): Route {
   if (confirmedBackups === null)
-    return shutRoute('only PBFT replicas of the key-value store confirm backups')(
+    return stubRoute('only PBFT replicas of the key-value store confirm backups')(
       quorate.confirmBackup,
     )
   return streaming(quorate.confirmBackup, (stream) => confirmedBackups.serve(stream))

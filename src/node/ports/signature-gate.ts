@@ -1,4 +1,4 @@
-import type { Gate } from '../../server/admission.js'
+import type { AdmissionParts } from '../../server/admission.js'
 import { CallVerifier } from '../../server/call-verifier.js'
 import type { Node } from '../node.js'
 
@@ -8,7 +8,7 @@ export function signatureGate({
   replica: { kv },
   life,
   status,
-}: Node): Gate {
+}: Node): AdmissionParts {
   const users = kv && {
     user: kv.auth.user,
     actsAs: kv.auth.actsAs,

@@ -3,7 +3,7 @@ import type { SubmitCommandRequest } from '../../gen/quorate/v1/quorate.js'
 import { quorate } from '../../rpc/services.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import type { CallContext } from '../../rpc/types.js'
-import { admittedCall, type Gate } from '../../server/admission.js'
+import { type AdmissionParts, withCallAdmission } from '../../server/admission.js'
 import { invalid, toRpcError, unavailable } from '../../server/errors.js'
 import type { TypedParts } from '../../server/typed-commands.js'
 import type { Node } from '../node.js'
@@ -15,10 +15,10 @@ const NO_RAW =
   'this PBFT replica signs no commands for its callers: sign the command yourself, or send it to a ' +
   'node with the options pbft.clientKeyFile and pbft.signRawCommands'
 
-export function typedCommandPartsOf(node: Node, gate: Gate): TypedParts {
+export function typedCommandPartsOf(node: Node, gate: AdmissionParts): TypedParts {
   return {
     commandBytesMax: node.requests.commandBytesMax,
-    admit: admittedCall(quorate.submitCommand, gate, (request, context) => {
+    admit: withCallAdmission(quorate.submitCommand, gate, (request, context) => {
       requireAble(node, request)
       // Authenticate the caller first, because only a valid user may learn the leader's address.
       gate.identity?.userOf(context)

@@ -9,7 +9,7 @@ import type { NodeId } from '../../consensus/ids.js'
 import { encodeKeyChange } from '../../consensus/key-change.js'
 import { decodeEpochProof, encodeEpochProof } from '../../consensus/pbft/codec.js'
 import type { EpochProof } from '../../consensus/pbft/messages.js'
-import type { HandshakeEpochs, ShownEpochs } from '../../rpc/communicator/types.js'
+import type { EpochEvidence, HandshakeEpochs } from '../../rpc/communicator/types.js'
 
 /**
  * Limits the proofs in one handshake response, which has at most 128 KiB. The peer gets the
@@ -53,7 +53,7 @@ export class PeerEpochs implements HandshakeEpochs {
     return `a peer reports a change of the replicas after epoch ${epoch}: if this replica does not become ready, start it with the newest cluster file`
   }
 
-  after(epoch: number): ShownEpochs {
+  after(epoch: number): EpochEvidence {
     const proofs = this.#setup.proofs().slice(epoch)
     return {
       keyChanges: within(CHANGES_BYTES_MAX, proofs, ({ change }) => encodeKeyChange(change)),
@@ -66,7 +66,7 @@ export class PeerEpochs implements HandshakeEpochs {
    * replace its own key. Otherwise it would disconnect from replicas whose checkpoints its core
    * still needs.
    */
-  heard({ keyChanges, epochProofs }: ShownEpochs): void {
+  heard({ keyChanges, epochProofs }: EpochEvidence): void {
     const { name, keys } = this.#setup
     // Releases up to 0.3.0 send all changes, but no proofs.
     if (epochProofs.length === 0) return this.claimed(keyChanges.length)

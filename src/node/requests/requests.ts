@@ -20,7 +20,7 @@ import type { UsersParts } from '../../server/etcd/auth-service.js'
 import type { EtcdBackend } from '../../server/etcd/backend.js'
 import { ownCommand } from '../../server/etcd/users/identity.js'
 import { AuditTrail } from '../../server/etcd/users/trail.js'
-import type { Sender, ServedRequests, Way } from '../../server/served-node.js'
+import type { RoutingOptions, Sender, ServedRequests } from '../../server/served-node.js'
 import type { SignedReplies } from '../../server/signed-replies.js'
 import type { Node } from '../node.js'
 import { OrderedReads } from './ordered-reads.js'
@@ -164,7 +164,7 @@ export class Requests implements ServedRequests {
     request: Request,
     timeoutMs: number,
     done: SubmitDone,
-    way?: Way,
+    way?: RoutingOptions,
     sender: Sender = THIS_NODE,
   ): void {
     const { members, life, status } = this.#node
@@ -218,13 +218,13 @@ export class Requests implements ServedRequests {
    * applied. A command in a client's own session waits for that, and the store then decides. It
    * cannot be rejected here, as it may be a retry of a command that was executed.
    */
-  #spaceDecided({ session }: Request, way: Way | undefined): Promise<void> | null {
+  #spaceDecided({ session }: Request, way: RoutingOptions | undefined): Promise<void> | null {
     const { data, replica } = this.#node
     if (session === 0 || this.signed !== null || !(replica.leads || way?.forward)) return null
     return data.store?.space.enforceQuota() ?? null
   }
 
-  #submit(request: Request, timeoutMs: number, done: SubmitDone, way?: Way): void {
+  #submit(request: Request, timeoutMs: number, done: SubmitDone, way?: RoutingOptions): void {
     const { replica, status, data } = this.#node
     if (replica.running === null) return done({ type: 'NotLeader', leader: null })
     const reason = data.disk.refusal(request)
@@ -255,7 +255,7 @@ export class Requests implements ServedRequests {
       )
   }
 
-  read(timeoutMs: number, done: ReadDone, way?: Way): void {
+  read(timeoutMs: number, done: ReadDone, way?: RoutingOptions): void {
     const { running } = this.#node.replica
     if (running === null) done({ type: 'NotLeader', leader: null })
     else running.driver.read(this.#within(timeoutMs, way), done)
@@ -273,7 +273,7 @@ export class Requests implements ServedRequests {
    * Builds the driver's options. A signed request always counts as forwardable, because every PBFT
    * replica accepts it and keeps it across view changes.
    */
-  #within(timeoutMs: number, way: Way | undefined, isUrgent = false): AskOptions {
+  #within(timeoutMs: number, way: RoutingOptions | undefined, isUrgent = false): AskOptions {
     const forward = (way?.forward ?? false) || this.signed !== null
     const isBroadcast = way?.isBroadcast === true
     return { deadline: this.#node.life.clock.now() + timeoutMs, forward, isBroadcast, isUrgent }

@@ -5,7 +5,7 @@
 import { randomInt } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { TIMER_MS_MAX } from '../../base/timers.js'
-import { SESSIONS } from '../../client/sessions.js'
+import { SESSION_CODEC } from '../../client/sessions.js'
 import { isUsedUp, noSession, type SessionState, seqEnded } from '../../consensus/client/session.js'
 import type { Request } from '../../consensus/contract.js'
 import { encodeFeatures, type Features, unreadable } from '../../consensus/features.js'
@@ -15,8 +15,8 @@ import type { ReadOutcome, SubmitDone, SubmitOutcome } from '../../replica/drive
 import type { Requester } from '../../rpc/work-queue.js'
 import type { RequestWatcher } from '../../server/dashboard/traced-put.js'
 import type { CommandOutcome, EtcdBackend } from '../../server/etcd/backend.js'
-import { Outcomes } from '../../server/etcd/outcomes.js'
-import type { Sender, ServedNode, Way } from '../../server/served-node.js'
+import { OutcomeCounters } from '../../server/etcd/outcomes.js'
+import type { RoutingOptions, Sender, ServedNode } from '../../server/served-node.js'
 import type { RequestSigner } from '../protocols/request-signer.js'
 import { UPGRADE_DENIED } from './upgrade-admission.js'
 
@@ -62,10 +62,10 @@ export interface SessionClientOptions {
 }
 
 export class SessionClient implements EtcdBackend {
-  readonly outcomes: Outcomes = new Outcomes()
+  readonly outcomes: OutcomeCounters = new OutcomeCounters()
   readonly watchers: Set<RequestWatcher> = new Set()
   readonly #node: ServedNode
-  readonly #way: Way
+  readonly #way: RoutingOptions
   readonly #requestSigner: RequestSigner | null
   readonly #refusal: string | undefined
   readonly #isRefusal: (result: Uint8Array) => boolean
@@ -164,7 +164,7 @@ export class SessionClient implements EtcdBackend {
   #start(submission: Submission): void {
     const { lane } = submission
     const now = performance.now()
-    if (lane.session !== null && isUsedUp(lane.session, now, SESSIONS)) lane.session = null
+    if (lane.session !== null && isUsedUp(lane.session, now, SESSION_CODEC)) lane.session = null
     if (lane.session !== null) this.#send(submission, lane.session, now)
     else
       void this.#opened(submission).then((opened) => {
@@ -265,17 +265,17 @@ export class SessionClient implements EtcdBackend {
   async #open(lane: Lane): Promise<SessionState | Refusal> {
     lane.nonce = randomInt(1, NONCE_MAX)
     const sessionAliveAt = performance.now()
-    const command = SESSIONS.openCommand
+    const command = SESSION_CODEC.openCommand
     const opening = { session: 0, seq: lane.nonce, ackedThrough: 0, command }
     const outcome = await this.#answerTo(opening, this.commandTimeoutMs, this.#way)
     if (outcome.type !== 'Answer') return outcome
-    const session = SESSIONS.opened(outcome.bytes)
+    const session = SESSION_CODEC.opened(outcome.bytes)
     if (session === null) return { type: 'Overloaded', reason: 'no session' }
     lane.session = { ...noSession(), session, sessionAliveAt }
     return lane.session
   }
 
-  #answerTo(request: Request, timeoutMs: number, way: Way): Promise<SubmitOutcome> {
+  #answerTo(request: Request, timeoutMs: number, way: RoutingOptions): Promise<SubmitOutcome> {
     return new Promise((resolve) => this.#ask(request, timeoutMs, resolve, way))
   }
 

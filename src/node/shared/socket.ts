@@ -10,9 +10,9 @@ import { join } from 'node:path'
 import { messageOf } from '../../base/error-code.js'
 import {
   directoryIdOf,
-  type Offer,
   type OwnOffer,
   SECRET_CHARS,
+  type SharingInfo,
   SOCKET_FILE,
   SOCKET_PATH_BYTES_MAX,
   WANTED_FILE,
@@ -40,7 +40,7 @@ const UNPROVEN_MAX = 64
 const ABSTRACT_NAME_BYTES = 107
 
 /** Fields that this process always includes when it publishes its socket in the `lock` file. */
-type Mark = Pick<Offer, 'isBorrowed'>
+type Mark = Pick<SharingInfo, 'isBorrowed'>
 
 /**
  * Serves the node on a local socket until the replica stops. If listening fails, the node still

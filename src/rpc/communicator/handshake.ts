@@ -16,7 +16,7 @@ import {
   type Refusal,
   RefusalCode,
 } from '../../gen/quorate/peer/v1/peer.js'
-import type { BootstrapFor, Identity, MachineHandshake, ShownEpochs } from './types.js'
+import type { BootstrapFor, EpochEvidence, Identity, MachineHandshake } from './types.js'
 
 /** The version of the peer protocol. Peers with another version are rejected. */
 const PROTOCOL_VERSION = 1
@@ -141,7 +141,7 @@ export function makeReply(
 export function makeChallenge(
   self: Identity,
   hello: Hello,
-  terms: Pick<HelloReply, 'challenge' | 'gmac'> & Partial<ShownEpochs>,
+  terms: Pick<HelloReply, 'challenge' | 'gmac'> & Partial<EpochEvidence>,
 ): HelloReply {
   const { nodeId, incarnation } = self
   const nonce = hello.nonce.subarray(0, NONCE_BYTES)

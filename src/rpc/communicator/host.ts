@@ -14,12 +14,12 @@ import type { Members } from './handshake.js'
 import type { LinkFaults } from './link-faults.js'
 import type { DedupedEventLog } from './log.js'
 import type {
+  AddressOwner,
   BootstrapFor,
   CommunicatorLimits,
   CommunicatorOptions,
   Identity,
   Introduction,
-  Resident,
 } from './types.js'
 
 export interface Host {
@@ -43,7 +43,7 @@ export interface Host {
   /** Treats a caller as a peer until the log shows whether it is a member. */
   readonly admit: (id: NodeId, introduction: Introduction) => void
   /** Returns whether the caller, or another process, runs at the address of the caller's member. */
-  readonly residentFor: (caller: Hello) => Resident
+  readonly residentFor: (caller: Hello) => AddressOwner
   /** The features that each peer supports, according to its latest handshake. */
   readonly readable: Map<NodeId, Features>
   /** Returns the bootstrap payload for a Hello. Both it and `formed` can change at run time. */

@@ -20,7 +20,7 @@ import { MachineProbe } from './machine-probe.js'
 import { Outbox } from './outbox.js'
 import { type OutgoingHandshake, PeerVerifier } from './peer-verifier.js'
 import { ListenerProof } from './proof.js'
-import { type ClockOffset, type LinkFailure, type Resident, STOPPING } from './types.js'
+import { type AddressOwner, type ClockOffset, type LinkFailure, STOPPING } from './types.js'
 
 export const PEER_CHANNEL = {
   receiveBytesMax: 128 * 1024,
@@ -127,7 +127,7 @@ export class PeerLink {
   }
 
   /** Returns which process runs at the peer's address. If that is unknown, sends a Hello there. */
-  residentFor(caller: Hello): Resident {
+  residentFor(caller: Hello): AddressOwner {
     const resident = this.#verifier.residentFor(caller)
     if (resident !== 'unknown') return resident
     // Send a Hello only if none is outstanding, because a new one would invalidate the reply.

@@ -6,7 +6,7 @@
  */
 import { systemCode } from '../../base/error-code.js'
 import type { ProbeTimes } from '../../replica/surroundings.js'
-import type { ByteStream, Reached } from '../byte-stream.js'
+import type { ByteStream, ConnectedAddress } from '../byte-stream.js'
 import type { Host } from './host.js'
 
 /** A probe runs for this many steps, each at least one round trip long. */
@@ -44,7 +44,7 @@ export class MachineProbe {
   /** When the next probe may begin (monotonic ms). */
   #nextAt = 0
 
-  constructor(host: Pick<Host, 'dial' | 'counters'>, { authority, connectMs }: Reached) {
+  constructor(host: Pick<Host, 'dial' | 'counters'>, { authority, connectMs }: ConnectedAddress) {
     this.#host = host
     this.#authority = authority
     this.measured(connectMs)

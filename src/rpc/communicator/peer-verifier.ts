@@ -19,7 +19,7 @@ import {
 } from './handshake.js'
 import type { Host } from './host.js'
 import { helloTo, type ListenerProof } from './proof.js'
-import type { Resident } from './types.js'
+import type { AddressOwner } from './types.js'
 
 /**
  * The number of temporary rejections that are not logged. The peer needs a few round trips to
@@ -79,7 +79,7 @@ export class PeerVerifier {
    * 1. The peer's machine loses power, and its stream stays open on our side.
    * 2. The machine restarts, and the peer connects. It would be told that it is a copy.
    */
-  residentFor({ uid, incarnation }: Hello): Resident {
+  residentFor({ uid, incarnation }: Hello): AddressOwner {
     const resident = this.#resident
     if (resident?.uid === uid && resident.incarnation === incarnation) return 'caller'
     const at = performance.now()

@@ -17,7 +17,7 @@ export const STOPPING = 'the node is stopping'
 export const NOT_AT_ADDRESS = 'this start has not answered at the address of its member'
 
 /** Which process responds at the address of the member that a caller claims to be. */
-export type Resident = 'caller' | 'another' | 'unknown'
+export type AddressOwner = 'caller' | 'another' | 'unknown'
 
 /** How this node identifies itself to its peers. */
 export interface Identity {
@@ -36,7 +36,7 @@ export interface Identity {
 }
 
 /** What a peer has reported in a handshake, in either direction. */
-export interface HelloHeard {
+export interface PeerHello {
   readonly nodeId: NodeId
   readonly uid: string
   /** The peer's bootstrap payload, which is opaque to the communicator. */
@@ -100,7 +100,7 @@ export interface MemberProof {
 }
 
 /** Encoded PBFT membership changes, and the proofs that they were committed. */
-export interface ShownEpochs {
+export interface EpochEvidence {
   readonly keyChanges: Uint8Array[]
   readonly epochProofs: Uint8Array[]
 }
@@ -110,8 +110,8 @@ export interface HandshakeEpochs {
   /** The newest epoch for which this node has a proof. */
   readonly known: number
   /** Returns the changes after this epoch, for a caller whose key may have been replaced. */
-  after(epoch: number): ShownEpochs
-  heard(shown: ShownEpochs): void
+  after(epoch: number): EpochEvidence
+  heard(shown: EpochEvidence): void
   /** Called with the epoch that a caller claims to know. */
   claimed(epoch: number): void
 }
@@ -146,7 +146,7 @@ export interface CommunicatorOptions {
   readonly proof?: MemberProof
   /** Receives a peer's messages in the order in which they were written. The bytes may be kept. */
   readonly onMessage: (from: NodeId, message: Uint8Array) => void
-  readonly onHello: (heard: HelloHeard) => void
+  readonly onHello: (heard: PeerHello) => void
   /** Returns the name in a member's certificate. Default: its id. */
   readonly labelOf?: (id: NodeId) => string
   /** Whether this member was permanently removed. Absent: members cannot be removed. */
@@ -157,7 +157,7 @@ export interface CommunicatorOptions {
   readonly mayBeNew?: (id: NodeId) => boolean
   readonly secondCluster?: {
     /** Called for each Hello and each rejection. True if the peer is in a second cluster. */
-    met(peer: PeerMet): boolean
+    met(peer: ClaimedIdentity): boolean
     /** Called when a peer rejects us as a member of a second cluster. */
     toldBy(id: NodeId): void
   }
@@ -169,9 +169,9 @@ export interface CommunicatorOptions {
    * contacts it if that is unknown.
    */
   readonly objection: (
-    heard: HelloHeard,
+    heard: PeerHello,
     isProven: boolean,
-    resident: () => Resident,
+    resident: () => AddressOwner,
   ) => Objection | null
   /** Called when a peer finds another process with our data directory at our address. */
   readonly onCopy?: (by: NodeId) => void
@@ -215,7 +215,7 @@ export interface CommunicatorOptions {
 }
 
 /** The identity that a peer claims. */
-export interface PeerMet extends HelloHeard {
+export interface ClaimedIdentity extends PeerHello {
   readonly clusterId: string
   readonly label: string
   readonly targetNodeId: NodeId

@@ -15,7 +15,7 @@ export function commonNameOf(certificate: X509Certificate): string {
  * Whether the certificate is valid for a server with this name or address. The common name is
  * ignored.
  */
-export function isFor(certificate: X509Certificate, host: string): boolean {
+export function isValidForHost(certificate: X509Certificate, host: string): boolean {
   if (isIP(host) !== 0) return certificate.checkIP(host) !== undefined
   return certificate.checkHost(host, { subject: 'never' }) !== undefined
 }

@@ -51,7 +51,7 @@ export function clusterRoutes(parts: ClusterParts): Route[] {
   const { changes } = parts
   const changing: Route[] =
     changes !== undefined
-      ? memberChangeRoutes({ ...parts, changes, members: () => listed(parts) })
+      ? memberChangeRoutes({ ...parts, changes, members: () => listMembers(parts) })
       : [
           unary(etcdCluster.memberAdd, ({ peerURLs }) => {
             requirePeerUrls(peerURLs)
@@ -65,17 +65,17 @@ export function clusterRoutes(parts: ClusterParts): Route[] {
     unary(etcdCluster.memberList, async ({ linearizable }, context) => {
       if (linearizable) await confirm(parts, context)
       // The header has no revision, as in etcd.
-      return { header: parts.headers.of(0), members: listed(parts) }
+      return { header: parts.headers.of(0), members: listMembers(parts) }
     }),
     ...changing,
   ]
 }
 
 /** MemberList from local state, for a PBFT node that cannot submit requests. */
-export function ownListRoute(parts: Omit<ClusterParts, 'backend' | 'changes'>): Route {
+export function localMemberListRoute(parts: Omit<ClusterParts, 'backend' | 'changes'>): Route {
   return unary(etcdCluster.memberList, () => ({
     header: parts.headers.of(0),
-    members: listed(parts),
+    members: listMembers(parts),
   }))
 }
 
@@ -92,7 +92,7 @@ async function confirm({ backend, changes }: ClusterParts, context: CallContext)
   }
 }
 
-export function listed({
+export function listMembers({
   members,
   ids,
   clientEndpointsOf,

@@ -31,11 +31,11 @@ export interface MemberChanges {
   /** Resolves when the change is complete. It waits while another change is in progress. */
   change(change: MemberChange, timeoutMs: number): Promise<ChangeOutcome>
   /** Forwards a call to the leader. Null if the call was already forwarded to this member. */
-  readonly passOn: PassOn | null
+  readonly passOn: ForwardToLeader | null
 }
 
 /** Forwards a call to the leader, or rejects with RpcError. `call` is null in-process. */
-export type PassOn = <Req, Res>(
+export type ForwardToLeader = <Req, Res>(
   method: UnaryMethod<Req, Res>,
   request: Req,
   call: CallContext | null,

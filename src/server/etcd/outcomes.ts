@@ -4,7 +4,7 @@ import type { ReadOutcome } from '../../replica/driver/outcomes.js'
 /** A read that waits longer than this counts as slow, as in etcd. */
 const SLOW_READ_MS = 500
 
-export class Outcomes {
+export class OutcomeCounters {
   /** Commands that were not executed, or whose outcome is unknown. */
   proposalsFailed = 0
   /** Linearizable reads that no quorum confirmed. */

@@ -4,7 +4,7 @@ import type { KvMachine } from '../../machine/kv/kv-machine.js'
 import type { WatchSource } from '../../machine/watch/events.js'
 import type { WatchHub } from '../../machine/watch/hub.js'
 import type { Route } from '../../rpc/types.js'
-import { admitted, type MemberView } from '../admission.js'
+import { type MemberView, withAdmission } from '../admission.js'
 import type { TransferRefusal } from '../served-node.js'
 import { authRoutes, type UsersParts } from './auth-service.js'
 import type { EtcdBackend } from './backend.js'
@@ -97,5 +97,5 @@ export function etcdRoutesOf(parts: EtcdParts): Route[] {
       status: () => parts.status(),
     }),
   ]
-  return admitted(routes, { member: parts, trail: parts.trail, ...identity })
+  return withAdmission(routes, { member: parts, trail: parts.trail, ...identity })
 }

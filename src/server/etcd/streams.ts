@@ -5,7 +5,7 @@ import type { ServerStream } from '../../rpc/types.js'
 type AnyStream = ServerStream<unknown, unknown>
 
 /** Returns the stream with some of its methods replaced. */
-export function relayed<In, Out>(
+export function wrapStream<In, Out>(
   stream: ServerStream<In, Out>,
   changes: Partial<ServerStream<In, Out>>,
 ): ServerStream<In, Out> {
@@ -52,7 +52,7 @@ export function openLater<In, Out>(
     let take: (message: In) => void = () => {}
     let end: () => void = () => {}
     open(
-      relayed(stream, {
+      wrapStream(stream, {
         onMessage: (callback) => {
           take = callback
           stream.onMessage(callback)

@@ -11,8 +11,8 @@ import { etcdWatch } from '../../rpc/etcd-services.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import { type Route, type ServerStream, streaming } from '../../rpc/types.js'
 import { authError, notServing } from './errors.js'
-import { relayed } from './streams.js'
-import type { CallerProof, Identity } from './users/identity.js'
+import { wrapStream } from './streams.js'
+import type { CallerCredentials, Identity } from './users/identity.js'
 
 export interface WatchParts extends WatchStreamParts {
   /** False while the store may be older than what this member has served before. */
@@ -61,7 +61,7 @@ export function watchRoutes(parts: WatchParts): Route[] {
  */
 function refusesOf(
   identity: Identity,
-  context: CallerProof,
+  context: CallerCredentials,
   stream: Pick<ServerStream<WatchRequest, WatchResponse>, 'refused'>,
 ): NonNullable<WatchStreamParts['refuses']> {
   const refuse = (error: RpcError): string => {
@@ -160,7 +160,7 @@ function refreshed(stream: WatchCall, refresh: () => Promise<void>): WatchCall {
     }
     if (!busy) begin()
   })
-  return relayed(stream, {
+  return wrapStream(stream, {
     onMessage: (callback) => {
       take = callback
     },

@@ -13,11 +13,11 @@ import {
 import { etcdKv, etcdMaintenance } from '../../rpc/etcd-services.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import { type Route, unary } from '../../rpc/types.js'
-import { admitted, type MemberView } from '../admission.js'
+import { type MemberView, withAdmission } from '../admission.js'
 import { type ClusterParts, clusterRoutes } from './cluster-service.js'
 import { notServing } from './errors.js'
 import { type MemberParts, memberRoutes } from './maintenance-service.js'
-import { shutEtcdRoutes, shutRoute } from './shut.js'
+import { stubEtcdRoutes, stubRoute } from './stub-routes.js'
 import type { AuditTrail } from './users/trail.js'
 
 const NO_STORE = 'quorate: this node runs a custom state machine, and has no key-value store'
@@ -38,7 +38,7 @@ export function routesWithoutStore(parts: Parts): Route[] {
   const { headers, trail } = parts
   const store = () => ({ revision: 0, alarms: [], bytesHeld: parts.diskBytes() })
   const routes = [
-    ...(parts.isStateClosed ? [shutRoute(NO_BACKUP)(etcdMaintenance.snapshot)] : []),
+    ...(parts.isStateClosed ? [stubRoute(NO_BACKUP)(etcdMaintenance.snapshot)] : []),
     ...clusterRoutes(parts),
     ...memberRoutes({ ...parts, store, space: { quotaBytes: null } }),
     // etcd's tools check a member's health by reading the key `health` and listing the alarms.
@@ -58,7 +58,7 @@ export function routesWithoutStore(parts: Parts): Route[] {
       return AlarmResponse.encode({ header: headers.of(0), alarms: [] }).finish()
     }),
   ]
-  return shutEtcdRoutes(admitted(routes, { member: parts, trail }), NO_STORE)
+  return stubEtcdRoutes(withAdmission(routes, { member: parts, trail }), NO_STORE)
 }
 
 /** Throws UNIMPLEMENTED unless `isServed` returns true. It may throw for a malformed request. */

@@ -1,7 +1,7 @@
 /** One simulated process's connection to the store. It injects the faults that target commits. */
 import { nextUint32, type RandomState } from '../../base/random.js'
 import { ClientError } from '../../client/errors.js'
-import { repeatOf, Txn } from '../../client/etcd/txn.js'
+import { retryClassOf, Txn } from '../../client/etcd/txn.js'
 import type { WatchBatch } from '../../client/etcd/watch.js'
 import type { TxnRequest, TxnResponse } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import type { Source } from '../store/store.js'
@@ -44,7 +44,7 @@ export class SimulatedConnection implements Source {
   txn(options: { readonly timeoutMs?: number | undefined } = {}): Txn {
     return new Txn((request) =>
       this.#send<TxnResponse>(options.timeoutMs ?? TIMEOUT_MS, (exchange) => {
-        if (repeatOf(request) === 'read') exchange.answer(this.#seed.store.execute(request))
+        if (retryClassOf(request) === 'read') exchange.answer(this.#seed.store.execute(request))
         else this.#arrive(request, exchange)
       }),
     )

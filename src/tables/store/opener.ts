@@ -11,7 +11,7 @@ import { TIMER_MS_MAX } from '../../base/timers.js'
 import { onAbort } from '../../client/abort.js'
 import { ClientError } from '../../client/errors.js'
 import type { EtcdClient } from '../../client/etcd/client.js'
-import { repeatOf, Txn } from '../../client/etcd/txn.js'
+import { retryClassOf, Txn } from '../../client/etcd/txn.js'
 import type { WatchBatch } from '../../client/etcd/watch.js'
 import { backoffMs } from '../../consensus/client/retry.js'
 import { NO_CONNECTION } from '../../rpc/link.js'
@@ -222,7 +222,7 @@ export class Opener implements Source {
 
   txn(options: Parameters<Source['txn']>[0] = {}): Txn {
     return new Txn((request) =>
-      this.#send(repeatOf(request) === 'read', (client) =>
+      this.#send(retryClassOf(request) === 'read', (client) =>
         client
           .txn(options)
           .if(...request.compare)

@@ -1,5 +1,5 @@
 /** Key-value access for tables. Keys are given as paths, without the tables' common prefix. */
-import type { OwnCallOptions } from '../../client/etcd/calls.js'
+import type { InternalCallOptions } from '../../client/etcd/calls.js'
 import type { EtcdClient } from '../../client/etcd/client.js'
 import { isSerializable, op } from '../../client/etcd/txn.js'
 import type { Watch } from '../../client/etcd/watch.js'
@@ -25,7 +25,7 @@ const SAMPLES = 5
 const PREFIX_BYTES_MAX = 256
 export const SCRATCH_BYTES: number = 16 * 1024
 /** Gives up early on an unresponsive endpoint, because the tables retry requests themselves. */
-const RETRIED: OwnCallOptions = { endsIfSilent: true }
+const RETRIED: InternalCallOptions = { endsIfSilent: true }
 
 /** The subset of EtcdClient that the tables use, with optional faster ways to read. */
 export interface Source extends Pick<EtcdClient, 'txn' | 'grant'> {
@@ -128,7 +128,7 @@ export class Store {
 
   async txn(
     { compare = [], success = [], failure = [] }: Partial<TxnRequest>,
-    options: OwnCallOptions = RETRIED,
+    options: InternalCallOptions = RETRIED,
   ): Promise<TxnResponse & { readonly revision: number }> {
     const [known, sentAt] = [this.#revision, performance.now()]
     const txn = this.source.txn(options).if(...compare)

@@ -20,7 +20,7 @@ import { Code } from '../../../src/rpc/status.js'
 import type { ServerStream } from '../../../src/rpc/types.js'
 import { ConfirmedBackups } from '../../../src/server/confirmed-backups.js'
 import { Backups } from '../../../src/server/etcd/backups.js'
-import { relayed } from '../../../src/server/etcd/streams.js'
+import { wrapStream } from '../../../src/server/etcd/streams.js'
 import { command, speak } from '../machine/helpers.js'
 import { restored } from './helpers.js'
 
@@ -129,7 +129,7 @@ function sending(send: (stream: Stream, bytes: Uint8Array, at: number) => unknow
       else stream.write({ step })
       return true
     }
-    ordered('n1').serve(relayed(stream, { write }))
+    ordered('n1').serve(wrapStream(stream, { write }))
   }
 }
 
@@ -223,7 +223,7 @@ describe('a confirmed backup', () => {
     for (const name of NAMES) {
       const sent: Response[] = []
       recording[name] = (to) =>
-        ordered(name).serve(relayed(to, { write: (one) => sent.push(one) > 0 && to.write(one) }))
+        ordered(name).serve(wrapStream(to, { write: (one) => sent.push(one) > 0 && to.write(one) }))
       replaying[name] = (to) => sent.map((one) => to.write(one))
     }
     await save(recording)

@@ -1,6 +1,6 @@
 /** Which errors of members and of the transport allow a retry. */
 import { expect, it } from 'vitest'
-import { compare, op, repeatOf, Txn } from '../../../src/client/etcd/txn.js'
+import { compare, op, retryClassOf, Txn } from '../../../src/client/etcd/txn.js'
 import { failureOf, runWithRetries } from '../../../src/client/retry.js'
 import { Code, RpcError } from '../../../src/rpc/status.js'
 import { noSpace } from '../../../src/server/etcd/errors.js'
@@ -40,11 +40,11 @@ it('a write without space fails with a certain outcome', () => {
 it('a transaction that only reads is repeated like a read, one that may write is not', () => {
   const run = () => Promise.reject(new Error('not run'))
   const reads = new Txn(run).if(compare.version('k', '>', 0)).success(op.get('k'))
-  expect(repeatOf(reads.request)).toBe('read')
-  expect(repeatOf(new Txn(run).success(op.txn(reads)).request)).toBe('read')
-  expect(repeatOf(reads.failure(op.delete('k')).request)).toBe('write')
+  expect(retryClassOf(reads.request)).toBe('read')
+  expect(retryClassOf(new Txn(run).success(op.txn(reads)).request)).toBe('read')
+  expect(retryClassOf(reads.failure(op.delete('k')).request)).toBe('write')
   expect(
-    repeatOf(new Txn(run).failure(op.txn(new Txn(run).success(op.put('k', 'v')))).request),
+    retryClassOf(new Txn(run).failure(op.txn(new Txn(run).success(op.put('k', 'v')))).request),
   ).toBe('write')
 })
 

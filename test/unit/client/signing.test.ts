@@ -6,7 +6,11 @@ import { afterEach, describe, expect, it } from 'vitest'
 import { Client, Connections } from '../../../src/client/index.js'
 import type { ConnectedCluster } from '../../../src/client/pbft/connect-cluster.js'
 import { InFlightRequests } from '../../../src/client/pbft/in-flight-requests.js'
-import { Program, Signing, type SigningClient } from '../../../src/client/pbft/signing.js'
+import {
+  ProcessSigner,
+  SigningBatcher,
+  type SigningClient,
+} from '../../../src/client/pbft/signing.js'
 import { principalOf, proofOf } from '../../../src/consensus/auth.js'
 import { Keyring } from '../../../src/consensus/authentication/keyring.js'
 import { MAC_BYTES } from '../../../src/consensus/authentication/macs.js'
@@ -58,7 +62,7 @@ class FakeAsker implements SigningClient {
     return this.turns.at(-1) ?? []
   }
 
-  ask(signing: Signing, requests: number): void {
+  ask(signing: SigningBatcher, requests: number): void {
     this.asked = Array.from({ length: requests }, () => {
       const seq = ++this.#seq
       return { session: this.session, seq, ackedThrough: 0, command: Uint8Array.of(seq) }
@@ -82,7 +86,11 @@ const askers = (count: number): FakeAsker[] =>
  * Each client sends this number of requests in one turn, and is notified once. Returns the signed requests, client
  * by client.
  */
-async function turn(signing: Signing, all: readonly FakeAsker[], requests = 1): Promise<Request[]> {
+async function turn(
+  signing: SigningBatcher,
+  all: readonly FakeAsker[],
+  requests = 1,
+): Promise<Request[]> {
   const before = all.map(({ turns }) => turns.length)
   for (const one of all) one.ask(signing, requests)
   await new Promise((done) => setImmediate(done))
@@ -109,7 +117,7 @@ async function uncaught(work: () => void): Promise<unknown[]> {
 
 describe('the requests of a turn', () => {
   it('from fewer than five clients are signed by each client, with its MACs', async () => {
-    const signing = new Signing(new Program())
+    const signing = new SigningBatcher(new ProcessSigner())
     const four = askers(4)
     for (let i = 1; i <= 3; i++) {
       const signed = await turn(signing, four)
@@ -119,11 +127,11 @@ describe('the requests of a turn', () => {
   })
 
   it('from clients without a shared program key are signed by each client, however many there are', async () => {
-    expect((await turn(new Signing(), askers(6), 3)).map(isWarranted)).not.toContain(true)
+    expect((await turn(new SigningBatcher(), askers(6), 3)).map(isWarranted)).not.toContain(true)
   })
 
   it('from five clients are signed once by the program', async () => {
-    const signing = new Signing(new Program())
+    const signing = new SigningBatcher(new ProcessSigner())
     const five = askers(5)
     const keys = keyringOf()
     for (let i = 1; i <= 3; i++) {
@@ -140,7 +148,7 @@ describe('the requests of a turn', () => {
   })
 
   it('in a new session are signed with a warrant for that session', async () => {
-    const signing = new Signing(new Program())
+    const signing = new SigningBatcher(new ProcessSigner())
     const five = askers(5)
     await turn(signing, five)
     five[0]!.session = 77
@@ -151,7 +159,7 @@ describe('the requests of a turn', () => {
   })
 
   it('that open a session are always signed by the client', async () => {
-    const signing = new Signing(new Program())
+    const signing = new SigningBatcher(new ProcessSigner())
     const [a, b, ...others] = askers(7)
     for (const one of [a!, b!]) one.session = 0
     const keys = keyringOf()
@@ -161,7 +169,7 @@ describe('the requests of a turn', () => {
   })
 
   it('from fewer than five clients with sessions are signed by each, even if others open sessions at the same time', async () => {
-    const signing = new Signing(new Program())
+    const signing = new SigningBatcher(new ProcessSigner())
     const [opening, ...others] = askers(5)
     opening!.session = 0
     const signed = await turn(signing, [opening!, ...others])
@@ -170,7 +178,7 @@ describe('the requests of a turn', () => {
   })
 
   it('from cancelled clients do not delay the others', async () => {
-    for (const signing of [new Signing(), new Signing(new Program())]) {
+    for (const signing of [new SigningBatcher(), new SigningBatcher(new ProcessSigner())]) {
       const five = askers(5)
       expect(await turn(signing, five, 0)).toEqual([])
       await turn(signing, five)
@@ -184,7 +192,7 @@ describe('the requests of a turn', () => {
 
   it('that cannot be signed for one client affect no other client and no later request', async () => {
     for (const count of [3, 6]) {
-      const signing = new Signing(new Program())
+      const signing = new SigningBatcher(new ProcessSigner())
       const all = askers(count)
       const [broken, ...others] = all
       const { voice } = broken!
@@ -203,7 +211,7 @@ describe('the requests of a turn', () => {
   })
 
   it('to two clusters are valid in each', async () => {
-    const signing = new Signing(new Program())
+    const signing = new SigningBatcher(new ProcessSigner())
     const six = Array.from({ length: 6 }, (_, i) => new FakeAsker(i, i < 3 ? 'c' : 'd'))
     const signed = await turn(signing, six)
     expect(new Set(signed.map(signatureOf)).size).toBe(1)
@@ -236,7 +244,7 @@ describe('a client', () => {
     }
     const byNumber = { has: () => true, get() {} }
     const met = { voice, links: [link], core: { byNumber } } as unknown as ConnectedCluster
-    const asked = new InFlightRequests(met, new Signing())
+    const asked = new InFlightRequests(met, new SigningBatcher())
     const ask = (seq: number) =>
       asked.send({
         to: 'n1',
@@ -252,7 +260,10 @@ describe('a client', () => {
 
 describe('a request that follows others', () => {
   /** Returns whether it is sent before the turn ends. */
-  async function isSentEarly(before: { requests: number; isAnswered: boolean }, signing: Signing) {
+  async function isSentEarly(
+    before: { requests: number; isAnswered: boolean },
+    signing: SigningBatcher,
+  ) {
     const voice = { suite: nodeSuite, signer: signerOf(100), clusterId: 'c', epoch: 0 }
     const sent: Request[] = []
     const link = { name: 'n1', claim() {}, flush() {}, forget() {}, send: sent.push.bind(sent) }
@@ -273,14 +284,14 @@ describe('a request that follows others', () => {
   }
 
   it('leaves early after one that was alone and answered', async () => {
-    expect(await isSentEarly({ requests: 1, isAnswered: true }, new Signing())).toBe(true)
+    expect(await isSentEarly({ requests: 1, isAnswered: true }, new SigningBatcher())).toBe(true)
   })
 
   it('waits for the end of the turn after several, after a failure, and in a program', async () => {
     expect([
-      await isSentEarly({ requests: 2, isAnswered: true }, new Signing()),
-      await isSentEarly({ requests: 1, isAnswered: false }, new Signing()),
-      await isSentEarly({ requests: 1, isAnswered: true }, new Signing(new Program())),
+      await isSentEarly({ requests: 2, isAnswered: true }, new SigningBatcher()),
+      await isSentEarly({ requests: 1, isAnswered: false }, new SigningBatcher()),
+      await isSentEarly({ requests: 1, isAnswered: true }, new SigningBatcher(new ProcessSigner())),
     ]).toEqual([false, false, false])
   })
 })

@@ -2,14 +2,14 @@ import { expect, it, vi } from 'vitest'
 import { isolated } from '../../../src/machine/isolated.js'
 import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
 import { LocalReplica } from '../../../src/node/local-replica.js'
-import { programBytes } from '../../../src/rpc/program-bytes.js'
+import { copyForApplication } from '../../../src/rpc/program-bytes.js'
 import { simulate } from '../../../src/sim/index.js'
 import { Careless, isProgramBytes } from '../../support/program-bytes.js'
 
 function counter() {
   const faults = new Set<string>()
   const inner = new Careless(faults)
-  const add = () => inner.apply(programBytes(Buffer.from('add 1')), { index: 1, time: 0 })
+  const add = () => inner.apply(copyForApplication(Buffer.from('add 1')), { index: 1, time: 0 })
   return { faults, add, machine: new LocalReplica('n1', inner).machine }
 }
 
@@ -32,7 +32,7 @@ it('the result of a query does not change with a later command', () => {
 
 it('the key-value store is called without copies', () => {
   const store = new KvMachine()
-  expect(isolated(store, programBytes)).toBe(store)
+  expect(isolated(store, copyForApplication)).toBe(store)
 })
 
 it('simulate gives a machine and its workload the bytes of a real node', { tags: 'slow' }, () => {

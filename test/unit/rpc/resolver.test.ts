@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 
 import { InquireRequest } from '../../../src/gen/quorate/peer/v1/peer.js'
 import { linkCause } from '../../../src/node/status/link-causes.js'
 import { connect } from '../../../src/rpc/channel.js'
-import { REST_MS, Resolver } from '../../../src/rpc/resolver.js'
+import { HUNG_NAME_PAUSE_MS, Resolver } from '../../../src/rpc/resolver.js'
 import { peer } from '../../../src/rpc/services.js'
 import { dialSocket } from '../../../src/rpc/socket-stream.js'
 
@@ -72,7 +72,7 @@ describe('the resolver', () => {
   it('lets names that have hung take turns, and asks for others at once', async () => {
     const { asked, find, findAfter } = started()
     for (const host of ['a', 'b']) await findAfter(host, 10_000, 'EAI_AGAIN')
-    await vi.advanceTimersByTimeAsync(REST_MS)
+    await vi.advanceTimersByTimeAsync(HUNG_NAME_PAUSE_MS)
     asked.length = 0
     void find('a')
     expect([await find('b'), await findAfter('c', 0, 'of c')]).toEqual(['EAI_AGAIN', 'of c'])

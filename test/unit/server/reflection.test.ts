@@ -13,7 +13,7 @@ import { methodsOf } from '../../../src/rpc/methods.js'
 import { createServer } from '../../../src/rpc/server.js'
 import { Code } from '../../../src/rpc/status.js'
 import type { CallContext } from '../../../src/rpc/types.js'
-import { shutEtcdRoutes } from '../../../src/server/etcd/shut.js'
+import { stubEtcdRoutes } from '../../../src/server/etcd/stub-routes.js'
 import { healthRoutes } from '../../../src/server/health-service.js'
 import { RULES } from '../../../src/server/methods.js'
 import { withReflection } from '../../../src/server/reflection/service.js'
@@ -25,7 +25,7 @@ const INFO = methodsOf(ServerReflectionDefinition).serverReflectionInfo
 
 async function open() {
   const health = healthRoutes({ processServing: () => true, ready: () => true })
-  const routes = withReflection([...health, ...shutEtcdRoutes()])
+  const routes = withReflection([...health, ...stubEtcdRoutes()])
   const server = createServer({ routes, limits: CLIENT_PORT_LIMITS })
   const channel = connect(`127.0.0.1:${(await server.listen('127.0.0.1', 0)).port}`)
   onTestFinished(() => {

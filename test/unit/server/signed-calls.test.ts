@@ -8,7 +8,7 @@ import { LocalChannel } from '../../../src/rpc/local-channel.js'
 import { faultInjection } from '../../../src/rpc/services.js'
 import { SIGNATURE } from '../../../src/rpc/signed-call.js'
 import { type Route, unary } from '../../../src/rpc/types.js'
-import { admitted } from '../../../src/server/admission.js'
+import { withAdmission } from '../../../src/server/admission.js'
 import { CallVerifier, CHALLENGE_MS, NONCES_MAX } from '../../../src/server/call-verifier.js'
 
 const keyOf = (seed: number) => nodeSuite.signer(new Uint8Array(32).fill(seed))
@@ -57,7 +57,7 @@ class Replica {
         return {}
       }),
     )
-    for (const route of admitted(routes, { needsSignature: () => true, signedCalls }))
+    for (const route of withAdmission(routes, { needsSignature: () => true, signedCalls }))
       this.#routes.set(route.method.path, route)
   }
 

@@ -17,7 +17,11 @@ import {
 import type { Request } from '../../../src/consensus/contract.js'
 import { nodeSuite } from '../../../src/crypto/node.js'
 import { SignedReplies, type SignedRepliesSetup } from '../../../src/server/signed-replies.js'
-import type { Hear, Listening, Vouched } from '../../../src/server/signed-submissions.js'
+import type {
+  AuthenticatedReplies,
+  ReplySink,
+  ReplySubscription,
+} from '../../../src/server/signed-submissions.js'
 
 const clusterId = 'c'
 const signerOf = (n: number) => nodeSuite.signer(new Uint8Array(32).fill(n))
@@ -76,12 +80,12 @@ function known({ keyring }: World, n: number): Voice {
   return voice
 }
 
-function ear(): { readonly hear: Hear; readonly words: Vouched[] } {
-  const words: Vouched[] = []
+function ear(): { readonly hear: ReplySink; readonly words: AuthenticatedReplies[] } {
+  const words: AuthenticatedReplies[] = []
   return { hear: (word) => words.push(word), words }
 }
 
-const seqsOf = (words: readonly Vouched[]) =>
+const seqsOf = (words: readonly AuthenticatedReplies[]) =>
   words.map(({ answers }) => answers.map(({ session, seq }) => `${session}:${seq}`))
 
 describe('signed replies', () => {
@@ -162,7 +166,9 @@ describe('signed replies', () => {
     const happened: string[] = []
     const [first, second, third] = asked(20, 1, 2, 3) as [Request, Request, Request]
     const waiting = (name: string, hears: boolean) => ({
-      hear: hears ? ({ answers }: Vouched) => happened.push(`${name} ${answers.length}`) : null,
+      hear: hears
+        ? ({ answers }: AuthenticatedReplies) => happened.push(`${name} ${answers.length}`)
+        : null,
       answered: () => happened.push(`${name} answered`),
     })
     w.replies.listen(signSubscription(voiceOf(20), 'n1'), () => happened.push('listener'))
@@ -193,7 +199,7 @@ describe('signed replies', () => {
     const w = new World()
     const { hear, words } = ear()
     const proof = signSubscription(voiceOf(20), 'n1')
-    const listen = () => w.replies.listen(proof, hear) as Listening
+    const listen = () => w.replies.listen(proof, hear) as ReplySubscription
     const [before, after] = [listen(), listen()]
     before.end()
     w.apply(asked(20, 1))

@@ -7,7 +7,7 @@ import type {
 import type { SubmitOutcome } from '../../../src/replica/driver/outcomes.js'
 import { Code, type RpcError } from '../../../src/rpc/status.js'
 import type { ServerStream } from '../../../src/rpc/types.js'
-import type { Hear, SignedSubmissions } from '../../../src/server/signed-submissions.js'
+import type { ReplySink, SignedSubmissions } from '../../../src/server/signed-submissions.js'
 import { serveSubmitStream } from '../../../src/server/submit-stream.js'
 import { nodeOf, type ServedParts } from '../../support/fake-node.js'
 
@@ -201,9 +201,9 @@ it('copies small parts of a message, so that they do not keep all of it', () => 
 })
 
 it('limits the memory for a listener that does not read', async () => {
-  let hear: Hear = () => {}
+  let hear: ReplySink = () => {}
   const signed = {
-    listen: (_: Uint8Array, told: Hear) => {
+    listen: (_: Uint8Array, told: ReplySink) => {
       hear = told
       return { principal: 'p', end() {} }
     },
@@ -224,7 +224,7 @@ it('limits the memory for a listener that does not read', async () => {
 })
 
 it('limits the memory also if that listener sends requests under another key', async () => {
-  const hears: Hear[] = []
+  const hears: ReplySink[] = []
   const signed: SignedSubmissions = {
     refusal: () => null,
     listen: () => ({ principal: 'p', end() {} }),

@@ -7,7 +7,7 @@ import { encodeFeatures } from '../../../src/consensus/features.js'
 import { encodeAnswer, encodeOk } from '../../../src/machine/answers.js'
 import { encodeCall } from '../../../src/machine/auth/caller.js'
 import { quorate } from '../../../src/rpc/services.js'
-import { admitted } from '../../../src/server/admission.js'
+import { withAdmission } from '../../../src/server/admission.js'
 import { ownCommand } from '../../../src/server/etcd/users/identity.js'
 import { quorateRoutes } from '../../../src/server/quorate-service.js'
 import { nodeOf, type ServedParts } from '../../support/fake-node.js'
@@ -38,7 +38,7 @@ function setup(
     query: (query) => member.kv.query(query),
     appliedIndex: () => 1,
   }
-  const routes = admitted(quorateRoutes(nodeOf(replica), identity), { identity })
+  const routes = withAdmission(quorateRoutes(nodeOf(replica), identity), { identity })
   member.routes.push(...routes)
   const commandOf = (bytes: Uint8Array, session = 1) => ({
     command: { session, seq: 1, ackedThrough: 0, command: bytes, timeoutMs: 0 },

@@ -1,13 +1,13 @@
 /** Failovers and hand-overs of real replicas, in simulated time and with the default timeouts. */
 import { describe, expect, it } from 'vitest'
-import { SESSIONS } from '../../../src/client/sessions.js'
+import { SESSION_CODEC } from '../../../src/client/sessions.js'
 import { withoutFaults } from '../../../src/sim/play/calm.js'
 import { raftSim } from '../../../src/sim/raft.js'
 import { Run } from '../../../src/sim/run/run.js'
 import type { SwarmOptions } from '../../../src/sim/swarm.js'
 
 const T = 1_000
-const OPEN = { session: 0, seq: 77, ackedThrough: 0, command: SESSIONS.openCommand }
+const OPEN = { session: 0, seq: 77, ackedThrough: 0, command: SESSION_CODEC.openCommand }
 
 function started(more: Partial<SwarmOptions> = {}, { seed = 1, hasClient = true } = {}) {
   const lan = { electionTicks: 50, latencyMs: 0.2, syncMs: 0.5, appendEntriesMax: 1_024 }

@@ -15,7 +15,7 @@ import { CommandTag, decodeCommand } from '../../../machine/kv/commands.js'
 import type { KvError } from '../../../machine/kv/errors.js'
 import type { KvMachine } from '../../../machine/kv/kv-machine.js'
 import { decodeResult } from '../../../machine/kv/replies.js'
-import { type AuditTrail, isRefusal, namesIn } from './trail.js'
+import { type AuditTrail, auditSubjectOf, isRefusal } from './trail.js'
 
 /** The client address and gRPC method through which a command came. */
 export interface Source {
@@ -66,7 +66,7 @@ export class CommandAudit {
     if (decoded.type !== 'Auth' || decoded.request.type === 'Authenticate') return
     if (isAuthQuery(decoded.request)) return
     const { type: change } = decoded.request
-    const subject = namesIn('request' in decoded.request ? decoded.request.request : null)
+    const subject = auditSubjectOf('request' in decoded.request ? decoded.request.request : null)
     this.#trail.changed({ ...source, user: userOf(request), change, subject })
   }
 

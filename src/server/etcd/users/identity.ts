@@ -20,7 +20,7 @@ import { authError, etcdError } from '../errors.js'
 import type { Jwts } from './jwts.js'
 import { digestOf, loginIndexOf, newSecret, type SimpleTokens } from './simple-tokens.js'
 
-export type CallerProof = Pick<CallContext, 'metadata' | 'certificate'>
+export type CallerCredentials = Pick<CallContext, 'metadata' | 'certificate'>
 
 export interface IdentityParts {
   readonly machine: Pick<KvMachine, 'auth' | 'permit' | 'permitWatch'>
@@ -59,7 +59,7 @@ const FOR_ROOT: Command = { type: 'Auth', request: { type: 'Status' } }
 export class Identity {
   readonly #parts: IdentityParts
   /** The user that each auth request was admitted as. */
-  readonly #admitted = new WeakMap<CallerProof, string>()
+  readonly #admitted = new WeakMap<CallerCredentials, string>()
   #processSecret: string | null = null
 
   constructor(parts: IdentityParts) {
@@ -81,12 +81,12 @@ export class Identity {
     return { [PROCESS_KEY]: this.#processSecret }
   }
 
-  isOfProcess(call: CallerProof): boolean {
+  isOfProcess(call: CallerCredentials): boolean {
     return this.#processSecret !== null && call.metadata(PROCESS_KEY) === this.#processSecret
   }
 
   /** Returns the request's user, or null if it names none. Throws RpcError for a bad token. */
-  callerOf(call: CallerProof): User | null {
+  callerOf(call: CallerCredentials): User | null {
     const { machine, tokens, jwts, certificatesNameUsers, ownKey } = this.#parts
     const { revision } = machine.auth
     if (ownKey !== undefined) return callerOfKey(ownKey, revision)
@@ -111,7 +111,7 @@ export class Identity {
   }
 
   /** Returns the name of the request's user if it exists, otherwise an empty string. */
-  nameOf(call: CallerProof): string {
+  nameOf(call: CallerCredentials): string {
     try {
       const caller = this.callerOf(call)
       const name = caller?.type === 'User' ? caller.name : ''
@@ -126,7 +126,7 @@ export class Identity {
    * user, or if the client has added a user itself, which could be a forgery.
    */
   withCaller(
-    call: CallerProof,
+    call: CallerCredentials,
     command: Uint8Array,
     caller: User | null = this.userOf(call),
   ): Uint8Array {
@@ -138,7 +138,7 @@ export class Identity {
    * Returns the user of a client's request, or null if authentication is disabled or over PBFT.
    * Throws RpcError if the request names none.
    */
-  userOf(call: CallerProof): User | null {
+  userOf(call: CallerCredentials): User | null {
     if (!this.enabled || this.#parts.ownKey !== undefined) return null
     const caller = this.callerOf(call)
     if (caller === null) throw authError(AUTH_ERRORS.userEmpty)
@@ -150,7 +150,7 @@ export class Identity {
    * `advice` for the caller, if only a certificate identifies it. The other member would see this
    * node's certificate instead.
    */
-  passedOn(call: CallerProof, advice: string): Readonly<Record<string, string>> {
+  passedOn(call: CallerCredentials, advice: string): Readonly<Record<string, string>> {
     const token = tokenOf(call)
     if (token !== null) return { token }
     if (!this.enabled || this.#parts.ownKey !== undefined) return {}
@@ -159,7 +159,7 @@ export class Identity {
   }
 
   /** Throws RpcError unless the caller has the role `root`, as far as this member knows. */
-  requireRoot(call: CallerProof): void {
+  requireRoot(call: CallerCredentials): void {
     if (!this.enabled) return
     const error = this.#parts.machine.permit(this.callerOf(call), FOR_ROOT)
     if (error !== null) throw authError(error)
@@ -169,7 +169,7 @@ export class Identity {
    * Resolves when this member has applied the login that created the request's token, or has
    * verified the JWT. Returns null if there is nothing to wait for.
    */
-  untilKnown(call: CallerProof): Promise<unknown> | null {
+  untilKnown(call: CallerCredentials): Promise<unknown> | null {
     const { ownKey, jwts } = this.#parts
     if (ownKey !== undefined) return null
     const token = tokenOf(call) ?? ''
@@ -180,7 +180,7 @@ export class Identity {
   }
 
   /** Authorizes a command and returns its caller. Throws RpcError if the caller may not send it. */
-  async admit(call: CallerProof, command: Command): Promise<Caller | null> {
+  async admit(call: CallerCredentials, command: Command): Promise<Caller | null> {
     if (needsRoot(command)) await this.confirmToken(call)
     const caller = await this.#admitAs(call, command)
     if (command.type === 'Auth') this.#admitted.set(call, this.nameOf(call))
@@ -192,7 +192,7 @@ export class Identity {
    * recorded because a lagging member may not know the token before admission, and the request may
    * invalidate the token.
    */
-  admittedAs(call: CallerProof): string | null {
+  admittedAs(call: CallerCredentials): string | null {
     return this.#admitted.get(call) ?? null
   }
 
@@ -203,14 +203,14 @@ export class Identity {
    * 2. Root's password is changed, because its token was stolen.
    * 3. The member still accepts the token, and forwards a command that adds a user.
    */
-  async confirmToken(call: CallerProof): Promise<void> {
+  async confirmToken(call: CallerCredentials): Promise<void> {
     const { backend, jwts, ownKey } = this.#parts
     if (jwts !== undefined || ownKey !== undefined || tokenOf(call) === null) return
     const outcome = await backend.read(backend.commandTimeoutMs)
     if (outcome.type !== 'Ready') throw etcdError(outcome)
   }
 
-  #admitAs(call: CallerProof, command: Command): Promise<Caller | null> {
+  #admitAs(call: CallerCredentials, command: Command): Promise<Caller | null> {
     return this.#admit(
       () => this.callerOf(call),
       (caller) => this.#parts.machine.permit(caller, command),
@@ -228,7 +228,7 @@ export class Identity {
   }
 
   /** Throws RpcError unless the caller has the role `root`. */
-  async admitRoot(call: CallerProof): Promise<void> {
+  async admitRoot(call: CallerCredentials): Promise<void> {
     const { ownKey, tokens } = this.#parts
     if (ownKey !== undefined && tokens.userOf(tokenOf(call) ?? '') === ROOT) return
     // Catch up first: a change of users may have invalidated the JWT, and no entry checks it again.
@@ -250,12 +250,12 @@ export class Identity {
   }
 
   /** Returns why the caller may not watch the range, or null. */
-  refusesWatch(call: CallerProof, range: KeyRange): KvError | null {
+  refusesWatch(call: CallerCredentials, range: KeyRange): KvError | null {
     return this.enabled ? this.#parts.machine.permitWatch(this.callerOf(call), range) : null
   }
 
   /** Throws RpcError unless the caller may read the whole range, as far as this member knows. */
-  requireRead(call: CallerProof, range: KeyRange): void {
+  requireRead(call: CallerCredentials, range: KeyRange): void {
     const error = this.refusesWatch(call, range)
     if (error !== null) throw authError(error)
   }
@@ -301,7 +301,7 @@ export function asCluster(backend: EtcdBackend, auth: KvMachine['auth']): EtcdBa
   }
 }
 
-export function tokenOf(call: Pick<CallerProof, 'metadata'>): string | null {
+export function tokenOf(call: Pick<CallerCredentials, 'metadata'>): string | null {
   const token = call.metadata('token') ?? call.metadata('authorization')
   return token === undefined ? null : token.replace(/^Bearer /, '')
 }

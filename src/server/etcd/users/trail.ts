@@ -66,7 +66,7 @@ const NAMES = [
   'names',
 ] as const
 
-export function namesIn(request: unknown): Record<string, unknown> {
+export function auditSubjectOf(request: unknown): Record<string, unknown> {
   const fields = new Map(Object.entries(request ?? {}))
   return Object.fromEntries(
     NAMES.filter((name) => fields.has(name)).map((name) => [name, fields.get(name)]),

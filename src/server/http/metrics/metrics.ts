@@ -8,26 +8,32 @@ import { Counter, Histogram, Registry } from 'prom-client'
 import type { ArchiveStatus } from '../../../gen/quorate/v1/quorate.js'
 import type { WatchNumbers } from '../../../machine/watch/hub.js'
 import type { CallTally } from '../../../rpc/call-tally.js'
-import type { Outcomes } from '../../etcd/outcomes.js'
+import type { OutcomeCounters } from '../../etcd/outcomes.js'
 import { helpOf } from './counters.js'
-import { type PeerNumbers, readCalls, readPeers } from './network.js'
+import { type PeerNumbers, registerCallMetrics, registerPeerMetrics } from './network.js'
 import { processMetrics } from './process.js'
-import { Register } from './register.js'
-import { readScrubber, type Scrubbers } from './scrubber.js'
+import { MetricRegistrar } from './register.js'
+import { registerScrubberMetrics, type Scrubbers } from './scrubber.js'
 import {
-  type About,
-  describe,
+  type BuildInfo,
   hex,
-  readOutcomes,
-  readProblems,
-  readServer,
+  registerBuildInfo,
+  registerOutcomeMetrics,
+  registerProblemMetrics,
+  registerServerMetrics,
   type ServerView,
 } from './server.js'
-import { readArchive, readBackups, readStore, readWatch, type StoreNumbers } from './store.js'
+import {
+  registerArchiveMetrics,
+  registerBackupMetrics,
+  registerStoreMetrics,
+  registerWatchMetrics,
+  type StoreNumbers,
+} from './store.js'
 import { BackgroundMetrics } from './times.js'
-import { readWork, type WorkQueues } from './work.js'
+import { registerWorkMetrics, type WorkQueues } from './work.js'
 
-export interface MetricsView extends About {
+export interface MetricsView extends BuildInfo {
   /** Whether process metrics are included. Default true. */
   readonly hasProcess?: boolean
   readonly diskBytes?: () => { readonly log: number; readonly snapshots: number }
@@ -44,7 +50,7 @@ export interface MetricsView extends About {
   /** Statistics of etcd's API. Null if it is not served. */
   readonly etcd: {
     readonly watch: () => WatchNumbers
-    readonly outcomes: Readonly<Outcomes>
+    readonly outcomes: Readonly<OutcomeCounters>
   } | null
   readonly backups?: { readonly ageSeconds: number | null }
   readonly archive?: () => ArchiveStatus | undefined
@@ -73,7 +79,7 @@ const SYNCS_AT_ONCE = 256
 
 export class Metrics {
   readonly #registry = new Registry()
-  readonly #register = new Register(this.#registry)
+  readonly #register = new MetricRegistrar(this.#registry)
   readonly times = new BackgroundMetrics(this.#registry)
   readonly #fsync = new Histogram({
     name: 'etcd_disk_wal_fsync_duration_seconds',
@@ -150,10 +156,10 @@ export class Metrics {
   read(view: MetricsView): void {
     const to = this.#register
     if (view.hasProcess !== false) this.#process = processMetrics()
-    describe(to, view)
-    readServer(to, () => view.server())
-    readCalls(to, view.tally)
-    readPeers(to, view.memberId, () => view.peers())
+    registerBuildInfo(to, view)
+    registerServerMetrics(to, () => view.server())
+    registerCallMetrics(to, view.tally)
+    registerPeerMetrics(to, view.memberId, () => view.peers())
     to.gauges(
       'quorate_certificate_days_left',
       'Time until the first certificate in this file expires.',
@@ -178,16 +184,16 @@ export class Metrics {
         value: Number(alarms().includes(type)),
       })),
     )
-    if (view.problems !== undefined) readProblems(to, view.problems)
-    if (view.store !== null) readStore(to, view.store, view.quotaBytes)
+    if (view.problems !== undefined) registerProblemMetrics(to, view.problems)
+    if (view.store !== null) registerStoreMetrics(to, view.store, view.quotaBytes)
     if (view.etcd !== null) {
-      readOutcomes(to, view.etcd.outcomes)
-      readWatch(to, view.etcd.watch, view.tally)
+      registerOutcomeMetrics(to, view.etcd.outcomes)
+      registerWatchMetrics(to, view.etcd.watch, view.tally)
     }
-    if (view.backups !== undefined) readBackups(to, view.backups)
-    if (view.archive !== undefined) readArchive(to, view.archive)
-    if (view.scrubbers !== undefined) readScrubber(to, view.scrubbers)
-    if (view.queues !== undefined) readWork(to, view.queues)
+    if (view.backups !== undefined) registerBackupMetrics(to, view.backups)
+    if (view.archive !== undefined) registerArchiveMetrics(to, view.archive)
+    if (view.scrubbers !== undefined) registerScrubberMetrics(to, view.scrubbers)
+    if (view.queues !== undefined) registerWorkMetrics(to, view.queues)
     this.#counters = () => view.counters()
     to.gauge(
       'etcd_disk_wal_write_bytes_total',

@@ -6,7 +6,7 @@ import {
   HANDLING_BUCKETS_S,
   type MethodTally,
 } from '../../../rpc/call-tally.js'
-import type { Buckets, Register, Sample } from './register.js'
+import type { Buckets, MetricRegistrar, Sample } from './register.js'
 import { hex } from './server.js'
 
 /** Counters of one peer since startup. */
@@ -22,7 +22,7 @@ export interface PeerNumbers {
 
 const CALL = ['grpc_service', 'grpc_method', 'grpc_type']
 
-export function readCalls(to: Register, tally: CallTally): void {
+export function registerCallMetrics(to: MetricRegistrar, tally: CallTally): void {
   const each = (read: (call: MethodTally) => number) => (): Sample[] =>
     [...tally.all()].map((call) => ({ labels: labelsOf(call), value: read(call) }))
   to.counters(
@@ -122,8 +122,8 @@ function handled(call: MethodTally): Sample[] {
   return samples
 }
 
-export function readPeers(
-  to: Register,
+export function registerPeerMetrics(
+  to: MetricRegistrar,
   memberId: string,
   peers: () => readonly PeerNumbers[],
 ): void {

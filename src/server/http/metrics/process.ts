@@ -19,12 +19,12 @@ let shared: Registry | undefined
 export function processMetrics(): Registry {
   if (shared === undefined) {
     shared = new Registry()
-    readProcess(shared)
+    registerProcessMetrics(shared)
   }
   return shared
 }
 
-export function readProcess(registry: Registry): void {
+export function registerProcessMetrics(registry: Registry): void {
   collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: SAMPLE_INTERVAL_MS })
   for (const name of LAGS) {
     const gauge = registry.getSingleMetric(`nodejs_eventloop_lag_${name}_seconds`)

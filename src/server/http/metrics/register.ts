@@ -19,7 +19,7 @@ export interface Buckets {
   readonly sum: number
 }
 
-export class Register {
+export class MetricRegistrar {
   readonly registry: Registry
 
   constructor(registry: Registry) {

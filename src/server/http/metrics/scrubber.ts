@@ -1,7 +1,7 @@
 /** Metrics of how the log and the files of snapshots are verified and repaired. */
 import type { LogScrubber } from '../../../replica/log-scrubber.js'
 import type { Scrubber } from '../../../replica/scrubber.js'
-import type { Register } from './register.js'
+import type { MetricRegistrar } from './register.js'
 
 type Numbers = Pick<LogScrubber, 'counts' | 'damagedFiles'>
 
@@ -11,7 +11,10 @@ export interface Scrubbers {
   readonly others: readonly Numbers[]
 }
 
-export function readScrubber(to: Register, read: () => Scrubbers | undefined): void {
+export function registerScrubberMetrics(
+  to: MetricRegistrar,
+  read: () => Scrubbers | undefined,
+): void {
   const sum = (of: (numbers: Numbers) => number) => (): number => {
     const all = read()
     return all?.others.reduce((total, one) => total + of(one), of(all.scrubber)) ?? 0

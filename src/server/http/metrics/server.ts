@@ -1,8 +1,8 @@
 /** Metrics of the leader, the log and the outcomes of requests: `etcd_server_`. */
 import { PROBLEM_KINDS } from '../../../replica/problems.js'
-import type { Outcomes } from '../../etcd/outcomes.js'
+import type { OutcomeCounters } from '../../etcd/outcomes.js'
 import { ETCD_VERSION } from '../../etcd/version.js'
-import type { Register } from './register.js'
+import type { MetricRegistrar } from './register.js'
 
 export interface ServerView {
   readonly leader: string | null
@@ -22,14 +22,17 @@ export interface ServerView {
   readonly unsyncedBatches: number
 }
 
-export interface About {
+export interface BuildInfo {
   readonly version: string
   readonly protocol: string
   /** This member's id in etcd's API. */
   readonly memberId: string
 }
 
-export function describe(to: Register, { version, protocol, memberId }: About): void {
+export function registerBuildInfo(
+  to: MetricRegistrar,
+  { version, protocol, memberId }: BuildInfo,
+): void {
   to.fact('quorate_build_info', 'Version and protocol.', { version, protocol })
   to.fact('etcd_server_version', "Version of etcd's API.", { server_version: ETCD_VERSION })
   const cluster = ETCD_VERSION.replace(/\.\d+$/, '')
@@ -37,7 +40,7 @@ export function describe(to: Register, { version, protocol, memberId }: About): 
   to.fact('etcd_server_id', 'Id of this member, in hex.', { server_id: hex(memberId) })
 }
 
-export function readServer(to: Register, server: () => ServerView): void {
+export function registerServerMetrics(to: MetricRegistrar, server: () => ServerView): void {
   const flag = (value: boolean) => (value ? 1 : 0)
   to.gauge('etcd_server_has_leader', 'Whether a leader is known.', () =>
     flag(server().leader !== null && server().isLeaderSilent !== true),
@@ -82,7 +85,10 @@ export function readServer(to: Register, server: () => ServerView): void {
   )
 }
 
-export function readProblems(to: Register, read: () => readonly { readonly kind: string }[]): void {
+export function registerProblemMetrics(
+  to: MetricRegistrar,
+  read: () => readonly { readonly kind: string }[],
+): void {
   to.gauges(
     'quorate_problem',
     'Whether this node reports a problem of this kind.',
@@ -97,7 +103,10 @@ export function readProblems(to: Register, read: () => readonly { readonly kind:
   )
 }
 
-export function readOutcomes(to: Register, outcomes: Readonly<Outcomes>): void {
+export function registerOutcomeMetrics(
+  to: MetricRegistrar,
+  outcomes: Readonly<OutcomeCounters>,
+): void {
   to.counter(
     'etcd_server_proposals_failed_total',
     "Commands of etcd's clients that were rejected or have an unknown outcome.",

@@ -3,7 +3,7 @@ import type { ArchiveStatus } from '../../../gen/quorate/v1/quorate.js'
 import type { Counts } from '../../../machine/kv/counts.js'
 import type { WatchNumbers } from '../../../machine/watch/hub.js'
 import type { CallTally } from '../../../rpc/call-tally.js'
-import type { Register } from './register.js'
+import type { MetricRegistrar } from './register.js'
 
 export interface StoreNumbers {
   readonly revision: number
@@ -17,8 +17,8 @@ export interface StoreNumbers {
 
 const WATCH = 'etcdserverpb.Watch'
 
-export function readStore(
-  to: Register,
+export function registerStoreMetrics(
+  to: MetricRegistrar,
   store: StoreNumbers,
   quotaBytes: () => number | null,
 ): void {
@@ -55,7 +55,7 @@ export function readStore(
   readLeases(to, () => store.counts)
 }
 
-function readOperations(to: Register, counts: () => Readonly<Counts>): void {
+function readOperations(to: MetricRegistrar, counts: () => Readonly<Counts>): void {
   const both = (name: string, help: string, read: () => number): void => {
     to.counter(`etcd_mvcc_${name}`, help, read)
     to.counter(`etcd_debugging_mvcc_${name}`, help, read)
@@ -76,7 +76,7 @@ function readOperations(to: Register, counts: () => Readonly<Counts>): void {
   )
 }
 
-function readLeases(to: Register, counts: () => Readonly<Counts>): void {
+function readLeases(to: MetricRegistrar, counts: () => Readonly<Counts>): void {
   to.counter('etcd_debugging_lease_granted_total', 'Leases granted.', () => counts().leasesGranted)
   to.counter('etcd_debugging_lease_renewed_total', 'Leases renewed.', () => counts().leasesRenewed)
   to.counter('etcd_debugging_lease_revoked_total', 'Leases revoked.', () => counts().leasesRevoked)
@@ -87,7 +87,11 @@ function readLeases(to: Register, counts: () => Readonly<Counts>): void {
   )
 }
 
-export function readWatch(to: Register, watch: () => WatchNumbers, tally: CallTally): void {
+export function registerWatchMetrics(
+  to: MetricRegistrar,
+  watch: () => WatchNumbers,
+  tally: CallTally,
+): void {
   to.gauge('etcd_debugging_mvcc_watcher_total', 'Watches.', () => watch().watchers)
   to.gauge('etcd_debugging_mvcc_watch_stream_total', 'Open watch streams.', () =>
     openStreams(tally),
@@ -109,7 +113,10 @@ export function readWatch(to: Register, watch: () => WatchNumbers, tally: CallTa
   )
 }
 
-export function readBackups(to: Register, backups: { readonly ageSeconds: number | null }): void {
+export function registerBackupMetrics(
+  to: MetricRegistrar,
+  backups: { readonly ageSeconds: number | null },
+): void {
   const name = 'quorate_last_backup_age_seconds'
   const help =
     'Time since a backup was last saved from this member. Absent if none was since its start.'
@@ -120,7 +127,10 @@ export function readBackups(to: Register, backups: { readonly ageSeconds: number
 }
 
 /** Registers the archive metrics, which only the uploading member reports. */
-export function readArchive(to: Register, status: () => ArchiveStatus | undefined): void {
+export function registerArchiveMetrics(
+  to: MetricRegistrar,
+  status: () => ArchiveStatus | undefined,
+): void {
   const gauge = (name: string, help: string, read: (one: ArchiveStatus) => number) =>
     to.gauges(name, help, [], () => {
       const one = status()

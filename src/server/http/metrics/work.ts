@@ -1,11 +1,11 @@
 /** Metrics of the queues in which expensive requests wait (rpc/work-queue.ts). */
 import type { WorkQueue } from '../../../rpc/work-queue.js'
-import type { Register } from './register.js'
+import type { MetricRegistrar } from './register.js'
 
 /** The work queues, by the value of their metrics' `queue` label. */
 export type WorkQueues = Readonly<Record<string, WorkQueue>>
 
-export function readWork(to: Register, queues: WorkQueues): void {
+export function registerWorkMetrics(to: MetricRegistrar, queues: WorkQueues): void {
   const each = (read: (queue: WorkQueue) => number) => () =>
     Object.entries(queues).map(([name, queue]) => ({ labels: { queue: name }, value: read(queue) }))
   to.gauges(

@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest'
-import { SESSIONS } from '../../../../src/client/sessions.js'
+import { SESSION_CODEC } from '../../../../src/client/sessions.js'
 import { newPbftClient } from '../../../../src/consensus/client/pbft-state.js'
 import { stepPbftClient } from '../../../../src/consensus/client/pbft-step.js'
 import { newClient } from '../../../../src/consensus/client/state.js'
 import { stepClient } from '../../../../src/consensus/client/step.js'
 import { encodeAnswer, encodeOk } from '../../../../src/machine/answers.js'
 
-const common = { seed: 3, inflightMax: 4, queuedMax: 4, session: SESSIONS }
+const common = { seed: 3, inflightMax: 4, queuedMax: 4, session: SESSION_CODEC }
 const command = Uint8Array.of(1, 2)
 const outsideSessions = { session: 0, ackedThrough: 0, command }
 

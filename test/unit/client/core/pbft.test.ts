@@ -1,6 +1,6 @@
 /** A client that accepts what f+1 replicas agree on, with one faulty replica of four, or two of seven. */
 import { describe, expect, it } from 'vitest'
-import { SESSIONS } from '../../../../src/client/sessions.js'
+import { SESSION_CODEC } from '../../../../src/client/sessions.js'
 import {
   newPbftClient,
   type PbftClientEffect,
@@ -481,7 +481,7 @@ describe('a later epoch', () => {
 describe('a request in a queue', () => {
   /** Completes one of 40 requests every 200 ms. Returns when the request `seq` is first broadcast. */
   function broadcastAfterMs(seq: number, firstCompleted: number, view = 0): number | null {
-    const b = new Bench(4, { session: SESSIONS }).opened()
+    const b = new Bench(4, { session: SESSION_CODEC }).opened()
     // As after a fast period, so that all are sent at once.
     b.client.window.bytes = 1024 * 1024
     for (let id = 2; id <= 40; id++) b.command(id)
@@ -496,13 +496,13 @@ describe('a request in a queue', () => {
   }
 
   it('waits in the client behind 16 others at first, however small they are', () => {
-    const b = new Bench(4, { session: SESSIONS }).opened()
+    const b = new Bench(4, { session: SESSION_CODEC }).opened()
     for (let id = 2; id <= 40; id++) b.command(id)
     expect(b.last.request.seq).toBe(16)
   })
 
   it('waits for the next response while the primary is slow, to share a signature', () => {
-    const b = new Bench(4, { session: SESSIONS }).opened()
+    const b = new Bench(4, { session: SESSION_CODEC }).opened()
     Object.assign(b.client.window, { bytes: 1024 * 1024, baseMs: 10 })
     const complete = (seq: number) => {
       for (const replica of ['n1', 'n2']) b.ok(replica, { session: 5, seq }, '')
@@ -518,7 +518,7 @@ describe('a request in a queue', () => {
   })
 
   it('waits for up to 2 s while the primary does not respond, however few are in flight', () => {
-    const b = new Bench(4, { session: SESSIONS }).opened()
+    const b = new Bench(4, { session: SESSION_CODEC }).opened()
     b.later(300)
     for (let id = 2; id <= 5; id++) b.command(id)
     b.later(1_600)
@@ -528,7 +528,7 @@ describe('a request in a queue', () => {
   })
 
   it('waits behind fewer than 16 others after slow responses', () => {
-    const b = new Bench(4, { session: SESSIONS }).opened()
+    const b = new Bench(4, { session: SESSION_CODEC }).opened()
     b.client.window.baseMs = 10
     for (let id = 2; id <= 40; id++) b.command(id)
     b.later(4_000)
@@ -538,7 +538,7 @@ describe('a request in a queue', () => {
   })
 
   it('is not broadcast behind one that was, for half of its timeout', () => {
-    const b = new Bench(4, { session: SESSIONS }).opened()
+    const b = new Bench(4, { session: SESSION_CODEC }).opened()
     b.command(2, 'second', 5_000)
     const isBroadcast = (seq: number) =>
       b.sent.some(({ to, request }) => to === null && request.seq === seq)
@@ -568,7 +568,7 @@ describe('a request in a queue', () => {
 describe('a backlog of commands', () => {
   const LARGE = 'x'.repeat(100_000)
   function backlogged(count: number): Bench {
-    const b = new Bench(4, { session: SESSIONS }).opened()
+    const b = new Bench(4, { session: SESSION_CODEC }).opened()
     for (let id = 2; id <= count; id++) b.command(id, LARGE, 5_000)
     return b
   }
@@ -611,7 +611,7 @@ describe('a backlog of commands', () => {
   })
 
   it('of small commands lets urgent ones go first, and sends none too late', () => {
-    const b = new Bench(4, { session: SESSIONS, inflightMax: 2 }).opened()
+    const b = new Bench(4, { session: SESSION_CODEC, inflightMax: 2 }).opened()
     for (let id = 2; id <= 60; id++) b.command(id, 'small', 5_000)
     b.feed({ type: 'Command', id: 61, isUrgent: true, payload: text('x'), deadline: b.now + 5_000 })
     expect(new Set(drain(b))).toEqual(new Set(['Answer', 'Failed']))

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { RangeRequest } from '../../../../src/gen/etcd/api/etcdserverpb/rpc.js'
 import { etcdKv } from '../../../../src/rpc/etcd-services.js'
 import type { CallContext } from '../../../../src/rpc/types.js'
-import { admitted } from '../../../../src/server/admission.js'
+import { withAdmission } from '../../../../src/server/admission.js'
 import { refusal } from './member.js'
 
 const GO = 'grpc-go/1.71.1'
@@ -18,7 +18,7 @@ function read(userAgent: string, leaderless: number[], range = linearizable): Pr
     leaderKnown: () => false,
     electionTimeoutMs: 1_000,
   }
-  const [route] = admitted([served], { member })
+  const [route] = withAdmission([served], { member })
   if (route?.kind !== 'unary') throw new Error('no route')
   const context = { metadata: () => userAgent } as unknown as CallContext
   const answer = Promise.resolve(route.handler(RangeRequest.encode(range).finish(), context))

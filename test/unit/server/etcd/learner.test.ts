@@ -3,11 +3,13 @@ import { RangeRequest } from '../../../../src/gen/etcd/api/etcdserverpb/rpc.js'
 import { etcdKv, etcdMaintenance, etcdWatch } from '../../../../src/rpc/etcd-services.js'
 import { Code, type RpcError } from '../../../../src/rpc/status.js'
 import { type CallContext, type Route, streaming, unary } from '../../../../src/rpc/types.js'
-import { admitted } from '../../../../src/server/admission.js'
+import { withAdmission } from '../../../../src/server/admission.js'
 
 const context = {} as CallContext
 const refuseAtLearner = (routes: Route[], isLearner: () => boolean) =>
-  admitted(routes, { member: { isLearner, leaderKnown: () => true, electionTimeoutMs: 1_000 } })
+  withAdmission(routes, {
+    member: { isLearner, leaderKnown: () => true, electionTimeoutMs: 1_000 },
+  })
 
 it('a learner answers stale reads and its status, and rejects the rest until it is promoted', () => {
   let isLearner = true

@@ -7,7 +7,10 @@ import type {
 import { Code, RpcError } from '../../../../src/rpc/status.js'
 import type { CallContext, Route } from '../../../../src/rpc/types.js'
 import { Headers } from '../../../../src/server/etcd/header.js'
-import { memberChangeRoutes, type PassOn } from '../../../../src/server/etcd/member-changes.js'
+import {
+  type ForwardToLeader,
+  memberChangeRoutes,
+} from '../../../../src/server/etcd/member-changes.js'
 
 const LISTED = [{ ID: '7', name: '', peerURLs: ['http://n4:1'], clientURLs: [], isLearner: true }]
 const CONFIGURATION = {
@@ -19,7 +22,7 @@ const DONE: ChangeOutcome = { type: 'Changed', id: '9@2', configuration: CONFIGU
 /** Member 7 has the id `9@2`. */
 function routes(
   outcome: ChangeOutcome,
-  { leads = true, deposed = 0, passOn = null as PassOn | null } = {},
+  { leads = true, deposed = 0, passOn = null as ForwardToLeader | null } = {},
 ) {
   const asked: MemberChange[] = []
   const all = memberChangeRoutes({
@@ -86,7 +89,7 @@ describe('a change of the members', () => {
   })
 
   it('is tried again when no leader has taken it up', async () => {
-    const passOn: PassOn = () => Promise.reject(new Error('this member leads'))
+    const passOn: ForwardToLeader = () => Promise.reject(new Error('this member leads'))
     const { asked, call } = routes(DONE, { deposed: 1, passOn })
     expect(await call('MemberAdd', ADDING)).toMatchObject({ member: LISTED[0] })
     expect(asked).toHaveLength(2)
@@ -94,7 +97,7 @@ describe('a change of the members', () => {
 
   it('is passed on to the leader, and not a second time', async () => {
     const passed: unknown[] = []
-    const passOn: PassOn = async ({ path }, request) => {
+    const passOn: ForwardToLeader = async ({ path }, request) => {
       passed.push([path, request])
       throw new RpcError(Code.NOT_FOUND, 'etcdserver: member not found')
     }

@@ -13,7 +13,7 @@ import type { CommandOutcome, EtcdBackend } from '../../../../src/server/etcd/ba
 import { Backups, storeBackup } from '../../../../src/server/etcd/backups.js'
 import { Headers } from '../../../../src/server/etcd/header.js'
 import { etcdIds } from '../../../../src/server/etcd/ids.js'
-import { Outcomes } from '../../../../src/server/etcd/outcomes.js'
+import { OutcomeCounters } from '../../../../src/server/etcd/outcomes.js'
 import { etcdRoutesOf } from '../../../../src/server/etcd/routes.js'
 import { SpaceGuard } from '../../../../src/server/etcd/space-guard.js'
 import { asCluster, Identity } from '../../../../src/server/etcd/users/identity.js'
@@ -32,7 +32,7 @@ export class Member {
   readonly backend: EtcdBackend
   readonly routes: Route[]
   readonly ids = etcdIds('token', [{ name: 'n1', address: '127.0.0.1:1' }])
-  readonly outcomes = new Outcomes()
+  readonly outcomes = new OutcomeCounters()
   readonly backups: Backups
   leader = true
   caughtUp = true

@@ -1,11 +1,11 @@
 import { Registry } from 'prom-client'
 import { expect, it } from 'vitest'
-import { Register } from '../../../../src/server/http/metrics/register.js'
+import { MetricRegistrar } from '../../../../src/server/http/metrics/register.js'
 
 it('leaves out a gauge that has no value', async () => {
   const registry = new Registry()
   let value: number | null = null
-  new Register(registry).gauges('age_seconds', 'Age.', [], () =>
+  new MetricRegistrar(registry).gauges('age_seconds', 'Age.', [], () =>
     value === null ? [] : [{ labels: {}, value }],
   )
   expect(await registry.metrics()).not.toMatch(/^age_seconds/m)

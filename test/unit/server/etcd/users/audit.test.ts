@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest'
 import { etcdAuth } from '../../../../../src/rpc/etcd-services.js'
-import { admitted } from '../../../../../src/server/admission.js'
+import { withAdmission } from '../../../../../src/server/admission.js'
 import { SimpleTokens } from '../../../../../src/server/etcd/users/simple-tokens.js'
 import {
   AuditTrail,
@@ -16,7 +16,7 @@ function setup() {
   const lines: Record<string, unknown>[] = []
   const write = (fields: Readonly<Record<string, unknown>>) => lines.push(fields)
   const trail = new AuditTrail({ info: write, warn: write })
-  const routes = admitted(member.routes, { identity, trail })
+  const routes = withAdmission(member.routes, { identity, trail })
   member.routes.splice(0, member.routes.length, ...routes)
   return { ...calls, lines, trail }
 }

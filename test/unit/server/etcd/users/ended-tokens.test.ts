@@ -3,7 +3,7 @@ import { generateKeyPairSync } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { READABLE } from '../../../../../src/consensus/features.js'
 import { decodeCommand } from '../../../../../src/machine/kv/commands.js'
-import { type CallerProof, Identity } from '../../../../../src/server/etcd/users/identity.js'
+import { type CallerCredentials, Identity } from '../../../../../src/server/etcd/users/identity.js'
 import { Jwts } from '../../../../../src/server/etcd/users/jwts.js'
 import {
   digestOf,
@@ -37,7 +37,7 @@ function setup() {
     features: () => READABLE,
     certificatesNameUsers: false,
   })
-  const login = async (): Promise<CallerProof> => {
+  const login = async (): Promise<CallerCredentials> => {
     const token = await jwts.sign({ name: 'root', revision: machine.auth.revision })
     await jwts.verify(token)
     return { metadata: (key) => (key === 'token' ? token : undefined), certificate: null }
@@ -48,7 +48,7 @@ function setup() {
 test('a change of users ends the earlier tokens of root for every kind of request', async () => {
   const { identity, login, root } = setup()
   const later = async (ask: () => unknown) => refusal(Promise.resolve().then(ask))
-  const requests: ((call: CallerProof) => unknown)[] = [
+  const requests: ((call: CallerCredentials) => unknown)[] = [
     (call) => identity.withCaller(call, command.put(put({ key: 'a' }))),
     (call) => identity.admit(call, decodeCommand(auth.userAdd('eve'))),
     (call) => identity.admit(call, decodeCommand(auth.disable())),
@@ -105,7 +105,7 @@ test('a member that has not applied the change yet changes no users for an ended
     features: () => READABLE,
     certificatesNameUsers: false,
   })
-  const call: CallerProof = {
+  const call: CallerCredentials = {
     metadata: (key) => (key === 'token' ? `${secret}.1` : undefined),
     certificate: null,
   }

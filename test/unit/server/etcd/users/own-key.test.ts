@@ -6,7 +6,7 @@ import { encodeCall } from '../../../../../src/machine/auth/caller.js'
 import { KvMachine } from '../../../../../src/machine/kv/kv-machine.js'
 import { quorate } from '../../../../../src/rpc/services.js'
 import { unary } from '../../../../../src/rpc/types.js'
-import { admitted } from '../../../../../src/server/admission.js'
+import { withAdmission } from '../../../../../src/server/admission.js'
 import { Identity } from '../../../../../src/server/etcd/users/identity.js'
 import { SimpleTokens } from '../../../../../src/server/etcd/users/simple-tokens.js'
 import { quorateRoutes } from '../../../../../src/server/quorate-service.js'
@@ -72,7 +72,7 @@ test('methods without a signature are rejected while users are on', async () => 
     }),
   )
   for (const isOn of [false, true])
-    for (const { handler } of admitted(routes, { needsSignature: () => isOn }))
+    for (const { handler } of withAdmission(routes, { needsSignature: () => isOn }))
       await refusal(Promise.resolve().then(() => handler({} as never, CALL as never)) as never)
   expect(calls).toEqual(['Status', 'TransferLeadership', 'Status'])
 })
@@ -86,7 +86,7 @@ test('a query that nobody signed is rejected while users are on, also if it name
   }
   const read = command.range(range({ key: 'r' }))
   const forged = encodeCall({ type: 'Cluster', revision: 9 }, read)
-  const routes = admitted(quorateRoutes(nodeOf(replica)), {
+  const routes = withAdmission(quorateRoutes(nodeOf(replica)), {
     needsSignature: () => machine.auth.enabled,
   })
   const route = routes.find(({ method }) => method.path === quorate.query.path)

@@ -4,12 +4,12 @@ import { etcdKv, etcdWatch } from '../../../../src/rpc/etcd-services.js'
 import { CLIENT_PORT_LIMITS } from '../../../../src/rpc/limits.js'
 import { createServer } from '../../../../src/rpc/server.js'
 import { Code, RpcError } from '../../../../src/rpc/status.js'
-import { shutEtcdRoutes } from '../../../../src/server/etcd/shut.js'
+import { stubEtcdRoutes } from '../../../../src/server/etcd/stub-routes.js'
 
 describe("etcd's API of a PBFT node without a client key", () => {
   it('rejects all calls and streams, and reports what is missing', async () => {
     const options = { limits: CLIENT_PORT_LIMITS, onError: () => {} }
-    const server = createServer({ routes: shutEtcdRoutes(), ...options })
+    const server = createServer({ routes: stubEtcdRoutes(), ...options })
     const { host, port } = await server.listen('127.0.0.1', 0)
     const channel = connect(`${host}:${port}`)
     try {
@@ -32,7 +32,7 @@ describe("etcd's API of a PBFT node without a client key", () => {
   })
 
   it('has one answer for every method', () => {
-    const paths = shutEtcdRoutes().map((route) => route.method.path)
+    const paths = stubEtcdRoutes().map((route) => route.method.path)
     expect(new Set(paths).size).toBe(paths.length)
     for (const path of [
       '/etcdserverpb.KV/Range',

@@ -38,8 +38,8 @@ const SERVICES = [
 ]
 
 /** Returns stubs for all of etcd's methods, except those that `open` serves. */
-export function shutEtcdRoutes(open: readonly Route[] = [], why = WHY): Route[] {
-  return SERVICES.flatMap((service) => Object.values(service).map(shutRoute(why))).map(
+export function stubEtcdRoutes(open: readonly Route[] = [], why = WHY): Route[] {
+  return SERVICES.flatMap((service) => Object.values(service).map(stubRoute(why))).map(
     (shut) => open.find(({ method }) => method.path === shut.method.path) ?? shut,
   )
 }
@@ -47,7 +47,7 @@ export function shutEtcdRoutes(open: readonly Route[] = [], why = WHY): Route[] 
 type Method = UnaryMethod<unknown, unknown> | StreamMethod<unknown, unknown>
 
 /** Returns a function that creates a stub route, which rejects every call with this reason. */
-export function shutRoute(why: string): (method: Method) => Route {
+export function stubRoute(why: string): (method: Method) => Route {
   const refusal = () => new RpcError(Code.UNIMPLEMENTED, why)
   return (method) => {
     const route =
