@@ -121,7 +121,7 @@ function sorted(uids: ReadonlyMap<NodeId, string>): Member[] {
   return [...uids].map(([id, uid]) => ({ id, uid })).sort((a, b) => compareNodeIds(a.id, b.id))
 }
 
-/** What a change is checked against: the replicas and keys of the epoch that it ends. */
+/** The replicas and keys of the epoch that a key change ends, against which it is checked. */
 export interface EpochKeys {
   readonly clusterId: string
   readonly replicas: readonly NodeId[]

@@ -22,9 +22,9 @@ export type MemberChange =
       readonly type: 'Add'
       readonly name: string
       readonly peerUrls: readonly string[]
-      /** Whether it becomes a voter once it has caught up. */
+      /** Whether the new learner becomes a voter once it has caught up. */
       readonly promotes: boolean
-      /** The member that it replaces when it becomes a voter, or null. */
+      /** The member to remove when the new learner becomes a voter, or null. */
       readonly replaces: NodeId | null
     }
   /** Requires a token to join as this member. Replaces an earlier token. */
@@ -119,7 +119,7 @@ export interface ChangeContext {
   /** The id to assign if the change adds a member. */
   readonly newId: NodeId
   readonly learnersMax: number
-  /** Agreed time (ms). */
+  /** The log's current agreed time (ms). */
   readonly now: number
 }
 

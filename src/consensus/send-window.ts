@@ -15,7 +15,7 @@ export interface SendWindow {
   bytes: number
   /** The minimum latency, or null until a sample was taken with almost nothing in flight. */
   baseMs: number | null
-  /** The total since the window was created. */
+  /** The total bytes acknowledged since the window was created. */
   acknowledgedBytes: number
   /** The time of the last acknowledgement, or of the first message after a pause (ms). */
   acknowledgedAt: number
@@ -64,10 +64,11 @@ export function acknowledge(
   w.acknowledgedBytes += bytes
   w.acknowledgedAt = now
   const carried = w.acknowledgedBytes - sent.acknowledgedBytes
-  // Acknowledgements that arrive together would overstate the rate.
+  // Use the longer of the send and ack intervals, as a burst of acks would overstate the rate.
   const ms = Math.max(1, now - sent.acknowledgedAt, sent.sendingMs)
   if (carried <= BYTES_ADDED) w.baseMs ??= ms
-  // Keep the minimum: the first sample may include an election, and load may allow no other.
+  // Keep the minimum latency: the first sample may include an election, and under load no other
+  // idle sample may follow.
   if (w.baseMs !== null) w.baseMs = Math.min(w.baseMs, Math.max(1, now - sent.sentAt))
   const baseMs = w.baseMs ?? 0
   // The second term dominates below the target delay, to fill a high-latency link quickly.

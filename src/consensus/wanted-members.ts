@@ -8,7 +8,7 @@ import type { Configuration, Member } from './contract.js'
 export interface Applicant {
   readonly name: string
   readonly peerUrls: readonly string[]
-  /** The uid of its new data directory. */
+  /** The uid of the joining node's new data directory. */
   readonly uid: string
 }
 

@@ -17,7 +17,7 @@ import type { MachineLimits } from './limits.js'
 export interface Session {
   /** The ordinal (position among all applied requests) of the opening request. Never reused. */
   readonly id: number
-  /** Agreed time (ms) and ordinal of its last request. */
+  /** The agreed time (ms) and the ordinal of the session's last request. */
   lastTime: number
   lastOrdinal: number
   ackedThrough: number
@@ -42,7 +42,7 @@ export interface SessionOwner {
 
 /** The total sessions and response bytes of one user or key. All members count as one user. */
 interface Usage {
-  /** The user, or the key in hex. */
+  /** The user's name, or the client's public key in hex. */
   readonly client: Sender
   sessions: number
   answerBytes: number

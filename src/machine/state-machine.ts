@@ -102,7 +102,7 @@ export interface StateMachine {
 
 /** Tells the host what a query is about to cost. */
 export interface QueryMeter {
-  /** Set one step before a large result is allocated. */
+  /** The size of a large response, set one step before that response is allocated. */
   responseBytes: number
 }
 

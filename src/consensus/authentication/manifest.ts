@@ -9,7 +9,7 @@ import { utf8Encode } from '../../base/utf8.js'
 import { SIGNATURE_BYTES, type Signer, type Suite } from './suite.js'
 
 const DIGEST_BYTES = 32
-/** Maximum number of requests in a manifest. A request sent alone still carries all digests. */
+/** Maximum requests under one signature. A request that is sent alone still carries all digests. */
 export const MANIFEST_REQUESTS_MAX = 128
 /** Signing prefixes, which separate one request from a list, and both from other signed data. */
 const ONE_CONTEXT = utf8Encode('quorate-pbft-signed-request-1')

@@ -45,7 +45,7 @@ export interface Verifier {
 export interface NamedKey {
   /** The name of the replica. */
   readonly name: string
-  /** Its Ed25519 public key, 32 bytes. */
+  /** The replica's Ed25519 public key, 32 bytes. */
   readonly publicKey: Uint8Array
 }
 

@@ -62,7 +62,7 @@ export interface PbftOperation {
   /** The last reply of each replica. */
   readonly answers: Map<NodeId, Uint8Array>
   /**
-   * For an unordered query: each replica's reply, or null if it will not give a usable one. These
+   * For an unordered query: each replica's reply, or null if no usable reply will come. These
    * replies still count after the query has been submitted for ordering.
    */
   reads: Map<NodeId, Uint8Array | null> | null

@@ -80,7 +80,7 @@ export function stepPbftClient(c: PbftClientState, input: PbftClientInput): Pbft
   return out
 }
 
-/** The replica may be faulty, so the request soon goes to all of them. */
+/** Broadcasts a rejected request soon, because the rejecting replica may be faulty. */
 function onRefused(c: PbftClientState, input: PbftClientInput & { type: 'Refused' }): void {
   const operation = c.byNumber.get(numberOf(input))
   if (operation === undefined) return
@@ -88,7 +88,8 @@ function onRefused(c: PbftClientState, input: PbftClientInput & { type: 'Refused
   operation.queuedUntilMax = 0
   operation.askAllAt = Math.min(operation.askAllAt, c.now + c.options.againMsMin)
   const { replica, isLost } = input
-  // Only the lost primary had it. Broadcast now, so that the backups pass it to the next one.
+  // Only the disconnected primary had the request. Broadcast it now, so that the backups pass it to
+  // the next primary.
   if (isLost === true && operation.sends === 1 && replica === believedPrimary(c))
     operation.askAllAt = c.now
   if (replica === undefined || operation.reads?.has(replica) !== false) return
@@ -150,7 +151,10 @@ function start(
   else c.queue.splice(at, 0, operation)
 }
 
-/** Returns -1 for the end. Reads overtake only while the window is full, so they cannot starve commands. */
+/**
+ * Returns where to insert an operation in the queue, or -1 for the end. Reads overtake commands
+ * only while the send window is full, so they cannot starve commands.
+ */
 function placeInQueue(c: PbftClientState, operation: PbftOperation): number {
   if (operation.isPaced) return -1
   if (isUrgent(operation) && c.underWay.size >= c.options.inflightMax)
@@ -211,7 +215,8 @@ function advance(c: PbftClientState, out: PbftClientEffect[]): void {
   let isBehindBroadcast = false
   for (const operation of c.underWay.values()) {
     queuedBytes += operation.payload.length
-    // One broadcast makes the backups time the primary. More would only add to an overload.
+    // Hold back further broadcasts: one already starts the backups' timers, and more would only add
+    // to an overload.
     if (isBehindBroadcast && operation.sends === 1 && c.now < operation.queuedUntilMax) continue
     send(c, operation, queuedBytes, out)
     isBehindBroadcast ||= operation.sends > 1
@@ -253,7 +258,7 @@ function openSession(c: PbftClientState): void {
   if (c.opening !== null) return
   const { openCommand: payload } = c.options.session
   const opening = newOperation({ id: OPENING, kind: 'open', payload, deadline: Infinity })
-  // The same key and number open one session only, however often the request is ordered.
+  // One key and nonce open only one session, however often the request is ordered.
   const seq = nonce(c.random)
   opening.request = { session: 0, seq, ackedThrough: 0, command: payload }
   c.opening = opening
@@ -288,7 +293,7 @@ function onRead(
 ): void {
   const { reads } = operation
   if (reads === null) return
-  // Quorums of two epochs need not share a replica.
+  // Ignore a reply from another epoch, because quorums of two epochs need not share a replica.
   reads.set(replica, readEpoch === c.epoch ? answer : null)
   if (countOf(reads, answer) < quorum(c.replicas.length)) return orderIfHopeless(c, operation)
   c.orderedLeft = 0
@@ -313,7 +318,7 @@ function countOf(answers: ReadonlyMap<NodeId, Uint8Array | null>, answer: Uint8A
   return same
 }
 
-/** `queuedBytes`: the size of this request plus the in-flight requests ahead of it. */
+/** Sends a request if it is due. `queuedBytes` includes the in-flight requests ahead of it. */
 function send(
   c: PbftClientState,
   operation: PbftOperation,
@@ -326,7 +331,7 @@ function send(
   const first = operation.sends === 0
   const request = first ? acknowledging(c, operation.request, out) : operation.request
   operation.request = request
-  // The request for a session goes to all replicas at once, which also tells the client their view.
+  // Broadcast a request to open a session, so that the replies reveal the current view.
   const to = first && operation.kind !== 'open' ? believedPrimary(c) : null
   out.push({ type: 'Send', to, request })
   const onItsWayMs = transferMs(request.command.length)
@@ -373,7 +378,7 @@ function onReply(
   else onAccepted(c, operation, answer, out)
 }
 
-/** f+1 replicas agree, so at least one honest one. */
+/** Handles a result on which f+1 replicas agree, of which at least one is correct. */
 function onAccepted(
   c: PbftClientState,
   operation: PbftOperation,
@@ -382,8 +387,8 @@ function onAccepted(
 ): void {
   const refused = c.options.session.refused(bytes)
   if (refused === 'overloaded') {
-    // Not executed, but it may be once the session has space for its response. The primary is not
-    // at fault.
+    // Retry via the primary, which is not at fault. The request was not executed, but may be once
+    // the session has space for its response.
     operation.answers.clear()
     operation.sends = 0
     operation.queuedUntilMax = 0
@@ -392,7 +397,7 @@ function onAccepted(
   }
   if (refused === 'expired') {
     if (operation.request?.session === c.session) c.session = 0
-    // It may have been ordered twice, and executed before the session expired.
+    // The request may have been ordered twice, and executed before the session expired.
     finish(c, operation, { type: 'Indeterminate', reason: SESSION_EXPIRED }, out)
     return
   }
@@ -406,9 +411,9 @@ function onAccepted(
 
 /** Restarts the timers of the requests sent after a completed one, but not of earlier ones. */
 function postponeLater(c: PbftClientState, completed: PbftOperation): void {
-  // It completed right after its first broadcast, so the others may need one too.
+  // This request completed only after a broadcast, so do not delay the others' broadcasts.
   if (completed.sends === 2) return
-  // Without a queue the timers have enough time left.
+  // A fast completion means that there is no backlog, so the timers have enough time left.
   if (c.now - completed.sentAt < c.options.primaryMs / 4) return
   let isLater = false
   let queuedBytes = 0
@@ -444,7 +449,8 @@ function expire(c: PbftClientState, out: PbftClientEffect[]): void {
   for (const operation of c.underWay.values()) {
     if (operation.deadline > c.now) continue
     giveUp(c, operation, out)
-    // In an outage nothing succeeds, and the queue may still drain in time.
+    // Count a timeout as overload only if others succeed. After an outage the queue may still
+    // drain.
     if (c.now - c.succeededAt < c.options.primaryMs)
       c.overloadedUntil = c.now + (c.now - operation.sentAt)
   }
@@ -471,8 +477,8 @@ function shedStale(c: PbftClientState, out: PbftClientEffect[]): void {
 }
 
 /**
- * Gives up an operation. The rejection of one replica proves nothing, as others may have the
- * request.
+ * Fails an operation. A command that any replica may have received is indeterminate, even if one
+ * replica has rejected it.
  */
 function giveUp(c: PbftClientState, operation: PbftOperation, out: PbftClientEffect[]): void {
   const unknown = operation.kind !== 'query' && operation.told

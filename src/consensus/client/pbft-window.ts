@@ -15,7 +15,7 @@ import {
 const QUEUE_MS = 1_000
 /** Above this queueing delay, new commands are held until the next response, to batch them. */
 const GATHERING_DELAY_MS = QUEUE_MS / 4
-/** The longest that a command is held. Of a 5 s timeout, a primary may use up the other 3 s. */
+/** The longest that a command is held for batching. It leaves the primary 3 s of a 5 s timeout. */
 const GATHERING_MS_MAX = 2 * QUEUE_MS
 /** A command is sent only if this multiple of the expected latency is left before its deadline. */
 const LATENCY_MARGIN = 1.25
@@ -59,7 +59,7 @@ export function commandSent(w: CommandWindow, bytes: number, now: number): SendM
   return mark
 }
 
-/** `succeededAt` is null if it has failed. */
+/** Frees a command's share of the send window. `succeededAt` is null if the command failed. */
 export function commandEnded(
   w: CommandWindow,
   mark: SendMark,
@@ -75,8 +75,8 @@ export function commandEnded(
 }
 
 /**
- * Returns the time that a queued command needs at least, or 0 if that is unknown. An outage says
- * nothing about the capacity, and neither does the first response after one.
+ * Returns the minimum time that a queued command needs, or 0 if that is unknown. Latencies during
+ * or right after an outage say nothing about the capacity.
  */
 export function neededMs(w: CommandWindow, now: number): number {
   const isSteady = now - w.acknowledgedAt < QUEUE_MS && w.latencyMs < 2 * QUEUE_MS

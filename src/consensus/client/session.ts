@@ -1,7 +1,7 @@
 /**
  * A client's session, as plain data: its id, its sequence numbers, and which requests have
- * finished. The next request acknowledges those, so that the state machine can drop their stored
- * responses.
+ * finished. The next request acknowledges the finished ones, so that the state machine can drop
+ * their stored responses.
  */
 import { nextInt, nextUint32, type RandomState } from '../../base/random.js'
 
@@ -25,7 +25,7 @@ export interface SessionCodec {
 }
 
 export interface SessionState {
-  /** 0 before the first session. */
+  /** The session's id, or 0 before the first session is opened. */
   session: number
   /** When the newest successful request was first sent. The session was alive at that time. */
   sessionAliveAt: number

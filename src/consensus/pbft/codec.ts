@@ -204,8 +204,8 @@ export function readEpochProof(r: Reader): EpochProof | null {
   const state = readDigest(r)
   const checkpoints = readList(r, (one) => readStatementOfType(one, 'Checkpoint'), SIGNERS_MAX)
   if (change === null || checkpoints === null) return null
-  // Check that it survives re-encoding for the log: invalid UTF-8 could grow past an address's
-  // limit.
+  // Check that the change survives re-encoding for the log: invalid UTF-8 could grow past an
+  // address's limit.
   return decodeKeyChange(encodeKeyChange(change)) && { change, state, checkpoints }
 }
 

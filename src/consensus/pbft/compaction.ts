@@ -40,8 +40,8 @@ export function compactionPoint(s: State): Index {
   let index = s.snapshot?.index ?? 0
   if (needsSpace(s)) return index
   const indicesMax = s.isLogHeld ? heldIndicesMax(s.options) : keptIndicesMax(s.options)
-  // The first batch is not kept, so an empty replica fetches the snapshot. In a restored cluster it
-  // would otherwise replay the log without the state that came before it.
+  // Never retain the first batch, so that an empty replica fetches the snapshot. In a restored
+  // cluster it would otherwise replay the log without the backup's state.
   const lowest = Math.max(1, s.keptAfter ?? 0, index - indicesMax)
   for (let budget = s.options.keepBytes ?? 0; index > lowest; index--) {
     const bytes = memoryOf(s.slots.get(index))

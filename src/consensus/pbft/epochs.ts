@@ -74,7 +74,7 @@ export interface EndingEpoch {
 /** The replicas and their changes. `configuration` and `epochs` are on disk. */
 export interface EpochState {
   configuration: Configuration
-  /** Sorted by the bytes of their names. primary(v) is number v mod n. */
+  /** The replicas, sorted by the bytes of their names. The primary of view v is number v mod n. */
   replicas: readonly NodeId[]
   epoch: number
   /** For each epoch after the first, the proof that it began. */

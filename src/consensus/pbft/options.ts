@@ -23,7 +23,7 @@ export interface Crypto {
 
 export interface Options {
   readonly crypto: Crypto
-  /** Part of every signature. */
+  /** The cluster's id, which is part of every signature. */
   readonly clusterId: string
   /** Indices between two checkpoints. */
   readonly checkpointInterval: number
@@ -36,7 +36,7 @@ export interface Options {
   /** Minimum batch size at which the primary waits for its clients (requests/lockstep.ts). */
   readonly lockstepClientsMin: number
   readonly batchBytesMax: number
-  /** At most BATCH_REQUESTS_MAX. */
+  /** Maximum number of requests in a batch. It must not exceed BATCH_REQUESTS_MAX. */
   readonly batchRequestsMax: number
   /** Time that a request may wait for its execution before the primary is suspected. */
   readonly requestTicks: number

@@ -66,10 +66,10 @@ export type WalRecord =
   | { readonly type: 'Accepted'; readonly proposed: Proposed; readonly batch: Batch | null }
   /** A batch that was fetched. */
   | { readonly type: 'Body'; readonly index: Index; readonly batch: Batch | null }
-  /** Written before COMMIT. */
+  /** A prepared certificate, written before the COMMIT is sent. */
   | { readonly type: 'Prepared'; readonly certificate: PreparedCertificate }
   | { readonly type: 'Committed'; readonly commits: readonly Commit[] }
-  /** Written before VIEW-CHANGE. */
+  /** This replica's VIEW-CHANGE, written before it is sent. */
   | { readonly type: 'ViewChangeSaid'; readonly viewChange: ViewChange }
   /** Replaces ViewChangeSaid for a replica that lost its votes, and so may not sign. */
   | { readonly type: 'ViewLeft'; readonly view: number }

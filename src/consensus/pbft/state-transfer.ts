@@ -34,7 +34,7 @@ export interface CatchUpState {
    * Up to this index the state was fetched from others, and this replica has no digests of its own.
    */
   restoredThrough: Index
-  /** True if it has installed a peer's snapshot since startup, so peers may hold logs for it. */
+  /** True once a peer's snapshot was installed here, so that peers may retain logs for it. */
   hasFetchedState?: true | undefined
   fetching: SnapshotFetch | null
   /** How many times each replica has failed as a snapshot source since it last succeeded. */

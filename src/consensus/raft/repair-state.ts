@@ -22,7 +22,7 @@ export interface Repair {
   electionTicksLeft: number
   /** The missing index that was logged last, so that each is logged only once. */
   noted: Index
-  /** Whether it was reported that no peer has what is missing. */
+  /** Whether this node has reported that no peer has the missing entries. */
   hopeless: boolean
 }
 

@@ -27,7 +27,7 @@ export const AUTH_ERRORS = {
   roleNotFound: failed('role name not found'),
   roleNotGranted: failed('role is not granted to the user'),
   permissionNotGranted: failed('permission is not granted to the role'),
-  /** Also the error for a request without a user. It makes clientv3 log in. */
+  /** Also the error for a request without a user, which makes etcd's Go client log in. */
   userEmpty: invalid('user name is empty'),
   roleEmpty: invalid('role name is empty'),
   permissionNotGiven: invalid('permission not given'),

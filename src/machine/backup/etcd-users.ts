@@ -37,7 +37,7 @@ export function roleValue({ name, permissions }: Role): Uint8Array {
   return out.finish()
 }
 
-/** Throws BackupError. */
+/** Reads the users, roles and auth settings of an etcd db file. Throws BackupError. */
 export function readUsers(file: BoltReader): AuthState {
   let enabled = false
   let revision = 1

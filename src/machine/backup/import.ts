@@ -43,7 +43,7 @@ export interface ImportOptions {
   readonly later?: (store: Store) => void
 }
 
-/** Throws BackupError. */
+/** Builds a store from an etcd db file. Throws BackupError. */
 export function importStore(file: BoltReader, options: ImportOptions = {}): Store {
   requireEtcd(file)
   const store = new Store()

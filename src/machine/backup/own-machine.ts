@@ -52,7 +52,7 @@ export function isMachineBackup(start: Uint8Array): boolean {
   return equalBytes(start.subarray(0, MAGIC.length), MAGIC)
 }
 
-/** Throws BackupError. */
+/** Parses the backup of a custom state machine. Throws BackupError. */
 export function importMachine(file: BackupFile): MachineBackup {
   const [line = ''] = latin1Decode(file.read(MAGIC.length, HEAD_BYTES_MAX)).split('\n')
   const { clusterId, name } = headOf(line)

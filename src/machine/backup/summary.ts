@@ -18,7 +18,7 @@ export interface Summary {
   readonly version: string
 }
 
-/** Throws BackupError. */
+/** Reads the whole db file, and returns its hash, revision and sizes. Throws BackupError. */
 export function summaryOf(file: BoltReader): Summary {
   requireEtcd(file)
   let hash = 0

@@ -588,7 +588,7 @@ function isReadable(bytes: Uint8Array, features: Features | undefined): boolean 
   return (bytes[0] ?? 0) <= CommandTag.CHANGES || features?.has('users') === true
 }
 
-/** Returns the error that 0.1.0 gives for an unknown command, since a member may still run it. */
+/** Returns 0.1.0's error for an unknown command, since a member may still run that release. */
 function unknownTo(bytes: Uint8Array): KvError {
   return bytes.length > COMMAND_BYTES_MAX ? KV_ERRORS.requestTooLarge : KV_ERRORS.unknownCommand
 }

@@ -90,7 +90,7 @@ class AttachedKeys {
 }
 
 export class Leases {
-  /** Called when a lease is added, and with null when it is removed. */
+  /** Called with the TTL when a lease is added, and with a null TTL when it is removed. */
   onChange: ((id: string, ttl: number | null) => void) | null = null
   readonly #byId = new Map<string, LeaseEntry>()
   readonly #deadlines = new DeadlineHeap<LeaseEntry>()

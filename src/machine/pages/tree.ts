@@ -24,7 +24,7 @@ export interface Tree {
   root: number
   /** The total weight of all cells. */
   weight: number
-  /** Bytes of the cells in its leaves, with their slots. */
+  /** The bytes of all leaf cells, including their slots. */
   bytes: number
   /** How full a leaf is left when cells are added at the end of the tree. */
   readonly fill: number

@@ -49,7 +49,7 @@ export interface WatchNumbers {
 interface Round {
   /** The last revision of the batch that is being delivered to the synced watchers. */
   readonly through: number
-  /** Each step serves about one watcher. */
+  /** Delivers the batch step by step. Each step serves about one watcher. */
   readonly steps: Iterator<void>
 }
 

@@ -47,7 +47,7 @@ export function wants(watcher: Watcher, version: Version): boolean {
   return passesFilters(watcher, version) && isInRange(watcher.range, version.key)
 }
 
-/** Whether the watcher wants this kind of change of its keys. */
+/** Whether the change passes the watcher's start revision and its put and delete filters. */
 export function passesFilters(watcher: Watcher, version: Version): boolean {
   return version.mod >= watcher.next && !(version.deleted ? watcher.noDelete : watcher.noPut)
 }

@@ -19,8 +19,8 @@ export interface OutgoingMessage {
 }
 
 /**
- * The result of intercepting an input. `first` is true if the correct core also receives it. `said`
- * has the messages that a second core with the same key sends in response.
+ * The result of intercepting an input. `first` is true if the correct core also receives the input.
+ * `said` has the messages that a second core with the same key sends in response.
  */
 export interface InterceptResult {
   readonly first: boolean

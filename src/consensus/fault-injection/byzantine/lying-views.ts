@@ -9,8 +9,8 @@ import {
 } from './faulty-replica.js'
 
 /**
- * Sends VIEW-CHANGE messages that omit its prepared batches, or claim a stable checkpoint that it
- * cannot prove. It also reports every primary as lost.
+ * Sends VIEW-CHANGE messages that omit prepared batches, or claim an unproven stable checkpoint.
+ * Also reports every primary as lost.
  */
 export const lyingViewChange = (): Behaviour => ({
   send: (flight, replica) => {

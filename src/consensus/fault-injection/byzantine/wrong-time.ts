@@ -4,7 +4,7 @@ import type { Behaviour } from './faulty-replica.js'
 
 const CYCLE_MS = 16_000
 const FAR_MS = 60_000
-/** The fraction of the allowed clock skew that it uses, so that most backups accept the time. */
+/** The fraction of the allowed clock skew to use, so that most backups still accept the time. */
 const SHARE = 0.8
 
 /**
