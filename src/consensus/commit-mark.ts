@@ -16,7 +16,7 @@ export interface CommitMark {
 }
 
 /** A commit mark as read at startup. */
-export interface FoundMark extends CommitMark {
+export interface RecoveredCommitMark extends CommitMark {
   /**
    * True if the node's previous run wrote the mark. If not, a release without commit marks may have
    * run since, and served later states. The marked entry is committed in either case.
@@ -44,7 +44,7 @@ export function encodeCommitMark({ index, term, shown }: CommitMark, start: numb
 }
 
 /** Returns null if the bytes are not a valid mark. `lastStart` is the previous run's number. */
-export function decodeCommitMark(bytes: Uint8Array, lastStart: number): FoundMark | null {
+export function decodeCommitMark(bytes: Uint8Array, lastStart: number): RecoveredCommitMark | null {
   if (bytes.length < COMMIT_MARK_BYTES) return null
   const view = new DataView(bytes.buffer, bytes.byteOffset)
   if (view.getUint32(0, true) !== MAGIC || view.getUint32(4, true) !== FORMAT) return null

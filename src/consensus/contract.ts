@@ -141,7 +141,7 @@ export interface Tick {
    * Limits the log kept for lagging peers, while the core's status has `isLogHeld`. If absent, the
    * core assumes small snapshots and ample memory.
    */
-  readonly holding?: Holding
+  readonly holding?: LogRetentionLimits
   /**
    * Peers whose connection to this node has closed, and whose messages have all been received. This
    * is only a hint: the peer may be running, and a failed peer may never be listed. The host
@@ -153,11 +153,11 @@ export interface Tick {
   /** Set while the host needs the core's help to free disk space. */
   readonly disk?: DiskNeeds
   /** Partly received messages that have made progress since the last tick, if any. */
-  readonly arriving?: readonly Arriving[]
+  readonly arriving?: readonly MessageInTransit[]
 }
 
 /** A message in transit, with the term that `Protocol.termInTransit` has read from its head. */
-export interface Arriving {
+export interface MessageInTransit {
   readonly from: NodeId
   readonly term: number
 }
@@ -171,7 +171,7 @@ export interface DiskNeeds {
 }
 
 /** The inputs that limit how much log a leader retains for peers that are catching up. */
-export interface Holding {
+export interface LogRetentionLimits {
   /** The size of the last snapshot that was sent, including its page files. */
   readonly snapshotBytes: number
   readonly isMemoryLow: boolean

@@ -22,7 +22,7 @@ export function decodeVersion(bytes: Uint8Array): number | null {
 }
 
 /** Whether a request raises the machine's version above `version`, or votes for that. */
-export function raisesAbove(version: number, requests: readonly Request[]): boolean {
+export function raisesVersionAbove(version: number, requests: readonly Request[]): boolean {
   return requests.some((one) => one.enables === true && versionIn(one.command) > version)
 }
 

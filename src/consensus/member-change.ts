@@ -9,10 +9,10 @@ import type { Configuration, CoreStatus, Member, MemberDetails } from './contrac
 import type { ExportedFeature } from './features.js'
 import { addedAt, compareNodeIds, type NodeId } from './ids.js'
 import {
-  type Applicant,
   isWanted,
+  type JoiningNode,
+  membersReplacedBy,
   nameOf,
-  predecessorsOf,
   wantedNamesWithout,
 } from './wanted-members.js'
 
@@ -57,7 +57,7 @@ export type MemberChange =
 /** The changes of the feature `autoJoin`. */
 export type AutoJoinChange =
   /** Adds a learner, already bound to its directory, that replaces lost members of its name. */
-  | ({ readonly type: 'Admit' } & Applicant)
+  | ({ readonly type: 'Admit' } & JoiningNode)
   /** Sets the names that may join automatically, and removes all members with other names. */
   | { readonly type: 'Scale'; readonly wanted: readonly string[] }
   /** Removes a member, and stops its name from joining automatically again. */
@@ -127,7 +127,7 @@ export interface ChangeContext {
  * Returns the configuration after the change, or why the change is rejected. All members of `c`
  * must have `details`.
  */
-export function changed(
+export function applyMemberChange(
   c: Configuration,
   change: AnyChange,
   context: ChangeContext,
@@ -172,7 +172,7 @@ export function changed(
     }
     case 'Dismiss': {
       const wanted = wantedNamesWithout(c, member)
-      return changed({ ...c, wanted }, { type: 'Remove', id: member.id }, context)
+      return applyMemberChange({ ...c, wanted }, { type: 'Remove', id: member.id }, context)
     }
     case 'Remove': {
       if (c.voters.includes(member.id))
@@ -206,13 +206,13 @@ function added(
 /** A lost voter stays until its replacement has caught up. A lost learner is replaced at once. */
 function admitted(
   c: Configuration,
-  applicant: Applicant,
+  applicant: JoiningNode,
   { newId }: ChangeContext,
 ): Configuration | ChangeRefusal {
   const { name, peerUrls, uid } = applicant
   if (!isWanted(c, applicant)) return 'not-found'
   if (c.members.some((member) => member.uid === uid)) return 'joined-before'
-  const before = predecessorsOf(c, applicant)
+  const before = membersReplacedBy(c, applicant)
   const ids = before.map(({ id }) => id)
   const learner = before.find(({ id }) => c.learners.includes(id))?.details
   const replaces = c.voters.find((id) => ids.includes(id)) ?? learner?.replaces ?? null

@@ -5,7 +5,7 @@
 import type { Configuration, Member } from './contract.js'
 
 /** A node without data that asks to become a member. */
-export interface Applicant {
+export interface JoiningNode {
   readonly name: string
   readonly peerUrls: readonly string[]
   /** The uid of the joining node's new data directory. */
@@ -17,7 +17,7 @@ export function nameOf({ id, details }: Member): string {
 }
 
 /** Returns the members that a joining node replaces: same name, or reserved for its address. */
-export function predecessorsOf(c: Configuration, { name, peerUrls }: Applicant): Member[] {
+export function membersReplacedBy(c: Configuration, { name, peerUrls }: JoiningNode): Member[] {
   const isReserved = ({ uid, details }: Member) =>
     uid === '' &&
     (details?.name === '' || details?.joinToken !== undefined) &&
@@ -25,8 +25,8 @@ export function predecessorsOf(c: Configuration, { name, peerUrls }: Applicant):
   return c.members.filter((member) => nameOf(member) === name || isReserved(member))
 }
 
-export function isWanted(c: Configuration, applicant: Applicant): boolean {
-  return (c.wanted?.includes(applicant.name) ?? true) || predecessorsOf(c, applicant).length > 0
+export function isWanted(c: Configuration, applicant: JoiningNode): boolean {
+  return (c.wanted?.includes(applicant.name) ?? true) || membersReplacedBy(c, applicant).length > 0
 }
 
 /** Returns the names that may auto-join after a removal. A name stays if another member has it. */

@@ -29,7 +29,7 @@ import {
 } from './admin-changes.js'
 import { encodeOk } from './answers.js'
 import type { Hasher } from './hash.js'
-import { needsVersion } from './identity.js'
+import { versionTooOldMessage } from './identity.js'
 import type { SnapshotPosition } from './snapshot.js'
 import type { ApplyContext, MachineSteps } from './state-machine.js'
 import {
@@ -189,7 +189,8 @@ export class ClusterState {
     const version = decodeVersion(command)
     if (version === null) return null
     // This node was downgraded while the entry was in flight.
-    if (version > this.#codeVersion) throw new Error(needsVersion(version, this.#codeVersion))
+    if (version > this.#codeVersion)
+      throw new Error(versionTooOldMessage(version, this.#codeVersion))
     this.#version = Math.max(this.#version, version)
     return featureSet(['upgrade', 'machineVersions'])
   }

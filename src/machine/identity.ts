@@ -26,7 +26,7 @@ export function identityProblem(identity: MachineIdentity): string | null {
 }
 
 /** An unnamed machine matches any custom machine, so a rolling deploy can add or drop a name. */
-export function maySharePast(a: string, b: string): boolean {
+export function areMachinesCompatible(a: string, b: string): boolean {
   return a === b || ([a, b].includes(UNNAMED.name) && ![a, b].includes(STORE.name))
 }
 
@@ -37,6 +37,6 @@ export function machineCalled(name: string): string {
   return `the state machine ${JSON.stringify(name.slice(0, 64))}`
 }
 
-export function needsVersion(needed: number, has: number, who = 'this node'): string {
+export function versionTooOldMessage(needed: number, has: number, who = 'this node'): string {
   return `the cluster runs version ${needed} of its state machine, and ${who} has version ${has}: start it with version ${needed} or later`
 }

@@ -21,7 +21,7 @@ import {
 } from '../consensus/machine-version.js'
 import { decodeLastChange, encodeLastChange, type LastAdminChange } from './admin-changes.js'
 import { FrameReader, FrameWriter } from './frames.js'
-import { needsVersion } from './identity.js'
+import { versionTooOldMessage } from './identity.js'
 import type { MachineLimits } from './limits.js'
 import { SessionsReader, writeSessions } from './session-records.js'
 import { Sessions, type SessionsView } from './sessions.js'
@@ -160,7 +160,7 @@ export function* readSnapshot(
   if (features.size > 0) next = frames.next()
   const version = next?.kind === VERSION ? decodeVersion(next.payload) : FIRST_VERSION
   demand(version !== null, 'malformed version of the state machine')
-  demand(version <= versionMax, needsVersion(version, versionMax))
+  demand(version <= versionMax, versionTooOldMessage(version, versionMax))
   if (version > FIRST_VERSION) next = frames.next()
   const tally = next?.kind === TALLY ? decodeTally(next.payload) : NO_VOTES
   demand(tally !== null, 'malformed votes of the replicas')

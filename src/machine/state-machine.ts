@@ -125,7 +125,7 @@ export interface MachineSteps {
   takeChangedUser?(): string | null
   /** Whether the NOSPACE alarm that PBFT's replicas raise by vote is active. */
   readonly hasVotedAlarm?: boolean
-  maintain?(decision: Decision, context: ApplyContext): void
+  maintain?(decision: MaintenanceDecision, context: ApplyContext): void
   /** Whether the client with this key may finish an upgrade. If absent, every client may. */
   mayUpgrade?(principal: Uint8Array): boolean
   /** Runs a quorum-signed admin change. Returns null, or the reason why it changed nothing. */
@@ -133,7 +133,7 @@ export interface MachineSteps {
 }
 
 /** The maintenance that at least f+1 PBFT replicas have voted for. */
-export interface Decision {
+export interface MaintenanceDecision {
   readonly isFull: boolean
   readonly compactRevision: number
   /** The compact revision after which to take a snapshot, or 0 if the votes have not raised it. */

@@ -12,7 +12,7 @@ import { newGenesis } from '../consensus/genesis.js'
 import { type Subject, signVote } from '../consensus/maintenance-vote.js'
 import { nodeSuite } from '../crypto/node.js'
 import { KvMachine } from '../machine/kv/kv-machine.js'
-import type { ApplyContext, Decision } from '../machine/state-machine.js'
+import type { ApplyContext, MaintenanceDecision } from '../machine/state-machine.js'
 import { check, Violation } from '../sim/checkers/violation.js'
 import { write } from './clients/keys.js'
 import type { Cluster } from './cluster.js'
@@ -191,7 +191,7 @@ export class FalseVotes {
         return super.applyInSteps(bytes, context)
       }
 
-      override maintain(decision: Decision, context: ApplyContext): void {
+      override maintain(decision: MaintenanceDecision, context: ApplyContext): void {
         super.maintain(decision, context)
         const what = unwanted(this)
         if (what !== null) runtime.fail(new Violation('wanted', `no correct replica wants ${what}`))

@@ -8,7 +8,7 @@ import {
   type CommitMark,
   decodeCommitMark,
   encodeCommitMark,
-  type FoundMark,
+  type RecoveredCommitMark,
 } from '../consensus/commit-mark.js'
 import { type Done, type File, type FileSystem, parentOf } from '../wal/file-system.js'
 import type { CommitMarkPort } from './driver/ports.js'
@@ -28,7 +28,7 @@ interface Place {
 
 export class CommitFile implements CommitMarkPort {
   /** The mark that the file held at startup, or null if there was none. */
-  readonly found: FoundMark | null
+  readonly found: RecoveredCommitMark | null
   readonly #disk: FileSystem
   #file: File
   /** The encoded commit mark that the file contains. */

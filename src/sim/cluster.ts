@@ -3,7 +3,7 @@
 import type { RandomState } from '../base/random.js'
 import type { Core, Entry, Member } from '../consensus/contract.js'
 import type { BehaviourName } from '../consensus/fault-injection/byzantine/index.js'
-import { lieAboutParts } from '../consensus/fault-injection/byzantine/lie-about-parts.js'
+import { corruptPart } from '../consensus/fault-injection/byzantine/lie-about-parts.js'
 import type { Index, NodeId, RequestId } from '../consensus/ids.js'
 import type { Application } from './application.js'
 import type { SimByzantine } from './byzantine.js'
@@ -171,7 +171,7 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
             node.receivePart(from, arrived),
           ),
         partToSend: (source, part) => {
-          if (swarm.lyingSources.has(source)) return lieAboutParts(part, this.#lieRandom)
+          if (swarm.lyingSources.has(source)) return corruptPart(part, this.#lieRandom)
           if (part === null) return { part }
           return { part: byzantine?.part(part) ?? this.#connections.damaged([part])[0] ?? part }
         },

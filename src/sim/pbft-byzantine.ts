@@ -5,7 +5,7 @@ import {
   type Behaviour,
   type BehaviourName,
   FaultyReplica,
-  lying,
+  withFaultyBehaviour,
 } from '../consensus/fault-injection/byzantine/index.js'
 import type { Message, Pbft, WalRecord } from '../consensus/pbft/index.js'
 import type { ByzantineSetup, SimByzantine } from './byzantine.js'
@@ -20,7 +20,7 @@ export function pbftByzantine(
       const { state } = core
       const { clusterId, crypto } = state.options
       const replica = new FaultyReplica({ clusterId, crypto, state, partners })
-      return lying(core, { behaviour, replica, acted })
+      return withFaultyBehaviour(core, { behaviour, replica, acted })
     },
     records: (records) => {
       const known = behaviour.records?.(records) ?? records

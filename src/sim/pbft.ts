@@ -5,10 +5,10 @@
 
 import { chance, pick } from '../base/random.js'
 import type { Request } from '../consensus/contract.js'
-import { hollowBytes } from '../consensus/fault-injection/byzantine/index.js'
+import { invalidSignatureBytes } from '../consensus/fault-injection/byzantine/index.js'
 import type { Index } from '../consensus/ids.js'
 import { signedBytes } from '../consensus/pbft/encoding.js'
-import { beganAt, isEpochDurable } from '../consensus/pbft/epochs.js'
+import { isEpochDurable, previousEpochEnd } from '../consensus/pbft/epochs.js'
 import {
   DEFAULT_OPTIONS,
   type Message,
@@ -120,7 +120,7 @@ export const pbftSim: PbftSim = {
       protocolSince: protocolWith(keys),
       epochOf: ({ term }) => epochOf(term),
       isEpochDurable: ({ state }) => isEpochDurable(state),
-      beganAt: ({ state }) => beganAt(state),
+      beganAt: ({ state }) => previousEpochEnd(state),
     }
   },
   options: (swarm) => {
@@ -272,5 +272,9 @@ function isShowable(message: Message, keys: EpochKeys): boolean {
  */
 function isHollow(commit: Commit, keys: EpochKeys): boolean {
   const { sender, epoch, signature } = commit
-  return fakeVerify(keys.nameOf(sender, epoch), hollowBytes(CLUSTER_ID, commit), signature)
+  return fakeVerify(
+    keys.nameOf(sender, epoch),
+    invalidSignatureBytes(CLUSTER_ID, commit),
+    signature,
+  )
 }

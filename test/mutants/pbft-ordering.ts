@@ -218,7 +218,7 @@ export const BUGS: Bugs = {
   },
   'pbft-checkpoint-without-certificate': {
     file: 'consensus/pbft/proofs.ts',
-    find: `    const problem = stableProblem(m.checkpoints, rules)
+    find: `    const problem = checkpointsProblem(m.checkpoints, rules)
     if (problem !== null) return \`its stable checkpoint: \${problem}\`
     if (m.checkpoints[0]?.index !== m.stable) return 'checkpoints of another index than its h'
 `,

@@ -64,8 +64,8 @@ export const BUGS: Bugs = {
   },
   'machine-of-a-peer-ignored': {
     file: 'node/members/machines.ts',
-    find: 'if (!maySharePast(own.name, theirs.name))',
-    replace: 'if (!maySharePast(own.name, own.name))',
+    find: 'if (!areMachinesCompatible(own.name, theirs.name))',
+    replace: 'if (!areMachinesCompatible(own.name, own.name))',
     why: 'A member with another state machine votes, and may lead.',
     caughtBy: { mode: 'raft-deploys' },
   },

@@ -1,6 +1,6 @@
 /** Keys for tests: the n-th key is always the same. */
 
-import type { Realm } from '../../src/consensus/authentication/realm.js'
+import type { SigningRealm } from '../../src/consensus/authentication/realm.js'
 import type { Voice } from '../../src/consensus/authentication/sealed.js'
 import type { NamedKey, Signer } from '../../src/consensus/authentication/suite.js'
 import { nodeSuite } from '../../src/crypto/node.js'
@@ -12,7 +12,7 @@ export const signerOf = (n: number): Signer => nodeSuite.signer(new Uint8Array(3
 
 export const named = (name: string, { publicKey }: Signer): NamedKey => ({ name, publicKey })
 
-export const REALM: Realm = { suite: nodeSuite, clusterId: CLUSTER, epoch: 0 }
+export const REALM: SigningRealm = { suite: nodeSuite, clusterId: CLUSTER, epoch: 0 }
 
 export const voice = (signer: Signer, clusterId = CLUSTER): Voice => ({
   ...REALM,

@@ -21,7 +21,7 @@ import {
   raft,
   type WalRecord,
 } from '../../src/consensus/raft/index.js'
-import { checkState, checkTransition, remember } from '../../src/consensus/raft/invariants.js'
+import { checkState, checkTransition, summarizeState } from '../../src/consensus/raft/invariants.js'
 import { firstMissing } from '../../src/consensus/raft/log.js'
 import { type Batch, CoreNode, type OtherEffect, type Persist } from '../../src/sim/cores/node.js'
 import { Cluster, type Flight } from './cluster.js'
@@ -107,7 +107,7 @@ export class RaftNode extends CoreNode<Message, WalRecord, Raft> {
 
   protected override stepCore(input: Input<Message>): RaftEffect[] {
     const { state } = this.core
-    const before = remember(state)
+    const before = summarizeState(state)
     const effects = super.stepCore(input)
     this.#check(checkTransition(before, state) ?? checkState(state))
     this.#checkAcknowledged(effects)

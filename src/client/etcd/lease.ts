@@ -1,12 +1,12 @@
 /** Grants and renews leases. */
 
 import {
-  answered,
+  afterFailure,
+  afterRenewal,
+  afterResponse,
   attemptMs,
-  failed,
   isLost,
   type KeepAlive,
-  kept,
   leftMs,
   waitMs,
 } from '../../consensus/client/keep-alive.js'
@@ -96,7 +96,7 @@ export class Lease {
     this.#calls = calls
     this.id = id
     this.ttl = start.ttl
-    this.#state = kept(start.ttl, start.sentAt, !start.keepAlive)
+    this.#state = afterRenewal(start.ttl, start.sentAt, !start.keepAlive)
     this.#forget = calls.onClose(() => this.release())
     this.#keeps = start.keepAlive
     this.#schedule()
@@ -123,7 +123,7 @@ export class Lease {
     checkOptions('keepAliveOnce', options)
     const { ttl, sentAt } = await renewLease(this.#calls, this.id, options)
     if (ttl <= 0) throw lost(this.id, 'it has expired')
-    if (!this.#keeps) this.#state = kept(ttl, sentAt, true)
+    if (!this.#keeps) this.#state = afterRenewal(ttl, sentAt, true)
     return ttl
   }
 
@@ -185,7 +185,7 @@ export class Lease {
     const timeoutMs = Math.min(longestMs, leftMs(this.#state, now))
     // An outstanding request is not cancelled when the next member is asked. Otherwise a cluster
     // that responds slowly could never renew a lease.
-    const asked = failed(this.#state, now + silentMs)
+    const asked = afterFailure(this.#state, now + silentMs)
     this.#state = asked
     const onSilent = (): void => {
       if (!this.#done && this.#state === asked) this.#beat()
@@ -194,7 +194,7 @@ export class Lease {
       (answer) => this.#onAnswer(answer),
       () => {
         // Ignore the error: `lost` is aborted if the TTL elapses without a renewal.
-        if (this.#state === asked) this.#state = failed(asked, performance.now())
+        if (this.#state === asked) this.#state = afterFailure(asked, performance.now())
         if (!this.#done) this.#schedule()
       },
     )
@@ -202,7 +202,7 @@ export class Lease {
   }
 
   #onAnswer({ ttl, sentAt }: KeepAliveResult): void {
-    const next = answered(ttl, sentAt)
+    const next = afterResponse(ttl, sentAt)
     if (next === null) return this.#lose('it has expired')
     // The response to a later request may have arrived first.
     if (this.#done || next.deadline <= this.#state.deadline) return

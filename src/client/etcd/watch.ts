@@ -2,11 +2,11 @@
 
 import { types } from 'node:util'
 import {
-  progressed,
   readResponse,
-  reopened,
-  type WatchPlace,
+  type WatchPosition,
   watchFrom,
+  withoutFragments,
+  withProgress,
 } from '../../consensus/client/watch-resume.js'
 import type {
   ResponseHeader,
@@ -95,7 +95,7 @@ export class Watch implements AsyncIterable<WatchBatch> {
   readonly #batches: WatchBatch[] = []
   readonly #cleanUp: (() => void)[] = []
   #unreadBytes = 0
-  #place: WatchPlace
+  #place: WatchPosition
   /** The revision for `created`, if the start was fixed before the server confirmed the watch. */
   #createdAt: number | null = null
   #header: ResponseHeader | undefined
@@ -114,7 +114,7 @@ export class Watch implements AsyncIterable<WatchBatch> {
       group: 0,
       stream: null,
       request: () => {
-        this.#place = reopened(this.#place)
+        this.#place = withoutFragments(this.#place)
         return { ...request, startRevision: this.#place.next }
       },
       startAfter: (revision) => {
@@ -124,7 +124,7 @@ export class Watch implements AsyncIterable<WatchBatch> {
       },
       onResponse: (response) => this.#take(response),
       onProgress: (revision) => {
-        this.#place = progressed(this.#place, revision)
+        this.#place = withProgress(this.#place, revision)
       },
       onDisconnect: (error) => options.onDisconnect?.(error),
       onRejected: (error) => this.#finish(error),

@@ -14,7 +14,7 @@ import type { Request } from '../contract.js'
 import type { NodeId } from '../ids.js'
 import { MAC_BYTES } from './macs.js'
 import { isInManifest } from './manifest.js'
-import type { Realm } from './realm.js'
+import type { SigningRealm } from './realm.js'
 import type { ReplicaKeys } from './replica-keys.js'
 import { RequestMacVerifier } from './request-macs.js'
 import { requestDigest } from './sealed.js'
@@ -27,7 +27,7 @@ const ANONYMOUS_KEYS_MAX = 4_096
 /** Maximum cached delegations (warrants) per client. A client uses one session at a time. */
 const WARRANTS_OF_CLIENT_MAX = 4
 
-export interface ClientKeysOptions extends Realm {
+export interface ClientKeysOptions extends SigningRealm {
   readonly replicas: readonly NamedKey[]
   /** Whether clients may use keys that are not on the list of permitted keys. */
   readonly allowAnonymousClients: boolean

@@ -36,7 +36,7 @@ export interface MessageWithMacs {
 }
 
 /** Splits the MAC vector off a received message. Returns null if the bytes are malformed. */
-export function readMaced(bytes: Uint8Array): MessageWithMacs | null {
+export function splitMacs(bytes: Uint8Array): MessageWithMacs | null {
   if (bytes[0] !== MACED) return { bytes, macs: EMPTY }
   const r = new Reader(bytes, 1)
   const macs = r.chunk()

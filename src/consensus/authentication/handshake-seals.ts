@@ -9,7 +9,7 @@ import { Writer } from '../../base/varint.js'
 import { writeText } from '../encoding.js'
 import type { NodeId } from '../ids.js'
 import type { Keyring } from './keyring.js'
-import { type Realm, writeRealm } from './realm.js'
+import { type SigningRealm, writeRealm } from './realm.js'
 import type { Voice } from './sealed.js'
 
 /** What is signed: a startup record of the data directory (`start`), or any other claim. */
@@ -38,7 +38,7 @@ export function handshakeSeals(name: NodeId, voice: Voice, keyring: Keyring): Ha
  * for anything else that a replica signs.
  */
 export function handshakeBytes(
-  realm: Realm,
+  realm: SigningRealm,
   said: { readonly by: NodeId; readonly purpose: HandshakePurpose; readonly bytes: Uint8Array },
 ): Uint8Array {
   const w = new Writer(128 + said.bytes.length)

@@ -15,7 +15,7 @@ import { type EpochProof, type Message, type Statement, statementsOf } from '../
 import type { Crypto } from '../pbft/options.js'
 import { isWellFormed } from '../request-validation.js'
 import { ClientKeys, type ClientKeysOptions } from './client-keys.js'
-import type { Realm } from './realm.js'
+import type { SigningRealm } from './realm.js'
 import { ReplicaKeys } from './replica-keys.js'
 import { type Replies, repliesDigest, subscriptionDigest } from './sealed.js'
 import { Signatures } from './signatures.js'
@@ -36,7 +36,7 @@ export interface KeyringOptions extends ClientKeysOptions {
 }
 
 export class Keyring {
-  readonly #realm: Realm
+  readonly #realm: SigningRealm
   readonly #replicas: ReplicaKeys
   readonly #clients: ClientKeys
   readonly #signatures: Signatures

@@ -5,13 +5,13 @@
 import { utf8Encode } from '../../base/utf8.js'
 import { Writer } from '../../base/varint.js'
 import { compareNodeIds } from '../ids.js'
-import { type Realm, writeRealm } from './realm.js'
+import { type SigningRealm, writeRealm } from './realm.js'
 import type { Hashing, NamedKey, Signer, Suite } from './suite.js'
 
 /** Half of an HMAC-SHA256, as RFC 2104 allows. */
 export const MAC_BYTES = 16
 
-export interface MacOptions extends Realm {
+export interface MacOptions extends SigningRealm {
   readonly signer: Signer
   readonly replicas: readonly NamedKey[]
 }

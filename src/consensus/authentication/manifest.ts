@@ -39,7 +39,7 @@ export function manifestSignedBytes(
   of: { readonly suite: Suite; readonly digest: Uint8Array; readonly place: number },
 ): Uint8Array | null {
   if (!isInManifest(manifest, of)) return null
-  return isList(manifest)
+  return isMultiRequest(manifest)
     ? listBytes(of.suite, manifest.subarray(SIGNATURE_BYTES))
     : concat([ONE_CONTEXT, of.digest])
 }
@@ -49,7 +49,7 @@ export function isInManifest(
   manifest: Uint8Array,
   { digest, place }: { readonly digest: Uint8Array; readonly place: number },
 ): boolean {
-  if (!isList(manifest)) return place === 0 && manifest.length === SIGNATURE_BYTES
+  if (!isMultiRequest(manifest)) return place === 0 && manifest.length === SIGNATURE_BYTES
   const from = SIGNATURE_BYTES + place * DIGEST_BYTES
   if (from >= manifest.length) return false
   for (let i = 0; i < DIGEST_BYTES; i++) if (manifest[from + i] !== digest[i]) return false
@@ -57,7 +57,7 @@ export function isInManifest(
 }
 
 /** Whether a manifest covers several requests, judged by its length. */
-export function isList({ length }: Uint8Array): boolean {
+export function isMultiRequest({ length }: Uint8Array): boolean {
   const listed = (length - SIGNATURE_BYTES) / DIGEST_BYTES
   return Number.isInteger(listed) && listed > 1 && listed <= MANIFEST_REQUESTS_MAX
 }

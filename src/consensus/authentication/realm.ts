@@ -6,18 +6,18 @@ import type { Writer } from '../../base/varint.js'
 import { writeText } from '../encoding.js'
 import type { Suite } from './suite.js'
 
-export interface Realm {
+export interface SigningRealm {
   readonly suite: Suite
   readonly clusterId: string
   /** The membership epoch. Signatures made for another epoch are invalid. */
   readonly epoch: number
 }
 
-export function writeRealm(w: Writer, { clusterId, epoch }: Realm): void {
+export function writeRealm(w: Writer, { clusterId, epoch }: SigningRealm): void {
   writeText(w, clusterId)
   w.varint(epoch)
 }
 
-export function isSameRealm(a: Realm, b: Realm): boolean {
+export function isSameRealm(a: SigningRealm, b: SigningRealm): boolean {
   return a.epoch === b.epoch && a.clusterId === b.clusterId && a.suite === b.suite
 }

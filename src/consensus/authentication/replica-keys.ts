@@ -15,10 +15,10 @@ import {
 import { digestAt } from '../pbft/digests.js'
 import { lastStateBytes, signedBytes } from '../pbft/encoding.js'
 import type { EpochProof } from '../pbft/messages.js'
-import { stableProblem } from '../pbft/proofs.js'
+import { checkpointsProblem } from '../pbft/proofs.js'
 import { quorum } from '../pbft/quorum.js'
 import { isClusterCommand } from '../request-validation.js'
-import type { Realm } from './realm.js'
+import type { SigningRealm } from './realm.js'
 import { KeyError, type NamedKey, type Verifier } from './suite.js'
 
 const MALFORMED = 'it is malformed, has too many signatures, or has a name that is too long'
@@ -30,12 +30,12 @@ interface Held {
 }
 
 export class ReplicaKeys {
-  readonly #realm: Realm
+  readonly #realm: SigningRealm
   /** Each replica's key history, oldest first. */
   readonly #keys = new Map<NodeId, readonly Held[]>()
   readonly #changes = new Map<number, KeyChange>()
 
-  constructor(realm: Realm) {
+  constructor(realm: SigningRealm) {
     this.#realm = realm
   }
 
@@ -190,7 +190,7 @@ export class ReplicaKeys {
     const { suite, clusterId } = this.#realm
     const { checkpoints } = proof
     const rules = { replicas: this.replicasIn(epoch), epoch, windowIndices: 0 }
-    if (stableProblem(checkpoints, rules) !== null) return false
+    if (checkpointsProblem(checkpoints, rules) !== null) return false
     if (checkpoints[0]?.digest !== digestAt(suite.digest(lastStateBytes(proof)), 0)) return false
     return checkpoints.every((one) =>
       this.at(one.sender, epoch)?.verify(signedBytes(clusterId, one), one.signature),

@@ -11,7 +11,7 @@ import { writeText } from '../encoding.js'
 import type { NodeId } from '../ids.js'
 import { macOf } from './macs.js'
 import { MANIFEST_REQUESTS_MAX, makeManifest } from './manifest.js'
-import { isSameRealm, type Realm, writeRealm } from './realm.js'
+import { isSameRealm, type SigningRealm, writeRealm } from './realm.js'
 import type { RequestMacs } from './request-macs.js'
 import { SEAL_LEAVES_MAX, seal } from './seals.js'
 import type { Signer } from './suite.js'
@@ -22,7 +22,7 @@ const READ_CONTEXT = utf8Encode('quorate-pbft-unordered-read-1')
 const REPLIES_CONTEXT = utf8Encode('quorate-pbft-replies-1')
 
 /** A signing identity: a client's or replica's key, with its cluster and epoch. */
-export interface Voice extends Realm {
+export interface Voice extends SigningRealm {
   readonly signer: Signer
   /** Adds MACs to requests, which makes them cheaper for the replicas. */
   readonly macs?: RequestMacs
@@ -56,10 +56,13 @@ function hashedWriter(length: number): Writer {
 }
 
 /** Caches request digests, which are needed on arrival, in the batch and for the reply. */
-const DIGESTS = new WeakMap<Request, { readonly realm: Realm; readonly digest: Uint8Array }>()
+const DIGESTS = new WeakMap<
+  Request,
+  { readonly realm: SigningRealm; readonly digest: Uint8Array }
+>()
 
 /** Returns a hash over everything that the client signs. */
-export function requestDigest(realm: Realm, request: Request): Uint8Array {
+export function requestDigest(realm: SigningRealm, request: Request): Uint8Array {
   const known = DIGESTS.get(request)
   if (known !== undefined && isSameRealm(known.realm, realm)) return known.digest
   const digest = digestOf(realm, principalOf(request.auth), request)
@@ -67,7 +70,7 @@ export function requestDigest(realm: Realm, request: Request): Uint8Array {
   return digest
 }
 
-function digestOf(realm: Realm, principal: Uint8Array, request: Request): Uint8Array {
+function digestOf(realm: SigningRealm, principal: Uint8Array, request: Request): Uint8Array {
   const w = hashedWriter(request.command.length).chunk(REQUEST_CONTEXT)
   writeRealm(w, realm)
   w.raw(principal)
@@ -83,7 +86,11 @@ function digestOf(realm: Realm, principal: Uint8Array, request: Request): Uint8A
  * 2. A faulty replica sends the request as an unordered read to a lagging replica.
  * 3. The faulty replica relays that stale reply, together with a matching one of its own.
  */
-export function readDigest({ suite }: Realm, request: Uint8Array, epoch: number): Uint8Array {
+export function readDigest(
+  { suite }: SigningRealm,
+  request: Uint8Array,
+  epoch: number,
+): Uint8Array {
   return suite.digest(hashedWriter(0).chunk(READ_CONTEXT).varint(epoch).chunk(request).finish())
 }
 
@@ -173,7 +180,7 @@ export function signAsDelegate(
 /** The approximate encoded size of a reply's session, seq, two lengths and request digest. */
 const ANSWERED_BYTES = 56
 
-export function repliesDigest(realm: Realm, replies: Replies): Uint8Array {
+export function repliesDigest(realm: SigningRealm, replies: Replies): Uint8Array {
   const { replica, view, answers } = replies
   let length = 0
   for (const { answer } of answers) length += ANSWERED_BYTES + answer.length
@@ -187,7 +194,7 @@ export function repliesDigest(realm: Realm, replies: Replies): Uint8Array {
 }
 
 /** Returns a MAC of the replies, for the one client that shares `key` with the replica. */
-export function macReplies(realm: Realm, key: Uint8Array, replies: Replies): Uint8Array {
+export function macReplies(realm: SigningRealm, key: Uint8Array, replies: Replies): Uint8Array {
   return macOf(realm.suite, key, repliesDigest(realm, replies))
 }
 
@@ -210,7 +217,7 @@ export function signReplies(voice: Voice, all: readonly Replies[]): Uint8Array[]
 }
 
 export function subscriptionDigest(
-  realm: Realm,
+  realm: SigningRealm,
   of: { readonly replica: NodeId; readonly principal: Uint8Array },
 ): Uint8Array {
   const w = new Writer(128)

@@ -5,7 +5,7 @@
 import { latin1Decode } from '../../base/latin1.js'
 import { keepNewest } from '../../base/oldest.js'
 import { Writer } from '../../base/varint.js'
-import { isInManifest, isList, manifestSignedBytes, signatureIn } from './manifest.js'
+import { isInManifest, isMultiRequest, manifestSignedBytes, signatureIn } from './manifest.js'
 import { readSeal, signedBySeal } from './seals.js'
 import type { Suite, Verifier } from './suite.js'
 
@@ -77,7 +77,7 @@ export class Signatures {
     const { digest, place } = of
     const signed = manifestSignedBytes(manifest, { suite: this.#suite, digest, place })
     if (signed === null || !this.verify(verifier, signed, signatureIn(manifest))) return false
-    if (isList(manifest)) this.#manifest = { bytes: manifest, by: verifier }
+    if (isMultiRequest(manifest)) this.#manifest = { bytes: manifest, by: verifier }
     return true
   }
 }

@@ -10,7 +10,7 @@
  */
 import { utf8Encode } from '../../base/utf8.js'
 import { Reader, Writer } from '../../base/varint.js'
-import { type Realm, writeRealm } from './realm.js'
+import { type SigningRealm, writeRealm } from './realm.js'
 import { PUBLIC_KEY_BYTES, SIGNATURE_BYTES } from './suite.js'
 
 const WARRANT_CONTEXT = utf8Encode('quorate-pbft-warrant-1')
@@ -29,7 +29,7 @@ export interface Warrant {
 
 /** Returns what the client signs. */
 export function warrantBytes(
-  realm: Realm,
+  realm: SigningRealm,
   of: { readonly session: number; readonly delegate: Uint8Array },
 ): Uint8Array {
   const w = new Writer(160).chunk(WARRANT_CONTEXT)

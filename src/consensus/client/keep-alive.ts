@@ -27,18 +27,18 @@ const RETRY_SHARE = 10
 const RETRY_MS_MAX = 1_000
 
 /** Returns the schedule after a renewal. `ttl` is in seconds. `byHand` turns off the margin. */
-export function kept(ttl: number, sentAt: number, byHand = false): KeepAlive {
+export function afterRenewal(ttl: number, sentAt: number, byHand = false): KeepAlive {
   const ttlMs = ttl * 1_000
   const deadline = sentAt + ttlMs - (byHand ? 0 : ttlMs / RESERVE_SHARE)
   return { ttlMs, deadline, nextAt: sentAt + ttlMs / SHARE }
 }
 
 /** Returns the schedule after a keep-alive response, or null if the lease no longer exists. */
-export function answered(ttl: number, sentAt: number): KeepAlive | null {
-  return ttl > 0 ? kept(ttl, sentAt) : null
+export function afterResponse(ttl: number, sentAt: number): KeepAlive | null {
+  return ttl > 0 ? afterRenewal(ttl, sentAt) : null
 }
 
-export function failed(state: KeepAlive, now: number): KeepAlive {
+export function afterFailure(state: KeepAlive, now: number): KeepAlive {
   return { ...state, nextAt: now + Math.min(RETRY_MS_MAX, state.ttlMs / RETRY_SHARE) }
 }
 

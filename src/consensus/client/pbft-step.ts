@@ -18,7 +18,7 @@ import {
   type PbftClientState,
   type PbftOperation,
 } from './pbft-state.js'
-import { commandEnded, commandSent, isFull, neededMs } from './pbft-window.js'
+import { commandEnded, commandSent, isFull, minimumLatencyMs } from './pbft-window.js'
 import { backoffMs, transferMs } from './retry.js'
 import { beginSession, isUsedUp, nonce, seqEnded } from './session.js'
 import {
@@ -465,7 +465,10 @@ function expire(c: PbftClientState, out: PbftClientEffect[]): void {
  * before its deadline, and none would succeed.
  */
 function shedStale(c: PbftClientState, out: PbftClientEffect[]): void {
-  const [dueAt, isOverloaded] = [c.now + neededMs(c.window, c.now), c.now < c.overloadedUntil]
+  const [dueAt, isOverloaded] = [
+    c.now + minimumLatencyMs(c.window, c.now),
+    c.now < c.overloadedUntil,
+  ]
   const isStale = ({ deadline, staleAt }: PbftOperation): boolean =>
     deadline < dueAt || (isOverloaded && staleAt <= c.now)
   const stale = c.queue.filter(isStale)

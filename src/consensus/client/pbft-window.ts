@@ -78,7 +78,7 @@ export function commandEnded(
  * Returns the minimum time that a queued command needs, or 0 if that is unknown. Latencies during
  * or right after an outage say nothing about the capacity.
  */
-export function neededMs(w: CommandWindow, now: number): number {
+export function minimumLatencyMs(w: CommandWindow, now: number): number {
   const isSteady = now - w.acknowledgedAt < QUEUE_MS && w.latencyMs < 2 * QUEUE_MS
   return isSteady ? LATENCY_MARGIN * w.latencyMs : 0
 }

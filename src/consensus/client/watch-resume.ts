@@ -6,7 +6,7 @@ import type { WatchResponse } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import type { Event } from '../../gen/etcd/api/mvccpb/kv.js'
 
 /** A watch's position. Every change below `next` has been delivered once, and `next` only grows. */
-export interface WatchPlace {
+export interface WatchPosition {
   /** The revision to continue from; 0 until the server has reported the current one. */
   readonly next: number
   /** The events received so far of a fragmented revision. */
@@ -30,24 +30,24 @@ export type WatchMessage =
 /** The id in responses that concern no single watch. */
 const NO_WATCH = -1
 
-export function watchFrom(startRevision: number): WatchPlace {
+export function watchFrom(startRevision: number): WatchPosition {
   return { next: startRevision, parts: [] }
 }
 
 /** Prepares to resume on a new stream, which resends a fragmented revision from its start. */
-export function reopened(place: WatchPlace): WatchPlace {
+export function withoutFragments(place: WatchPosition): WatchPosition {
   return { ...place, parts: [] }
 }
 
 /** Applies a stream-wide progress notification: all events up to this revision were sent. */
-export function progressed(place: WatchPlace, revision: number): WatchPlace {
+export function withProgress(place: WatchPosition, revision: number): WatchPosition {
   return place.parts.length > 0 || revision < place.next ? place : watchFrom(revision + 1)
 }
 
 export function readResponse(
-  place: WatchPlace,
+  place: WatchPosition,
   response: WatchResponse,
-): { readonly place: WatchPlace; readonly heard: WatchMessage } {
+): { readonly place: WatchPosition; readonly heard: WatchMessage } {
   const revision = response.header?.revision ?? 0
   if (response.canceled) return { place, heard: ending(response) }
   if (response.created) {
@@ -65,7 +65,7 @@ export function readResponse(
   if (response.fragment) return { place: { ...place, parts: all }, heard: { type: 'Nothing' } }
   const events = all.filter((event) => (event.kv?.modRevision ?? 0) >= place.next)
   const last = events.at(-1)?.kv?.modRevision
-  if (last === undefined) return { place: reopened(place), heard: { type: 'Nothing' } }
+  if (last === undefined) return { place: withoutFragments(place), heard: { type: 'Nothing' } }
   return { place: watchFrom(last + 1), heard: { type: 'Events', events, revision: last } }
 }
 

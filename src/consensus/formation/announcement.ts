@@ -10,7 +10,7 @@ import type { NodeId } from '../ids.js'
 import { decodeFormationState, encodeFormationState, type FormationState } from './formation.js'
 import { decodeVote, encodeVote } from './majority.js'
 import {
-  isPossibleStart,
+  isValidStartup,
   readStart,
   type SealedStart,
   type Start,
@@ -93,7 +93,7 @@ function readSeal(r: Reader): Uint8Array {
 /** Checks a startup record and its signature's size, as both are stored and forwarded as is. */
 function isPossible(start: SealedStart): boolean {
   const { length } = start.seal
-  return isPossibleStart(start) && (length === 0 || length === SIGNATURE_BYTES)
+  return isValidStartup(start) && (length === 0 || length === SIGNATURE_BYTES)
 }
 
 function oneOfEach(starts: readonly SealedStart[]): SealedStart[] {

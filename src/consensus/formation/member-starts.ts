@@ -49,12 +49,12 @@ export function judgeStart(start: Start, met: Start | undefined): StartVerdict {
 }
 
 /** Whether a startup record's numbers are in range. */
-export function isPossibleStart({ number, incarnation }: Start): boolean {
+export function isValidStartup({ number, incarnation }: Start): boolean {
   return Number.isSafeInteger(number) && number >= 1 && Number.isSafeInteger(incarnation)
 }
 
 /** The newest known startup record of each member. */
-export class StartsMet<S extends Start = Start> {
+export class KnownStartups<S extends Start = Start> {
   readonly #byId = new Map<NodeId, S>()
 
   constructor(starts: readonly S[] = []) {

@@ -7,10 +7,10 @@
 import type { Index, NodeId } from '../ids.js'
 import { release } from './compaction.js'
 import { stateBytes } from './encoding.js'
-import { beganAt, checkpointDigest, endEpoch, epochAt, replicasIn } from './epochs.js'
+import { checkpointDigest, endEpoch, epochAt, previousEpochEnd, replicasIn } from './epochs.js'
 import type { Checkpoint, Digest } from './messages.js'
 import { advance, inWindow, prepare, proposeQueued } from './ordering.js'
-import { type Rules, stableProblem } from './proofs.js'
+import { type CertificateRules, checkpointsProblem } from './proofs.js'
 import { quorum } from './quorum.js'
 import { trimStableSlot } from './slot.js'
 import type { StableState } from './state.js'
@@ -37,15 +37,15 @@ export function newCheckpointState(): CheckpointState {
   }
 }
 
-export function certificateRules(s: State): Rules {
+export function certificateRules(s: State): CertificateRules {
   const { replicas, epoch, options } = s
   const formerReplicas = () => replicasIn(s, epoch - 1)
   const { windowIndices } = options
-  return { replicas, epoch, windowIndices, began: beganAt(s), formerReplicas }
+  return { replicas, epoch, windowIndices, began: previousEpochEnd(s), formerReplicas }
 }
 
 /** Returns the replicas and epoch that must sign the commits of this index. */
-export function certificateRulesAt(s: State, index: Index): Rules {
+export function certificateRulesAt(s: State, index: Index): CertificateRules {
   const epoch = epochAt(s, index)
   return { ...certificateRules(s), epoch, replicas: replicasIn(s, epoch) }
 }
@@ -153,7 +153,7 @@ export function onStableCheckpoint(
   checkpoints: readonly Checkpoint[],
   out: PbftOut,
 ): void {
-  const problem = stableProblem(checkpoints, certificateRules(s))
+  const problem = checkpointsProblem(checkpoints, certificateRules(s))
   const index = checkpoints[0]?.index ?? 0
   if (problem !== null) return out.note({ rule: '4.3', event: 'malformed', detail: problem })
   if (index <= s.stable.index || !isNewestAhead(s, index)) return

@@ -35,7 +35,7 @@ import { lastStateBytes } from './encoding.js'
 import { executeCommitted } from './execution.js'
 import type { Checkpoint, Digest, EpochEnd, EpochProof, SnapshotVote } from './messages.js'
 import { becomePrimary } from './new-view.js'
-import { type Rules, stableProblem } from './proofs.js'
+import { type CertificateRules, checkpointsProblem } from './proofs.js'
 import { epochOf, firstView, weakQuorum } from './quorum.js'
 import { forwardToPrimary } from './requests/forwarding.js'
 import { restartTimers } from './requests/timers.js'
@@ -147,7 +147,7 @@ export function isLastOfEpoch(s: State, index: Index): boolean {
 }
 
 /** Returns the last index of the epoch before, or undefined in the first epoch. */
-export function beganAt(s: State): Index | undefined {
+export function previousEpochEnd(s: State): Index | undefined {
   return lastIndexOf(s.epochs.at(-1))
 }
 
@@ -201,14 +201,15 @@ function lastDigest(s: State, end: EpochEnd): Digest {
 }
 
 /** Returns why the proof does not lead from this replica's epoch to the next one, or null. */
-export function epochProblem(s: State, proof: EpochProof, rules: Rules): string | null {
+export function epochProblem(s: State, proof: EpochProof, rules: CertificateRules): string | null {
   const { change, checkpoints } = proof
   if (change.epoch !== s.epoch + 1) return 'of another epoch'
   if (!isChangeApplicable(change, s.replicas)) return 'a change of other replicas'
-  const problem = stableProblem(checkpoints, rules)
+  const problem = checkpointsProblem(checkpoints, rules)
   if (problem !== null) return problem
   const [last] = checkpoints
-  if (last === undefined || last.index <= (beganAt(s) ?? 0)) return 'an epoch without an index'
+  if (last === undefined || last.index <= (previousEpochEnd(s) ?? 0))
+    return 'an epoch without an index'
   return last.digest === lastDigest(s, proof) ? null : 'checkpoints of another change'
 }
 

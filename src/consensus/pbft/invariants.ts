@@ -5,16 +5,16 @@
 
 import type { Index } from '../ids.js'
 import { certificateRules, certificateRulesAt } from './checkpoint.js'
-import { preparedProblem, stableProblem } from './proofs.js'
+import { checkpointsProblem, preparedProblem } from './proofs.js'
 import { firstView, quorum } from './quorum.js'
 import type { Slot } from './slot.js'
 import type { State } from './state.js'
 
 /** Certificates that have already been checked. They are immutable. */
-export type Proven = WeakSet<object>
+export type CheckedCertificates = WeakSet<object>
 
 export interface CheckCache {
-  readonly proven: Proven
+  readonly proven: CheckedCertificates
   /** Executed slots up to this index were already checked, and are skipped. */
   readonly above: Index
 }
@@ -29,7 +29,7 @@ export function checkState(
   if (s.persistedBatch > s.batch) return 'a batch is on disk before it was emitted'
   const { index: stable, checkpoints } = s.stable
   if (stable > 0 && !proven.has(checkpoints)) {
-    if (stableProblem(checkpoints, certificateRules(s)) !== null) return 'h without a proof'
+    if (checkpointsProblem(checkpoints, certificateRules(s)) !== null) return 'h without a proof'
     proven.add(checkpoints)
   }
   if (s.primary !== null && !s.active) return 'a primary of no view'
@@ -45,7 +45,12 @@ export function checkState(
   return wrong
 }
 
-function slotProblem(s: State, index: Index, slot: Slot, proven: Proven): string | null {
+function slotProblem(
+  s: State,
+  index: Index,
+  slot: Slot,
+  proven: CheckedCertificates,
+): string | null {
   if (slot.index !== index) return `slot ${index} thinks it is ${slot.index}`
   if (slot.executed && index > s.lastExecuted) return `${index} was executed out of order`
   if (slot.proposed !== null && slot.proposed.view > s.view) return `${index} is of a view to come`
@@ -68,18 +73,18 @@ function slotProblem(s: State, index: Index, slot: Slot, proven: Proven): string
 }
 
 /** The fields of a state that `checkTransition` compares with the next state. */
-export type Before = Pick<
+export type StateSummary = Pick<
   State,
   'view' | 'active' | 'stable' | 'lastExecuted' | 'diverged' | 'persistedBatch' | 'mute'
 >
 
-export function remember(s: State): Before {
+export function summarizeState(s: State): StateSummary {
   const { view, active, stable, lastExecuted, diverged, persistedBatch, mute } = s
   return { view, active, stable, lastExecuted, diverged, persistedBatch, mute }
 }
 
 /** Returns the first invariant that a step has violated between two states, or null. */
-export function checkTransition(before: Before, after: State): string | null {
+export function checkTransition(before: StateSummary, after: State): string | null {
   if (after.view < before.view) return 'the view went back'
   if (after.view === before.view && before.active && !after.active)
     return 'a view was left and kept'

@@ -8,7 +8,7 @@ import type { Checkpoint, Commit, PreparedCertificate, SlotId, ViewChange } from
 import { areDistinctReplicas, firstView, primaryOf, quorum } from './quorum.js'
 
 /** What a certificate is checked against. */
-export interface Rules {
+export interface CertificateRules {
   readonly replicas: readonly NodeId[]
   readonly epoch: number
   readonly windowIndices: number
@@ -24,7 +24,10 @@ interface FromReplica {
 }
 
 /** Checks that Q distinct replicas have the same digest for one index. */
-export function stableProblem(checkpoints: readonly Checkpoint[], of: Rules): string | null {
+export function checkpointsProblem(
+  checkpoints: readonly Checkpoint[],
+  of: CertificateRules,
+): string | null {
   const [first] = checkpoints
   if (first === undefined) return 'no checkpoints'
   // The checkpoint that begins an epoch was signed by the previous epoch's replicas.
@@ -36,12 +39,12 @@ export function stableProblem(checkpoints: readonly Checkpoint[], of: Rules): st
     : 'checkpoints that differ'
 }
 
-function rulesBefore(of: Rules): Rules {
+function rulesBefore(of: CertificateRules): CertificateRules {
   return { ...of, epoch: of.epoch - 1, replicas: of.formerReplicas?.() ?? of.replicas }
 }
 
 /** Checks that Q distinct replicas commit one batch in one view. */
-export function commitsProblem(commits: readonly Commit[], rules: Rules): string | null {
+export function commitsProblem(commits: readonly Commit[], rules: CertificateRules): string | null {
   const [first] = commits
   if (first === undefined) return 'no commits'
   const problem = signersProblem(commits, quorum(rules.replicas.length), rules)
@@ -50,7 +53,10 @@ export function commitsProblem(commits: readonly Commit[], rules: Rules): string
 }
 
 /** Checks that the primary of its view proposed the batch and Q-1 distinct backups prepared it. */
-export function preparedProblem(certificate: PreparedCertificate, rules: Rules): string | null {
+export function preparedProblem(
+  certificate: PreparedCertificate,
+  rules: CertificateRules,
+): string | null {
   const { proposed, prepares } = certificate
   const primary = primaryOf(rules.replicas, proposed.view)
   if (proposed.epoch !== rules.epoch) return 'a proposal of another epoch'
@@ -67,14 +73,14 @@ export function preparedProblem(certificate: PreparedCertificate, rules: Rules):
  * Checks that a VIEW-CHANGE proves its stable checkpoint, and has at most one prepared certificate,
  * of an earlier view, for each later index.
  */
-export function viewChangeProblem(m: ViewChange, rules: Rules): string | null {
+export function viewChangeProblem(m: ViewChange, rules: CertificateRules): string | null {
   if (m.epoch !== rules.epoch) return 'of another epoch'
   if (!rules.replicas.includes(m.sender)) return 'of no replica'
   if (m.view <= firstView(rules.epoch)) return 'nobody changes to the first view'
   if (m.stable === 0) {
     if (m.checkpoints.length > 0) return 'checkpoints of nothing'
   } else {
-    const problem = stableProblem(m.checkpoints, rules)
+    const problem = checkpointsProblem(m.checkpoints, rules)
     if (problem !== null) return `its stable checkpoint: ${problem}`
     if (m.checkpoints[0]?.index !== m.stable) return 'checkpoints of another index than its h'
   }
@@ -102,7 +108,7 @@ export function isSameSlot(a: SlotId, b: SlotId): boolean {
 function signersProblem(
   statements: readonly FromReplica[],
   needed: number,
-  rules: Rules,
+  rules: CertificateRules,
 ): string | null {
   if (statements.some(({ epoch }) => epoch !== rules.epoch)) return 'of another epoch'
   if (!areDistinctReplicas(statements, rules.replicas))

@@ -6,7 +6,7 @@
  * 2. Before it has them all, the leader takes its next snapshot and drops them.
  * 3. The peer needs another snapshot, which takes a minute. Under load it never catches up.
  */
-import type { Holding } from '../contract.js'
+import type { LogRetentionLimits } from '../contract.js'
 import type { Index } from '../ids.js'
 import * as Log from './log.js'
 import { configurationsCompacted } from './membership.js'
@@ -54,7 +54,7 @@ function needsSpace({ disk }: State): boolean {
  * Drops the entries held for lagging peers once no peer needs them. If they exceed their limit, the
  * log is no longer held for the peer that is furthest behind, which gets a snapshot instead.
  */
-export function tickHeldLog(s: State, holding: Holding | undefined, out: RaftOut): void {
+export function tickHeldLog(s: State, holding: LogRetentionLimits | undefined, out: RaftOut): void {
   const { held, log } = s
   if (held === undefined) return
   const needed = neededAfter(s)
@@ -63,7 +63,7 @@ export function tickHeldLog(s: State, holding: Holding | undefined, out: RaftOut
   compactThrough(s, held.through, others, out)
 }
 
-function fits({ options }: State, held: HeldLog, holding: Holding | undefined): boolean {
+function fits({ options }: State, held: HeldLog, holding: LogRetentionLimits | undefined): boolean {
   if (holding?.isMemoryLow === true) return held.memoryBytes <= options.keepBytes
   return held.bytes <= (holding?.snapshotBytes ?? 0) + HELD_SHARES * options.keepBytes
 }

@@ -65,7 +65,7 @@ function onDisconnected(s: State, peers: readonly NodeId[], out: RaftOut): void 
 }
 
 /** Returns the `electionElapsed` at which this node starts a pre-vote if it hears no leader. */
-export function standsAt(s: State): number {
+export function preVoteTick(s: State): number {
   const leader = s.role.type === 'follower' && mayStillBeVoter(s) ? s.role.leader : null
   if (leader === null) return s.electionTimeout
   const turn = s.options.electionTicks + TURN_TICKS * votersBefore(s, leader).length

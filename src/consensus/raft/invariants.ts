@@ -106,7 +106,7 @@ function checkBounds(s: State): string | null {
 }
 
 /** The fields of a state that `checkTransition` compares with the next state. */
-export interface Before {
+export interface StateSummary {
   readonly term: number
   readonly votedFor: NodeId | null
   readonly commitIndex: Index
@@ -121,7 +121,7 @@ export interface Before {
   readonly hearsLeader: boolean
 }
 
-export function remember(s: State): Before {
+export function summarizeState(s: State): StateSummary {
   return {
     term: s.term,
     votedFor: s.votedFor,
@@ -136,7 +136,7 @@ export function remember(s: State): Before {
   }
 }
 
-export function checkTransition(before: Before, s: State): string | null {
+export function checkTransition(before: StateSummary, s: State): string | null {
   if (s.term < before.term) return 'the term went back'
   if (s.term === before.term && before.votedFor !== null && s.votedFor !== before.votedFor)
     return 'the vote of a term changed'

@@ -8,15 +8,15 @@ import type { Configuration } from '../contract.js'
 import { addedId, type Index, type NodeId } from '../ids.js'
 import {
   type AnyChange,
+  applyMemberChange,
   type ChangeRefusal,
-  changed,
   type EndedChange,
   leaveJoint,
   needsAutoJoin,
   withDetails,
 } from '../member-change.js'
 import { isVoter, replicaIds, voteResult } from '../quorum.js'
-import { predecessorsOf } from '../wanted-members.js'
+import { membersReplacedBy } from '../wanted-members.js'
 import { becomeFollower } from './election.js'
 import { appendAsLeader, broadcastAppend, sendHeartbeat } from './leader-replication.js'
 import * as Log from './log.js'
@@ -84,12 +84,16 @@ function beginChange(
   if (needsAutoJoin(change) && !s.features.has('autoJoin')) return 'not-enabled'
   const current = configurationOf(s)
   if (!mayAppendConfiguration(s, leader) || current.votersOutgoing.length > 0) return 'busy'
-  const before = change.type === 'Admit' ? predecessorsOf(current, change) : []
+  const before = change.type === 'Admit' ? membersReplacedBy(current, change) : []
   if (before.some(({ id }) => isThere(s, leader, id))) return 'joined-before'
   const newId = addedId({ index: Log.lastIndex(s.log) + 1, term: s.term })
   const { learnersMax } = s.options
   const now = leaderTime(s, leader)
-  const next = changed(withDetails(current, initialUrls), change, { newId, learnersMax, now })
+  const next = applyMemberChange(withDetails(current, initialUrls), change, {
+    newId,
+    learnersMax,
+    now,
+  })
   if (typeof next === 'string') return next
   // Reserve space for later steps, so that a member can always join, be promoted or be removed.
   const removes = change.type === 'Remove' || change.type === 'Dismiss'

@@ -6,14 +6,14 @@
  *
  * Replies also wait while entries are on their way to a follower's disk.
  */
-import type { Arriving } from '../contract.js'
+import type { MessageInTransit } from '../contract.js'
 import type { NodeId } from '../ids.js'
 import { endFailover } from './failover.js'
 import type { Message } from './messages.js'
 import { diskHangs, type RaftOut, type State } from './state.js'
 
 /** Handles a partly received AppendEntries or Forward. This acknowledges no entry or read. */
-export function onMessageInTransit(s: State, { from, term }: Arriving, out: RaftOut): void {
+export function onMessageInTransit(s: State, { from, term }: MessageInTransit, out: RaftOut): void {
   if (term !== s.term) return
   if (s.role.type === 'leader') {
     const p = s.role.progress.get(from)

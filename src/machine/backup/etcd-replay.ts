@@ -86,13 +86,13 @@ export class UnknownOutcome extends BackupError {
 export interface ReplayInput {
   /** The db file from which the store, including its users, was read. */
   readonly file: Pick<BoltReader, 'entries'>
-  /** `log.earlier` must include the entries for which `concernsAlarms` is true. */
+  /** `log.earlier` must include the entries for which `changesAlarms` is true. */
   readonly log: Pick<EtcdLog, 'earlier' | 'entries'>
   /** Returns bcrypt's hash. The log of etcd 3.4 has passwords in clear text. */
   hash(password: string): string
 }
 
-export function concernsAlarms(entry: EtcdEntry): boolean {
+export function changesAlarms(entry: EtcdEntry): boolean {
   return alarmChangeOf(entry) !== null
 }
 
@@ -108,7 +108,7 @@ export function replay(store: Store, { file, log, hash }: ReplayInput): readonly
   // 1. A key is deleted during an alarm. The file gets the index of that entry.
   // 2. A put is rejected, and the alarm is cleared. Neither moves the index.
   // 3. The file has no alarm, so the put would be executed here.
-  const repeated = log.earlier.filter(concernsAlarms)
+  const repeated = log.earlier.filter(changesAlarms)
   for (const { key } of file.entries(BUCKETS.alarm)) store.alarms.add(AlarmMember.decode(key))
   for (const entry of repeated) store.alarms.remove(present(alarmChangeOf(entry)))
   const obeyed = new Alarms()

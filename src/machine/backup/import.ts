@@ -6,10 +6,10 @@ import { equalBytes } from '../../base/bytes.js'
 import { latin1Decode } from '../../base/latin1.js'
 import { finish } from '../../base/steps.js'
 import { KeyValue } from '../../gen/etcd/api/mvccpb/kv.js'
-import { AT_REST, LEASE_TTL_S_MAX, LEASE_TTL_S_MIN, type LeaseRecord } from '../kv/leases.js'
+import { DEADLINE_UNSET, LEASE_TTL_S_MAX, LEASE_TTL_S_MIN, type LeaseRecord } from '../kv/leases.js'
 import { StoreLoader } from '../kv/restore.js'
 import { Store } from '../kv/store.js'
-import { GONE, versionOf } from '../kv/version.js'
+import { TOMBSTONE, versionOf } from '../kv/version.js'
 import { SnapshotError } from '../state-machine.js'
 import { BackupError, type BoltReader } from './bolt-reader.js'
 import {
@@ -48,7 +48,11 @@ export function importStore(file: BoltReader, options: ImportOptions = {}): Stor
   requireEtcd(file)
   const store = new Store()
   for (const { id, ttl } of leasesOf(file))
-    store.leases.add({ id, ttl, deadline: options.leasesRest === true ? AT_REST : ttl * 1_000 })
+    store.leases.add({
+      id,
+      ttl,
+      deadline: options.leasesRest === true ? DEADLINE_UNSET : ttl * 1_000,
+    })
   store.compactRevision = compactRevisionOf(file)
   if (options.users === true) store.auth.restore(readUsers(file))
   try {
@@ -58,10 +62,10 @@ export function importStore(file: BoltReader, options: ImportOptions = {}): Stor
     throw error
   }
   options.later?.(store)
-  return bumped(store, options)
+  return bumpAndCompact(store, options)
 }
 
-export function bumped(
+export function bumpAndCompact(
   store: Store,
   options: Pick<ImportOptions, 'bumpRevision' | 'markCompacted'>,
 ): Store {
@@ -127,7 +131,7 @@ function fill(store: Store, file: BoltReader, { bases, orphans }: Survey): void 
     const { createRevision: create, version, value } = kv
     const lease = isSame(orphans.get(key), at) ? '0' : kv.lease
     const change = deleted
-      ? versionOf({ ...place, ...GONE }, null)
+      ? versionOf({ ...place, ...TOMBSTONE }, null)
       : versionOf({ ...place, create, version, lease }, value)
     if (isEvent) filling.addEvent(change)
     else filling.addBase(change)

@@ -4,7 +4,7 @@ import { utf8Encode } from '../../base/utf8.js'
 import { type Feature, type Features, featureSet, NO_FEATURES } from '../../consensus/features.js'
 import type { Index } from '../../consensus/ids.js'
 import { Hasher } from '../hash.js'
-import { AT_REST } from '../kv/leases.js'
+import { DEADLINE_UNSET } from '../kv/leases.js'
 import { SnapshotView } from '../kv/snapshot.js'
 import type { Store } from '../kv/store.js'
 import { MACHINE_LIMITS } from '../limits.js'
@@ -26,14 +26,14 @@ const ORDINAL_MIN = 2 ** 44
 export function machineSnapshot(
   store: Store,
   index: Index,
-  features: Features = featuresOf(store),
+  features: Features = featuresNeededBy(store),
 ): IterableIterator<Uint8Array> {
   const place = { appliedIndex: index, time: 0, ordinal: ordinalOf(store.hash()), features }
   return withoutSessions(place, new SnapshotView(store, () => {}, features))
 }
 
 /** Builds the first snapshot from a custom machine's backup. Keeps its time, but drops votes. */
-export function ownSnapshot(
+export function customMachineSnapshot(
   { clusterId, place, chunks }: MachineBackup,
   index: Index,
 ): IterableIterator<Uint8Array> {
@@ -57,9 +57,9 @@ function withoutSessions(
 }
 
 /** Returns the cluster features that a node needs in order to read this store's snapshot. */
-export function featuresOf(store: Store): Features {
+export function featuresNeededBy(store: Store): Features {
   const needed: Feature[] = []
-  if (store.leases.first?.deadline === AT_REST) needed.push('restingLeases')
+  if (store.leases.first?.deadline === DEADLINE_UNSET) needed.push('restingLeases')
   if (!store.auth.untouched) needed.push('users')
   return needed.length === 0 ? NO_FEATURES : featureSet(['upgrade', ...needed])
 }

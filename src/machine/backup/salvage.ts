@@ -25,7 +25,7 @@ import { type PageSource, SalvagedPages } from './salvaged-pages.js'
 /** A placeholder for a lost value, so that its key still counts for revisions and leases. */
 const LOST_VALUE = latin1Encode('\0lost value 5c1f0e7a92d84b63\0')
 
-export interface Losses {
+export interface SalvageReport {
   /** The number of keys whose values were recovered. */
   readonly savedKeys: number
   /** Runs of neighbouring keys whose values are lost. Keys are latin1. */
@@ -62,8 +62,8 @@ export class SalvagedStore extends KvMachine {
     return super.applyInSteps(bytes, context)
   }
 
-  losses(): Losses {
-    const lost: Losses['lost'][number][] = []
+  losses(): SalvageReport {
+    const lost: SalvageReport['lost'][number][] = []
     let savedKeys = 0
     let run: (typeof lost)[number] | null = null
     this.browse('', (key, version) => {

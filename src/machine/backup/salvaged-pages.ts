@@ -9,7 +9,13 @@ import type { Reader } from '../../base/varint.js'
 import { readChangeHeader } from '../kv/change-log.js'
 import { ABOVE_ALL_KEYS, type Interval, union } from '../kv/intervals.js'
 import { entryOf } from '../kv/key-index.js'
-import { type Generation, GONE, type Position, type Version, versionOf } from '../kv/version.js'
+import {
+  type Position,
+  TOMBSTONE,
+  type Version,
+  type VersionMetadata,
+  versionOf,
+} from '../kv/version.js'
 import { isIntact, readPage } from '../pages/checkpoint.js'
 import type { StoredPages, TrackedPageFile } from '../pages/files.js'
 import { PageLocations } from '../pages/locations.js'
@@ -17,7 +23,7 @@ import { newDetachedPage, type Page } from '../pages/page.js'
 
 export type PageSource = Pick<StoredPages, 'files' | 'readNow'>
 
-type Found = Position & Generation & Pick<Version, 'key'>
+type Found = Position & VersionMetadata & Pick<Version, 'key'>
 
 export class SalvagedPages {
   unreadablePages = 0
@@ -61,10 +67,10 @@ export class SalvagedPages {
       const known = newest.get(found.key)
       if (known === undefined || order(known, found) !== 0 || value === null) continue
       newest.delete(found.key)
-      if (found.version !== GONE.version) yield versionOf(found, value)
+      if (found.version !== TOMBSTONE.version) yield versionOf(found, value)
     }
     for (const found of newest.values())
-      if (found.version !== GONE.version) yield versionOf(found, lostValue)
+      if (found.version !== TOMBSTONE.version) yield versionOf(found, lostValue)
   }
 
   /**
@@ -84,7 +90,7 @@ export class SalvagedPages {
         continue
       }
       for (let slot = 0; slot < page.count; slot++) {
-        const { create, version, lease } = entryOf(page, slot) ?? GONE
+        const { create, version, lease } = entryOf(page, slot) ?? TOMBSTONE
         const { mod, sub } = positionOf(page, slot)
         note({ key: page.keyOf(slot), mod, sub, create, version, lease })
         positions.add({ mod, sub })

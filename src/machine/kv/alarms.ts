@@ -7,7 +7,7 @@ import { AlarmType, type TxnRequest } from '../../gen/etcd/api/etcdserverpb/rpc.
 import { Hasher } from '../hash.js'
 import type { Command } from './commands.js'
 import { KV_ERRORS, type KvError } from './errors.js'
-import { asksForReserve } from './reserve.js'
+import { mayBypassNoSpace } from './reserve.js'
 import { isReadOnly } from './txn.js'
 
 /** Maximum number of active alarms. More are rejected. */
@@ -74,7 +74,7 @@ export class Alarms {
   refusal(command: Command, features?: Features): KvError | null {
     if (this.#active.length === 0) return null
     if (this.list(CORRUPT).length > 0 && changes(command)) return KV_ERRORS.corrupt
-    if (features?.has('reserve') === true && asksForReserve(command)) return null
+    if (features?.has('reserve') === true && mayBypassNoSpace(command)) return null
     return this.list(NOSPACE).length > 0 && needsSpace(command) ? KV_ERRORS.noSpace : null
   }
 

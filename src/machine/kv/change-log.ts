@@ -10,7 +10,7 @@ import { latin1Decode } from '../../base/latin1.js'
 import { Reader, varintLength, writeVarint } from '../../base/varint.js'
 import { CELL_HEAD_BYTES, copy, SearchProbe, SLOT_BYTES } from '../pages/page.js'
 import { Cursor, type Tree } from '../pages/tree.js'
-import type { Generation, Position } from './version.js'
+import type { Position, VersionMetadata } from './version.js'
 
 /** A version's first part starts with `HashSums`, then create, version, lengths and lease. */
 const SUMS_BYTES = 12
@@ -25,7 +25,7 @@ export interface HashSums {
   readonly garbageB: number
 }
 
-export interface Change extends Position, Generation {
+export interface Change extends Position, VersionMetadata {
   readonly key: string
   /** The length of the value. */
   readonly length: number
@@ -201,7 +201,7 @@ export function readChangeHeader(
   bytes: Uint8Array,
   from: number,
   to: number,
-): Generation & Readonly<Record<'keyAt' | 'keyBytes' | 'length', number>> {
+): VersionMetadata & Readonly<Record<'keyAt' | 'keyBytes' | 'length', number>> {
   const numbers = new Reader(bytes, from + SUMS_BYTES, to)
   const create = numbers.varint()
   const version = numbers.varint()

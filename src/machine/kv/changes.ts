@@ -10,7 +10,7 @@ import { eventOf, eventSize } from '../watch/events.js'
 import { ABOVE_ALL_KEYS, type Interval, intervalWith } from './intervals.js'
 import { encodeMessage } from './replies.js'
 import type { Store } from './store.js'
-import { GONE, SUB_MAX, type Version, versionOf } from './version.js'
+import { SUB_MAX, TOMBSTONE, type Version, versionOf } from './version.js'
 
 /** Maximum size of one response, unless a single change is larger. */
 export const CHANGES_BYTES_MAX = 1024 * 1024
@@ -76,7 +76,7 @@ function within(changes: readonly Version[], readable: readonly Interval[]): Ver
     const { key, mod } = version
     if (intervalWith(readable, key) !== null) shown.push(version)
     else if (changes[at + 1]?.mod !== mod && shown.at(-1)?.mod !== mod)
-      shown.push(versionOf({ key: '', mod, sub: 0, ...GONE }, null, null))
+      shown.push(versionOf({ key: '', mod, sub: 0, ...TOMBSTONE }, null, null))
   }
   return shown
 }

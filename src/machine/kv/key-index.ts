@@ -7,7 +7,7 @@ import { latin1Decode } from '../../base/latin1.js'
 import { Reader, varintLength, writeVarint } from '../../base/varint.js'
 import { type Page, SearchProbe } from '../pages/page.js'
 import { Cursor, type Tree } from '../pages/tree.js'
-import type { Bounds, Generation, Position } from './version.js'
+import type { Bounds, Position, VersionMetadata } from './version.js'
 
 /**
  * A cell's value starts with these flags. Unless it is a deletion, the hash, create revision,
@@ -23,7 +23,7 @@ const LAST = Number.POSITIVE_INFINITY
 const PASSED_MAX = 8
 
 /** A version that is not a deletion. */
-export interface Entry extends Position, Generation {
+export interface Entry extends Position, VersionMetadata {
   readonly length: number
   readonly hashA: number
   readonly hashB: number

@@ -15,9 +15,9 @@ import type { StoredPages } from '../pages/files.js'
 import type {
   ApplyContext,
   Checkpoint,
-  Decision,
   MachineIdentity,
   MachineSteps,
+  MaintenanceDecision,
   PagedMachine,
   QueryMeter,
   StateMachine,
@@ -293,7 +293,10 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
     return this.#store.alarms.has(VOTED_ALARM)
   }
 
-  maintain({ isFull, compactRevision, snapshotAfter }: Decision, context: ApplyContext): void {
+  maintain(
+    { isFull, compactRevision, snapshotAfter }: MaintenanceDecision,
+    context: ApplyContext,
+  ): void {
     const store = this.#store
     if (!isFull) store.alarms.remove(VOTED_ALARM)
     else if (store.alarms.size < ALARMS_MAX) store.alarms.add(VOTED_ALARM)

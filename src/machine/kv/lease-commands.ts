@@ -15,7 +15,7 @@ import { type LeaseKeepAlives, LeaseKeepAlivesResponse } from '../../gen/quorate
 import type { ApplyContext } from '../state-machine.js'
 import { KV_ERRORS, type KvError } from './errors.js'
 import { compareLeases, leaseLength, writeLease } from './lease-id.js'
-import { AT_REST, LEASE_TTL_S_MAX, LEASE_TTL_S_MIN, type Lease } from './leases.js'
+import { DEADLINE_UNSET, LEASE_TTL_S_MAX, LEASE_TTL_S_MIN, type Lease } from './leases.js'
 import { ANSWER_BYTES_MAX, appendRepeatedField, encodeError, encodeMessage } from './replies.js'
 import { TopK } from './sorting.js'
 import type { Store } from './store.js'
@@ -44,7 +44,7 @@ export function* expireLeases(store: Store, { time, features }: LeaseContext): S
   const hasGrace = features?.has('leaseGrace') === true
   // Wait for a real timestamp. A faulty primary can start a restored cluster with a null batch.
   if (hasGrace && time === 0) return
-  for (let first = leases.first; first?.deadline === AT_REST; first = leases.first)
+  for (let first = leases.first; first?.deadline === DEADLINE_UNSET; first = leases.first)
     leases.renew(first.id, hasGrace ? time + LEASE_GRACE_MS : time)
   for (let left = store.limits.expiredPerEntryMax; left > 0; left--) {
     const lease = store.leases.first

@@ -20,7 +20,7 @@ export const LEASE_TTL_S_MAX = 9_000_000_000
  * cluster has such leases, because all replicas must start from the same state, before any time is
  * agreed.
  */
-export const AT_REST = 0
+export const DEADLINE_UNSET = 0
 
 const LEASE_SEED = 0x53
 /** The number of attached keys that are fetched at a time. */

@@ -16,11 +16,11 @@ import { type Entry, KeyIndex } from './key-index.js'
 import type { KvLimits } from './limits.js'
 import {
   type Bounds,
-  type Generation,
-  GONE,
   type KeyVisitor,
   type Position,
+  TOMBSTONE,
   type Version,
+  type VersionMetadata,
   type Versions,
 } from './version.js'
 
@@ -203,7 +203,7 @@ export class PagedVersions implements Versions {
   delete(key: string, at: Position): void {
     const replaced = this.#keys.replace(key, at)
     assert(replaced.old !== null, 'deletes what is not there')
-    this.#add(replaced, at, GONE, null)
+    this.#add(replaced, at, TOMBSTONE, null)
     if (at.sub >= PACKED_FROM) this.#keys.pack()
   }
 
@@ -291,7 +291,7 @@ export class PagedVersions implements Versions {
   #add(
     { key, old }: { readonly key: Span; readonly old: Entry | null },
     { mod, sub }: Position,
-    { create, version, lease }: Generation,
+    { create, version, lease }: VersionMetadata,
     value: Span | null,
   ): void {
     const hasher = this.#hasher
@@ -352,7 +352,7 @@ export class PagedVersions implements Versions {
     }
     if (version === 1) return 0
     const parts = removeBefore({ mod, sub })
-    if (version !== GONE.version) return parts
+    if (version !== TOMBSTONE.version) return parts
     const own = removeBefore({ mod, sub: sub + 1 })
     // The tombstone is kept for watches, so merge the half-empty pages of a bulk deletion.
     if (mod === this.#head.released && sub >= PACKED_FROM) this.#keys.pack()
@@ -384,7 +384,7 @@ class PagedVersion implements Version {
   }
 
   get deleted(): boolean {
-    return this.version === GONE.version
+    return this.version === TOMBSTONE.version
   }
 
   get value(): Uint8Array {

@@ -27,7 +27,7 @@ export function reserveLeaseId(random: number): string {
 
 export const isReserveLease = (id: string): boolean => BigInt(id) >> RANDOM_BITS === MARK_LEASE
 
-export function asksForReserve(command: Command): boolean {
+export function mayBypassNoSpace(command: Command): boolean {
   if (command.type === 'Txn') return command.request.compare.some(isMark)
   if (command.type !== 'LeaseGrant') return false
   const { ID, TTL } = command.request

@@ -11,7 +11,7 @@ import { LEASE_TTL_S_MAX, LEASE_TTL_S_MIN } from './leases.js'
 import { PagedVersions } from './paged-versions.js'
 import { CHUNK, CHUNK_ORDER, FLAG_DELETED, FLAG_LEASE, MAGIC } from './snapshot-format.js'
 import type { Store } from './store.js'
-import { GONE, SUB_MAX, type Version, versionOf } from './version.js'
+import { SUB_MAX, TOMBSTONE, type Version, versionOf } from './version.js'
 
 const { HEADER, TREES, PAGES, BASE, EVENTS, LEASES, ALARMS, USERS, END } = CHUNK
 
@@ -110,7 +110,7 @@ function readVersion(reader: Reader): Version {
   const mod = reader.varint()
   const sub = reader.varint()
   demand(reader.ok && key !== '' && flags <= FLAG_LEASE, 'malformed version')
-  if (flags === FLAG_DELETED) return versionOf({ key, mod, sub, ...GONE }, null)
+  if (flags === FLAG_DELETED) return versionOf({ key, mod, sub, ...TOMBSTONE }, null)
   const create = reader.varint()
   const version = reader.varint()
   const lease = flags === FLAG_LEASE ? latin1Decode(reader.chunk()) : '0'

@@ -21,7 +21,7 @@ import { keyRange, readRange } from './range.js'
 import { type Reply, withEncodedSize } from './replies.js'
 import type { Store } from './store.js'
 import type { Version } from './version.js'
-import { hasNewer, walk } from './walk.js'
+import { hasKeyChangedSince, walk } from './walk.js'
 import { checkTxnPutState, runDeleteRange, runPut } from './writes.js'
 
 /** The number of operations between yields. A Put may read or copy a page in each of two trees. */
@@ -198,7 +198,7 @@ function* holds(store: Store, compare: Compare, revision: number): Steps<boolean
   const { target, result, targetUnion: wanted } = compare
   // Fast path for "nothing in this range has changed": search the few changes, not all keys.
   if (target === 2 && result === 2 && wanted?.$case === 'modRevision' && range.end !== '') {
-    const isChanged = yield* hasNewer(store, range, wanted.value, revision)
+    const isChanged = yield* hasKeyChangedSince(store, range, wanted.value, revision)
     if (isChanged !== null) return !isChanged
   }
   yield* walk(store, range, revision, (version) => {

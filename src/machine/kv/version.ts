@@ -10,8 +10,8 @@ export interface Position {
 /** An exclusive upper bound on sub-revisions. */
 export const SUB_MAX = 0xffff_fffe
 
-/** A version's metadata. For a deletion it equals `GONE`. */
-export interface Generation {
+/** A version's metadata. For a deletion it equals `TOMBSTONE`. */
+export interface VersionMetadata {
   /** Revision that created the key. */
   readonly create: number
   /** Changes since creation, 1 at creation. */
@@ -20,13 +20,13 @@ export interface Generation {
   readonly lease: string
 }
 
-export const GONE: Generation = { create: 0, version: 0, lease: '0' }
+export const TOMBSTONE: VersionMetadata = { create: 0, version: 0, lease: '0' }
 
 /**
  * A key's state after one change. The value may be fetched lazily, which must happen before the
  * version is garbage collected.
  */
-export interface Version extends Position, Generation {
+export interface Version extends Position, VersionMetadata {
   /** The key as a latin1 string, with one code unit per byte. */
   readonly key: string
   readonly deleted: boolean
@@ -41,7 +41,7 @@ export interface Version extends Position, Generation {
 
 /** Returns a version that belongs to no store. `value` is null for a deletion. */
 export function versionOf(
-  fields: Position & Generation & Pick<Version, 'key'>,
+  fields: Position & VersionMetadata & Pick<Version, 'key'>,
   value: Uint8Array | null,
   before: Version | null = null,
 ): Version {

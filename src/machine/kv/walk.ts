@@ -99,7 +99,7 @@ export function* countAt(store: Store, range: KeyRange, revision: number): Steps
  * later. It searches the changes, and returns null if those are compacted, or outnumber the keys.
  * The range is not a single key.
  */
-export function* hasNewer(
+export function* hasKeyChangedSince(
   store: Store,
   { key: low, end: high }: KeyRange,
   since: number,

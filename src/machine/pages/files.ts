@@ -46,7 +46,7 @@ export class PageError extends Error {
 }
 
 /** Wraps a background task so that it ends silently if a page cannot be read. */
-export function unlessUnreadable(task: () => void): () => void {
+export function ignoringPageErrors(task: () => void): () => void {
   return () => {
     try {
       task()

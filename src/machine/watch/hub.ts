@@ -15,7 +15,13 @@ import { Batch } from './batch.js'
 import { CatchUpQueue } from './catch-up-queue.js'
 import { type BatchLimits, batchSince, type WatchSource } from './events.js'
 import { LargeRevisions } from './large-revision.js'
-import { passesFilters, type Watcher, type WatchRange, type WatchSink, wants } from './watcher.js'
+import {
+  passesFilters,
+  type Watcher,
+  type WatchRange,
+  type WatchSink,
+  wantsEvent,
+} from './watcher.js'
 import { WatcherIndex } from './watcher-index.js'
 
 export interface WatchLimits extends BatchLimits {
@@ -359,7 +365,7 @@ export class WatchHub {
       watcher.sink.compacted(watcher, this.#source.compactRevision)
       return
     }
-    const own = events.filter((version) => wants(watcher, version))
+    const own = events.filter((version) => wantsEvent(watcher, version))
     this.#caughtUp(watcher, own, events[events.length - 1]?.mod ?? null)
   }
 

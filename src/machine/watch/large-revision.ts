@@ -5,7 +5,7 @@
  */
 import type { Version } from '../kv/version.js'
 import { type BatchLimits, eventSize, type WatchSource } from './events.js'
-import { type Watcher, wants } from './watcher.js'
+import { type Watcher, wantsEvent } from './watcher.js'
 
 /** A revision is large if it has more changes than this many batches. */
 const BATCHES = 4
@@ -73,7 +73,7 @@ export class LargeRevisions {
     for (const version of this.#source.partOf?.(revision, checked, batchEvents) ?? []) {
       if (bytes > batchBytes) break
       delivery.checked++
-      if (!wants(watcher, version)) continue
+      if (!wantsEvent(watcher, version)) continue
       own.push(version)
       bytes += eventSize(version, watcher.prevKv, this.#source.compactRevision)
     }

@@ -5,12 +5,12 @@
  */
 import type { WatchRange } from './watcher.js'
 
-export interface Ranged {
+export interface RangeItem {
   /** A range with more than one key: its end is not ''. */
   readonly range: WatchRange
 }
 
-export interface RangeNode<T extends Ranged> {
+export interface RangeNode<T extends RangeItem> {
   readonly item: T
   readonly left: RangeTree<T>
   readonly right: RangeTree<T>
@@ -19,9 +19,9 @@ export interface RangeNode<T extends Ranged> {
   readonly furthest: string | null
 }
 
-export type RangeTree<T extends Ranged> = RangeNode<T> | null
+export type RangeTree<T extends RangeItem> = RangeNode<T> | null
 
-export function findRange<T extends Ranged>(tree: RangeTree<T>, range: WatchRange): T | null {
+export function findRange<T extends RangeItem>(tree: RangeTree<T>, range: WatchRange): T | null {
   for (let node = tree; node !== null; ) {
     const order = compareRanges(range, node.item.range)
     if (order === 0) return node.item
@@ -31,7 +31,7 @@ export function findRange<T extends Ranged>(tree: RangeTree<T>, range: WatchRang
 }
 
 /** Returns the tree with an item added. No other item may have the same range. */
-export function withRange<T extends Ranged>(tree: RangeTree<T>, added: T): RangeNode<T> {
+export function withRange<T extends RangeItem>(tree: RangeTree<T>, added: T): RangeNode<T> {
   if (tree === null) return nodeOf(null, added, null)
   const { item, left, right } = tree
   return compareRanges(added.range, item.range) < 0
@@ -39,7 +39,7 @@ export function withRange<T extends Ranged>(tree: RangeTree<T>, added: T): Range
     : balanced(left, item, withRange(right, added))
 }
 
-export function withoutRange<T extends Ranged>(
+export function withoutRange<T extends RangeItem>(
   tree: RangeTree<T>,
   range: WatchRange,
 ): RangeTree<T> {
@@ -55,7 +55,7 @@ export function withoutRange<T extends Ranged>(
 }
 
 /** Whether any range contains the key. */
-export function anyRangeContains(tree: RangeTree<Ranged>, key: string): boolean {
+export function anyRangeContains(tree: RangeTree<RangeItem>, key: string): boolean {
   if (tree === null || (tree.furthest !== null && key >= tree.furthest)) return false
   const { key: begin, end } = tree.item.range
   if (key < begin) return anyRangeContains(tree.left, key)
@@ -71,7 +71,7 @@ export function anyRangeContains(tree: RangeTree<Ranged>, key: string): boolean 
  * Yields each item whose range contains one of the sorted keys. Yields null for each visited node
  * that does not match, so that the caller can pause.
  */
-export function* holding<T extends Ranged>(
+export function* itemsContaining<T extends RangeItem>(
   tree: RangeTree<T>,
   keys: readonly string[],
 ): Generator<T | null, void> {
@@ -109,7 +109,11 @@ export function lowerBound(
   return low
 }
 
-function nodeOf<T extends Ranged>(left: RangeTree<T>, item: T, right: RangeTree<T>): RangeNode<T> {
+function nodeOf<T extends RangeItem>(
+  left: RangeTree<T>,
+  item: T,
+  right: RangeTree<T>,
+): RangeNode<T> {
   let furthest = item.range.end
   for (const below of [left, right])
     if (below !== null) furthest = further(furthest, below.furthest)
@@ -117,7 +121,7 @@ function nodeOf<T extends Ranged>(left: RangeTree<T>, item: T, right: RangeTree<
 }
 
 /** Rotates a node if one of its sides is higher by two (AVL). */
-function balanced<T extends Ranged>(
+function balanced<T extends RangeItem>(
   left: RangeTree<T>,
   item: T,
   right: RangeTree<T>,
@@ -140,7 +144,7 @@ function balanced<T extends Ranged>(
   return nodeOf(left, item, right)
 }
 
-function heightOf(tree: RangeTree<Ranged>): number {
+function heightOf(tree: RangeTree<RangeItem>): number {
   return tree === null ? 0 : tree.height
 }
 

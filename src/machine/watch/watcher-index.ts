@@ -4,7 +4,7 @@ import type { Batch } from './batch.js'
 import {
   anyRangeContains,
   findRange,
-  holding,
+  itemsContaining,
   type RangeTree,
   withoutRange,
   withRange,
@@ -91,7 +91,7 @@ export class WatcherIndex {
       yield group === undefined ? null : { watchers: group.watchers, events }
     }
     if (ranges === null) return
-    for (const group of holding(ranges, batch.keys)) {
+    for (const group of itemsContaining(ranges, batch.keys)) {
       if (group === null || group.watchers.size === 0) yield null
       else yield { watchers: group.watchers, events: batch.within(group.range) }
     }

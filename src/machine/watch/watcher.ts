@@ -43,7 +43,7 @@ export function isInRange({ key, end }: WatchRange, candidate: string): boolean 
   return candidate >= key && (end === null || candidate < end)
 }
 
-export function wants(watcher: Watcher, version: Version): boolean {
+export function wantsEvent(watcher: Watcher, version: Version): boolean {
   return passesFilters(watcher, version) && isInRange(watcher.range, version.key)
 }
 

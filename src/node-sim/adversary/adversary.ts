@@ -4,7 +4,7 @@
  */
 import { present } from '../../base/assert.js'
 import { EMPTY } from '../../base/bytes.js'
-import { readMaced } from '../../consensus/authentication/commit-macs.js'
+import { splitMacs } from '../../consensus/authentication/commit-macs.js'
 import type { Signer } from '../../consensus/authentication/suite.js'
 import { encodeFeatures, READABLE } from '../../consensus/features.js'
 import type { NodeId } from '../../consensus/ids.js'
@@ -163,7 +163,7 @@ function intercept(member: Member, around: (send: Send) => Send): void {
 }
 
 function decode(bytes: Uint8Array): Message | null {
-  return decodeMessage(readMaced(bytes)?.bytes ?? bytes)
+  return decodeMessage(splitMacs(bytes)?.bytes ?? bytes)
 }
 
 function describe(message: Message | null): string {

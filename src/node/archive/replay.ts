@@ -6,7 +6,7 @@ import { present } from '../../base/assert.js'
 import { BackupError, type BoltReader } from '../../machine/backup/bolt-reader.js'
 import { readUsers } from '../../machine/backup/etcd-users.js'
 import { importStore } from '../../machine/backup/import.js'
-import { AT_REST } from '../../machine/kv/leases.js'
+import { DEADLINE_UNSET } from '../../machine/kv/leases.js'
 import type { Store } from '../../machine/kv/store.js'
 import { dataRefused, type NodeError } from '../../replica/errors.js'
 import type { RestoreTarget } from '../config.js'
@@ -235,7 +235,7 @@ export class Replay {
     const store = this.#store
     store.leases.clear()
     for (const [id, ttl] of this.#metadata.leases)
-      store.leases.add({ id, ttl, deadline: leasesRest ? AT_REST : ttl * 1_000 })
+      store.leases.add({ id, ttl, deadline: leasesRest ? DEADLINE_UNSET : ttl * 1_000 })
     if (users) store.auth.restore(this.#metadata.auth)
     return store
   }

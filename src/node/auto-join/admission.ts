@@ -3,7 +3,7 @@ import { EMPTY } from '../../base/bytes.js'
 import type { Configuration } from '../../consensus/contract.js'
 import { addedAt, type NodeId } from '../../consensus/ids.js'
 import type { ChangeRefusal } from '../../consensus/member-change.js'
-import { type Applicant, isWanted, predecessorsOf } from '../../consensus/wanted-members.js'
+import { isWanted, type JoiningNode, membersReplacedBy } from '../../consensus/wanted-members.js'
 import type { InquireRequest } from '../../gen/quorate/peer/v1/peer.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import type { Route } from '../../rpc/types.js'
@@ -109,7 +109,7 @@ function factsAbout(
 
 /** Resolves with the new member's id once the change is committed. Throws RpcError. */
 async function admit(
-  { name, peerUrls, uid }: Applicant,
+  { name, peerUrls, uid }: JoiningNode,
   node: RaftNode,
   configuration: Configuration,
   { pending, arriving }: Admissions,
@@ -119,7 +119,7 @@ async function admit(
   requirePeerUrls(peerUrls)
   if (!UID.test(uid)) throw new RpcError(Code.INVALID_ARGUMENT, 'the uid is malformed')
   if (members.isChanging || pending.has(name)) throw refused(BUSY)
-  const before = predecessorsOf(configuration, applicant)
+  const before = membersReplacedBy(configuration, applicant)
   // The node is already admitted, but the response to its last request was lost.
   const own = before.find((one) => one.uid === uid && configuration.learners.includes(one.id))
   if (own !== undefined) return own.id

@@ -1,6 +1,6 @@
 import { asksForCompaction, DEFAULT_RETENTION } from '../../machine/kv/default-compaction.js'
 import type { KvMachine } from '../../machine/kv/kv-machine.js'
-import { unlessUnreadable } from '../../machine/pages/files.js'
+import { ignoringPageErrors } from '../../machine/pages/files.js'
 import { WatchHub } from '../../machine/watch/hub.js'
 import { AutoCompaction } from '../../server/etcd/auto-compaction.js'
 import { SpaceCompaction } from '../../server/etcd/space-compaction.js'
@@ -38,7 +38,7 @@ export class StoreMaintenance {
   constructor(node: Node, kv: KvMachine, rules: Rules) {
     const { config, status, log } = node
     const { memory } = node.host
-    const soon = (task: () => void): void => void setImmediate(unlessUnreadable(task))
+    const soon = (task: () => void): void => void setImmediate(ignoringPageErrors(task))
     const clock = { soon, now: () => performance.now() }
     this.#node = node
     this.kv = kv
@@ -76,7 +76,7 @@ export class StoreMaintenance {
   tick(now: number): void {
     if (now < this.#checkAt) return
     this.#checkAt = now - (now % CHECK_EVERY_MS) + CHECK_EVERY_MS
-    unlessUnreadable(() => this.#check(now))()
+    ignoringPageErrors(() => this.#check(now))()
   }
 
   /**
@@ -92,7 +92,7 @@ export class StoreMaintenance {
       this.#isEnforcing = false
       if (status.catchingUp() === null) this.space.enforceQuota()?.catch(life.fail)
     }
-    setImmediate(unlessUnreadable(enforce))
+    setImmediate(ignoringPageErrors(enforce))
   }
 
   #check(now: number): void {

@@ -12,7 +12,7 @@ import { allows } from '../../machine/auth/rights.js'
 import { CommandTag, encodeCommand } from '../../machine/kv/commands.js'
 import { ABOVE_ALL_KEYS, type Interval } from '../../machine/kv/intervals.js'
 import type { KeyRange } from '../../machine/kv/store.js'
-import { GONE, type Version, versionOf } from '../../machine/kv/version.js'
+import { TOMBSTONE, type Version, versionOf } from '../../machine/kv/version.js'
 import { eventSize, type Pending, type WatchSource } from '../../machine/watch/events.js'
 import { Code, RpcError } from '../../rpc/status.js'
 
@@ -213,7 +213,7 @@ function changeOf({ type, kv, prevKv }: Event, sub: number): Version {
   const key = latin1Decode(kv.key)
   const before = prevKv === undefined ? null : versionOf(fieldsOf(key, prevKv, 0), prevKv.value)
   if (type !== DELETE) return versionOf(fieldsOf(key, kv, sub), kv.value, before)
-  return versionOf({ key, mod: kv.modRevision, sub, ...GONE }, null, before)
+  return versionOf({ key, mod: kv.modRevision, sub, ...TOMBSTONE }, null, before)
 }
 
 function fieldsOf(key: string, kv: KeyValue, sub: number) {

@@ -10,7 +10,7 @@ import {
   type Behaviour,
   type BehaviourName,
   FaultyReplica,
-  lying,
+  withFaultyBehaviour,
 } from '../../consensus/fault-injection/byzantine/index.js'
 import type { Message, Pbft, WalRecord } from '../../consensus/pbft/index.js'
 import { pathExists, removeIfExistsSync, replaceFileSync } from '../host/small-file.js'
@@ -88,7 +88,7 @@ export class ByzantineReplica {
     let core: Core<Message, WalRecord> = honest
     for (const [kind, behaviour] of this.#on) {
       const replica = new FaultyReplica({ clusterId, crypto, state, partners: new Set() })
-      core = lying(core, { behaviour, replica, acted: () => this.#act(kind) })
+      core = withFaultyBehaviour(core, { behaviour, replica, acted: () => this.#act(kind) })
     }
     return core
   }

@@ -12,7 +12,7 @@ import { adminChangeIn } from '../../consensus/admin-change.js'
 import { principalOf } from '../../consensus/auth.js'
 import type { Request } from '../../consensus/contract.js'
 import { decodeFeatures, unreadable } from '../../consensus/features.js'
-import { raisesAbove } from '../../consensus/machine-version.js'
+import { raisesVersionAbove } from '../../consensus/machine-version.js'
 import { AUTH_ERRORS } from '../../machine/auth/errors.js'
 import { adminRefusal } from '../../server/commands.js'
 import type { Node } from '../node.js'
@@ -36,7 +36,7 @@ export function admitsForwarded(node: Node, request: Request): boolean {
   if (change !== null) return adminRefusal(change, node) === null
   const { replica, members } = node
   const features = decodeFeatures(request.command)
-  if (features === null) return !raisesAbove(members.machines.supportedVersion, [request])
+  if (features === null) return !raisesVersionAbove(members.machines.supportedVersion, [request])
   // Admit features that are already enabled: the request changes nothing, and a correct peer may be
   // waiting for it.
   if (unreadable(features, replica.features).size === 0) return true

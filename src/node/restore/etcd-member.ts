@@ -7,7 +7,7 @@ import { requireInstalled } from '../../crypto/package-files.js'
 import { BackupError, BoltReader } from '../../machine/backup/bolt-reader.js'
 import {
   appliedIndexOf,
-  concernsAlarms,
+  changesAlarms,
   replay,
   UnknownOutcome,
 } from '../../machine/backup/etcd-replay.js'
@@ -78,7 +78,7 @@ export async function readEtcdDirectory(
     const log = readEtcdLog(
       wal,
       appliedIndex,
-      (one) => affectsMembership(one) || concernsAlarms(one),
+      (one) => affectsMembership(one) || changesAlarms(one),
     )
     const members = membersOf({
       db: file,

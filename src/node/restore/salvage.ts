@@ -7,7 +7,7 @@ import { finish } from '../../base/steps.js'
 import type { Entry } from '../../consensus/contract.js'
 import { DEFAULT_OPTIONS, raft, type WalRecord } from '../../consensus/raft/index.js'
 import { firstMissing } from '../../consensus/raft/log.js'
-import { type Losses, SalvagedStore } from '../../machine/backup/salvage.js'
+import { SalvagedStore, type SalvageReport } from '../../machine/backup/salvage.js'
 import { FrameReader } from '../../machine/frames.js'
 import { SessionMachine } from '../../machine/machine.js'
 import type { PageFile, StoredPages } from '../../machine/pages/files.js'
@@ -21,7 +21,7 @@ import {
 } from '../../wal/snapshot-file.js'
 import { namesIn, pathExists } from '../host/small-file.js'
 
-export interface SalvageResult extends Losses {
+export interface SalvageResult extends SalvageReport {
   readonly store: SalvagedStore
   /** The index of the last log entry that the salvaged store includes. */
   readonly index: number
@@ -48,7 +48,7 @@ export function salvage(folder: string, records: readonly WalRecord[]): SalvageR
   return best
 }
 
-export function hasNoLosses({ lost, uncertain }: Losses): boolean {
+export function hasNoLosses({ lost, uncertain }: SalvageReport): boolean {
   return lost.length + uncertain.length === 0
 }
 

@@ -8,7 +8,7 @@ import {
   importMachine,
   type MachineBackup,
 } from '../../machine/backup/own-machine.js'
-import { identityOf, machineCalled, maySharePast, STORE } from '../../machine/identity.js'
+import { areMachinesCompatible, identityOf, machineCalled, STORE } from '../../machine/identity.js'
 import { Store } from '../../machine/kv/store.js'
 import { SessionMachine } from '../../machine/machine.js'
 import type { MachineIdentity, StateMachine } from '../../machine/state-machine.js'
@@ -116,7 +116,7 @@ function backupOfNew(machine: StateMachine): MachineBackup {
 
 function requireMachine({ name, version }: MachineIdentity, machine?: StateMachine): void {
   const own = machine === undefined ? STORE : identityOf(machine)
-  if (!maySharePast(name, own.name))
+  if (!areMachinesCompatible(name, own.name))
     throw new BackupError(
       `it is a backup of ${machineCalled(name)}, and this node runs ${machineCalled(own.name)}`,
     )

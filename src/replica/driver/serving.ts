@@ -13,7 +13,7 @@
  * In PBFT, reports from other replicas replace the leader's confirmation (pbft/reports.ts). In both
  * protocols, a node whose gate opened without confirmation serves stale reads but is not ready.
  */
-import type { FoundMark } from '../../consensus/commit-mark.js'
+import type { RecoveredCommitMark } from '../../consensus/commit-mark.js'
 import type { EntryId } from '../../consensus/contract.js'
 import type { Index } from '../../consensus/ids.js'
 
@@ -42,7 +42,7 @@ export interface Serving {
   ledAt: number | null
 }
 
-const NO_MARK: FoundMark = { index: 0, term: 0, shown: 0, isOfLastStart: false }
+const NO_MARK: RecoveredCommitMark = { index: 0, term: 0, shown: 0, isOfLastStart: false }
 
 export type ServingInput =
   | { readonly type: 'Applied'; readonly index: Index }
@@ -56,7 +56,7 @@ export type ServingInput =
  * Returns the initial state. `recovered` is the last index that recovery found committed, and
  * `mark` the commit mark found at startup, if any.
  */
-export function initialServingState(recovered: Index, mark: FoundMark | null): Serving {
+export function initialServingState(recovered: Index, mark: RecoveredCommitMark | null): Serving {
   const { index, term, shown, isOfLastStart } = mark ?? NO_MARK
   return {
     isOpen: false,

@@ -2,7 +2,7 @@
 import type { Event } from '../../gen/etcd/api/mvccpb/kv.js'
 import type { Version } from '../../machine/kv/version.js'
 import { eventOf, eventSize, type WatchSource } from '../../machine/watch/events.js'
-import { type Watcher, wants } from '../../machine/watch/watcher.js'
+import { type Watcher, wantsEvent } from '../../machine/watch/watcher.js'
 import { encodeEvents } from './watch-response.js'
 
 /** Maximum size of a response to a watch that accepts fragments, unless one event is larger. */
@@ -55,7 +55,7 @@ export class FragmentReader {
     const events: Event[] = []
     let bytes = 0
     for (const version of changes) {
-      if (wants(watcher, version)) {
+      if (wantsEvent(watcher, version)) {
         bytes += eventSize(version, watcher.prevKv, compactRevision)
         if (bytes > FRAGMENT_BYTES && events.length > 0) break
         events.push(eventOf(version, watcher.prevKv, compactRevision))

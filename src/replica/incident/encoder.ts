@@ -13,7 +13,7 @@ import { equalBytes } from '../../base/bytes.js'
 import { crc32c } from '../../base/crc32c.js'
 import { decodeAdminChange } from '../../consensus/admin-change.js'
 import { PRINCIPAL_BYTES } from '../../consensus/auth.js'
-import { isList } from '../../consensus/authentication/manifest.js'
+import { isMultiRequest } from '../../consensus/authentication/manifest.js'
 import type { Request } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
 import { encodeKeyChange, type KeyChange } from '../../consensus/key-change.js'
@@ -199,7 +199,7 @@ export class Encoder {
   }
 
   #manifest(manifest: Uint8Array, before: Uint8Array | undefined): void {
-    const isShared = isList(manifest)
+    const isShared = isMultiRequest(manifest)
     const known = manifest === before ? this.#lastManifest : isShared && this.#lists.get(manifest)
     if (typeof known === 'number') {
       this.#lastManifest = known

@@ -1,5 +1,5 @@
 /** PBFT's messages, records and notes as steps of a trace. */
-import { readMaced } from '../../consensus/authentication/commit-macs.js'
+import { splitMacs } from '../../consensus/authentication/commit-macs.js'
 import type { Index, NodeId } from '../../consensus/ids.js'
 import { type Message, type Pbft, pbft, type WalRecord } from '../../consensus/pbft/index.js'
 import type { Batch, SlotId } from '../../consensus/pbft/messages.js'
@@ -16,7 +16,7 @@ export function traceablePbft(core: Pbft): Traceable<Message, WalRecord> {
     ofRecord: (record) => ofRecord(s, record),
     ofNote: ({ event, term = 0 }) =>
       ELECTION_EVENTS.has(event) ? { kind: 'election', detail: event, term } : null,
-    decode: (bytes) => pbft.decodeMessage(readMaced(bytes)?.bytes ?? bytes),
+    decode: (bytes) => pbft.decodeMessage(splitMacs(bytes)?.bytes ?? bytes),
     standing: recordablePbft(core).standing,
   }
 }

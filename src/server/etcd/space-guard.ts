@@ -15,7 +15,7 @@ import {
 import { type Alarm, needsSpace, VOTED_ALARM } from '../../machine/kv/alarms.js'
 import { type Command, CommandTag, encodeCommand } from '../../machine/kv/commands.js'
 import { ANSWER_BYTES_MAX } from '../../machine/kv/replies.js'
-import { asksForReserve } from '../../machine/kv/reserve.js'
+import { mayBypassNoSpace } from '../../machine/kv/reserve.js'
 import type { StoreSpace } from '../../machine/kv/store-space.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import type { EtcdBackend, Votes } from './backend.js'
@@ -291,7 +291,7 @@ export class SpaceGuard {
 
   #usesReserve(command: Command | null): command is Command {
     const { hasReserve, disk } = this.#parts
-    if (command === null || !asksForReserve(command)) return false
+    if (command === null || !mayBypassNoSpace(command)) return false
     return hasReserve?.() === true && disk?.isFull() !== true
   }
 

@@ -7,10 +7,10 @@ import type { Index, NodeId } from '../../consensus/ids.js'
 import { voterSets } from '../../consensus/quorum.js'
 import type { Raft } from '../../consensus/raft/index.js'
 import {
-  type Before,
   checkState,
   checkTransition,
-  remember,
+  type StateSummary,
+  summarizeState,
 } from '../../consensus/raft/invariants.js'
 import { firstMissing, termAt } from '../../consensus/raft/log.js'
 import type { Message } from '../../consensus/raft/messages.js'
@@ -31,7 +31,7 @@ import { check, Violation } from './violation.js'
 
 interface Node {
   core: Raft
-  before: Before
+  before: StateSummary
   /** Records that were written, but may not be synced yet. */
   written: { readonly batch: number; readonly records: readonly WalRecord[] }[]
   disk: DurableLog
@@ -100,7 +100,7 @@ export class RaftChecker implements ProtocolChecker<Raft, Message, WalRecord> {
     this.#marks.started(id, core)
     this.#nodes.set(id, {
       core,
-      before: remember(core.state),
+      before: summarizeState(core.state),
       written: [],
       disk,
       promisedTerm,
@@ -129,7 +129,7 @@ export class RaftChecker implements ProtocolChecker<Raft, Message, WalRecord> {
       )
     else if (input.type !== 'SnapshotReceived') this.#checkOwnTerm(id, node.before, core)
     checkStickiness(id, { before: node.before, term: state.term }, input, effects)
-    node.before = remember(state)
+    node.before = summarizeState(state)
     this.#quorum.stepped(id, core, input)
     this.#alarms.stepped(state, input, effects)
     this.#swings.stepped(state, input)
@@ -289,7 +289,7 @@ export class RaftChecker implements ProtocolChecker<Raft, Message, WalRecord> {
    * A leader commits by counting copies only for entries of its own term; earlier ones are
    * committed with them (§5.4.2).
    */
-  #checkOwnTerm(id: NodeId, before: Before, core: Raft): void {
+  #checkOwnTerm(id: NodeId, before: StateSummary, core: Raft): void {
     const { role, commitIndex, log, term } = core.state
     if (role.type !== 'leader' || commitIndex <= before.commitIndex) return
     const committed = termAt(log, commitIndex)

@@ -10,14 +10,19 @@ import { isWaitingForSnapshot } from '../../consensus/pbft/change-barrier.js'
 import type { Message, WalRecord } from '../../consensus/pbft/index.js'
 import { quorum } from '../../consensus/pbft/quorum.js'
 import { isTrailing } from '../../consensus/pbft/reports.js'
-import { unanswered } from '../../consensus/pbft/requests/quota.js'
+import { unansweredRequests } from '../../consensus/pbft/requests/quota.js'
 import { STARVED_DOUBLINGS_MAX, WORKING_TIMEOUTS } from '../../consensus/pbft/requests/timers.js'
-import { isCatchingUp, isReplica, type State, type Waiting } from '../../consensus/pbft/state.js'
+import {
+  isCatchingUp,
+  isReplica,
+  type State,
+  type WaitingRequest,
+} from '../../consensus/pbft/state.js'
 import { check } from './violation.js'
 
 interface Wait {
   /** The timed request. Compared by identity, so a resent request starts a new wait. */
-  readonly oldest: Waiting
+  readonly oldest: WaitingRequest
   readonly view: number
   ticks: number
   /** The part of `ticks` since the replica last accepted or executed a batch. */
@@ -57,7 +62,7 @@ export class RequestTimerChecker {
 
   #tick(s: State): void {
     this.#ticks++
-    const [oldest] = unanswered(s)
+    const [oldest] = unansweredRequests(s)
     const wait = this.#wait
     if (oldest === undefined || !s.active) this.#wait = null
     else if (wait?.oldest !== oldest || wait.view !== s.view) {

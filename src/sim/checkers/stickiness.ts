@@ -4,13 +4,13 @@
  */
 import type { Effect, Input } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
-import type { Before } from '../../consensus/raft/invariants.js'
+import type { StateSummary } from '../../consensus/raft/invariants.js'
 import type { Message } from '../../consensus/raft/messages.js'
 import { check } from './violation.js'
 
 export function checkStickiness(
   id: NodeId,
-  { before, term }: { readonly before: Before; readonly term: number },
+  { before, term }: { readonly before: StateSummary; readonly term: number },
   input: Input<Message>,
   effects: readonly Effect<Message, unknown>[],
 ): void {

@@ -3,7 +3,7 @@
  * loses unwritten data. A power loss also loses, tears and reorders unsynced writes.
  */
 import { nextInt, pick, type RandomState, shuffled } from '../../base/random.js'
-import { decodeCommitMark, type FoundMark } from '../../consensus/commit-mark.js'
+import { decodeCommitMark, type RecoveredCommitMark } from '../../consensus/commit-mark.js'
 import { NodeError } from '../../replica/errors.js'
 import {
   COMMIT_FILE,
@@ -204,7 +204,7 @@ export class SimDisk {
     return mark?.isOfLastStart === true ? mark.index : 0
   }
 
-  #markIn(bytes: Uint8Array | null): FoundMark | null {
+  #markIn(bytes: Uint8Array | null): RecoveredCommitMark | null {
     return bytes === null ? null : decodeCommitMark(bytes, this.#starts)
   }
 

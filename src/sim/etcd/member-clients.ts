@@ -5,7 +5,7 @@
 
 import { RangeRequest, TxnRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { CommandTag, decodeCommand, encodeCommand } from '../../machine/kv/commands.js'
-import { unlessUnreadable } from '../../machine/pages/files.js'
+import { ignoringPageErrors } from '../../machine/pages/files.js'
 import {
   firstStep,
   type MemberView,
@@ -82,7 +82,7 @@ function txnOf(range: RangeRequest): Uint8Array {
 function serve(life: MemberLife, command: Uint8Array, answer: (bytes: Uint8Array) => void): void {
   const view: MemberView = { serving: () => true, caughtUp: () => life.caughtUp(), query: life }
   const take = (step: Step): void => {
-    if (step.type === 'Query') unlessUnreadable(() => answer(life.machine.query(command)))()
+    if (step.type === 'Query') ignoringPageErrors(() => answer(life.machine.query(command)))()
     else if (step.type === 'Confirm')
       life.read(DEADLINE_MS, (outcome) => take(stepAfterRead(outcome, view)))
   }

@@ -3,7 +3,7 @@
 import type { Steps } from '../../base/steps.js'
 import type { Features } from '../../consensus/features.js'
 import { KvMachine } from '../../machine/kv/kv-machine.js'
-import { type StoredPages, unlessUnreadable } from '../../machine/pages/files.js'
+import { ignoringPageErrors, type StoredPages } from '../../machine/pages/files.js'
 import type {
   ApplyContext,
   Checkpoint,
@@ -42,7 +42,7 @@ export class ObservedKv implements StateMachine, PagedMachine {
     const snapshotChunkBytes = Math.min(limits.kv.snapshotChunkBytes, CHUNK_BYTES_MAX)
     this.kv = new KvMachine({ ...limits.kv, ...SMALL_PAGES, snapshotChunkBytes })
     const host = {
-      soon: (task: () => void) => clock().after(HUB_MS, unlessUnreadable(task)),
+      soon: (task: () => void) => clock().after(HUB_MS, ignoringPageErrors(task)),
       now: () => clock().now,
     }
     this.hub = new WatchHub(this.kv, host, limits.watch)

@@ -9,11 +9,11 @@ import { latin1Decode } from '../../base/latin1.js'
 import { Hasher } from '../../machine/hash.js'
 import {
   type Bounds,
-  type Generation,
-  GONE,
   type KeyVisitor,
   type Position,
+  TOMBSTONE,
   type Version,
+  type VersionMetadata,
   type Versions,
   versionOf,
 } from '../../machine/kv/version.js'
@@ -104,7 +104,7 @@ export class ReferenceVersions implements Versions {
 
   delete(key: string, at: Position): void {
     assert(this.get(key, at.mod) !== null, 'deletes what is not there')
-    this.#add({ key, ...at, ...GONE }, null)
+    this.#add({ key, ...at, ...TOMBSTONE }, null)
   }
 
   /** Recomputes the hash from scratch, over the versions that survive the compaction. */
@@ -145,7 +145,10 @@ export class ReferenceVersions implements Versions {
     this.compact(compactRevision)
   }
 
-  #add(fields: Position & Generation & { readonly key: string }, value: Uint8Array | null): void {
+  #add(
+    fields: Position & VersionMetadata & { readonly key: string },
+    value: Uint8Array | null,
+  ): void {
     const { key, mod, sub, create, version, lease } = fields
     const { a, b } = new Hasher().begin(ITEM_SEED).latin1(key).finish()
     const hasher = new Hasher().begin(ITEM_SEED).pair(a, b).number(mod).number(create)

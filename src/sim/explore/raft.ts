@@ -20,7 +20,7 @@ import {
   type State,
   type WalRecord,
 } from '../../consensus/raft/index.js'
-import { checkState, checkTransition, remember } from '../../consensus/raft/invariants.js'
+import { checkState, checkTransition, summarizeState } from '../../consensus/raft/invariants.js'
 import type { LogEntry } from '../../consensus/raft/messages.js'
 import { bootstrapEntry } from '../../consensus/raft/records.js'
 import { configurationOf } from '../../consensus/raft/state.js'
@@ -101,7 +101,7 @@ export function raftAdapter(given: RaftWorldOptions): RaftAdapter {
         ? null
         : { type: 'ChangeMembers', number: 1, change, initialUrls: new Map() },
     checkStep: (before, after) =>
-      (before === null ? null : checkTransition(remember(before.state), after.state)) ??
+      (before === null ? null : checkTransition(summarizeState(before.state), after.state)) ??
       checkState(after.state),
     checkLeaving,
     factsOf: (core, disk, reads) => factsOf(core.state, { disk, reads, members, textOf }),

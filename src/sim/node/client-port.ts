@@ -3,7 +3,7 @@
 import { present } from '../../base/assert.js'
 import type { ReplyOutcome } from '../../consensus/client/state.js'
 import type { Request } from '../../consensus/contract.js'
-import { unlessUnreadable } from '../../machine/pages/files.js'
+import { ignoringPageErrors } from '../../machine/pages/files.js'
 import type { Driver } from '../../replica/driver/driver.js'
 import type { ReadOutcome } from '../../replica/driver/outcomes.js'
 import type { AskOptions } from '../../replica/driver/setup.js'
@@ -135,7 +135,7 @@ export class ClientPort<M extends { readonly type: string }, R> {
       const driver = this.#driver()
       if (driver === null) return
       ask(driver, (outcome) => {
-        if (living()) unlessUnreadable(() => answer(outcome))()
+        if (living()) ignoringPageErrors(() => answer(outcome))()
       })
     })
   }

@@ -5,8 +5,8 @@
  */
 import type { Configuration, Member } from '../../consensus/contract.js'
 import { type Formation, newFormation, onHello } from '../../consensus/formation/formation.js'
-import { judgeStart, type Start, StartsMet } from '../../consensus/formation/member-starts.js'
-import { changed } from '../../consensus/member-change.js'
+import { judgeStart, KnownStartups, type Start } from '../../consensus/formation/member-starts.js'
+import { applyMemberChange } from '../../consensus/member-change.js'
 import { check } from '../checkers/violation.js'
 
 /** What a peer reports in a handshake. */
@@ -30,7 +30,7 @@ export class Identity {
   /** The initial members. */
   readonly #members: readonly Member[]
   readonly #weakQuorum: number
-  readonly #met = new StartsMet()
+  readonly #met = new KnownStartups()
   readonly #lives = new Map<string, number>()
   #starts = 0
   #life = 0
@@ -127,7 +127,7 @@ export class Identity {
     }
     if (copy === null) {
       const join = { type: 'Join', id: own.id, uid: own.uid, name: '' } as const
-      const joined = changed(configuration, join, { newId: '', learnersMax: 0, now: 0 })
+      const joined = applyMemberChange(configuration, join, { newId: '', learnersMax: 0, now: 0 })
       return joined === 'joined-before' ? 'another directory has joined as this member' : null
     }
     const newest = met.find(({ id, uid }) => id === own.id && uid === own.uid)

@@ -1,7 +1,7 @@
 /** Describes Raft's state, messages and notes for the playground. */
 
 import type { Note } from '../../consensus/contract.js'
-import { standsAt } from '../../consensus/raft/failover.js'
+import { preVoteTick } from '../../consensus/raft/failover.js'
 import type { Message, Raft, State, WalRecord } from '../../consensus/raft/index.js'
 import type { LogEntry } from '../../consensus/raft/messages.js'
 import type { RaftNote } from '../../consensus/raft/notes.js'
@@ -39,7 +39,7 @@ export const raftView: ProtocolView<Message, WalRecord, Raft> = {
 function timerOf(s: State): CoreScene['timer'] {
   if (s.role.type === 'leader')
     return { name: 'heartbeat', elapsed: s.role.heartbeatElapsed, of: s.options.heartbeatTicks }
-  return { name: 'election timeout', elapsed: s.electionElapsed, of: standsAt(s) }
+  return { name: 'election timeout', elapsed: s.electionElapsed, of: preVoteTick(s) }
 }
 
 function entryScene(s: State, entry: LogEntry, nameOf: RequestLabeller): EntryScene {

@@ -4,9 +4,9 @@
  */
 
 import {
-  type Change,
-  changed,
-  SMALL_CHANGES,
+  type MessageMutation,
+  mutateMessage,
+  SMALL_MUTATIONS,
 } from '../../consensus/fault-injection/byzantine/index.js'
 import { signedBytes } from '../../consensus/pbft/encoding.js'
 import type { Message, Statement } from '../../consensus/pbft/messages.js'
@@ -15,11 +15,11 @@ import { fakeKeys } from '../fake-suite.js'
 export const CLUSTER_ID = 'twins'
 const ROUNDS = 4
 
-export interface Mutation extends Change {
+export interface Mutation extends MessageMutation {
   readonly round: number
 }
 
-export const MUTATIONS: readonly Mutation[] = SMALL_CHANGES.flatMap((change) =>
+export const MUTATIONS: readonly Mutation[] = SMALL_MUTATIONS.flatMap((change) =>
   Array.from({ length: ROUNDS }, (_, round) => ({ ...change, round })),
 )
 
@@ -34,7 +34,7 @@ export function mutationOf(text: string): Mutation | undefined {
 
 /** Returns the mutated and re-signed message. `before` is the sender's previous one of its type. */
 export function applyMutation(m: Message, mutation: Mutation, before: Message | null): Message {
-  return changed(m, mutation, { before, sign: resigned })
+  return mutateMessage(m, mutation, { before, sign: resigned })
 }
 
 function resigned<S extends Statement>(s: S): S {

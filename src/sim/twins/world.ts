@@ -4,7 +4,7 @@
  */
 
 import type { Request } from '../../consensus/contract.js'
-import { LastSaid } from '../../consensus/fault-injection/byzantine/index.js'
+import { LastMessages } from '../../consensus/fault-injection/byzantine/index.js'
 import type { NodeId } from '../../consensus/ids.js'
 import { signedBytes } from '../../consensus/pbft/encoding.js'
 import type { Message } from '../../consensus/pbft/index.js'
@@ -70,7 +70,7 @@ class World implements TwinsEnvironment {
   #asked = new Set<number>()
   readonly #executed = new Map<number, string>()
   /** The compromised replica's previous messages, from which mutations take old values. */
-  readonly #said = new LastSaid()
+  readonly #said = new LastMessages()
   readonly #tamperedWith = new WeakMap<Message, Message>()
   /** The signed statements that were verified already. They are immutable. */
   readonly #verified = new WeakSet<Statement>()

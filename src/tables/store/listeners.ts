@@ -1,8 +1,8 @@
 /** Indexes listeners by key and key range, so that a change finds its listeners without a scan. */
 import {
   findRange,
-  holding,
-  type Ranged,
+  itemsContaining,
+  type RangeItem,
   type RangeTree,
   withoutRange,
   withRange,
@@ -16,7 +16,7 @@ export class Listeners<L> {
   readonly #interests = new Map<L, WatchedKeys>()
   readonly #ofFolder = new Set<L>()
   readonly #byPath = new Map<string, Set<L>>()
-  #bySpan: RangeTree<Ranged & { readonly listeners: Set<L> }> = null
+  #bySpan: RangeTree<RangeItem & { readonly listeners: Set<L> }> = null
 
   get size(): number {
     return this.#interests.size
@@ -52,7 +52,7 @@ export class Listeners<L> {
     if (path === null) return [...this.#interests.keys()]
     const found = [...this.#ofFolder, ...(this.#byPath.get(path) ?? [])]
     if (this.#bySpan === null) return found
-    for (const group of holding(this.#bySpan, [path]))
+    for (const group of itemsContaining(this.#bySpan, [path]))
       if (group !== null) for (const listener of group.listeners) found.push(listener)
     return found
   }
@@ -70,4 +70,4 @@ export class Listeners<L> {
   }
 }
 
-const rangeOf = ({ from, to }: Span): Ranged['range'] => ({ key: from, end: to })
+const rangeOf = ({ from, to }: Span): RangeItem['range'] => ({ key: from, end: to })

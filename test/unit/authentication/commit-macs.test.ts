@@ -5,7 +5,7 @@
 import { describe, expect, it } from 'vitest'
 import {
   CommitMacs,
-  readMaced,
+  splitMacs,
   VERIFIED_ONE_IN,
 } from '../../../src/consensus/authentication/commit-macs.js'
 import { Keyring } from '../../../src/consensus/authentication/keyring.js'
@@ -44,7 +44,7 @@ class Replica {
 
   /** Returns whether the COMMIT counts, and how many signatures were verified for that. */
   hear(bytes: Uint8Array): [boolean, number] {
-    const maced = readMaced(bytes)!
+    const maced = splitMacs(bytes)!
     const commit = decodeMessage(maced.bytes) as Commit
     const before = this.keyring.counters.verifications
     const counts = this.macs.isVouchedFor(commit, maced)
@@ -102,7 +102,7 @@ describe('a COMMIT with MACs', () => {
   })
 
   it('cannot be decoded if its MACs are longer than the message', () => {
-    expect(readMaced(Uint8Array.of(255, 64, 1, 2, 3))).toBe(null)
+    expect(splitMacs(Uint8Array.of(255, 64, 1, 2, 3))).toBe(null)
   })
 })
 

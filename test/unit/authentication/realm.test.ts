@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { handshakeSeals } from '../../../src/consensus/authentication/handshake-seals.js'
 import { Keyring } from '../../../src/consensus/authentication/keyring.js'
 import { macKey } from '../../../src/consensus/authentication/macs.js'
-import type { Realm } from '../../../src/consensus/authentication/realm.js'
+import type { SigningRealm } from '../../../src/consensus/authentication/realm.js'
 import {
   signAsDelegate,
   signReplies,
@@ -17,7 +17,7 @@ const [N1, CLIENT, PROGRAM] = [signerOf(1), signerOf(9), signerOf(10)]
 const REQUEST = { session: 4, seq: 1, ackedThrough: 0, command: Uint8Array.of(7) }
 const REPLIES = { replica: 'n1', view: 3, answers: [] }
 
-const keyring = (realm: Realm): Keyring =>
+const keyring = (realm: SigningRealm): Keyring =>
   new Keyring({
     ...realm,
     replicas: [named('n1', N1)],
@@ -26,7 +26,7 @@ const keyring = (realm: Realm): Keyring =>
   })
 
 /** Creates one here, and returns whether it is valid there. */
-const KINDS: readonly [string, (here: Realm, there: Realm) => boolean][] = [
+const KINDS: readonly [string, (here: SigningRealm, there: SigningRealm) => boolean][] = [
   [
     'a request',
     (here, there) => {
@@ -59,10 +59,10 @@ const KINDS: readonly [string, (here: Realm, there: Realm) => boolean][] = [
     },
   ],
   ...(['start', 'announcement'] as const).map(
-    (purpose): [string, (here: Realm, there: Realm) => boolean] => [
+    (purpose): [string, (here: SigningRealm, there: SigningRealm) => boolean] => [
       `of a handshake, the ${purpose}`,
       (here, there) => {
-        const sealsIn = (realm: Realm) =>
+        const sealsIn = (realm: SigningRealm) =>
           handshakeSeals('n1', { ...realm, signer: N1 }, keyring(realm))
         const bytes = Uint8Array.of(1, 2)
         return sealsIn(there).isGood('n1', purpose, bytes, sealsIn(here).seal(purpose, bytes))
@@ -73,7 +73,7 @@ const KINDS: readonly [string, (here: Realm, there: Realm) => boolean][] = [
     'a key for MACs',
     (here, there) => {
       const of = { context: 'a kind', from: CLIENT.publicKey, to: N1.publicKey }
-      const keyIn = (realm: Realm) => macKey({ ...realm, signer: N1, replicas: [] }, of)
+      const keyIn = (realm: SigningRealm) => macKey({ ...realm, signer: N1, replicas: [] }, of)
       return Buffer.compare(keyIn(here)!, keyIn(there)!) === 0
     },
   ],

@@ -1,6 +1,6 @@
 /** A leader n1, a follower n2 that has every entry at once, and a peer n3 that is behind. */
 import { describe, expect, it } from 'vitest'
-import type { Holding, Input } from '../../../src/consensus/contract.js'
+import type { Input, LogRetentionLimits } from '../../../src/consensus/contract.js'
 import { CATCH_UP_TIMEOUTS } from '../../../src/consensus/raft/compaction.js'
 import { type Message, raft } from '../../../src/consensus/raft/index.js'
 import { TEST_OPTIONS } from '../../support/raft-cluster.js'
@@ -39,7 +39,7 @@ function cluster(keepBytes = 1_000_000) {
   }
 
   /** `rate`: the entries that n3 takes in a tick. With 0 it is silent. */
-  function run(ticks: number, rate: number, holding?: Holding): void {
+  function run(ticks: number, rate: number, holding?: LogRetentionLimits): void {
     for (let i = 0, credit = 0; i < ticks; i++) {
       step('n1', { type: 'Tick', now: ++now, nextDeadline: null, ...(holding && { holding }) })
       const request = { session: 1, seq: now, ackedThrough: 0, command: COMMAND }

@@ -4,8 +4,8 @@ import type { Configuration } from '../../../src/consensus/contract.js'
 import { readConfiguration, writeConfiguration } from '../../../src/consensus/encoding.js'
 import { addedAt, addedId, isNodeId } from '../../../src/consensus/ids.js'
 import {
+  applyMemberChange,
   awaitsVote,
-  changed,
   hasRemoved,
   JOIN_TOKEN_MS,
   leaveJoint,
@@ -29,7 +29,7 @@ const adding = { type: 'Add', name: 'n4', peerUrls: ['http://n4:1'], replaces: n
 function resultOf(...changes: readonly MemberChange[]): Configuration | string {
   let configuration = withDetails(INITIAL, URLS)
   for (const change of changes) {
-    const next = changed(configuration, change, NEW)
+    const next = applyMemberChange(configuration, change, NEW)
     if (typeof next === 'string') return next
     configuration = next.votersOutgoing.length > 0 ? leaveJoint(next) : next
   }
@@ -68,7 +68,7 @@ describe('a configuration', () => {
     const replacing = { ...adding, peerUrls: ['http://n2:1'], promotes: true, replaces: 'n2' }
     const learning = resultOf(replacing, JOINED)
     if (typeof learning === 'string') throw new Error(learning)
-    const joint = changed(learning, { type: 'Promote', id: '9@2' }, NEW)
+    const joint = applyMemberChange(learning, { type: 'Promote', id: '9@2' }, NEW)
     expect(joint).toMatchObject({
       voters: ['9@2', 'n1', 'n3'],
       votersOutgoing: ['n1', 'n2', 'n3'],
@@ -99,7 +99,7 @@ it('a join token is valid for an hour and one data directory, also if the addres
   const moved = { type: 'Readdress', id: '9@2', peerUrls: ['http://n5:1'] } as const
   const waiting = resultOf(LEARNER, WITH_TOKEN, moved) as Configuration
   const join = (c: Configuration, now: number, uid = 'u') =>
-    changed(c, { ...JOINED, uid, tokenHash: 'ab' }, { ...NEW, now })
+    applyMemberChange(c, { ...JOINED, uid, tokenHash: 'ab' }, { ...NEW, now })
   expect(join(waiting, JOIN_TOKEN_MS + 1)).toBe('token-expired')
   const joined = join(waiting, JOIN_TOKEN_MS) as Configuration
   expect(joined.members[0]).toEqual({
@@ -123,7 +123,7 @@ it('a member is removed once a configuration without it is committed, and not be
 
 it('a new member awaits its vote until the configuration after the joint one is committed', () => {
   const step = (from: Configuration, change: MemberChange) =>
-    changed(from, change, NEW) as Configuration
+    applyMemberChange(from, change, NEW) as Configuration
   const awaits = (configuration: Configuration, commitIndex: number, id = '9@2') =>
     awaitsVote({ configuration, configuredAt: 12, commitIndex }, id)
   const before = withDetails(INITIAL, URLS)

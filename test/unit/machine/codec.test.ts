@@ -19,7 +19,7 @@ import {
   type Reply,
   withEncodedSize,
 } from '../../../src/machine/kv/replies.js'
-import { GONE, type Version, versionOf } from '../../../src/machine/kv/version.js'
+import { TOMBSTONE, type Version, versionOf } from '../../../src/machine/kv/version.js'
 import { b, t } from './helpers.js'
 
 const natural = fc.oneof(fc.nat(300), fc.maxSafeNat())
@@ -251,7 +251,7 @@ describe('leaves', () => {
   })
 
   test('a deletion has no value', () => {
-    const fields = { key: 'a', mod: 2, sub: 0, ...GONE }
+    const fields = { key: 'a', mod: 2, sub: 0, ...TOMBSTONE }
     const gone = versionOf(fields, null)
     expect([gone.deleted, gone.value.length]).toEqual([true, 0])
     const empty = versionOf(fields, b(''))

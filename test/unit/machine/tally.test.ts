@@ -6,13 +6,13 @@ import { Keyring } from '../../../src/consensus/authentication/keyring.js'
 import { signRequests } from '../../../src/consensus/authentication/sealed.js'
 import type { Request, Voters } from '../../../src/consensus/contract.js'
 import { READABLE } from '../../../src/consensus/features.js'
-import { raisesAbove } from '../../../src/consensus/machine-version.js'
+import { raisesVersionAbove } from '../../../src/consensus/machine-version.js'
 import { decodeVote, type Subject, signVote } from '../../../src/consensus/maintenance-vote.js'
 import type { State } from '../../../src/consensus/pbft/state.js'
 import { countNewRequests, newTenure } from '../../../src/consensus/pbft/tenure.js'
 import { nodeSuite } from '../../../src/crypto/node.js'
 import { AlarmRequest } from '../../../src/gen/etcd/api/etcdserverpb/rpc.js'
-import { ownSnapshot } from '../../../src/machine/backup/machine-snapshot.js'
+import { customMachineSnapshot } from '../../../src/machine/backup/machine-snapshot.js'
 import type { MachineBackup } from '../../../src/machine/backup/own-machine.js'
 import { isolated } from '../../../src/machine/isolated.js'
 import { VOTED_ALARM } from '../../../src/machine/kv/alarms.js'
@@ -153,7 +153,7 @@ describe('the machine', () => {
       place,
       chunks: [...journal().snapshot()],
     }
-    machine.restore(ownSnapshot(backup as MachineBackup, 0))
+    machine.restore(customMachineSnapshot(backup as MachineBackup, 0))
     expect(machine.tally.ballots.size).toBe(0)
   })
 })
@@ -199,7 +199,10 @@ describe('a replica', () => {
   })
 
   it('prepares no vote for a version that it lacks', () => {
-    expect([1, 2].map((own) => raisesAbove(own, [voteOf(1, 'version', 2)]))).toEqual([true, false])
+    expect([1, 2].map((own) => raisesVersionAbove(own, [voteOf(1, 'version', 2)]))).toEqual([
+      true,
+      false,
+    ])
   })
 
   it("does not count votes as a primary's work", () => {

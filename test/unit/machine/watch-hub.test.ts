@@ -12,7 +12,7 @@ import {
   type Watcher,
   type WatchRange,
   type WatchSink,
-  wants,
+  wantsEvent,
 } from '../../../src/machine/watch/watcher.js'
 import { piecesOf } from '../../support/snapshot.js'
 import { command, del, op, put, txn } from './helpers.js'
@@ -565,7 +565,7 @@ class Run {
   }
 
   #wanted({ watcher, from }: Known): Version[] {
-    return this.#log.filter((version) => wants({ ...watcher, next: from }, version))
+    return this.#log.filter((version) => wantsEvent({ ...watcher, next: from }, version))
   }
 
   #judge(): void {

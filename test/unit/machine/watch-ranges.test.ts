@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import { nextInt, type RandomState, seededRandom } from '../../../src/base/random.js'
 import {
   findRange,
-  holding,
+  itemsContaining,
   type RangeTree,
   withoutRange,
   withRange,
@@ -26,7 +26,7 @@ function rangeOf(random: RandomState): WatchRange {
 }
 
 function allOf(tree: RangeTree<Item>, keys: readonly string[]): Item[] {
-  return [...holding(tree, keys)].filter((item) => item !== null)
+  return [...itemsContaining(tree, keys)].filter((item) => item !== null)
 }
 
 function heightOf(tree: RangeTree<Item>): number {
@@ -79,7 +79,7 @@ it('an iteration sees the ranges as they were when it began', () => {
   let tree: RangeTree<Item> = null
   for (let i = 0; i < 100; i++) tree = withRange(tree, { range: { key: `a${i}`, end: null } })
   const before = allOf(tree, ['b'])
-  const walk = holding(tree, ['b'])
+  const walk = itemsContaining(tree, ['b'])
   const met: (Item | null)[] = []
   for (let i = 0; i < 100; i++) {
     const step = walk.next()
@@ -95,5 +95,5 @@ it('checks few of many ranges if none contains the keys', () => {
   const at = (i: number) => `k${String(i).padStart(6, '0')}`
   for (let i = 0; i < 10_000; i++)
     tree = withRange(tree, { range: { key: at(i), end: `${at(i)}5` } })
-  expect([...holding(tree, [`${at(5_000)}7`])].length).toBeLessThan(40)
+  expect([...itemsContaining(tree, [`${at(5_000)}7`])].length).toBeLessThan(40)
 })

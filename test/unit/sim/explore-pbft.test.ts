@@ -4,7 +4,7 @@ import { clonePlain, encodePlain } from '../../../src/base/plain.js'
 import { pick, seededRandom } from '../../../src/base/random.js'
 import { Pbft } from '../../../src/consensus/pbft/index.js'
 import type { Checkpoint } from '../../../src/consensus/pbft/messages.js'
-import { stableProblem } from '../../../src/consensus/pbft/proofs.js'
+import { checkpointsProblem } from '../../../src/consensus/pbft/proofs.js'
 import { explorePbft } from '../../../src/sim/explore/explore.js'
 import { DeliverableMessages } from '../../../src/sim/explore/pbft/alphabet.js'
 import { watermarksOf } from '../../../src/sim/explore/pbft/checkpoints.js'
@@ -124,7 +124,7 @@ describe("the faulty replica's messages about checkpoints", () => {
     watermarksOf(setting, real).filter(
       ({ stable, checkpoints }) =>
         checkpoints[0]?.index === stable &&
-        stableProblem(checkpoints, rulesOf(setting)(0)) === null,
+        checkpointsProblem(checkpoints, rulesOf(setting)(0)) === null,
     )
 
   it('contain a proof only with Q-1 others, and also claims without one', () => {
@@ -140,7 +140,7 @@ describe("the faulty replica's messages about checkpoints", () => {
     const claims = watermarksOf(setting, [told('n1'), told('n3')])
     const borrowed = claims.filter(
       ({ stable, checkpoints }) =>
-        stable === 2 && stableProblem(checkpoints, rulesOf(setting)(0)) === null,
+        stable === 2 && checkpointsProblem(checkpoints, rulesOf(setting)(0)) === null,
     )
     expect(borrowed.map(({ checkpoints }) => checkpoints[0]?.index)).toEqual([1])
   })

@@ -2,10 +2,10 @@ import { describe, expect, it } from 'vitest'
 import type { Input } from '../../../src/consensus/contract.js'
 import { DEFAULT_OPTIONS, type Message, Raft } from '../../../src/consensus/raft/index.js'
 import {
-  type Before,
   checkState,
   checkTransition,
-  remember,
+  type StateSummary,
+  summarizeState,
 } from '../../../src/consensus/raft/invariants.js'
 import type { Leader, State } from '../../../src/consensus/raft/state.js'
 import { RejectionChecker } from '../../../src/sim/checkers/refusals.js'
@@ -13,7 +13,11 @@ import { checkStickiness } from '../../../src/sim/checkers/stickiness.js'
 import { raftSim } from '../../../src/sim/index.js'
 
 /** One of three nodes that was just elected, and its state before. */
-function elected(): { readonly state: State; readonly leader: Leader; readonly before: Before } {
+function elected(): {
+  readonly state: State
+  readonly leader: Leader
+  readonly before: StateSummary
+} {
   const { protocol } = raftSim
   const self = { id: 'n1', seed: 1, incarnation: 1 }
   const record = protocol.bootstrap(['n1', 'n2', 'n3'].map((id) => ({ id, uid: id })))
@@ -26,7 +30,7 @@ function elected(): { readonly state: State; readonly leader: Leader; readonly b
   const receive = (message: Message) => core.step({ type: 'Receive', from: 'n2', message })
   receive({ type: 'PreVoteReply', term: state.term + 1, ...granted })
   core.step({ type: 'Persisted', batch: state.batch })
-  const before = remember(state)
+  const before = summarizeState(state)
   receive({ type: 'RequestVoteReply', term: state.term, ...granted })
   if (state.role.type !== 'leader') throw new Error('nobody was elected')
   return { state, leader: state.role, before }
@@ -89,7 +93,7 @@ describe('the checks of a leader', () => {
 
 describe('a node that hears from its leader', () => {
   const { before: some } = elected()
-  const before: Before = { ...some, term: 3, hearsLeader: true }
+  const before: StateSummary = { ...some, term: 3, hearsLeader: true }
   const preVote = received({ type: 'PreVote', term: 4, lastLog: { index: 1, term: 1 } })
   const grant = {
     type: 'Send',

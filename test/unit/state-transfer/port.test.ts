@@ -7,7 +7,7 @@ import { concat } from '../../../src/base/bytes.js'
 import { SILENT } from '../../../src/base/log.js'
 import { seededRandom } from '../../../src/base/random.js'
 import type { SnapshotMeta } from '../../../src/consensus/contract.js'
-import { lieAboutParts } from '../../../src/consensus/fault-injection/byzantine/lie-about-parts.js'
+import { corruptPart } from '../../../src/consensus/fault-injection/byzantine/lie-about-parts.js'
 import { nativeHasher } from '../../../src/node/directory/storage.js'
 import { nodeFileSystem } from '../../../src/node/host/file-system.js'
 import { Lifecycle } from '../../../src/node/life.js'
@@ -76,7 +76,7 @@ async function newRig({ cutting = SMALL, sourceTimeoutMs = PATIENT_MS } = {}): P
           transfers
             .get(id)
             ?.asked(snapshot, part, (found) =>
-              done(faulty.has(id) ? lieAboutParts(found, random) : { part: found }),
+              done(faulty.has(id) ? corruptPart(found, random) : { part: found }),
             ),
         answered: (from, part, data) => transfers.get(id)?.answered(from, part, data),
       },

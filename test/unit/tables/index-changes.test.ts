@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { ClientError, compare, op } from '../../../src/client/index.js'
 import { TxnRequest } from '../../../src/gen/etcd/api/etcdserverpb/rpc.js'
 import { KV_ERRORS } from '../../../src/machine/kv/errors.js'
-import { asksForReserve, storesValues } from '../../../src/machine/kv/reserve.js'
+import { mayBypassNoSpace, storesValues } from '../../../src/machine/kv/reserve.js'
 import { indexed, type Tables, table } from '../../../src/tables/index.js'
 import { upTo } from '../../support/tables-contract.js'
 import { deferred, isCommit, pass, SharedStore, settle, stopTime } from './support.js'
@@ -185,7 +185,7 @@ describe('a full store', () => {
   const fill = (store: SharedStore, takesValues: boolean) => {
     store.onRequest = (execute, request) => {
       const fits =
-        asksForReserve({ type: 'Txn', request }) && (takesValues || !storesValues(request))
+        mayBypassNoSpace({ type: 'Txn', request }) && (takesValues || !storesValues(request))
       return !isCommit(request) || fits ? execute() : Promise.reject(FULL)
     }
   }

@@ -3,7 +3,7 @@ import { describe, expect, it, vi } from 'vitest'
 import { ClientError } from '../../../src/client/index.js'
 import type { TxnRequest } from '../../../src/gen/etcd/api/etcdserverpb/rpc.js'
 import { KV_ERRORS } from '../../../src/machine/kv/errors.js'
-import { asksForReserve, storesValues } from '../../../src/machine/kv/reserve.js'
+import { mayBypassNoSpace, storesValues } from '../../../src/machine/kv/reserve.js'
 import { queue, type TablesError, type Tx, table } from '../../../src/tables/index.js'
 import { upTo } from '../../support/tables-contract.js'
 import { deferred, isCommit, pass, SharedStore, settle, stopTime } from './support.js'
@@ -231,7 +231,7 @@ it('lists no tickets while it is the only writer, and finds a new one by its sec
 
 describe('a full store', () => {
   const FULL = new ClientError('Overloaded', KV_ERRORS.noSpace.message)
-  const isMarked = (request: TxnRequest) => asksForReserve({ type: 'Txn', request })
+  const isMarked = (request: TxnRequest) => mayBypassNoSpace({ type: 'Txn', request })
 
   async function filled(takes: (request: TxnRequest) => boolean) {
     const { store, db } = instance()

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import { ClientError } from '../../../src/client/index.js'
 import { KV_ERRORS } from '../../../src/machine/kv/errors.js'
-import { asksForReserve } from '../../../src/machine/kv/reserve.js'
+import { mayBypassNoSpace } from '../../../src/machine/kv/reserve.js'
 import { queue, type TablesError, type Tx, table } from '../../../src/tables/index.js'
 import { upTo } from '../../support/tables-contract.js'
 import { deferred, isCommit, pass, SharedStore, settle, stopTime } from './support.js'
@@ -95,7 +95,7 @@ it('fails only the write of a group that lacks a permission', async () => {
 it('refuses a write that deletes a little and adds much while the store is full', async () => {
   const { store, db } = await instance()
   store.onRequest = (execute, request) =>
-    !isCommit(request) || asksForReserve({ type: 'Txn', request })
+    !isCommit(request) || mayBypassNoSpace({ type: 'Txn', request })
       ? execute()
       : Promise.reject(FULL)
   const swap = db.write(({ rows }) => [rows.delete('n'), rows.set('m', 'x'.repeat(1_000))])

@@ -115,7 +115,7 @@ export class FaultyReplica {
   /** Adds an invalid signature. Only a MAC can then prove the sender. */
   hollow<S extends Statement>(statement: S): S {
     const { clusterId, crypto } = this.#setup
-    return { ...statement, signature: crypto.sign(hollowBytes(clusterId, statement)) }
+    return { ...statement, signature: crypto.sign(invalidSignatureBytes(clusterId, statement)) }
   }
 
   /** Builds and signs a statement with this replica's name and current epoch. */
@@ -134,12 +134,12 @@ export class FaultyReplica {
  * Returns the bytes that a deliberately invalid signature covers. The simulator accepts such a
  * signature in place of a MAC.
  */
-export function hollowBytes(clusterId: string, statement: Statement): Uint8Array {
+export function invalidSignatureBytes(clusterId: string, statement: Statement): Uint8Array {
   return concat([signedBytes(clusterId, statement), Uint8Array.of(0)])
 }
 
 /** Wraps a core with a faulty behaviour. Calls `acted` each time it deviates from the protocol. */
-export function lying(
+export function withFaultyBehaviour(
   core: Core<Message, WalRecord>,
   {
     behaviour,

@@ -11,8 +11,13 @@ import { muteToSome, silent, slow, starve } from './withholding.js'
 import { wrongParts, wrongReplies } from './wrong-bytes.js'
 import { wrongTime } from './wrong-time.js'
 
-export { type Behaviour, FaultyReplica, hollowBytes, lying } from './faulty-replica.js'
-export { type Change, changed, LastSaid, SMALL_CHANGES } from './off-by-one.js'
+export {
+  type Behaviour,
+  FaultyReplica,
+  invalidSignatureBytes,
+  withFaultyBehaviour,
+} from './faulty-replica.js'
+export { LastMessages, type MessageMutation, mutateMessage, SMALL_MUTATIONS } from './off-by-one.js'
 
 export const BEHAVIOURS = {
   silent,

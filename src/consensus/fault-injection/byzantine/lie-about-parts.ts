@@ -8,7 +8,7 @@ export type PartCorruption = (
 ) => { readonly part: Uint8Array | null } | null
 
 /** Corrupts each response in a randomly chosen way. */
-export const lieAboutParts: PartCorruption = (part, random) => {
+export const corruptPart: PartCorruption = (part, random) => {
   const at = nextInt(random, 0, Math.max(0, (part?.length ?? 0) - 1))
   switch (nextInt(random, 0, 5)) {
     case 0:

@@ -1,6 +1,6 @@
 /** Faulty replicas that send false messages during a view change. */
 import type { NewView, Proposed, ViewChange } from '../../pbft/messages.js'
-import { consequenceOf } from '../../pbft/new-view.js'
+import { requiredProposals } from '../../pbft/new-view.js'
 import {
   type Behaviour,
   type FaultyReplica,
@@ -96,7 +96,7 @@ function ofLowestView(m: NewView, replica: FaultyReplica): Proposed[] {
       const known = lowest.get(proposed.index)
       if (known === undefined || proposed.view < known.view) lowest.set(proposed.index, proposed)
     }
-  const { from } = consequenceOf(m.viewChanges, replica.digestOf(null))
+  const { from } = requiredProposals(m.viewChanges, replica.digestOf(null))
   return m.proposals.map((one, i) => {
     const digest = lowest.get(from + 1 + i)?.digest ?? one.digest
     return replica.signed({ ...one, digest })

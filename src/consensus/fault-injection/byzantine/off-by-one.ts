@@ -9,13 +9,13 @@ import { type Behaviour, replaceMessage } from './faulty-replica.js'
 const KINDS = ['PrePrepare', 'Prepare', 'Commit', 'ViewChange'] as const
 const CHANGES = ['view+1', 'view-1', 'index+1', 'index-1', 'older'] as const
 
-export interface Change {
+export interface MessageMutation {
   readonly kind: (typeof KINDS)[number]
   readonly change: (typeof CHANGES)[number]
 }
 
 /** All pairs of message type and mutation, except index mutations of a VIEW-CHANGE (no index). */
-export const SMALL_CHANGES: readonly Change[] = KINDS.flatMap((kind) =>
+export const SMALL_MUTATIONS: readonly MessageMutation[] = KINDS.flatMap((kind) =>
   CHANGES.filter((change) => kind !== 'ViewChange' || !change.startsWith('index')).map(
     (change) => ({ kind, change }),
   ),
@@ -24,9 +24,9 @@ export const SMALL_CHANGES: readonly Change[] = KINDS.flatMap((kind) =>
 export type Sign = <S extends Statement>(statement: S) => S
 
 /** Mutates a message. `before` is the previous message of its type, if any. */
-export function changed(
+export function mutateMessage(
   m: Message,
-  { change }: Change,
+  { change }: MessageMutation,
   { before, sign }: { readonly before: Message | null; readonly sign: Sign },
 ): Message {
   if (change === 'older') return before ?? m
@@ -53,24 +53,24 @@ function shifted<S extends SlotId & Statement>(s: S, field: 'view' | 'index', by
 const TICKS_OF_EACH = 25
 
 export function offByOne(): Behaviour {
-  const said = new LastSaid()
+  const said = new LastMessages()
   return {
     send: (flight, replica) => {
       const { message: m } = flight
       const before = said.before(m)
-      const changes = SMALL_CHANGES.filter(({ kind }) => kind === m.type)
+      const changes = SMALL_MUTATIONS.filter(({ kind }) => kind === m.type)
       const change = changes[Math.floor(replica.ticks / TICKS_OF_EACH) % changes.length]
       if (change === undefined) return [flight]
       return replaceMessage(
         flight,
-        changed(m, change, { before, sign: (one) => replica.signed(one) }),
+        mutateMessage(m, change, { before, sign: (one) => replica.signed(one) }),
       )
     },
   }
 }
 
 /** Remembers the last message of each type. A message sent to several replicas counts once. */
-export class LastSaid {
+export class LastMessages {
   readonly #last = new Map<string, readonly [Message, Message | null]>()
 
   /** Records this message, and returns the previous one of the same type, or null. */

@@ -5,8 +5,8 @@
 import { sizeOf } from '../../request-size.js'
 import { faultsMax } from '../quorum.js'
 import { batchAt } from '../slot.js'
-import { type State, unexecutedSlots, type Waiting } from '../state.js'
-import { flowRequestsMin, unanswered } from './quota.js'
+import { type State, unexecutedSlots, type WaitingRequest } from '../state.js'
+import { flowRequestsMin, unansweredRequests } from './quota.js'
 import { isLarge } from './size.js'
 
 const FRONT_BYTES = 128 * 1024
@@ -40,7 +40,7 @@ export function starvedTicks(s: State): number {
  * 2. That peer times all of it, although the primary needs longer than any timeout for it.
  * 3. It suspects each correct primary in turn.
  */
-export function timedRequests(s: State): Waiting[] {
+export function timedRequests(s: State): WaitingRequest[] {
   if (s.waiting.size === 0) return []
   const bytesMin = FRONT_BYTES / flowRequestsMin(s)
   const ahead = new Map<string, number>()
@@ -56,7 +56,7 @@ export function timedRequests(s: State): Waiting[] {
   })
 }
 
-export function isProposed(s: State, waiting: Waiting): boolean {
+export function isProposed(s: State, waiting: WaitingRequest): boolean {
   return s.active && waiting.proposedIn === s.view
 }
 
@@ -67,7 +67,7 @@ export function isProposed(s: State, waiting: Waiting): boolean {
 export function stalledTicks(s: State): (waitedTicks: number, transitTimeouts?: number) => number {
   if (s.primaryElapsed >= s.requestTicks) return (ticks) => ticks
   const hasLarge =
-    unanswered(s).some(({ request }) => isLarge(request, s.options)) ||
+    unansweredRequests(s).some(({ request }) => isLarge(request, s.options)) ||
     unexecutedSlots(s).some((slot) =>
       batchAt(slot, slot.proposed?.digest)?.requests.some((one) => isLarge(one, s.options)),
     )

@@ -3,7 +3,7 @@
  */
 import type { Index } from '../../../consensus/ids.js'
 import type { NewView, Proposed, SlotId, ViewChange } from '../../../consensus/pbft/messages.js'
-import { consequenceOf } from '../../../consensus/pbft/new-view.js'
+import { requiredProposals } from '../../../consensus/pbft/new-view.js'
 import { viewChangeProblem } from '../../../consensus/pbft/proofs.js'
 import { quorum } from '../../../consensus/pbft/quorum.js'
 import { subsets } from './choices.js'
@@ -53,7 +53,7 @@ function listsOf(
   },
 ): Proposed[][] {
   const { view, viewChanges, isProven } = of
-  const { from, digests } = consequenceOf(viewChanges, setting.nullBatch.digest)
+  const { from, digests } = requiredProposals(viewChanges, setting.nullBatch.digest)
   if (from === 0) return proposalsOf(setting, { view, from })
   if (isProven) return [0, from].flatMap((start) => proposalsOf(setting, { view, from: start }))
   return [digests.map((digest, i) => proposalOf(setting, { view, index: from + 1 + i, digest }))]

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest'
 import {
   readResponse,
-  reopened,
   type WatchMessage,
   watchFrom,
+  withoutFragments,
 } from '../../../../src/consensus/client/watch-resume.js'
 import { WatchResponse } from '../../../../src/gen/etcd/api/etcdserverpb/rpc.js'
 import { Event } from '../../../../src/gen/etcd/api/mvccpb/kv.js'
@@ -36,7 +36,7 @@ function play(start: number, ...steps: readonly (WatchResponse | 'reopen')[]) {
   let place = watchFrom(start)
   const heard: string[] = []
   for (const step of steps) {
-    if (step === 'reopen') place = reopened(place)
+    if (step === 'reopen') place = withoutFragments(place)
     else {
       const next = readResponse(place, step)
       place = next.place

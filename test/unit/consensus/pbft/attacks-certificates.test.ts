@@ -1,8 +1,8 @@
 /** Attacks with invalid certificates. Their numbers are those of test/mutants/README.md. */
 import { describe, expect, it } from 'vitest'
 import {
+  checkpointsProblem,
   preparedProblem,
-  stableProblem,
   viewChangeProblem,
 } from '../../../../src/consensus/pbft/proofs.js'
 import {
@@ -99,8 +99,8 @@ describe('certificates', () => {
     },
     { why: 'stable: nothing', of: [], problem: 'no checkpoints' },
   ])('$why', ({ of, problem }) => {
-    if (problem === null) expect(stableProblem(of, RULES)).toBeNull()
-    else expect(stableProblem(of, RULES)).toContain(problem)
+    if (problem === null) expect(checkpointsProblem(of, RULES)).toBeNull()
+    else expect(checkpointsProblem(of, RULES)).toContain(problem)
   })
 
   it.each([

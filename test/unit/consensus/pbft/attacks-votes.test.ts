@@ -5,7 +5,7 @@
 import { describe, expect, it } from 'vitest'
 import { present } from '../../../../src/base/assert.js'
 import type { Batch, Proposed } from '../../../../src/consensus/pbft/messages.js'
-import { stableProblem } from '../../../../src/consensus/pbft/proofs.js'
+import { checkpointsProblem } from '../../../../src/consensus/pbft/proofs.js'
 import { addVote, commitCertificate, newSlot } from '../../../../src/consensus/pbft/slot.js'
 import { digestOf } from '../../../../src/consensus/pbft/statements.js'
 import { PbftCluster, signed } from '../../../support/pbft-cluster.js'
@@ -234,7 +234,7 @@ describe('faulty backups', () => {
     for (const id of ['n1', 'n2', 'n3']) {
       const { stable } = cluster.replica(id).core.state
       expect(stable.index).toBe(8)
-      expect(stableProblem(stable.checkpoints, RULES)).toBeNull()
+      expect(checkpointsProblem(stable.checkpoints, RULES)).toBeNull()
     }
   })
 })
