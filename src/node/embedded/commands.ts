@@ -19,7 +19,7 @@ import { withFailure } from './failure.js'
 /** Pause between learning of a new leader and the next attempt. */
 const AGAIN_MS = 5
 
-/** `requireOpen` throws once the node is closed. */
+/** Implements `submit`, `query` and related calls. `requireOpen` throws once the node is closed. */
 export function commandsOf(
   node: Node,
   forwards: boolean,
@@ -109,7 +109,7 @@ export function commandsOf(
   }
 }
 
-/** The deadline applies only to a query that has to wait for its turn. */
+/** Runs a query on this node's state. The deadline applies only while it waits in the queue. */
 async function queryLocally(
   { requests }: Node,
   query: Uint8Array,
@@ -153,7 +153,10 @@ export async function untilCaughtUp(node: Node, timeoutMs: number): Promise<void
     )
 }
 
-/** Raises the machine version, so that the first command is checked by the one that runs it. */
+/**
+ * Raises the state machine version before `send`, so that the first command is checked by the
+ * version that will run it.
+ */
 async function afterVersionRaise(
   node: Node,
   timeoutMs: number,
@@ -188,8 +191,8 @@ async function retryWithLeader(
 }
 
 /**
- * Checked at run time for callers in JavaScript: a command that is not bytes would fail on every
- * node.
+ * Throws unless the value is a Uint8Array. JavaScript callers can pass anything, and such a command
+ * would fail on every node.
  */
 function requireBytes(what: string, bytes: unknown): void {
   // Avoid `instanceof`: under Jest, a Buffer is not an instance of the test's Uint8Array.
@@ -198,8 +201,8 @@ function requireBytes(what: string, bytes: unknown): void {
 }
 
 /**
- * Checked at run time: with NaN, for example from `Number(undefined)`, a deadline would never pass
- * or would pass at once.
+ * Throws unless the timeout is a number. With NaN, for example from `Number(undefined)`, a deadline
+ * would never pass or would pass at once.
  */
 export function requireTime(timeoutMs: unknown): void {
   if (typeof timeoutMs !== 'number' || Number.isNaN(timeoutMs))

@@ -1,8 +1,8 @@
 /**
- * Executes the store's reads that PBFT has ordered. The first step of a read runs at its position
- * in the log, which fixes its revision and permissions. The rest runs beside apply. So every
- * correct replica sends the same reply, or none if nobody waits for it or its queue is full. A read
- * changes no state, and its client retries.
+ * Executes the key-value reads that PBFT has ordered. A read's first step runs at its position in
+ * the log, which fixes its revision and permissions. Its other steps run while later entries are
+ * applied. Every correct replica thus sends the same reply, or no reply if nobody waits for it or
+ * the queue is full. Skipping is safe, because a read changes no state and its client retries.
  */
 import { TIMER_MS_MAX } from '../../base/timers.js'
 import { principalOf } from '../../consensus/auth.js'
@@ -29,7 +29,10 @@ interface Parts {
   readonly reads: Pick<Reads, 'continueOrdered'>
   readonly queue: WorkQueue
   readonly clock: Pick<Clock, 'now' | 'soon'>
-  /** How long a read waits for a client that only listens, and whose deadline is unknown. */
+  /**
+   * How long a read may wait if its client only listens to this replica, so that the client's
+   * deadline is unknown.
+   */
   readonly listenerTimeoutMs: number
 }
 
@@ -38,7 +41,9 @@ interface Submitter {
   readonly deadline: number
   readonly requester: Sender
   readonly done: SubmitDone
-  /** Cleared at the end, since it would keep the response in memory through `done`. */
+  /**
+   * The caller's timeout. It must be cleared, or it keeps the response in memory through `done`.
+   */
   timer?: NodeJS.Timeout
 }
 
@@ -68,14 +73,17 @@ export class OrderedReads {
     }
   }
 
-  /** Called by the machine at the read's position. Returns the response, or NO_ANSWER. */
+  /**
+   * Starts a read when the state machine reaches it in the log. Returns the response, or NO_ANSWER.
+   */
   readonly execute = (request: Request): Uint8Array => {
     const { machine, replies, reads, queue, clock } = this.#parts
     const hasListener = replies.hasListener(request)
     if (!hasListener && this.#submitters.size === 0) return NO_ANSWER
     const key = replies.keyOf(request)
     if (!hasListener && !this.#submitters.has(key)) return NO_ANSWER
-    // A retransmission shares the result of its first copy, which was also ordered within the call.
+    // A retransmitted read shares the first read's result. That is linearizable, because both were
+    // ordered during the same client call.
     const earlier = this.#unfinished.get(key)
     if (earlier !== undefined) {
       earlier.orderedAt = clock.now()
@@ -103,7 +111,10 @@ export class OrderedReads {
     return NO_ANSWER
   }
 
-  /** A Requester for all who wait for the read. It has no cancel event, as the queue polls it. */
+  /**
+   * Returns one Requester that represents all callers of a read. It emits no cancel event, as the
+   * queue polls it.
+   */
   #requesterOf(request: Request, key: string, isRunning: () => boolean): Requester {
     const { replies, clock, listenerTimeoutMs } = this.#parts
     const [first] = this.#submitters.get(key) ?? []
@@ -118,7 +129,8 @@ export class OrderedReads {
       return Math.max(0, deadline - clock.now())
     }
     const { peer, path } = first?.requester ?? { peer: 'a client of another replica' }
-    // Release soon: by then the signed reply is charged to its stream or its handler.
+    // Release the memory reservation soon, once the signed reply counts against its stream or
+    // handler.
     const holdUntilSent = ({ release }: Reservation): void => clock.soon(release)
     return { ...THIS_NODE, peer, path, remainingMs, holdUntilSent }
   }
