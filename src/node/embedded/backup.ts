@@ -5,14 +5,14 @@ import type { Node } from '../node.js'
 import { untilCurrent } from '../requests/health.js'
 import { writeBackup } from '../restore/write-backup.js'
 import { type EmbeddedNode, SubmitError } from './api.js'
-import { requireTime, unavailable, untilCaughtUp } from './commands.js'
+import { requireTimeout, unavailableKind, untilCaughtUp } from './commands.js'
 
 /** Implements `node.backup`. `requireOpen` throws once the node is closed. */
 export function backupOf(node: Node, requireOpen: () => void): EmbeddedNode['backup'] {
   const { backups } = node.data
   return async (file, { consistency, timeoutMs = node.requests.commandTimeoutMs } = {}) => {
     requireOpen()
-    requireTime(timeoutMs)
+    requireTimeout(timeoutMs)
     if (typeof file !== 'string')
       throw withKind('Invalid', new TypeError('a backup needs the path of its file'))
     const path = resolve(file)
@@ -34,6 +34,6 @@ async function requireCurrent(node: Node, timeoutMs: number): Promise<void> {
       'NotLeader',
       `${why}; consistency 'stale' saves what this node has`,
       null,
-      unavailable(node),
+      unavailableKind(node),
     )
 }

@@ -38,7 +38,7 @@ export function commandsOf(
     async submit(command, { timeoutMs = node.requests.commandTimeoutMs } = {}) {
       requireOpen()
       requireBytes('command', command)
-      requireTime(timeoutMs)
+      requireTimeout(timeoutMs)
       if (command.length > node.requests.commandBytesMax)
         throw withKind(
           'TooLarge',
@@ -65,7 +65,7 @@ export function commandsOf(
     ) {
       requireOpen()
       requireBytes('query', query)
-      requireTime(timeoutMs)
+      requireTimeout(timeoutMs)
       const copy = new Uint8Array(query)
       const deadline = performance.now() + timeoutMs
       if (consistency === 'stale') {
@@ -87,14 +87,14 @@ export function commandsOf(
     },
     async leaderKnown({ timeoutMs = Number.POSITIVE_INFINITY } = {}) {
       requireOpen()
-      requireTime(timeoutMs)
+      requireTimeout(timeoutMs)
       const leader = await node.status.leaderWithin(timeoutMs)
       if (leader === null) throw failed(node, { type: 'NotLeader', leader }, true)
       return node.members.nameOf(leader)
     },
     async finishUpgrade({ timeoutMs = node.requests.commandTimeoutMs } = {}) {
       requireOpen()
-      requireTime(timeoutMs)
+      requireTimeout(timeoutMs)
       const end = performance.now() + timeoutMs
       const order = async (ask: (leftMs: number) => Promise<CommandOutcome>) =>
         settled(await retryWithLeader(node, end - performance.now(), ask))
@@ -149,7 +149,7 @@ export async function untilCaughtUp(node: Node, timeoutMs: number): Promise<void
       'NotLeader',
       why,
       leader && node.members.nameOf(leader),
-      unavailable(node),
+      unavailableKind(node),
     )
 }
 
@@ -204,7 +204,7 @@ function requireBytes(what: string, bytes: unknown): void {
  * Throws unless the timeout is a number. With NaN, for example from `Number(undefined)`, a deadline
  * would never pass or would pass at once.
  */
-export function requireTime(timeoutMs: unknown): void {
+export function requireTimeout(timeoutMs: unknown): void {
   if (typeof timeoutMs !== 'number' || Number.isNaN(timeoutMs))
     throw withKind(
       'Invalid',
@@ -220,7 +220,7 @@ export function resultOf(submitted: CommandOutcome): Uint8Array {
 }
 
 /** Returns the error kind for a call that had no effect and got no result. */
-export function unavailable({ replica }: Node): 'Closed' | 'Unavailable' {
+export function unavailableKind({ replica }: Node): 'Closed' | 'Unavailable' {
   return replica.hasStopped ? 'Closed' : 'Unavailable'
 }
 
@@ -228,7 +228,7 @@ type Failure = Exclude<CommandOutcome, { type: 'Result' }>
 
 function failed(node: Node, outcome: Failure, isRead: boolean): Error {
   const keepsKind = outcome.type === 'Indeterminate' ? !isRead : !node.replica.hasStopped
-  return withFailure(node, errorOf(outcome, keepsKind ? undefined : unavailable(node)))
+  return withFailure(node, errorOf(outcome, keepsKind ? undefined : unavailableKind(node)))
 }
 
 function errorOf(outcome: Failure, kind?: ErrorKind): SubmitError {

@@ -15,7 +15,7 @@ import { LocalMemberChange } from '../members/local-changes.js'
 import type { Node } from '../node.js'
 import type { SignedChanges } from '../protocols/signed-changes.js'
 import { untilCurrent } from '../requests/health.js'
-import { requireTime, unavailable } from './commands.js'
+import { requireTimeout, unavailableKind } from './commands.js'
 import {
   type ChangeOptions,
   type Invitation,
@@ -103,10 +103,10 @@ async function onceCurrent<T>(
   { timeoutMs = TIMEOUT_MS }: ChangeOptions,
   act: (leftMs: number) => T | Promise<T>,
 ): Promise<T> {
-  requireTime(timeoutMs)
+  requireTimeout(timeoutMs)
   const until = performance.now() + timeoutMs
   const why = await untilCurrent(node, timeoutMs)
-  if (why !== null) throw new MemberError('Refused', why, unavailable(node))
+  if (why !== null) throw new MemberError('Refused', why, unavailableKind(node))
   try {
     return await act(until - performance.now())
   } catch (error) {
