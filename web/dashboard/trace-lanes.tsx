@@ -6,7 +6,7 @@ import {
   type RequestTrace,
   type Step,
 } from '../../src/replica/trace/trace.js'
-import { fateOf, milliseconds, nameOfMessage } from '../../src/replica/trace/words.js'
+import { deliveryText, milliseconds, nameOfMessage } from '../../src/replica/trace/words.js'
 
 /** All lengths are in px. */
 const WIDTH = 1_120
@@ -118,7 +118,7 @@ export function Lanes({ trace, request: { steps }, pointed, point }: LanesProps)
         {steps.flatMap((step) =>
           step.to?.map((to) => (
             <g key={`${xOf(step)} ${to.node}`} {...common(step)}>
-              <title>{`${nameOfMessage(step.message ?? '')} from ${step.node} to ${to.node}: ${fateOf(to)}`}</title>
+              <title>{`${nameOfMessage(step.message ?? '')} from ${step.node} to ${to.node}: ${deliveryText(to)}`}</title>
               <Arrow
                 x={xOf(step)}
                 y={yOf(step.node)}

@@ -63,7 +63,7 @@ export class Child {
       stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
       execArgv: EXEC_ARGV,
       // Drop the variables that configure a node, so that only cluster.json determines the cluster.
-      env: { ...TUNABLES, ...withoutFlags(process.env) },
+      env: { ...TUNABLES, ...withoutNodeVariables(process.env) },
     })
     this.#process = child
     child.stderr?.on('data', (chunk: Buffer) => this.#log.write(chunk))
@@ -128,7 +128,7 @@ export function keyArguments(dir: string, name: string): string[] {
 }
 
 /** Removes the variables from which `serve` would read its flags and systemd's socket. */
-export function withoutFlags(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+export function withoutNodeVariables(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   const ours = /^(QUORATE_|ETCD_|NOTIFY_SOCKET$)/
   return Object.fromEntries(Object.entries(env).filter(([name]) => !ours.test(name)))
 }

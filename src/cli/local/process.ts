@@ -1,7 +1,7 @@
 /** A child process of a test or benchmark, with its output and its exit status. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { withoutFlags } from '../dev/child.js'
+import { withoutNodeVariables } from '../dev/child.js'
 
 /** The default timeout of waits. A busy machine may need most of it for dozens of PBFT batches. */
 export const WAIT_MS_MAX = 120_000
@@ -33,7 +33,7 @@ export class LocalProcess {
     const channel = command.includes(process.execPath) ? 'ipc' : 'ignore'
     this.child = spawn(program, args, {
       cwd,
-      env: { ...withoutFlags(process.env), ...env },
+      env: { ...withoutNodeVariables(process.env), ...env },
       stdio: ['ignore', 'pipe', 'pipe', channel],
     })
     const keep = (text: string) => {

@@ -37,7 +37,7 @@ export function nameOfMessage(message: string): string {
   return message === 'AppendEntriesReply' ? 'acknowledgement' : message
 }
 
-export function fateOf({ fate, sentMs, arrivedMs }: Delivery): string {
+export function deliveryText({ fate, sentMs, arrivedMs }: Delivery): string {
   return arrivedMs === undefined
     ? (FATES.get(fate) ?? 'arrival unknown')
     : milliseconds(arrivedMs - sentMs)
@@ -74,7 +74,7 @@ function phraseOf(step: Omit<Step, 'text'>, { isPbft, voters }: Context): string
     case 'synced':
       return `WAL synced (${milliseconds(step.waitedMs ?? 0)})`
     case 'sent':
-      return `${message} to ${to.map((one) => `${one.node} (${fateOf(one)})`).join(', ')}`
+      return `${message} to ${to.map((one) => `${one.node} (${deliveryText(one)})`).join(', ')}`
     case 'arrived':
       return `${message} from ${from}`
     case 'prepared':

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { SILENT } from '../../../src/base/log.js'
 import { toGatewayConfig } from '../../../src/cli/commands/gateway.js'
 import { toServeConfig } from '../../../src/cli/serve-config.js'
-import { settle } from '../../../src/cli/serve-directory.js'
+import { resolveSettings } from '../../../src/cli/serve-directory.js'
 import { sourcesOf } from '../../../src/cli/serve-written.js'
 import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
 import { embed, startEmbeddedNode } from '../../../src/node/create-node.js'
@@ -47,7 +47,7 @@ function siteOf(cluster: Cluster): Site {
       dataDir: DATA_DIR,
     }),
     serve(name, flags) {
-      const { written } = settle(sourcesOf({ ...flags, insecure: true }, () => 'cli'))
+      const { written } = resolveSettings(sourcesOf({ ...flags, insecure: true }, () => 'cli'))
       const { node } = toServeConfig(written, readKeys)
       member(name).config = { ...node, limits: { ...node.limits, ...SEGMENTS } }
       copyClusterFile(name, flags.clusterFile)

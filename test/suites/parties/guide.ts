@@ -16,7 +16,7 @@ import {
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { expect } from 'vitest'
-import { withoutFlags } from '../../../src/cli/dev/child.js'
+import { withoutNodeVariables } from '../../../src/cli/dev/child.js'
 import { PACKAGE } from '../../../src/cli/entry.js'
 import { QUORATE } from '../../../src/cli/local/node.js'
 import type { PortBlock } from '../../../src/cli/local/ports.js'
@@ -98,7 +98,12 @@ export class Guide {
     symlinkSync(QUORATE, this.path('bin/quorate'))
     symlinkSync(PACKAGE, this.path('node_modules/quorate'))
     const PATH = [this.path('bin'), dirname(process.execPath), process.env.PATH].join(':')
-    const env = { ...withoutFlags(process.env), PATH, SHARED: this.path('shared'), no_proxy: '*' }
+    const env = {
+      ...withoutNodeVariables(process.env),
+      PATH,
+      SHARED: this.path('shared'),
+      no_proxy: '*',
+    }
     writeFileSync(this.path('clock.cjs'), CLOCK_MODULE)
     for (const NAME of MACHINES) {
       this.setClock(NAME, 0)

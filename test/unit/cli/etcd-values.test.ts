@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { afterAll, expect, it } from 'vitest'
 import { parseDuration } from '../../../src/cli/parse/duration.js'
 import { toServeConfig } from '../../../src/cli/serve-config.js'
-import { settle } from '../../../src/cli/serve-directory.js'
+import { resolveSettings } from '../../../src/cli/serve-directory.js'
 import { sourcesOf } from '../../../src/cli/serve-written.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-etcd-values-'))
@@ -15,7 +15,7 @@ function read(lines: string, etcdDefaults = true) {
   const configFile = join(dir, 'etcd.yml')
   writeFileSync(configFile, `data-dir: ${join(dir, 'data')}\n${lines}`)
   const options = { configFile, etcdDefaults, insecure: true }
-  const { written, warnings } = settle(sourcesOf(options, () => 'cli'))
+  const { written, warnings } = resolveSettings(sourcesOf(options, () => 'cli'))
   return { node: toServeConfig(written).node, warnings }
 }
 

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join, relative } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { toServeConfig } from '../../../src/cli/serve-config.js'
-import { settle } from '../../../src/cli/serve-directory.js'
+import { resolveSettings } from '../../../src/cli/serve-directory.js'
 import { sourcesOf } from '../../../src/cli/serve-written.js'
 import { clusterIdOf } from '../../../src/crypto/cluster-id.js'
 import { interceptFiles } from '../../support/file-calls.js'
@@ -33,7 +33,7 @@ function store(dir: string, nodeId = 'default', more = {}): void {
 }
 
 function chosen(options: Record<string, unknown>, environment: Record<string, string> = {}) {
-  const { written, warnings } = settle(sourcesOf(options, () => 'cli', environment))
+  const { written, warnings } = resolveSettings(sourcesOf(options, () => 'cli', environment))
   const { node } = toServeConfig(written)
   return { ...node, as: `${node.name} in ${relative(root, node.dataDir)}`, said: warnings.join() }
 }
@@ -163,7 +163,9 @@ describe('an empty store', () => {
 
 it('a variable with false leaves its switch off', () => {
   const environment = { QUORATE_FORCE_NEW_CLUSTER: 'false' }
-  const { written } = settle(sourcesOf({ forceNewCluster: true }, () => 'env', environment))
+  const { written } = resolveSettings(
+    sourcesOf({ forceNewCluster: true }, () => 'env', environment),
+  )
   expect(toServeConfig(written).node.forcesNewCluster).toBeUndefined()
 })
 
