@@ -2,7 +2,7 @@
 import { RpcError } from '../rpc/status.js'
 import type { CallOptions, Channel, UnaryMethod } from '../rpc/types.js'
 import { ClientError } from './errors.js'
-import { Liveness, type Waiter } from './liveness.js'
+import { Liveness, type LivenessWaiter } from './liveness.js'
 import type { Dial } from './options.js'
 import { Outages } from './outages.js'
 import { verdictOfError } from './verdict.js'
@@ -46,7 +46,7 @@ export class Channels {
    * Watches the endpoint for unresponsiveness until the returned function is called. Returns null,
    * and does nothing, if the client is closed or has no other endpoint.
    */
-  wait(endpoint: string, waiter: Waiter): (() => void) | null {
+  wait(endpoint: string, waiter: LivenessWaiter): (() => void) | null {
     if (this.#closed || this.liveness.endpoints().length < 2) return null
     return this.liveness.wait(this.to(endpoint), 'call', waiter)
   }

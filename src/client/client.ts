@@ -58,7 +58,7 @@ import {
   TRANSFER_LEADERSHIP,
 } from './methods.js'
 import { type ClientOptions, type Dial, type Settings, settingsOf } from './options.js'
-import { type Caller, callerOf } from './pbft/call-signer.js'
+import { callerOf, type UnaryCaller } from './pbft/call-signer.js'
 import { LazyPbftEngine } from './pbft/lazy.js'
 import { type Attempt, type Failure, runWithRetries } from './retry.js'
 import { clientTls } from './tls.js'
@@ -111,7 +111,7 @@ export class Client {
   readonly #settings: Settings
   readonly #channels: Channels
   /** Sends the calls that are addressed to one specific node, and signs them over PBFT. */
-  readonly #caller: Caller
+  readonly #caller: UnaryCaller
   readonly #attempts: Attempts
   readonly #engine: Engine | LazyPbftEngine
   /** True for PBFT, where query results are wrapped like command results. */

@@ -15,7 +15,7 @@ import {
   WANTED_FILE,
 } from './holder.js'
 import type { Dial } from './options.js'
-import { unheld } from './unheld.js'
+import { unrefNetwork } from './unref-network.js'
 
 /**
  * A connection to the process that holds a data directory's lock. Neither the connection nor its
@@ -50,7 +50,7 @@ export async function connectToDirectory(
     const socket = { ...offered, address }
     const idle = await greeted(socket, signal)
     if (idle === null) continue
-    const network = unheld((_target, onOpen) => new SocketStream(greet(socket, onOpen)))
+    const network = unrefNetwork((_target, onOpen) => new SocketStream(greet(socket, onOpen)))
     return {
       holder,
       network,

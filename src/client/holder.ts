@@ -41,7 +41,7 @@ export interface SharingInfo {
   readonly options?: Readonly<Record<string, string>> | undefined
 }
 
-export type OwnOffer = Omit<SharingInfo, 'directory'>
+export type OwnSharingInfo = Omit<SharingInfo, 'directory'>
 
 /**
  * The lock holder's socket address, and two secrets. Both sides authenticate, because any local
@@ -98,7 +98,7 @@ export function parseHolder(text: string): HolderRecord | null {
 }
 
 /** Returns the content of the lock file that names this process as the holder. */
-export function holderText(claim: Claim, offer?: OwnOffer): string {
+export function holderText(claim: Claim, offer?: OwnSharingInfo): string {
   const shared = offer === undefined ? '' : JSON.stringify({ directory: claim.directory, ...offer })
   return `${process.pid}\n${hostname()}\n${shared}\n${JSON.stringify(claim)}\n`
 }

@@ -50,7 +50,7 @@ const BACKLOG_BYTES_PER_MS = 64
 const LOSS_CHECK_MS = 20
 const NEVER = Number.NEGATIVE_INFINITY
 
-export interface Waiter {
+export interface LivenessWaiter {
   readonly requestBytes?: number
   /** Creates a function that polls the other members and returns whether the leader changed. */
   readonly lossCheck?: (() => () => boolean) | undefined
@@ -60,7 +60,7 @@ export interface Waiter {
 
 /** The calls, or the streams, that wait for a response on one channel. */
 class Waiting {
-  readonly waiters = new PassingMap<Waiter>()
+  readonly waiters = new PassingMap<LivenessWaiter>()
   /** When the wait for the next byte began. */
   since = NEVER
   isObserved = false
@@ -94,7 +94,7 @@ export class Liveness {
   /**
    * Notifies `waiter` if the channel becomes unresponsive. Returns a function that cancels this.
    */
-  wait(channel: Channel, kind: Kind, waiter: Waiter): () => void {
+  wait(channel: Channel, kind: Kind, waiter: LivenessWaiter): () => void {
     const { waiters } = this.#healthOf(channel)[kind]
     const key = ++this.#lastWaiter
     if (waiters.size === 0) this.expect(channel, kind)
@@ -189,7 +189,7 @@ export class Liveness {
     const health = this.#healthOf(channel)
     let bytes = 0
     let backlogBytes = 0
-    let lossCheck: Waiter['lossCheck']
+    let lossCheck: LivenessWaiter['lossCheck']
     for (const waiter of health.call.waiters.values()) {
       bytes = Math.max(bytes, waiter.requestBytes ?? 0)
       backlogBytes += waiter.requestBytes ?? 0

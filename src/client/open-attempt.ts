@@ -1,7 +1,7 @@
 /** A pending attempt. It tracks progress, to distinguish a slow member from a silent one. */
 import type { CallObserver } from '../rpc/types.js'
 import type { Channels } from './channels.js'
-import type { Waiter } from './liveness.js'
+import type { LivenessWaiter } from './liveness.js'
 
 /** The reason in the `failure` event for an attempt that has had no response in time. */
 export const NO_ANSWER_YET = 'no response yet'
@@ -15,7 +15,7 @@ export const OPEN_ATTEMPTS_MAX = 3
 /** Upload progress delays a retry only for requests of at least this size. */
 export const UPLOAD_BYTES_MIN: number = 16 * 1024
 
-export class OpenAttempt implements CallObserver, Waiter {
+export class OpenAttempt implements CallObserver, LivenessWaiter {
   readonly endpoint: string
   readonly #sentAt = performance.now()
   #channels: Channels | undefined
@@ -26,7 +26,7 @@ export class OpenAttempt implements CallObserver, Waiter {
   #onSilent: (() => void) | null = null
   isCancelled = false
   requestBytes = 0
-  lossCheck: Waiter['lossCheck']
+  lossCheck: LivenessWaiter['lossCheck']
 
   constructor(endpoint: string) {
     this.endpoint = endpoint

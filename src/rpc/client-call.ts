@@ -9,7 +9,7 @@ import { BLOCK_BYTES_MAX } from './http2/output.js'
 import type { Stream, StreamUser } from './http2/stream.js'
 import type { Link } from './link.js'
 import { MessageReader } from './message-reader.js'
-import { type Outgoing, writeMessages } from './message-writer.js'
+import { type OutgoingMessage, writeMessages } from './message-writer.js'
 import { headerText } from './metadata.js'
 import { Code, RpcError, type Trailers, toCode } from './status.js'
 import type { CallOptions } from './types.js'
@@ -34,7 +34,7 @@ export class ClientCall implements StreamUser, RawStream {
   #giveUp: () => void = () => {}
   #stream: Stream | null = null
   /** Messages that were written before the stream opened. */
-  #messages: readonly Outgoing[] | null = null
+  #messages: readonly OutgoingMessage[] | null = null
   #onWritten: (() => void) | null = null
   #isEnding = false
   #isPaused = false
@@ -79,7 +79,7 @@ export class ClientCall implements StreamUser, RawStream {
     this.#onEnd = listener
   }
 
-  write(messages: readonly Outgoing[], written: () => void): void {
+  write(messages: readonly OutgoingMessage[], written: () => void): void {
     if (this.#isOver) return process.nextTick(written)
     this.#onWritten = written
     if (this.#stream === null) this.#messages = messages

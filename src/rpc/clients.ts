@@ -15,7 +15,7 @@ const LEARNS_MS_MAX = 1_000
 
 export type OnCall = (client: ClientConnection, stream: Stream, headers: HeaderList) => void
 
-export class Clients {
+export class ClientConnections {
   readonly #limits: ServerLimits
   readonly #open: OpenCalls
   readonly #onCall: OnCall

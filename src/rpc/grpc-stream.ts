@@ -5,7 +5,7 @@
  */
 import { concat, EMPTY } from '../base/bytes.js'
 import type { ByteBudget } from './byte-budget.js'
-import { COPIED_BYTES_MAX, type Outgoing, sizeOf } from './message-writer.js'
+import { COPIED_BYTES_MAX, type OutgoingMessage, sizeOf } from './message-writer.js'
 import { Code, RpcError } from './status.js'
 import type { ClientStream, Codec, Sealing, ServerStream } from './types.js'
 
@@ -23,7 +23,7 @@ export interface RawStream {
   on(event: 'data', listener: (bytes: Buffer) => void): unknown
   once(event: 'end', listener: () => void): unknown
   /** Sends the messages. Do not write again until `written` reports them sent or dropped. */
-  write(messages: readonly Outgoing[], written: () => void): unknown
+  write(messages: readonly OutgoingMessage[], written: () => void): unknown
   pause(): unknown
   resume(): unknown
 }
@@ -56,7 +56,7 @@ export interface StreamOptions<In, Out> {
 export class GrpcStream<In, Out> implements ServerStream<In, Out>, ClientStream<In, Out> {
   readonly #raw: RawStream
   readonly #options: StreamOptions<In, Out>
-  #queue: Outgoing[] = []
+  #queue: OutgoingMessage[] = []
   #queuedBytes = 0
   #flushing = false
   #full = false
@@ -220,7 +220,7 @@ export class GrpcStream<In, Out> implements ServerStream<In, Out>, ClientStream<
   }
 
   /** Dequeues the next messages to send (at least one), and sets `#sending` to their size. */
-  #takeNext(): Outgoing[] {
+  #takeNext(): OutgoingMessage[] {
     const joins = this.#options.joins && this.#sealing === null
     const bytesMax = joins ? JOINED_BYTES_MAX : COPIED_BYTES_MAX
     let count = 0
@@ -270,7 +270,7 @@ export class GrpcStream<In, Out> implements ServerStream<In, Out>, ClientStream<
   }
 }
 
-function sealed(bytes: Uint8Array, sealing: Sealing | null): Outgoing {
+function sealed(bytes: Uint8Array, sealing: Sealing | null): OutgoingMessage {
   if (sealing === null) return { bytes, seal: EMPTY }
   if ('sealOf' in sealing) return { bytes, seal: sealing.sealOf(bytes) }
   return { bytes: sealing.seal(bytes), seal: EMPTY }

@@ -10,17 +10,17 @@ const HEAD_BYTES = 5
 export const COPIED_BYTES_MAX: number = 16 * 1024
 
 /** An outgoing stream message: its bytes, followed by its MAC (`seal`), which may be empty. */
-export interface Outgoing {
+export interface OutgoingMessage {
   readonly bytes: Uint8Array
   readonly seal: Uint8Array
 }
 
-export function sizeOf({ bytes, seal }: Outgoing): number {
+export function sizeOf({ bytes, seal }: OutgoingMessage): number {
   return bytes.length + seal.length
 }
 
 /** Writes one large message, or several small ones so that they share frames. */
-export function writeMessages(stream: Stream, messages: readonly Outgoing[]): void {
+export function writeMessages(stream: Stream, messages: readonly OutgoingMessage[]): void {
   const [first] = messages
   if (first !== undefined && messages.length === 1 && sizeOf(first) > COPIED_BYTES_MAX) {
     const { bytes, seal } = first

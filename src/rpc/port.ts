@@ -46,7 +46,7 @@ export const PROBE_CONNECTIONS_MAX = 16
 const PROBED = /^\/(health|livez|readyz|metrics|version)(?![^/?])/
 
 /** The event that open HTTP responses get when the server stops, so that streams can end. */
-export const STOPPING = Symbol('stopping')
+export const STOPPING_EVENT = Symbol('stopping')
 
 export class SharedPort implements Port {
   readonly #options: PortOptions
@@ -114,7 +114,7 @@ export class SharedPort implements Port {
     for (const net of this.#nets.splice(0)) net.close()
     for (const response of this.#responses) {
       response.shouldKeepAlive = false
-      response.emit(STOPPING)
+      response.emit(STOPPING_EVENT)
     }
     this.#closeIdleHttp()
     for (const socket of this.#unknown) socket.destroy()

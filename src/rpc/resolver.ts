@@ -32,7 +32,7 @@ export interface ResolvedAddresses {
 }
 
 /** Called when lookups of a name start to fail or run late, and when they recover. */
-export type OnSilence = (host: string, isSilent: boolean) => void
+export type DnsStatusListener = (host: string, isSilent: boolean) => void
 
 interface Name {
   /** The last lookup's result. Null if there was none, or if the name does not exist. */
@@ -54,7 +54,7 @@ export class Resolver {
   readonly #ask: (host: string) => Promise<readonly string[]>
   readonly #names = new Map<string, Name>()
   readonly #running = new Map<string, Lookup>()
-  readonly #listeners = new Set<OnSilence>()
+  readonly #listeners = new Set<DnsStatusListener>()
 
   constructor(ask: (host: string) => Promise<readonly string[]>) {
     this.#ask = ask
@@ -74,7 +74,7 @@ export class Resolver {
   }
 
   /** Subscribes to DNS failures and recoveries. Returns a function that unsubscribes. */
-  follow(listener: OnSilence): () => void {
+  follow(listener: DnsStatusListener): () => void {
     this.#listeners.add(listener)
     for (const [host, { isSilent }] of this.#names) if (isSilent) listener(host, true)
     return () => this.#listeners.delete(listener)

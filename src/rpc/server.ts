@@ -4,7 +4,7 @@ import { assert } from '../base/assert.js'
 import type { Network, Port, PortOptions } from './byte-stream.js'
 import { CallHeads } from './call-head.js'
 import { type CallTally, CLIENT_VERSION } from './call-tally.js'
-import { Clients, type OnCall } from './clients.js'
+import { ClientConnections, type OnCall } from './clients.js'
 import { GrpcStream } from './grpc-stream.js'
 import type { ServerLimits } from './limits.js'
 import { isEndless } from './methods.js'
@@ -59,7 +59,7 @@ export function createServer(options: ServerOptions): Server {
 
 class TransportServer implements Server {
   readonly #heads: CallHeads
-  readonly #clients: Clients
+  readonly #clients: ClientConnections
   readonly #open: OpenCalls
   readonly #port: Port
   readonly #onError: (error: unknown, path: string) => void
@@ -80,7 +80,7 @@ class TransportServer implements Server {
     }
     this.#heads = new CallHeads(routes, limits.headerBytesMax)
     this.#open = new OpenCalls(limits)
-    this.#clients = new Clients(limits, this.#open, this.#onCall, options.ready)
+    this.#clients = new ClientConnections(limits, this.#open, this.#onCall, options.ready)
     const port: PortOptions = {
       limits,
       http1: options.http1 ?? null,

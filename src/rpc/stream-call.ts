@@ -3,7 +3,7 @@ import { ByteBudget } from './byte-budget.js'
 import { Call, type CallOrigin } from './call.js'
 import type { RawStream } from './grpc-stream.js'
 import { Errors } from './http2/errors.js'
-import { type Outgoing, writeMessages } from './message-writer.js'
+import { type OutgoingMessage, writeMessages } from './message-writer.js'
 import type { OpenCalls } from './open-calls.js'
 import { Code, callerDisconnected, RpcError } from './status.js'
 
@@ -73,7 +73,7 @@ export class StreamCall extends Call implements RawStream {
     this.#onOver = callback
   }
 
-  write(messages: readonly Outgoing[], written: () => void): void {
+  write(messages: readonly OutgoingMessage[], written: () => void): void {
     if (this.isOver || this.stream.isClosed) {
       process.nextTick(written)
       return

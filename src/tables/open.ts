@@ -6,7 +6,7 @@ import { dialEndpoint } from '../client/dial.js'
 import { EtcdClient } from '../client/etcd/client.js'
 import type { EtcdClientOptions } from '../client/etcd/options.js'
 import { clientTls } from '../client/tls.js'
-import { unheld } from '../client/unheld.js'
+import { unrefNetwork } from '../client/unref-network.js'
 import type { NodeOptions } from '../node/node-options.js'
 import type { SoleNodeOptions } from '../node/sole-node.js'
 import { dialSocket } from '../rpc/socket-stream.js'
@@ -142,7 +142,7 @@ function serverOf(options: EtcdClientOptions): StoreLocation {
   return {
     async connect() {
       const tls = options.tls === undefined ? {} : { tls: clientTls(options.tls) }
-      const way = { ...tls, network: unheld(dialSocket) }
+      const way = { ...tls, network: unrefNetwork(dialSocket) }
       const newClient = () =>
         new EtcdClient({ dial: (endpoint) => dialEndpoint(endpoint, way), ...options })
       // Throws if an option is invalid.

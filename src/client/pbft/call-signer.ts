@@ -18,10 +18,10 @@ import type { Trust } from './trust.js'
 /** The challenge becomes one line of the signed text, so it must not contain line breaks. */
 const CHALLENGE_TEXT = /^[!-~]{1,256}$/
 
-export type Caller = Pick<Channels, 'call'>
+export type UnaryCaller = Pick<Channels, 'call'>
 
 /** Returns a wrapper that signs calls, or `channels` itself without a cluster file and a key. */
-export function callerOf(channels: Caller, { cluster, signer }: PbftTrust = {}): Caller {
+export function callerOf(channels: UnaryCaller, { cluster, signer }: PbftTrust = {}): UnaryCaller {
   return cluster && signer ? new CallSigner(channels, cluster, signer) : channels
 }
 
@@ -31,14 +31,14 @@ export function replicaAt({ endpoints }: Trust, endpoint: string): string | unde
   return [...(endpoints ?? [])].findLast(([, one]) => bare(one) === bare(endpoint))?.[0]
 }
 
-class CallSigner implements Caller {
-  readonly #channels: Caller
+class CallSigner implements UnaryCaller {
+  readonly #channels: UnaryCaller
   readonly #cluster: Trust
   readonly #signer: Signer
   /** The latest challenge from each replica. */
   readonly #challenges = new Map<string, string>()
 
-  constructor(channels: Caller, cluster: Trust, signer: Signer) {
+  constructor(channels: UnaryCaller, cluster: Trust, signer: Signer) {
     this.#channels = channels
     this.#cluster = cluster
     this.#signer = signer

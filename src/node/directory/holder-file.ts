@@ -19,7 +19,7 @@ import {
   HOLDER_FILE,
   type HolderRecord,
   holderText,
-  type OwnOffer,
+  type OwnSharingInfo,
   parseHolder,
 } from '../../client/holder.js'
 import { dataRefused, type NodeError } from '../../replica/errors.js'
@@ -37,7 +37,7 @@ export class HolderFile {
   readonly #path: string
   readonly #takeoverPath: string
   readonly #claim: Claim
-  #offer: OwnOffer | undefined
+  #offer: OwnSharingInfo | undefined
   /** The content of TAKEOVER_FILE when this process acquired the directory. */
   #lastTakeover = ''
   /**
@@ -47,7 +47,7 @@ export class HolderFile {
   #verifiedVersion: string | null = null
   #isTakenOver = false
 
-  constructor(dataDir: string, offer: OwnOffer | undefined) {
+  constructor(dataDir: string, offer: OwnSharingInfo | undefined) {
     this.#dataDir = dataDir
     this.#path = join(dataDir, HOLDER_FILE)
     this.#takeoverPath = join(dataDir, TAKEOVER_FILE)
@@ -107,7 +107,7 @@ export class HolderFile {
    * Publishes how other processes can reach this holder. Creates a new `lock` file, because other
    * users may be able to read the old one. Throws the system's error.
    */
-  publish(offer: OwnOffer): void {
+  publish(offer: OwnSharingInfo): void {
     this.#offer = offer
     if (this.isTakenOver()) return
     unlinkIfExists(this.#path)

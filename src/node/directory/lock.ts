@@ -7,7 +7,7 @@ import { closeSync, fstatSync, ftruncateSync, openSync, statSync, writeFileSync 
 import type { Server } from 'node:net'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type OwnOffer, RECALL_FILE, readHolder } from '../../client/holder.js'
+import { type OwnSharingInfo, RECALL_FILE, readHolder } from '../../client/holder.js'
 import { dataRefused } from '../../replica/errors.js'
 import type { Disk, Lock } from '../host/disk.js'
 import { bindLockSocket, closeServer, IN_USE, tryLock } from '../host/file-lock.js'
@@ -84,7 +84,7 @@ export class DirectoryLock implements Lock {
   }
 
   /** Locks the directory without waiting. Returns null if another process has the kernel's lock. */
-  static async takeIfFree(path: string, offer?: OwnOffer): Promise<DirectoryLock | null> {
+  static async takeIfFree(path: string, offer?: OwnSharingInfo): Promise<DirectoryLock | null> {
     const socket = await withDiskErrors(path, () => bindLockSocket(path))
     if (socket === IN_USE) return null
     let fd: number | null = null
@@ -144,7 +144,7 @@ export class DirectoryLock implements Lock {
     this.#takeoverListener = listener
   }
 
-  publish(offer: OwnOffer): void {
+  publish(offer: OwnSharingInfo): void {
     if (!this.#released && this.isInPlace) this.#holderFile.publish(offer)
   }
 

@@ -2,7 +2,7 @@
 import { readdirSync, type StatsFs } from 'node:fs'
 import { readdir, readFile, stat, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { OwnOffer } from '../../client/holder.js'
+import type { OwnSharingInfo } from '../../client/holder.js'
 import { readTextFile, textOf } from '../../crypto/text-file.js'
 import type { FileSystem } from '../../wal/file-system.js'
 import { logFileSystem, nodeFileSystem } from './file-system.js'
@@ -54,7 +54,7 @@ export interface Lock {
   /** Sets the function that is called after each check that finds a takeover. */
   onTakeover?(listener: () => void): void
   /** Advertises how other processes reach this node. Throws the system's error. */
-  publish?(offer: OwnOffer): void
+  publish?(offer: OwnSharingInfo): void
 }
 
 export const realDisk: Disk = {

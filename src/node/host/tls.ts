@@ -4,7 +4,11 @@ import { type Log, SILENT } from '../../base/log.js'
 import { holdersIn } from '../../crypto/certificate-names.js'
 import { NodeError } from '../../replica/errors.js'
 import type { ServerTls } from '../../rpc/tls/acceptor.js'
-import { Credentials, type CredentialsOptions, type Expiry } from '../../rpc/tls/credentials.js'
+import {
+  type CertificateValidity,
+  Credentials,
+  type CredentialsOptions,
+} from '../../rpc/tls/credentials.js'
 import type { ClientTls } from '../../rpc/tls/dial.js'
 import { addressProblem, commonNameOf, isValidForHost } from '../../rpc/tls/names.js'
 import { TlsError } from '../../rpc/tls/pem.js'
@@ -33,7 +37,7 @@ export interface NodeTls {
   /** For connections to the client ports of other members. */
   readonly toClientPorts: ClientTls | null
   /** Returns the certificate that expires first in each file. */
-  expiries(): readonly Expiry[]
+  expiries(): readonly CertificateValidity[]
 }
 
 /**
@@ -192,8 +196,8 @@ function handshakeLog(
   }
 }
 
-function firstOfEach(expiries: readonly Expiry[]): readonly Expiry[] {
-  const first = new Map<string, Expiry>()
+function firstOfEach(expiries: readonly CertificateValidity[]): readonly CertificateValidity[] {
+  const first = new Map<string, CertificateValidity>()
   for (const one of expiries) {
     const known = first.get(one.name)
     if (known === undefined || one.endsAt < known.endsAt) first.set(one.name, one)
@@ -201,16 +205,20 @@ function firstOfEach(expiries: readonly Expiry[]): readonly Expiry[] {
   return [...first.values()]
 }
 
-export function daysLeft({ endsAt }: Expiry): number {
+export function daysLeft({ endsAt }: CertificateValidity): number {
   return (endsAt.getTime() - Date.now()) / DAY_MS
 }
 
 /** Returns when the first certificate expires (ms since 1970), or null. */
-export function earliestExpiry(expiries: readonly Expiry[]): number | null {
+export function earliestExpiry(expiries: readonly CertificateValidity[]): number | null {
   return expiries.length === 0 ? null : Math.min(...expiries.map(({ endsAt }) => endsAt.getTime()))
 }
 
-function logExpiries(expiries: () => readonly Expiry[], log: Log, closed: Promise<void>): void {
+function logExpiries(
+  expiries: () => readonly CertificateValidity[],
+  log: Log,
+  closed: Promise<void>,
+): void {
   const look = (): void => {
     for (const one of expiries().filter(expiresSoon))
       log.warn({ certificate: one.name, endsAt: one.endsAt }, expiryText(one))
@@ -222,16 +230,16 @@ function logExpiries(expiries: () => readonly Expiry[], log: Log, closed: Promis
 }
 
 /** Returns warnings about certificates that expire soon. */
-export function expiryWarnings(expiries: readonly Expiry[]): string[] {
+export function expiryWarnings(expiries: readonly CertificateValidity[]): string[] {
   return expiries.filter(expiresSoon).map(expiryText)
 }
 
-export function expiresSoon(one: Expiry): boolean {
+export function expiresSoon(one: CertificateValidity): boolean {
   const lifeDays = (one.endsAt.getTime() - one.beginsAt.getTime()) / DAY_MS
   return daysLeft(one) < Math.min(WARN_DAYS, WARN_SHARE * lifeDays)
 }
 
-export function expiryText(one: Expiry): string {
+export function expiryText(one: CertificateValidity): string {
   const days = Math.floor(daysLeft(one))
   const when = days < 0 ? 'has expired' : days === 0 ? 'expires today' : `expires in ${days} days`
   return `the certificate ${one.name} ${when}`

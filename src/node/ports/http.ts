@@ -1,7 +1,7 @@
 /** Serves HTTP/1.1 on the client port: etcd's JSON gateway and the pages for operators. */
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http'
 import type { CallTally } from '../../rpc/call-tally.js'
-import { type CallersAllowed, letIn } from '../../rpc/http/callers.js'
+import { type AllowedHostsAndOrigins, checkHostAndOrigin } from '../../rpc/http/callers.js'
 import type { Gateway } from '../../rpc/http/gateway.js'
 import { sendError } from '../../rpc/http/status.js'
 import { CLIENT_PORT_LIMITS, limitsWithin } from '../../rpc/limits.js'
@@ -9,14 +9,14 @@ import { Code } from '../../rpc/status.js'
 import type { Route } from '../../rpc/types.js'
 import type { WorkQueue } from '../../rpc/work-queue.js'
 import type { Dashboard } from '../../server/dashboard/dashboard.js'
-import { createPages, type PageParts } from '../../server/http/pages.js'
+import { createPages, type HealthPageParts } from '../../server/http/pages.js'
 import type { NodeConfig } from '../config.js'
 import { memoryMax } from '../host/memory.js'
 
 /** The configured names and addresses of this node. */
 type HttpConfig = Pick<NodeConfig, 'http' | 'listenClients' | 'advertiseClients' | 'initialCluster'>
 
-export interface HttpParts extends PageParts {
+export interface HttpParts extends HealthPageParts {
   /** Absent if this port serves no dashboard. */
   readonly dashboard?: Dashboard
   readonly routes: readonly Route[]
@@ -60,7 +60,7 @@ export function httpListener(config: HttpConfig, parts: HttpParts): RequestListe
     response.on('error', () => {})
     const path = (request.url ?? '').split('?', 1)[0] ?? ''
     if (parts.dashboard?.(path, request, response, serveGateway) === true) return
-    if (!letIn(request, response, callers)) return
+    if (!checkHostAndOrigin(request, response, callers)) return
     if (request.method === 'OPTIONS') {
       response.writeHead(204, { Allow: 'POST, GET, HEAD, OPTIONS' }).end()
       return
@@ -71,7 +71,7 @@ export function httpListener(config: HttpConfig, parts: HttpParts): RequestListe
   }
 }
 
-export function allowedCallersOf(config: HttpConfig): CallersAllowed {
+export function allowedCallersOf(config: HttpConfig): AllowedHostsAndOrigins {
   const { http, listenClients, advertiseClients, initialCluster } = config
   const addresses = [...initialCluster.map(({ address }) => address), ...listenClients]
   const names = addresses.flatMap((address) => ('host' in address ? [address.host] : []))

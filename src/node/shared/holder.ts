@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { abortable } from '../../client/abort.js'
-import { unheld } from '../../client/unheld.js'
+import { unrefNetwork } from '../../client/unref-network.js'
 import { dataRefused, type NodeError } from '../../replica/errors.js'
 import { SharedPort } from '../../rpc/port.js'
 import { dialSocket } from '../../rpc/socket-stream.js'
@@ -166,7 +166,7 @@ function hostWith(lock: DirectoryLock, onSynced: () => void): Host {
     },
     network: {
       ...host.network,
-      ...unheld(dialSocket),
+      ...unrefNetwork(dialSocket),
       openPort: (port) => new SharedPort({ ...port, holdsProcess: false }),
     },
   }

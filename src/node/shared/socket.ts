@@ -10,7 +10,7 @@ import { join } from 'node:path'
 import { messageOf } from '../../base/error-code.js'
 import {
   directoryIdOf,
-  type OwnOffer,
+  type OwnSharingInfo,
   SECRET_CHARS,
   type SharingInfo,
   SOCKET_FILE,
@@ -72,7 +72,7 @@ class DirectorySocket {
   /** The gRPC server. It is created for the first client, since most nodes never have one. */
   #served: { readonly server: Server; readonly accept: PortOptions['onHttp2'] } | null = null
   #batches: BatchService | null = null
-  #offered: OwnOffer = {}
+  #offered: OwnSharingInfo = {}
   #listensInside = false
   #isClosed = false
 
@@ -152,7 +152,7 @@ class DirectorySocket {
     this.#publish({ socket, obstacle, joining, batchFormat: BATCH_FORMAT, options: this.#options })
   }
 
-  #publish(offer: OwnOffer): void {
+  #publish(offer: OwnSharingInfo): void {
     this.#offered = offer
     if (this.#isClosed) return
     try {

@@ -5,7 +5,7 @@
 import { goDuration } from '../../base/go-duration.js'
 import type { Log } from '../../base/log.js'
 import type { NodeId } from '../../consensus/ids.js'
-import type { OnSilence } from '../../rpc/resolver.js'
+import type { DnsStatusListener } from '../../rpc/resolver.js'
 import { hex } from '../../server/http/metrics/server.js'
 import { DEFAULT_SLOW, type NodeConfig, type SlowWork } from '../config.js'
 
@@ -60,7 +60,7 @@ export class OperatorLog {
   }
 
   /** Logs DNS timeouts. The node can keep using a cached address, but not after a restart. */
-  readonly silentName: OnSilence = (host, isSilent) => {
+  readonly silentName: DnsStatusListener = (host, isSilent) => {
     if (isSilent) this.#warn({ host }, 'DNS does not answer in time for a name')
     else this.#log.info({ host }, 'DNS answers again for a name')
   }

@@ -16,7 +16,7 @@ import { dialSocket } from '../socket-stream.js'
 import type { Route } from '../types.js'
 import { Counters } from './counters.js'
 import { Frames } from './frames.js'
-import type { Host } from './host.js'
+import type { CommunicatorContext } from './host.js'
 import { IncomingStreams } from './incoming.js'
 import { PeerLink } from './link.js'
 import { LinkFaults } from './link-faults.js'
@@ -43,7 +43,7 @@ import {
 const NEWCOMERS_MAX = 16
 
 export class Communicator implements CommunicatorPort {
-  readonly #host: Host
+  readonly #host: CommunicatorContext
   readonly #links = new Map<NodeId, PeerLink>()
   readonly #incoming: IncomingStreams
   readonly #receiver: SnapshotReceiver
@@ -150,7 +150,7 @@ export class Communicator implements CommunicatorPort {
   }
 
   /** Registers a callback for each message that `send` accepted and this node then dropped. */
-  watchDrops(onDropped: NonNullable<Host['onDropped']>): void {
+  watchDrops(onDropped: NonNullable<CommunicatorContext['onDropped']>): void {
     this.#host.onDropped = onDropped
   }
 

@@ -16,7 +16,7 @@ import {
   type Refusal,
   RefusalCode,
 } from '../../gen/quorate/peer/v1/peer.js'
-import type { BootstrapFor, EpochEvidence, Identity, MachineHandshake } from './types.js'
+import type { BootstrapFor, EpochEvidence, MachineHandshake, NodeIdentity } from './types.js'
 
 /** The version of the peer protocol. Peers with another version are rejected. */
 const PROTOCOL_VERSION = 1
@@ -44,7 +44,7 @@ export interface Members {
 
 /** Builds a Hello. `proves` tells the peer that this node can respond to a challenge. */
 export function makeHello(
-  self: Identity,
+  self: NodeIdentity,
   target: NodeId,
   bootstrap: BootstrapFor,
   proves = false,
@@ -79,7 +79,7 @@ export function supportedFeaturesOf({ features }: Pick<Hello, 'features'>): Feat
  * Returns why a Hello is rejected, or null. The order of checks matters: an outsider learns only
  * that it is in the wrong cluster.
  */
-export function refusalOf(self: Identity, members: Members, hello: Hello): Refusal | null {
+export function refusalOf(self: NodeIdentity, members: Members, hello: Hello): Refusal | null {
   if (hello.clusterId === self.formerClusterId)
     return refuse(
       RefusalCode.CLUSTER,
@@ -111,7 +111,7 @@ export function refusalOf(self: Identity, members: Members, hello: Hello): Refus
 }
 
 export function makeReply(
-  self: Identity,
+  self: NodeIdentity,
   hello: Hello,
   bootstrap: BootstrapFor,
   refusal: Refusal | null,
@@ -139,7 +139,7 @@ export function makeReply(
  * keys were replaced.
  */
 export function makeChallenge(
-  self: Identity,
+  self: NodeIdentity,
   hello: Hello,
   terms: Pick<HelloReply, 'challenge' | 'gmac'> & Partial<EpochEvidence>,
 ): HelloReply {

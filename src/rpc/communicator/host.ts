@@ -18,12 +18,12 @@ import type {
   BootstrapFor,
   CommunicatorLimits,
   CommunicatorOptions,
-  Identity,
   Introduction,
+  NodeIdentity,
 } from './types.js'
 
-export interface Host {
-  readonly identity: Identity
+export interface CommunicatorContext {
+  readonly identity: NodeIdentity
   readonly members: Members
   readonly limits: CommunicatorLimits
   readonly counters: Counters

@@ -29,7 +29,7 @@ import {
   SECOND_CLUSTER_REFUSAL,
   supportedFeaturesOf,
 } from './handshake.js'
-import type { Host } from './host.js'
+import type { CommunicatorContext } from './host.js'
 import { PEER_CHANNEL } from './link.js'
 import { CallerProof } from './proof.js'
 import { type Objection, STOPPING } from './types.js'
@@ -79,7 +79,7 @@ interface Answer {
 }
 
 /** Validates a Hello and builds the reply. A rejection is counted, and logged once. */
-export function answerHello(host: Host, proof: CallerProof, hello: Hello): Answer {
+export function answerHello(host: CommunicatorContext, proof: CallerProof, hello: Hello): Answer {
   const { identity, members, counters, log } = host
   const epochs = host.options.proof?.epochs
   if (hello.clusterId === identity.clusterId) epochs?.claimed(hello.configurationEpoch)
@@ -144,14 +144,17 @@ export function answerHello(host: Host, proof: CallerProof, hello: Hello): Answe
  * 2. D becomes leader, or A fails and the others need C's vote for D.
  * 3. C returns. Only D could send it the entry that adds D.
  */
-function isNewMember({ members, options }: Host, { nodeId, endpoint, label }: Hello): boolean {
+function isNewMember(
+  { members, options }: CommunicatorContext,
+  { nodeId, endpoint, label }: Hello,
+): boolean {
   if (members.has(nodeId) || options.mayBeNew?.(nodeId) !== true) return false
   const port = Number(ENDPOINT.exec(endpoint)?.[1])
   const isEndpoint = (port > 0 && port <= PORT_MAX) || UNIX_ENDPOINT.test(endpoint)
   return isEndpoint && label.length <= LABEL_CHARS_MAX
 }
 
-function objectionTo(host: Host, hello: Hello, isProven: boolean): Refusal | null {
+function objectionTo(host: CommunicatorContext, hello: Hello, isProven: boolean): Refusal | null {
   const { nodeId, uid, bootstrap } = hello
   const resident = () => host.residentFor(hello)
   const objection = host.options.objection({ nodeId, uid, bootstrap }, isProven, resident)
@@ -159,7 +162,7 @@ function objectionTo(host: Host, hello: Hello, isProven: boolean): Refusal | nul
 }
 
 export class IncomingStreams {
-  readonly #host: Host
+  readonly #host: CommunicatorContext
   readonly #greeted: (id: NodeId) => void
   /** Each peer's most recently accepted stream, which replaces earlier ones. */
   readonly #current = new Map<NodeId, Welcomed>()
@@ -168,7 +171,7 @@ export class IncomingStreams {
   #closed = false
 
   /** `greeted` is called when a peer has opened a stream and its Hello is accepted. */
-  constructor(host: Host, greeted: (id: NodeId) => void) {
+  constructor(host: CommunicatorContext, greeted: (id: NodeId) => void) {
     this.#host = host
     this.#greeted = greeted
   }

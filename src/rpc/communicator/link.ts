@@ -15,7 +15,7 @@ import type {
 import type { ByteStream } from '../byte-stream.js'
 import { peer } from '../services.js'
 import type { Channel, ClientStream } from '../types.js'
-import type { Host } from './host.js'
+import type { CommunicatorContext } from './host.js'
 import { MachineProbe } from './machine-probe.js'
 import { Outbox } from './outbox.js'
 import { type OutgoingHandshake, PeerVerifier } from './peer-verifier.js'
@@ -64,7 +64,7 @@ interface Connection extends OutgoingHandshake {
 }
 
 export class PeerLink {
-  readonly #host: Host
+  readonly #host: CommunicatorContext
   readonly #id: NodeId
   readonly endpoint: string
   readonly #outbox: Outbox
@@ -84,7 +84,7 @@ export class PeerLink {
   #stale = false
   #closed = false
 
-  constructor(host: Host, id: NodeId, endpoint: string) {
+  constructor(host: CommunicatorContext, id: NodeId, endpoint: string) {
     this.#host = host
     this.#id = id
     this.endpoint = endpoint

@@ -7,7 +7,7 @@
 import { systemCode } from '../../base/error-code.js'
 import type { ProbeTimes } from '../../replica/surroundings.js'
 import type { ByteStream, ConnectedAddress } from '../byte-stream.js'
-import type { Host } from './host.js'
+import type { CommunicatorContext } from './host.js'
 
 /** A probe runs for this many steps, each at least one round trip long. */
 const STEPS = 4
@@ -36,7 +36,7 @@ interface Probe {
 }
 
 export class MachineProbe {
-  readonly #host: Pick<Host, 'dial' | 'counters'>
+  readonly #host: Pick<CommunicatorContext, 'dial' | 'counters'>
   readonly #authority: string
   /** Recent round-trip samples, oldest first. Each is shorter than all later ones. */
   #roundTrips: { readonly ms: number; readonly at: number }[] = []
@@ -44,7 +44,10 @@ export class MachineProbe {
   /** When the next probe may begin (monotonic ms). */
   #nextAt = 0
 
-  constructor(host: Pick<Host, 'dial' | 'counters'>, { authority, connectMs }: ConnectedAddress) {
+  constructor(
+    host: Pick<CommunicatorContext, 'dial' | 'counters'>,
+    { authority, connectMs }: ConnectedAddress,
+  ) {
     this.#host = host
     this.#authority = authority
     this.measured(connectMs)

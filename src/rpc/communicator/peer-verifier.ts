@@ -17,7 +17,7 @@ import {
   SECOND_CLUSTER_REFUSAL,
   supportedFeaturesOf,
 } from './handshake.js'
-import type { Host } from './host.js'
+import type { CommunicatorContext } from './host.js'
 import { helloTo, type ListenerProof } from './proof.js'
 import type { AddressOwner } from './types.js'
 
@@ -47,7 +47,7 @@ export interface OutgoingHandshake {
 }
 
 export class PeerVerifier {
-  readonly #host: Host
+  readonly #host: CommunicatorContext
   readonly #id: NodeId
   #hellos = 0
   /** The process that last replied at the peer's address, and the number of the Hello it got. */
@@ -56,7 +56,7 @@ export class PeerVerifier {
   readonly #unconfirmed = new Map<number, Unconfirmed>()
   #quietRefusals = 0
 
-  constructor(host: Host, id: NodeId) {
+  constructor(host: CommunicatorContext, id: NodeId) {
     this.#host = host
     this.#id = id
   }

@@ -18,7 +18,7 @@ import {
 import type { ClientTls } from '../tls/dial.js'
 import type { Sealing } from '../types.js'
 import { concernsDirectory, judgeReply, makeHello, type ReplyVerdict } from './handshake.js'
-import type { Host } from './host.js'
+import type { CommunicatorContext } from './host.js'
 import type { CommunicatorOptions } from './types.js'
 
 const CHALLENGE_BYTES = 16
@@ -29,7 +29,7 @@ interface Sealable {
 }
 
 /** Builds a Hello for this member, with the node's current state. */
-export function helloTo(host: Host, id: NodeId): Hello {
+export function helloTo(host: CommunicatorContext, id: NodeId): Hello {
   const { proof } = host.options
   const proves = (proof?.secretWith(id) ?? null) !== null
   return {
@@ -46,7 +46,7 @@ export function helloTo(host: Host, id: NodeId): Hello {
 
 /** The listener's side of peer authentication: verifies the caller. */
 export class CallerProof {
-  readonly #host: Host
+  readonly #host: CommunicatorContext
   readonly #stream: Sealable
   /** The caller's verified certificate, or null if it has shown none. */
   readonly #certificate: X509Certificate | null
@@ -54,7 +54,7 @@ export class CallerProof {
   /** The member with which the session keys were agreed. */
   #caller: Pick<Hello, 'nodeId' | 'incarnation'> | null = null
 
-  constructor(host: Host, stream: Sealable, certificate: X509Certificate | null) {
+  constructor(host: CommunicatorContext, stream: Sealable, certificate: X509Certificate | null) {
     this.#host = host
     this.#stream = stream
     this.#certificate = certificate
@@ -123,11 +123,11 @@ export class CallerProof {
 
 /** The caller's side of peer authentication: verifies the listener. */
 export class ListenerProof {
-  readonly #host: Host
+  readonly #host: CommunicatorContext
   readonly #stream: Sealable
   #isGiven = false
 
-  constructor(host: Host, stream: Sealable) {
+  constructor(host: CommunicatorContext, stream: Sealable) {
     this.#host = host
     this.#stream = stream
   }

@@ -15,7 +15,7 @@ import type { SkippingSender, SnapshotSink } from '../../replica/snapshots/sink.
 import { peer } from '../services.js'
 import { Code, RpcError } from '../status.js'
 import { type Route, type ServerStream, streaming } from '../types.js'
-import type { Host } from './host.js'
+import type { CommunicatorContext } from './host.js'
 import { answerHello } from './incoming.js'
 import { CallerProof } from './proof.js'
 
@@ -27,11 +27,11 @@ const STALLS_MAX = 3
 const REPORTS_PER_STALL = 4
 
 export class SnapshotReceiver {
-  readonly #host: Host
+  readonly #host: CommunicatorContext
   /** One transfer per peer: a new one aborts the previous one. */
   readonly #current = new Map<NodeId, Transfer>()
 
-  constructor(host: Host) {
+  constructor(host: CommunicatorContext) {
     this.#host = host
   }
 
@@ -59,7 +59,7 @@ export class SnapshotReceiver {
 }
 
 class Transfer {
-  readonly #host: Host
+  readonly #host: CommunicatorContext
   readonly #stream: SnapshotStream
   readonly #onWelcome: (from: NodeId) => void
   readonly #proof: CallerProof
@@ -75,7 +75,7 @@ class Transfer {
   #stall: NodeJS.Timeout | null = null
 
   constructor(
-    host: Host,
+    host: CommunicatorContext,
     stream: SnapshotStream,
     proof: CallerProof,
     onWelcome: (from: NodeId) => void,

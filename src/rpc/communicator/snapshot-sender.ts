@@ -17,7 +17,7 @@ import type { SnapshotSource } from '../../replica/snapshots/outgoing.js'
 import { PresentRanges } from '../../replica/snapshots/present-ranges.js'
 import { peer } from '../services.js'
 import type { Channel, ClientStream } from '../types.js'
-import type { Host } from './host.js'
+import type { CommunicatorContext } from './host.js'
 import { PEER_CHANNEL } from './link.js'
 import { helloTo, ListenerProof } from './proof.js'
 
@@ -27,7 +27,7 @@ const FINISH_STALLS_MAX = 6
 const PRESENT_RANGES_MAX = 65_536
 
 export class SnapshotSender {
-  readonly #host: Host
+  readonly #host: CommunicatorContext
   readonly #to: NodeId
   readonly #source: SnapshotSource
   readonly #done: (end: SnapshotDelivery) => void
@@ -51,7 +51,7 @@ export class SnapshotSender {
 
   /** Starts the transfer. The peer must not be blocked. `done` is called once, asynchronously. */
   constructor(
-    host: Host,
+    host: CommunicatorContext,
     to: { readonly id: NodeId; readonly endpoint: string },
     source: SnapshotSource,
     done: (end: SnapshotDelivery) => void,

@@ -8,7 +8,7 @@ import type { StateRequest } from '../../gen/quorate/peer/v1/peer.js'
 import { type Hello, PartRequest, type StateResponse } from '../../gen/quorate/peer/v1/peer.js'
 import { peer } from '../services.js'
 import type { Channel, ClientStream } from '../types.js'
-import type { Host } from './host.js'
+import type { CommunicatorContext } from './host.js'
 import { PEER_CHANNEL } from './link.js'
 import { Outbox } from './outbox.js'
 import { helloTo, ListenerProof } from './proof.js'
@@ -17,10 +17,10 @@ import { helloTo, ListenerProof } from './proof.js'
 const CHANNEL = { ...PEER_CHANNEL, receiveBytesMax: 512 * 1024 }
 
 export class StateClient {
-  readonly #host: Host
+  readonly #host: CommunicatorContext
   readonly #streams = new Map<NodeId, AskingStream>()
 
-  constructor(host: Host) {
+  constructor(host: CommunicatorContext) {
     this.#host = host
   }
 
@@ -69,7 +69,7 @@ export class StateClient {
 }
 
 class AskingStream {
-  readonly #host: Host
+  readonly #host: CommunicatorContext
   readonly #id: NodeId
   readonly #hello: Hello
   readonly #proof: ListenerProof
@@ -81,7 +81,7 @@ class AskingStream {
   over = false
   left = false
 
-  constructor(host: Host, to: { readonly id: NodeId; readonly endpoint: string }) {
+  constructor(host: CommunicatorContext, to: { readonly id: NodeId; readonly endpoint: string }) {
     this.#host = host
     this.#id = to.id
     this.#hello = helloTo(host, to.id)

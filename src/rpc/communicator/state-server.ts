@@ -12,7 +12,7 @@ import {
 import { peer } from '../services.js'
 import { Code, RpcError } from '../status.js'
 import { type Route, type ServerStream, streaming } from '../types.js'
-import type { Host } from './host.js'
+import type { CommunicatorContext } from './host.js'
 import { answerHello } from './incoming.js'
 import { Outbox } from './outbox.js'
 import { CallerProof } from './proof.js'
@@ -24,12 +24,12 @@ const PENDING_REQUESTS_MAX = 32
 const HASH_BYTES = 32
 
 export class StateServer {
-  readonly #host: Host
+  readonly #host: CommunicatorContext
   readonly #pace: RateLimiter
   /** One stream per peer: a new one ends the previous one. */
   readonly #current = new Map<NodeId, Serving>()
 
-  constructor(host: Host) {
+  constructor(host: CommunicatorContext) {
     this.#host = host
     this.#pace = new RateLimiter(host.limits.snapshotBytesPerSecond)
   }
@@ -55,7 +55,7 @@ export class StateServer {
 }
 
 class Serving {
-  readonly #host: Host
+  readonly #host: CommunicatorContext
   readonly #stream: StateStream
   readonly #pace: RateLimiter
   readonly #onWelcome: (from: NodeId) => void
@@ -68,7 +68,7 @@ class Serving {
   readonly #send = (): void => this.#sendFrame()
 
   constructor(
-    host: Host,
+    host: CommunicatorContext,
     { stream, proof }: { readonly stream: StateStream; readonly proof: CallerProof },
     pace: RateLimiter,
     onWelcome: (from: NodeId) => void,

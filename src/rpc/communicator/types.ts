@@ -20,7 +20,7 @@ export const NOT_AT_ADDRESS = 'this start has not answered at the address of its
 export type AddressOwner = 'caller' | 'another' | 'unknown'
 
 /** How this node identifies itself to its peers. */
-export interface Identity {
+export interface NodeIdentity {
   readonly clusterId: string
   /** The id of the previous cluster, if this node has bootstrapped a new one from its data. */
   readonly formerClusterId?: string
@@ -126,7 +126,7 @@ export interface CommunicatorOptions {
    * accepted callers.
    */
   readonly condition?: { own(): PeerCondition; heard(condition: PeerCondition): void }
-  readonly identity: Identity
+  readonly identity: NodeIdentity
   /** The endpoints of all other members: `host:port` or `https://host:port`. */
   readonly peers: ReadonlyMap<NodeId, string>
   /** A certificate of `quorate pki` is valid only for members of the cluster with this token. */

@@ -8,7 +8,7 @@ import { isIP } from 'node:net'
 import { Code } from '../status.js'
 import { sendError } from './status.js'
 
-export interface CallersAllowed {
+export interface AllowedHostsAndOrigins {
   /** This node's host names in lower case, or `*`. IP addresses and `localhost` always pass. */
   readonly hosts: ReadonlySet<string>
   /** The permitted web origins as `scheme://host[:port]`, or `*` for any. */
@@ -16,10 +16,10 @@ export interface CallersAllowed {
 }
 
 /** Checks Host and Origin. Returns false if it has rejected the request with an error. */
-export function letIn(
+export function checkHostAndOrigin(
   request: IncomingMessage,
   response: ServerResponse,
-  { hosts, origins }: CallersAllowed,
+  { hosts, origins }: AllowedHostsAndOrigins,
 ): boolean {
   const { host, origin } = request.headers
   // Skip the Host check over TLS, where the browser verifies the name against the certificate.

@@ -9,7 +9,7 @@ import { type CallTally, CLIENT_VERSION } from '../call-tally.js'
 import { FairScheduler } from '../fair-scheduler.js'
 import { JSON_LIMITS, type JsonLimits, jsonWorkLimits } from '../limits.js'
 import { isEndless } from '../methods.js'
-import { STOPPING } from '../port.js'
+import { STOPPING_EVENT } from '../port.js'
 import { answerNotBuffered, Code, callerDisconnected, RpcError, serverStopped } from '../status.js'
 import type { Codec, Route } from '../types.js'
 import { WorkQueue } from '../work-queue.js'
@@ -151,7 +151,7 @@ function stream(
     served.fail(new RpcError(Code.CANCELLED, 'context canceled')),
   )
   context.onDeadline(() => served.fail(deadlineExceeded()))
-  if (isEndless(route.method)) response.once(STOPPING, () => served.fail(serverStopped()))
+  if (isEndless(route.method)) response.once(STOPPING_EVENT, () => served.fail(serverStopped()))
   try {
     route.handler(served, context)
     served.feed(messages)
@@ -183,7 +183,7 @@ async function answer(
     sendError(response, toHttpError(error))
   }
   context.onDeadline(() => fail(deadlineExceeded()))
-  if (isEndless(route.method)) response.once(STOPPING, () => fail(serverStopped()))
+  if (isEndless(route.method)) response.once(STOPPING_EVENT, () => fail(serverStopped()))
   try {
     tally?.received(path, bytes.length)
     const encoded = route.method.response.encode(await route.handler(decode(route, bytes), context))

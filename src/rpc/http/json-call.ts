@@ -16,7 +16,7 @@ export interface JsonCall {
   readonly timeoutMs: number
 }
 
-export interface Refusal extends HttpError {
+export interface JsonCallRejection extends HttpError {
   readonly headers?: Readonly<Record<string, string>>
 }
 
@@ -31,7 +31,7 @@ export async function readJsonCall(
     /** Converts an exception of `parse`, other than JsonProblem, into the error for the client. */
     readonly known: (error: unknown) => RpcError
   },
-): Promise<JsonCall | Refusal> {
+): Promise<JsonCall | JsonCallRejection> {
   if (request.method !== 'POST') {
     const message = `expected POST with JSON, got ${request.method}`
     return { status: 405, code: Code.UNIMPLEMENTED, message, headers: { Allow: 'POST' } }
@@ -62,6 +62,6 @@ export async function readJsonCall(
   }
 }
 
-function invalid(message: string): Refusal {
+function invalid(message: string): JsonCallRejection {
   return { status: 400, code: Code.INVALID_ARGUMENT, message }
 }

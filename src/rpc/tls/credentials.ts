@@ -38,7 +38,7 @@ export interface CredentialsEvents {
 }
 
 /** The validity period of a certificate. `name` is the certificate's file. */
-export interface Expiry {
+export interface CertificateValidity {
   readonly name: string
   readonly subject: string
   readonly beginsAt: Date
@@ -51,7 +51,7 @@ interface Material {
   readonly authorities: readonly X509Certificate[]
   readonly context: SecureContextOptions
   readonly revoked: ReadonlySet<string>
-  readonly expiries: readonly Expiry[]
+  readonly expiries: readonly CertificateValidity[]
 }
 
 export class Credentials {
@@ -101,7 +101,7 @@ export class Credentials {
     return this.#current().own[0] ?? null
   }
 
-  get expiries(): readonly Expiry[] {
+  get expiries(): readonly CertificateValidity[] {
     return this.#current().expiries
   }
 
@@ -196,7 +196,7 @@ function fingerprintOf(certificate: X509Certificate): Uint8Array {
   return createHash('sha256').update(certificate.raw).digest()
 }
 
-function expiryOf(certificate: X509Certificate, name: string): Expiry {
+function expiryOf(certificate: X509Certificate, name: string): CertificateValidity {
   const subject = certificate.subject?.replaceAll('\n', ', ') ?? ''
   return {
     name,

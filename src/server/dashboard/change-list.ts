@@ -10,7 +10,7 @@ const EVENTS_MAX = 10_000
 /** The maximum number of bytes that are listed of each value. */
 const VALUE_BYTES_MAX = 80
 
-export interface ChangeLog {
+export interface ChangeHistory {
   readonly revision: number
   /** The revision below which changes are compacted. */
   readonly compactRevision: number
@@ -19,7 +19,7 @@ export interface ChangeLog {
 }
 
 /** Lists the newest changes under a prefix. `since` is the previous response's revision, or 0. */
-export function listChanges(log: ChangeLog, prefix: string, since: number): ChangesAnswer {
+export function listChanges(log: ChangeHistory, prefix: string, since: number): ChangesAnswer {
   const { revision, compactRevision } = log
   let from = Math.max(since + 1, revision - REVISIONS_MAX + 1, compactRevision, 1)
   let events = eventsFrom(log, from)
@@ -33,7 +33,7 @@ export function listChanges(log: ChangeLog, prefix: string, since: number): Chan
   return { revision, isComplete, changes: found.slice(-CHANGES_MAX).reverse().map(changeOf) }
 }
 
-function eventsFrom(log: ChangeLog, revision: number): readonly Version[] {
+function eventsFrom(log: ChangeHistory, revision: number): readonly Version[] {
   return revision > log.revision ? [] : (log.eventsSince(revision, EVENTS_MAX) ?? [])
 }
 

@@ -5,7 +5,7 @@
 import type { Version } from '../../machine/kv/version.js'
 import type { KeyEntry, KeysAnswer } from '../../replica/dashboard-answers.js'
 
-export interface Keys {
+export interface BrowsableKeys {
   readonly revision: number
   /** Visits keys in order until `visit` returns false. A deleted key has no version. */
   browse(from: string, visit: (key: string, version: Version | null) => boolean): void
@@ -27,7 +27,7 @@ export interface KeysRequest {
   readonly isFlat?: boolean
 }
 
-export function listKeys(keys: Keys, request: KeysRequest): KeysAnswer {
+export function listKeys(keys: BrowsableKeys, request: KeysRequest): KeysAnswer {
   const { prefix } = request
   const entries: KeyEntry[] = []
   let visits = 0

@@ -6,7 +6,7 @@
 import type { Leases } from '../../machine/kv/leases.js'
 import type { KeyRange } from '../../machine/kv/store.js'
 import type { LeaseEntry, LeasesAnswer, LockHolder } from '../../replica/dashboard-answers.js'
-import { base64, type Keys } from './key-list.js'
+import { type BrowsableKeys, base64 } from './key-list.js'
 
 const LEASES_MAX = 200
 const KEYS_MAX = 5
@@ -17,7 +17,7 @@ const KEY_VISITS_MAX = 10_000
 const CLAIMS_MAX = 200
 const VALUE_BYTES_MAX = 200
 
-export interface LeaseStore extends Pick<Keys, 'browse'> {
+export interface LeaseStore extends Pick<BrowsableKeys, 'browse'> {
   readonly leases: Pick<Leases, 'size' | 'all'>
 }
 

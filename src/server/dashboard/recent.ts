@@ -7,7 +7,7 @@ const SAMPLES_MAX = 300
 /** Maximum number of measured requests per sample. */
 const TIMES_MAX = 256
 
-export class Recent {
+export class RecentActivity {
   readonly samples: Sample[] = []
   #times: number[] = []
   #last: { readonly at: number; readonly executed: number } | null = null

@@ -19,8 +19,8 @@ import type { CallContext, Channel, Route, UnaryMethod } from '../../rpc/types.j
 import type { Gauges } from '../../tables/monitoring/gauges.js'
 import type { HttpPath } from '../methods.js'
 import type { TraceTarget } from '../trace-collector.js'
-import { type ChangeLog, listChanges } from './change-list.js'
-import { type Keys, listKeys } from './key-list.js'
+import { type ChangeHistory, listChanges } from './change-list.js'
+import { type BrowsableKeys, listKeys } from './key-list.js'
 import { type LeaseStore, listLeases } from './lease-list.js'
 import { type PeerReport, PeerReports } from './peer-reports.js'
 import { tableRequests } from './table-requests.js'
@@ -46,7 +46,7 @@ export interface RequestParts {
   readonly self: string
   readonly routes: readonly Route[]
   /** The key-value store. Null if the node runs a custom state machine. */
-  readonly store: (Keys & LeaseStore & ChangeLog) | null
+  readonly store: (BrowsableKeys & LeaseStore & ChangeHistory) | null
   /** Observers of the requests that the node's own client sends. */
   readonly watchers: Set<RequestWatcher>
   members(): readonly Member[]

@@ -8,7 +8,7 @@ import { Code } from '../../rpc/status.js'
 import { ETCD_VERSION } from '../etcd/version.js'
 import type { OpenPath } from '../methods.js'
 
-export interface PageParts {
+export interface HealthPageParts {
   /** Returns why writes and linearizable reads are not served now, or null. */
   notReady(): string | null
   /** Checks for a quorum. Resolves within a bounded time, with null if a quorum has responded. */
@@ -41,7 +41,7 @@ type PagePath = OpenPath | `/${ProbeType}/${string}`
 /** Returns the handler for a health, version or metrics path, or null for any other path. */
 export type Pages = (path: string) => RequestListener | null
 
-export function createPages(parts: PageParts): Pages {
+export function createPages(parts: HealthPageParts): Pages {
   const linearizable = linearizableCheck(parts)
   const pages: ReadonlyMap<string, Page> = new Map<PagePath, Page>([
     ['/version', sendVersion],
@@ -90,7 +90,7 @@ function alarmed(alarms: readonly string[], asked: URLSearchParams): string | nu
 }
 
 /** Returns `/livez` and `/readyz`, and a page for each of their checks, with etcd's names. */
-function probePages(parts: PageParts, linearizable: Check): [path: PagePath, page: Page][] {
+function probePages(parts: HealthPageParts, linearizable: Check): [path: PagePath, page: Page][] {
   const serving = () => parts.notServing()
   const probes: { readonly [type in ProbeType]: ReadonlyMap<string, Check> } = {
     livez: new Map([['serializable_read', () => (parts.alive() ? null : 'the node is stopping')]]),
@@ -126,7 +126,7 @@ function probePages(parts: PageParts, linearizable: Check): [path: PagePath, pag
  * majority only after a timeout. Probes need no login, so to bound the load, all that arrive during
  * one check share the next.
  */
-function linearizableCheck(parts: PageParts): Check {
+function linearizableCheck(parts: HealthPageParts): Check {
   let current: Promise<unknown> = Promise.resolve()
   let next: Promise<string | null> | null = null
   const ask = async () => {

@@ -7,12 +7,12 @@ import {
   makeReply,
   refusalOf,
 } from '../../../src/rpc/communicator/handshake.js'
-import type { Identity } from '../../../src/rpc/communicator/types.js'
+import type { NodeIdentity } from '../../../src/rpc/communicator/types.js'
 
 const EMPTY = new Uint8Array(0)
 const BOOTSTRAP = Buffer.from('who formed')
 
-function identity(nodeId: string, changed: Partial<Identity> = {}): Identity {
+function identity(nodeId: string, changed: Partial<NodeIdentity> = {}): NodeIdentity {
   const uid = `u-${nodeId}`
   return { clusterId: 'c1', nodeId, uid, incarnation: 1, protocol: 'pbft', groupId: 0, ...changed }
 }
@@ -31,7 +31,7 @@ const callersMembers = {
   features: () => NO_FEATURES,
 }
 
-it.each<[string, Partial<Identity>, string, RefusalCode]>([
+it.each<[string, Partial<NodeIdentity>, string, RefusalCode]>([
   ['another cluster', { clusterId: 'c2' }, 'n1', RefusalCode.CLUSTER],
   ['another target', {}, 'n3', RefusalCode.TARGET],
   ['a stranger', { nodeId: 'n9' }, 'n1', RefusalCode.MEMBER],

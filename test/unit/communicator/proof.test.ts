@@ -5,7 +5,7 @@ import { digest, gmac, mac } from '../../../src/crypto/hashing.js'
 import { type Hello, type HelloReply, RefusalCode } from '../../../src/gen/quorate/peer/v1/peer.js'
 import { connect } from '../../../src/rpc/channel.js'
 import { makeHello, makeReply } from '../../../src/rpc/communicator/handshake.js'
-import type { Identity, MemberProof } from '../../../src/rpc/communicator/types.js'
+import type { MemberProof, NodeIdentity } from '../../../src/rpc/communicator/types.js'
 import { PEER_PORT_LIMITS } from '../../../src/rpc/limits.js'
 import { createServer } from '../../../src/rpc/server.js'
 import { peer } from '../../../src/rpc/services.js'
@@ -47,7 +47,7 @@ async function node(id: string, options: Options): Promise<TestNode> {
   return made.start()
 }
 
-const identity: Identity = {
+const identity: NodeIdentity = {
   clusterId: 'c1',
   nodeId: 'n2',
   uid: 'u-n2',
@@ -87,7 +87,7 @@ class Caller {
   }
 }
 
-const hello = (changed: Partial<Identity> = {}, proves = true): Hello =>
+const hello = (changed: Partial<NodeIdentity> = {}, proves = true): Hello =>
   makeHello({ ...identity, ...changed }, 'n1', () => Buffer.from('boot'), proves)
 
 describe('members with the same secret', () => {

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
 import { GrpcStream } from '../../../src/rpc/grpc-stream.js'
-import { type Outgoing, writeMessages } from '../../../src/rpc/message-writer.js'
+import { type OutgoingMessage, writeMessages } from '../../../src/rpc/message-writer.js'
 
-function partsOf(messages: Outgoing[]): Uint8Array[] {
+function partsOf(messages: OutgoingMessage[]): Uint8Array[] {
   const parts: Uint8Array[] = []
   const write = (bytes: Uint8Array, rest?: Uint8Array[]) => parts.push(bytes, ...(rest ?? []))
   writeMessages({ write } as never, messages)
@@ -33,7 +33,7 @@ it.each([
   ['the whole message', { seal: (bytes: Uint8Array) => Uint8Array.of(...bytes, 9) }],
 ])('a stream seals its messages with a function that returns %s', async (_, sealing) => {
   const codec = { encode: (bytes: Uint8Array) => bytes, decode: (bytes: Uint8Array) => bytes }
-  const written = await new Promise<readonly Outgoing[]>((write) => {
+  const written = await new Promise<readonly OutgoingMessage[]>((write) => {
     const raw = { on() {}, once() {}, pause() {}, resume() {}, write }
     const stream = new GrpcStream(raw, {
       incoming: codec,

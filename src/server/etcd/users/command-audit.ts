@@ -18,7 +18,7 @@ import { decodeResult } from '../../../machine/kv/replies.js'
 import { type AuditTrail, auditSubjectOf, isRefusal } from './trail.js'
 
 /** The client address and gRPC method through which a command came. */
-export interface Source {
+export interface CommandSource {
   readonly address: string
   readonly method: string
 }
@@ -35,7 +35,7 @@ export class CommandAudit {
   }
 
   /** Call this with each command's result. Most are ordinary writes, which are not audited. */
-  answered(request: Sent, answer: Uint8Array, source: Source): void {
+  answered(request: Sent, answer: Uint8Array, source: CommandSource): void {
     if (answer[0] !== ANSWER_TAG.Ok) return
     const change = adminChangeIn(request)
     if (change !== null) this.#administered(change, answer, { ...source, user: userOf(request) })
@@ -45,7 +45,7 @@ export class CommandAudit {
   }
 
   /** Audits a query's result if it is a rejection. Call it for each query. */
-  queried(request: Sent, result: Uint8Array, source: Source): void {
+  queried(request: Sent, result: Uint8Array, source: CommandSource): void {
     if (result[0] === 0) return
     const decoded = decodeResult(result)
     if (decoded === null || decoded.ok) return
@@ -54,12 +54,12 @@ export class CommandAudit {
   }
 
   /** Audits an error if it is an authentication or permission failure. */
-  refused(error: KvError, source: Source, user = ''): void {
+  refused(error: KvError, source: CommandSource, user = ''): void {
     if (isRefusal(error, user !== '' || !this.#machine.auth.enabled))
       this.#trail.refused({ ...source, user, reason: error.message })
   }
 
-  #executed(request: Sent, source: Source): void {
+  #executed(request: Sent, source: CommandSource): void {
     const { command } = decodeCall(request.command)
     if ((command[0] ?? 0) < CommandTag.AUTH_ENABLE) return
     const decoded = decodeCommand(command)
@@ -70,7 +70,11 @@ export class CommandAudit {
     this.#trail.changed({ ...source, user: userOf(request), change, subject })
   }
 
-  #administered(change: AdminChange, answer: Uint8Array, by: Source & { user: string }): void {
+  #administered(
+    change: AdminChange,
+    answer: Uint8Array,
+    by: CommandSource & { user: string },
+  ): void {
     if (adminRejection(change, answer.subarray(1)) !== null) return
     const { number, replacesUsers, signatures } = change
     const subject = { number, replacesUsers, signers: signatures.map(({ signer }) => signer) }
@@ -78,7 +82,7 @@ export class CommandAudit {
   }
 
   /** Audits key changes: a replica with a new key is effectively a different member. */
-  #enabled(request: Sent, source: Source): void {
+  #enabled(request: Sent, source: CommandSource): void {
     const change = decodeKeyChange(request.command)
     if (change === null) return
     const subject = { member: change.replica }

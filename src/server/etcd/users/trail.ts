@@ -10,7 +10,7 @@ export interface AuditLog {
   warn(fields: Readonly<Record<string, unknown>>, text: string): void
 }
 
-export interface Change {
+export interface AuditedChange {
   readonly user: string
   readonly address: string
   readonly method: string
@@ -41,7 +41,7 @@ export class AuditTrail {
     ])
   }
 
-  changed(change: Change): void {
+  changed(change: AuditedChange): void {
     this.#log.info({ ...change }, 'users, roles or members were changed')
   }
 
