@@ -138,7 +138,7 @@ export type ClientOutcome =
 
 /** Why an operation failed without a response. */
 export type NoResponseReason = typeof QUEUE_FULL | typeof DEADLINE_PASSED | typeof SESSION_EXPIRED
-export const QUEUE_FULL = 'too many operations wait'
+export const QUEUE_FULL = 'too many queued operations'
 export const DEADLINE_PASSED = 'the deadline passed'
 export const SESSION_EXPIRED = 'the session has expired'
 

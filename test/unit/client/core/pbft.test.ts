@@ -382,7 +382,7 @@ describe('results', () => {
   it('are a rejection if too many requests wait', () => {
     const b = new Bench(4, { queuedMax: 2 })
     for (const id of [1, 2, 3]) b.command(id)
-    expect(b.done.get(3)).toEqual({ type: 'Failed', text: 'too many operations wait' })
+    expect(b.done.get(3)).toEqual({ type: 'Failed', text: 'too many queued operations' })
     expect(b.done.size).toBe(1)
   })
 })
