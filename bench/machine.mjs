@@ -4,9 +4,9 @@
 //
 // It compares a state of 1 MB with one of 100 MB by default, in alternating rounds. Each command reads and rewrites a
 // random key. The machines run inside their sessions as on a node, but without a log or a network.
-import { READABLE } from '../dist/consensus/features.js'
+import { SUPPORTED_FEATURES } from '../dist/consensus/features.js'
 import { defineMachine, stateMap } from '../dist/define/index.js'
-import { isolated } from '../dist/machine/isolated.js'
+import { isolateMachine } from '../dist/machine/isolated.js'
 import { MACHINE_LIMITS } from '../dist/machine/limits.js'
 import { SessionMachine } from '../dist/machine/machine.js'
 import { copyForApplication } from '../dist/rpc/program-bytes.js'
@@ -33,7 +33,11 @@ const shop = defineMachine({
 })
 
 const newMachine = () =>
-  new SessionMachine(isolated(shop.create(), copyForApplication), MACHINE_LIMITS, READABLE)
+  new SessionMachine(
+    isolateMachine(shop.create(), copyForApplication),
+    MACHINE_LIMITS,
+    SUPPORTED_FEATURES,
+  )
 
 function filled(size) {
   const machine = newMachine()

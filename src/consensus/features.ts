@@ -87,7 +87,7 @@ export interface Features
 }
 
 /** All features that this release can read. */
-export const READABLE: Features = featureSet(Object.keys(FEATURES).filter(isFeature))
+export const SUPPORTED_FEATURES: Features = featureSet(Object.keys(FEATURES).filter(isFeature))
 
 export const NO_FEATURES: Features = featureSet([])
 
@@ -107,18 +107,18 @@ export function isFeature(name: string): name is Feature {
 
 /** Returns the oldest release that can read all of these features. */
 export function releaseOf(features: Features): string {
-  const newest = [...READABLE].findLast((feature) => features.has(feature))
+  const newest = [...SUPPORTED_FEATURES].findLast((feature) => features.has(feature))
   return newest === undefined ? FIRST_RELEASE : FEATURES[newest]
 }
 
 /** Returns the features of a release and of those before it. */
 export function featuresUpTo(release: string): Features {
-  const all = [...READABLE]
+  const all = [...SUPPORTED_FEATURES]
   return featureSet(all.slice(0, 1 + all.findLastIndex((feature) => FEATURES[feature] === release)))
 }
 
 /** Returns the features that are not in `readable`. */
-export function unreadable(features: Features, readable: Features): Features {
+export function unsupportedFeatures(features: Features, readable: Features): Features {
   return featureSet([...features].filter((feature) => !readable.has(feature)))
 }
 

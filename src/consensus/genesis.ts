@@ -4,7 +4,13 @@
  * cluster id does not cover this state, because clients of earlier releases compute that id too.
  * Instead the data directory records it, and handshakes compare it.
  */
-import { type Features, featureSet, isFeature, NO_FEATURES, READABLE } from './features.js'
+import {
+  type Features,
+  featureSet,
+  isFeature,
+  NO_FEATURES,
+  SUPPORTED_FEATURES,
+} from './features.js'
 
 export interface Genesis {
   /** The features enabled from the first entry. A client also accepts names of later releases. */
@@ -20,7 +26,7 @@ export const GENESIS_FEATURES = ['upgrade', 'users', 'genesis'] as const
 
 /** Returns the initial state for a cluster file that this release creates. */
 export function newGenesis(root?: string, enablesAuth = false): Genesis {
-  const features = [...READABLE]
+  const features = [...SUPPORTED_FEATURES]
   return enablesAuth && root === undefined ? { features, authEnabled: true } : { features, root }
 }
 

@@ -266,7 +266,7 @@ export function hasRemoved(
  *    jointly with A, B and D.
  * 2. A loses its disk. B alone is not a majority of the old voters, so D is never promoted.
  */
-export function awaitsVote(
+export function isPendingVoter(
   status: Pick<CoreStatus, 'configuration' | 'configuredAt' | 'commitIndex'>,
   id: NodeId,
 ): boolean {

@@ -14,7 +14,7 @@ import {
   type Features,
   featureSet,
   featuresUpTo,
-  unreadable,
+  unsupportedFeatures,
 } from '../consensus/features.js'
 import { decodeKeyChange, featuresOf } from '../consensus/key-change.js'
 import { decodeVersion, encodeVersion, FIRST_VERSION } from '../consensus/machine-version.js'
@@ -146,7 +146,7 @@ export class ClusterState {
     const features = decodeFeatures(command)
     // Allow a key change, which a quorum signed, and a version raise, as earlier releases do.
     if (features === null) return (decodeKeyChange(command) ?? decodeVersion(command)) !== null
-    return unreadable(features, UNGUARDED_FEATURES).size === 0
+    return unsupportedFeatures(features, UNGUARDED_FEATURES).size === 0
   }
 
   /**

@@ -31,7 +31,7 @@ export function areMachinesCompatible(a: string, b: string): boolean {
 }
 
 /** Returns a display name for messages. The name may come from a peer, so it is quoted. */
-export function machineCalled(name: string): string {
+export function machineDisplayName(name: string): string {
   if (name === STORE.name) return 'the key-value store'
   if (name === UNNAMED.name) return 'a custom state machine'
   return `the state machine ${JSON.stringify(name.slice(0, 64))}`

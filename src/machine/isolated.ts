@@ -7,13 +7,13 @@ import type { CopyBytes } from '../base/program-bytes.js'
 import { identityOf } from './identity.js'
 import { type ApplyContext, demandBytes, pagesOf, type StateMachine } from './state-machine.js'
 
-/** Whether `isolated` has wrapped this machine, which means that an application wrote it. */
+/** Whether `isolateMachine` has wrapped this machine, i.e. an application wrote it. */
 export function isCustom(machine: StateMachine): boolean {
   return 'isIsolated' in machine
 }
 
 /** Wraps a custom machine. The key-value store is not wrapped: it copies what it keeps. */
-export function isolated(machine: StateMachine, copy: CopyBytes): StateMachine {
+export function isolateMachine(machine: StateMachine, copy: CopyBytes): StateMachine {
   if (pagesOf(machine) !== null) return machine
   const signed = <T extends Pick<ApplyContext, 'principal'>>(context: T): T =>
     context.principal === undefined ? context : { ...context, principal: copy(context.principal) }

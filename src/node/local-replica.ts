@@ -4,7 +4,7 @@ import type { CoreStatus } from '../consensus/contract.js'
 import { type Features, NO_FEATURES } from '../consensus/features.js'
 import { featuresAt, type Genesis } from '../consensus/genesis.js'
 import type { NodeId } from '../consensus/ids.js'
-import { isolated } from '../machine/isolated.js'
+import { isolateMachine } from '../machine/isolated.js'
 import { KvMachine } from '../machine/kv/kv-machine.js'
 import { MACHINE_LIMITS } from '../machine/limits.js'
 import { SessionMachine } from '../machine/machine.js'
@@ -34,7 +34,7 @@ export class LocalReplica {
   constructor(name: NodeId, machine: StateMachine, genesis?: Genesis) {
     this.#name = name
     this.machine = new SessionMachine(
-      isolated(machine, copyForApplication),
+      isolateMachine(machine, copyForApplication),
       MACHINE_LIMITS,
       featuresAt(genesis),
     )

@@ -2,7 +2,7 @@
 
 import { type AdminChange, decodeAdminChange } from '../consensus/admin-change.js'
 import type { Request } from '../consensus/contract.js'
-import { decodeFeatures, featureSet, unreadable } from '../consensus/features.js'
+import { decodeFeatures, featureSet, unsupportedFeatures } from '../consensus/features.js'
 import { decodeKeyChange, featuresOf } from '../consensus/key-change.js'
 import { decodeVersion } from '../consensus/machine-version.js'
 import { impliesEnables, requestProblem } from '../consensus/request-validation.js'
@@ -70,7 +70,7 @@ export function enablingRefusal(command: Uint8Array, node: ServedNode): string |
   }
   if (node.requests.signed == null)
     return 'this cluster runs Raft: its members have no keys to change'
-  const missing = [...unreadable(featuresOf(change), node.replica.features)]
+  const missing = [...unsupportedFeatures(featuresOf(change), node.replica.features)]
   if (missing.length === 0) return null
   // The change also enables the missing features, so check that all replicas support them. Exempt
   // the departing replica, which may be lost.
@@ -84,7 +84,7 @@ export function adminRefusal(change: AdminChange, node: ServedNode): string | nu
   if (requests.signed == null) return 'this cluster runs Raft: its members cannot sign changes'
   if (!replica.features.has('governance')) return ADMIN_CHANGES_DISABLED
   const features = decodeFeatures(change.features)
-  if (features === null || unreadable(features, replica.features).size === 0) return null
+  if (features === null || unsupportedFeatures(features, replica.features).size === 0) return null
   return members.cannotEnable(features)
 }
 

@@ -11,7 +11,7 @@ import {
   confirmationBytes,
   downloadRequestBytes,
 } from '../consensus/authentication/backup-statements.js'
-import type { Voice } from '../consensus/authentication/sealed.js'
+import type { SigningIdentity } from '../consensus/authentication/sealed.js'
 import { SIGNATURE_BYTES } from '../consensus/authentication/suite.js'
 import type { NodeId } from '../consensus/ids.js'
 import type {
@@ -36,7 +36,7 @@ type Stream = ServerStream<ConfirmBackupRequest, ConfirmBackupResponse>
 
 interface Setup {
   readonly replica: NodeId
-  readonly voice: Voice
+  readonly voice: SigningIdentity
   readonly kv: Pick<KvMachine, 'freeze' | 'listenBackups' | 'alarms' | 'compactRevision'>
   readonly backups: Pick<Backups, 'ended' | 'abandoned' | 'record'>
   /** Fault injection: returns the bytes to send instead of a chunk of the file. */

@@ -16,8 +16,8 @@ import {
   type RequestResult,
   readDigest,
   requestDigest,
+  type SigningIdentity,
   signReplies,
-  type Voice,
 } from '../consensus/authentication/sealed.js'
 import type { Entry, Request } from '../consensus/contract.js'
 import type { NodeId } from '../consensus/ids.js'
@@ -50,7 +50,7 @@ const READ_BYTES_MAX = 16 * 1024 * 1024
 
 export interface SignedRepliesSetup {
   readonly replica: NodeId
-  readonly voice: Voice
+  readonly voice: SigningIdentity
   readonly keyring: Keyring
   readonly replicaKeys?: ReplicaKeys
   view(): number

@@ -4,7 +4,7 @@
  */
 import { chance, nextInt, pick, type RandomState } from '../base/random.js'
 import type { Configuration, Core, CoreStatus } from '../consensus/contract.js'
-import { encodeFeatures, READABLE } from '../consensus/features.js'
+import { encodeFeatures, SUPPORTED_FEATURES } from '../consensus/features.js'
 import type { NodeId } from '../consensus/ids.js'
 import { type ChangeOutcome, hasRemoved, type MemberChange } from '../consensus/member-change.js'
 import type { Cluster } from './cluster.js'
@@ -82,7 +82,7 @@ export class Operator<M extends { readonly type: string }, R, O, C extends Core<
     if (!this.#begins) return
     if (leader?.machine?.features.has('memberChanges') !== true) {
       const seq = nextInt(this.#random, 1, 0x7fffffff)
-      const command = encodeFeatures(READABLE)
+      const command = encodeFeatures(SUPPORTED_FEATURES)
       const request = { session: 0, seq, ackedThrough: 0, command, enables: true } as const
       driver.submit(request, { deadline: Number.POSITIVE_INFINITY }, () => {})
       return

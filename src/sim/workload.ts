@@ -2,9 +2,9 @@
 import { EMPTY, equalBytes } from '../base/bytes.js'
 import { latin1Decode } from '../base/latin1.js'
 import { chance, nextInt, type RandomState } from '../base/random.js'
-import { numberOf } from '../consensus/client/pbft-state.js'
+import { operationKey } from '../consensus/client/pbft-state.js'
 import type { ClientOutcome, Operation } from '../consensus/client/state.js'
-import { encodeFeatures, READABLE } from '../consensus/features.js'
+import { encodeFeatures, SUPPORTED_FEATURES } from '../consensus/features.js'
 import type { NodeId, RequestId } from '../consensus/ids.js'
 import type { Asked, Load } from './application.js'
 import { RejectionChecker } from './checkers/refusals.js'
@@ -145,7 +145,7 @@ export class Workload {
     this.#wave()
     this.#upgrade()
     this.#clientApi.listen((reply) => {
-      const number = numberOf(reply)
+      const number = operationKey(reply)
       for (const { client } of this.#clients) client.heard?.(reply, number)
     })
   }
@@ -163,7 +163,7 @@ export class Workload {
     const isLate = chance(r, UPGRADED_SHARE)
     const isEarly = !isLate && this.load.upgradesEarly === true && chance(r, EARLY_SHARE)
     if (client === undefined || !(isLate || isEarly)) return
-    const bytes = encodeFeatures(READABLE)
+    const bytes = encodeFeatures(SUPPORTED_FEATURES)
     const enabling = (): Operated => ({
       type: 'enable',
       bytes,

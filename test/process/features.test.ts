@@ -4,10 +4,10 @@ import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { LocalCluster } from '../../src/cli/local/cluster.js'
 import { EtcdClient } from '../../src/client/index.js'
-import { FEATURES, READABLE, releaseOf } from '../../src/consensus/features.js'
+import { FEATURES, releaseOf, SUPPORTED_FEATURES } from '../../src/consensus/features.js'
 import { quorate, testCluster } from './support/cluster.js'
 
-const NEWEST = releaseOf(READABLE)
+const NEWEST = releaseOf(SUPPORTED_FEATURES)
 const fileOf = ({ dataDir }: { dataDir: string }) => join(dataDir, 'node.json')
 const identityOf = (node: { dataDir: string }) => JSON.parse(readFileSync(fileOf(node), 'utf8'))
 

@@ -18,7 +18,7 @@ import {
   encodeAnnouncement,
   ownStatementBytes,
 } from '../../src/consensus/formation/announcement.js'
-import { type Start, startBytes } from '../../src/consensus/formation/member-starts.js'
+import { type StartupRecord, startBytes } from '../../src/consensus/formation/member-starts.js'
 import { clusterIdOf } from '../../src/crypto/cluster-id.js'
 import { readKeyFile } from '../../src/crypto/key-file.js'
 import { nodeSuite } from '../../src/crypto/node.js'
@@ -38,9 +38,13 @@ async function directoryOf(cluster: LocalCluster, name: string) {
 }
 
 /** The newest start of `id` that `name` has recorded. */
-async function metBy(cluster: LocalCluster, name: string, id: string): Promise<Start | null> {
+async function metBy(
+  cluster: LocalCluster,
+  name: string,
+  id: string,
+): Promise<StartupRecord | null> {
   const text = await readFile(join(cluster.node(name).dataDir, 'peers.json'), 'utf8')
-  const { met } = JSON.parse(text) as { met: Start[] }
+  const { met } = JSON.parse(text) as { met: StartupRecord[] }
   const start = met.find((one) => one.id === id)
   return start === undefined ? null : { ...start, id }
 }
@@ -62,8 +66,8 @@ interface Word {
   readonly from: string
   readonly to: string
   /** The sender's own start. */
-  readonly start: Start
-  readonly met: readonly Start[]
+  readonly start: StartupRecord
+  readonly met: readonly StartupRecord[]
   readonly seals: HandshakeSeals
   /**
    * Completes the challenge with the sender's key, as every replica does. Without it, the Hello could be a
@@ -84,7 +88,7 @@ function sessionOf({ root, trust }: LocalCluster, hello: Hello, reply: HelloRepl
 
 /** Sends one Hello on a new stream; returns the reply. */
 async function say(cluster: LocalCluster, { from, to, start, met, seals, isProven }: Word) {
-  const sealed = (one: Start) => ({ ...one, seal: seals.seal('start', startBytes(one)) })
+  const sealed = (one: StartupRecord) => ({ ...one, seal: seals.seal('start', startBytes(one)) })
   const formation = { formed: true, members: [] }
   const word = { formation, clientEndpoint: '', start: sealed(start) }
   const seal = seals.seal('announcement', ownStatementBytes(word, to))
@@ -121,7 +125,7 @@ async function say(cluster: LocalCluster, { from, to, start, met, seals, isProve
 it('a forged start number, sent by a stranger or by a replica, is rejected, not stored, and stops no node', async () => {
   const { cluster } = shared
   // Nothing is written yet. Afterwards a Hello without proof is refused before its signature is read.
-  const startOf = async (id: string): Promise<Start> => {
+  const startOf = async (id: string): Promise<StartupRecord> => {
     const { uid } = await directoryOf(cluster, id)
     return { id, uid, number: HUGE, incarnation: 1 }
   }

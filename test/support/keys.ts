@@ -1,7 +1,7 @@
 /** Keys for tests: the n-th key is always the same. */
 
 import type { SigningRealm } from '../../src/consensus/authentication/realm.js'
-import type { Voice } from '../../src/consensus/authentication/sealed.js'
+import type { SigningIdentity } from '../../src/consensus/authentication/sealed.js'
 import type { NamedKey, Signer } from '../../src/consensus/authentication/suite.js'
 import { nodeSuite } from '../../src/crypto/node.js'
 
@@ -14,7 +14,7 @@ export const named = (name: string, { publicKey }: Signer): NamedKey => ({ name,
 
 export const REALM: SigningRealm = { suite: nodeSuite, clusterId: CLUSTER, epoch: 0 }
 
-export const voice = (signer: Signer, clusterId = CLUSTER): Voice => ({
+export const voice = (signer: Signer, clusterId = CLUSTER): SigningIdentity => ({
   ...REALM,
   signer,
   clusterId,

@@ -1,7 +1,7 @@
 import { toHex } from '../../base/bytes.js'
 import { Client } from '../../client/client.js'
 import { type AdminChange, encodeAdminChange } from '../../consensus/admin-change.js'
-import { READABLE } from '../../consensus/features.js'
+import { SUPPORTED_FEATURES } from '../../consensus/features.js'
 import { quorum, weakQuorum } from '../../consensus/pbft/quorum.js'
 import type { ClusterKeys } from '../../crypto/cluster-file.js'
 import { dropInvalidSignatures, keysOf } from '../../crypto/key-change-file.js'
@@ -86,7 +86,7 @@ function requireCluster({ clusterFile }: ClientFlags): ClusterKeys {
  */
 function resolveNames(words: Words, { clients }: ClusterKeys): Words {
   const [noun, verb, name] = words
-  if (isUpgrade(words) && name === undefined) return [...words, ...READABLE]
+  if (isUpgrade(words) && name === undefined) return [...words, ...SUPPORTED_FEATURES]
   if (noun !== 'user' || name === undefined || /^[0-9a-f]{64}$/.test(name)) return words
   const client = clients.find((one) => one.name === name)
   if (client !== undefined) return words.with(2, toHex(client.publicKey))

@@ -4,7 +4,7 @@ import { randomInt } from 'node:crypto'
 import { Keyring } from '../../consensus/authentication/keyring.js'
 import { ReplicaKeys } from '../../consensus/authentication/replica-keys.js'
 import { RequestMacs } from '../../consensus/authentication/request-macs.js'
-import { signSubscription, type Voice } from '../../consensus/authentication/sealed.js'
+import { type SigningIdentity, signSubscription } from '../../consensus/authentication/sealed.js'
 import type { Signer } from '../../consensus/authentication/suite.js'
 import {
   newPbftClient,
@@ -65,7 +65,7 @@ interface ClusterOptions {
 /** A cluster whose replicas and keys are known. */
 export interface ConnectedCluster {
   readonly core: PbftClientState
-  readonly voice: Voice
+  readonly voice: SigningIdentity
   readonly keyring: Keyring
   /** One link per replica. The array is updated in place when the membership changes. */
   readonly links: readonly ReplicaLink[]

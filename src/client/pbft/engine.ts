@@ -9,7 +9,7 @@ import type { Keyring } from '../../consensus/authentication/keyring.js'
 import { readDigest } from '../../consensus/authentication/sealed.js'
 import type { Signer } from '../../consensus/authentication/suite.js'
 import {
-  numberOf,
+  operationKey,
   type PbftClientEffect,
   type PbftClientInput,
 } from '../../consensus/client/pbft-state.js'
@@ -364,7 +364,7 @@ export class PbftEngine {
       this.#rejectAll(error)
       return
     }
-    const operation = this.#cluster?.core.byNumber.get(numberOf(signed))
+    const operation = this.#cluster?.core.byNumber.get(operationKey(signed))
     const call = this.#calls.get(operation?.id ?? 0)
     if (operation === undefined || call === undefined) return
     this.#calls.delete(operation.id)

@@ -3,8 +3,8 @@
  * have arrived. Each is signed once, with the others of its event loop turn (signing.ts).
  */
 
-import { requestDigest, type Voice } from '../../consensus/authentication/sealed.js'
-import { numberOf, type PbftClientState } from '../../consensus/client/pbft-state.js'
+import { requestDigest, type SigningIdentity } from '../../consensus/authentication/sealed.js'
+import { operationKey, type PbftClientState } from '../../consensus/client/pbft-state.js'
 import { PROBE_BYTES_MAX } from '../../consensus/client/retry.js'
 import type { Request } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
@@ -43,7 +43,7 @@ export interface InFlightRequest {
 }
 
 export class InFlightRequests implements SigningClient {
-  readonly voice: Voice
+  readonly voice: SigningIdentity
   readonly #signing: SigningBatcher
   readonly #links: readonly ReplicaLink[]
   readonly #core: PbftClientState
@@ -66,7 +66,7 @@ export class InFlightRequests implements SigningClient {
   }
 
   of(numbered: Numbered): InFlightRequest | undefined {
-    return this.#byNumber.get(numberOf(numbered))
+    return this.#byNumber.get(operationKey(numbered))
   }
 
   /** Returns a new array, since handling one request may remove others. */
@@ -86,7 +86,7 @@ export class InFlightRequests implements SigningClient {
   forget(numbered: Numbered): void {
     const entry = this.of(numbered)
     if (entry === undefined) return
-    this.#byNumber.delete(numberOf(numbered))
+    this.#byNumber.delete(operationKey(numbered))
     for (const link of entry.copies.keys()) link.forget(entry.signed)
   }
 
@@ -117,7 +117,7 @@ export class InFlightRequests implements SigningClient {
         answers: [],
         invalid: new Map(),
       }
-      this.#byNumber.set(numberOf(signed), entry)
+      this.#byNumber.set(operationKey(signed), entry)
       this.#lone = this.#byNumber.size === 1 ? entry : null
     }
     this.#send()
@@ -132,7 +132,7 @@ export class InFlightRequests implements SigningClient {
       if (entry === undefined) continue
       for (const link of this.#links) link.claim(request.session)
       const deadline =
-        request.session === 0 ? undefined : this.#core.byNumber.get(numberOf(request))?.deadline
+        request.session === 0 ? undefined : this.#core.byNumber.get(operationKey(request))?.deadline
       // The spread comes last, or Node 20 gives each of these objects its own hidden class.
       const outgoing =
         unordered === true ? { unordered, ...entry.signed } : { deadline, ...entry.signed }
@@ -160,6 +160,6 @@ export class InFlightRequests implements SigningClient {
   }
 
   #isOpen(request: Request): boolean {
-    return this.#core.byNumber.has(numberOf(request))
+    return this.#core.byNumber.has(operationKey(request))
   }
 }

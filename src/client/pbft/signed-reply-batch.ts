@@ -7,7 +7,7 @@
 import { equalBytes } from '../../base/bytes.js'
 import type { Keyring } from '../../consensus/authentication/keyring.js'
 import { MAC_BYTES } from '../../consensus/authentication/macs.js'
-import { type Voice, verifyRepliesMac } from '../../consensus/authentication/sealed.js'
+import { type SigningIdentity, verifyRepliesMac } from '../../consensus/authentication/sealed.js'
 import type { NodeId } from '../../consensus/ids.js'
 import type { VouchedAnswer, VouchedAnswers, Voucher } from '../../gen/quorate/v1/quorate.js'
 
@@ -35,7 +35,7 @@ export class SignedReplyBatch {
   }
 
   /** Verifies the batch's signature or MAC. `voice` holds the calling client's keys. */
-  isAuthentic(keyring: Keyring, voice: Voice): boolean {
+  isAuthentic(keyring: Keyring, voice: SigningIdentity): boolean {
     const { seal } = this.#voucher
     if (seal.length === MAC_BYTES) return this.#isMaced(voice)
     if (this.#keyring === keyring) return this.#isGood
@@ -48,7 +48,7 @@ export class SignedReplyBatch {
    * Verifies the batch's MAC. A MAC is valid for one client only, so it is computed once, even if a
    * faulty replica addresses the batch to many clients.
    */
-  #isMaced(voice: Voice): boolean {
+  #isMaced(voice: SigningIdentity): boolean {
     const { publicKey } = voice.signer
     if (this.#client === null) {
       this.#isGood = verifyRepliesMac(voice, this, this.#voucher.seal)

@@ -7,10 +7,10 @@
 import { randomBytes } from 'node:crypto'
 import {
   type DelegatedRequest,
+  type SigningIdentity,
   signAsDelegate,
   signRequests,
   signWarrant,
-  type Voice,
 } from '../../consensus/authentication/sealed.js'
 import type { Signer } from '../../consensus/authentication/suite.js'
 import type { Warrant } from '../../consensus/authentication/warrants.js'
@@ -26,7 +26,7 @@ const WARRANTED_CLIENTS_MIN = 5
 
 /** A client with requests to sign. */
 export interface SigningClient {
-  readonly voice: Voice
+  readonly voice: SigningIdentity
   /** Returns the requests to sign. Called once per turn. */
   unsigned(): readonly Request[]
   /** Receives the same requests with their signatures, in any order. */

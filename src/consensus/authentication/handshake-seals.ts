@@ -10,7 +10,7 @@ import { writeText } from '../encoding.js'
 import type { NodeId } from '../ids.js'
 import type { Keyring } from './keyring.js'
 import { type SigningRealm, writeRealm } from './realm.js'
-import type { Voice } from './sealed.js'
+import type { SigningIdentity } from './sealed.js'
 
 /** What is signed: a startup record of the data directory (`start`), or any other claim. */
 export type HandshakePurpose = 'start' | 'announcement'
@@ -24,7 +24,11 @@ export interface HandshakeSeals {
 /** For clusters whose members trust each other and have no keys. */
 export const NO_SEALS: HandshakeSeals = { seal: () => EMPTY, isGood: () => true }
 
-export function handshakeSeals(name: NodeId, voice: Voice, keyring: Keyring): HandshakeSeals {
+export function handshakeSeals(
+  name: NodeId,
+  voice: SigningIdentity,
+  keyring: Keyring,
+): HandshakeSeals {
   return {
     seal: (purpose, bytes) =>
       voice.signer.sign(handshakeBytes(voice, { by: name, purpose, bytes })),

@@ -22,7 +22,7 @@ const READ_CONTEXT = utf8Encode('quorate-pbft-unordered-read-1')
 const REPLIES_CONTEXT = utf8Encode('quorate-pbft-replies-1')
 
 /** A signing identity: a client's or replica's key, with its cluster and epoch. */
-export interface Voice extends SigningRealm {
+export interface SigningIdentity extends SigningRealm {
   readonly signer: Signer
   /** Adds MACs to requests, which makes them cheaper for the replicas. */
   readonly macs?: RequestMacs
@@ -101,7 +101,11 @@ interface Proved {
   readonly manifest: Uint8Array
 }
 
-function withProof(voice: Voice, request: Request, { digest, proof, manifest }: Proved): Request {
+function withProof(
+  voice: SigningIdentity,
+  request: Request,
+  { digest, proof, manifest }: Proved,
+): Request {
   const { session, seq, ackedThrough, command, readOnly, enables } = request
   const asked = {
     session,
@@ -122,7 +126,7 @@ export function forgetDigest(request: Request): void {
 }
 
 /** Signs the requests with the client's key, with one signature per MANIFEST_REQUESTS_MAX. */
-export function signRequests(voice: Voice, requests: readonly Request[]): Request[] {
+export function signRequests(voice: SigningIdentity, requests: readonly Request[]): Request[] {
   const { suite, signer } = voice
   return inPieces(requests, (some) => {
     const digests = some.map((request) => digestOf(voice, signer.publicKey, request))
@@ -145,20 +149,24 @@ function inPieces<T>(all: readonly T[], sign: (some: readonly T[]) => Request[])
 }
 
 /** Signs a warrant, which lets the key `delegate` sign for this client in this session. */
-export function signWarrant(voice: Voice, session: number, delegate: Uint8Array): Warrant {
+export function signWarrant(
+  voice: SigningIdentity,
+  session: number,
+  delegate: Uint8Array,
+): Warrant {
   return { delegate, signature: voice.signer.sign(warrantBytes(voice, { session, delegate })) }
 }
 
 /** A client's request that a delegated key signs. */
 export interface DelegatedRequest {
-  readonly voice: Voice
+  readonly voice: SigningIdentity
   readonly request: Request
   readonly warrant: Warrant
 }
 
 /** Signs requests of several clients with the delegated key, one signature per manifest. */
 export function signAsDelegate(
-  { suite, signer }: Pick<Voice, 'suite' | 'signer'>,
+  { suite, signer }: Pick<SigningIdentity, 'suite' | 'signer'>,
   asked: readonly DelegatedRequest[],
 ): Request[] {
   return inPieces(asked, (some) => {
@@ -199,12 +207,16 @@ export function macReplies(realm: SigningRealm, key: Uint8Array, replies: Replie
 }
 
 /** True if the MAC was made for this client by the replica named in `replies`. */
-export function verifyRepliesMac(voice: Voice, replies: Replies, mac: Uint8Array): boolean {
+export function verifyRepliesMac(
+  voice: SigningIdentity,
+  replies: Replies,
+  mac: Uint8Array,
+): boolean {
   return voice.macs?.isGood(mac, replies.replica, repliesDigest(voice, replies)) === true
 }
 
 /** Signs the replies in bulk. Each item gets a Merkle proof (seals.ts) that anybody can verify. */
-export function signReplies(voice: Voice, all: readonly Replies[]): Uint8Array[] {
+export function signReplies(voice: SigningIdentity, all: readonly Replies[]): Uint8Array[] {
   const { suite, signer } = voice
   const seals: Uint8Array[] = []
   for (let at = 0; at < all.length; at += SEAL_LEAVES_MAX) {
@@ -229,7 +241,7 @@ export function subscriptionDigest(
 }
 
 /** Signs a subscription that lets its holder receive this client's replies from one replica. */
-export function signSubscription(voice: Voice, replica: NodeId): Uint8Array {
+export function signSubscription(voice: SigningIdentity, replica: NodeId): Uint8Array {
   const { suite, signer } = voice
   const leaf = subscriptionDigest(voice, { replica, principal: signer.publicKey })
   return makeAuth(signer.publicKey, seal(suite.digest, signer.sign, [leaf])[0] ?? leaf)

@@ -185,6 +185,6 @@ export function newPbftClient(options: PbftClientOptions): PbftClientState {
 }
 
 /** Returns the key for `byNumber`. */
-export function numberOf({ session, seq }: Pick<Request, 'session' | 'seq'>): string {
+export function operationKey({ session, seq }: Pick<Request, 'session' | 'seq'>): string {
   return `${session}:${seq}`
 }

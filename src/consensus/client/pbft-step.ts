@@ -12,7 +12,7 @@ import { compareNodeIds, type NodeId } from '../ids.js'
 import { faultsMax, firstView, quorum } from '../pbft/quorum.js'
 import { UNORDERED_QUERY_BYTES_MAX } from '../request-size.js'
 import {
-  numberOf,
+  operationKey,
   type PbftClientEffect,
   type PbftClientInput,
   type PbftClientState,
@@ -20,7 +20,7 @@ import {
 } from './pbft-state.js'
 import { commandEnded, commandSent, isFull, minimumLatencyMs } from './pbft-window.js'
 import { backoffMs, transferMs } from './retry.js'
-import { beginSession, isUsedUp, nonce, seqEnded } from './session.js'
+import { beginSession, needsNewSession, nonce, seqEnded } from './session.js'
 import {
   type ClientOutcome,
   DEADLINE_PASSED,
@@ -82,7 +82,7 @@ export function stepPbftClient(c: PbftClientState, input: PbftClientInput): Pbft
 
 /** Broadcasts a rejected request soon, because the rejecting replica may be faulty. */
 function onRefused(c: PbftClientState, input: PbftClientInput & { type: 'Refused' }): void {
-  const operation = c.byNumber.get(numberOf(input))
+  const operation = c.byNumber.get(operationKey(input))
   if (operation === undefined) return
   operation.told = input.told
   operation.queuedUntilMax = 0
@@ -194,7 +194,7 @@ function newOperation(
 function advance(c: PbftClientState, out: PbftClientEffect[]): void {
   let started = 0
   for (const operation of c.queue) {
-    if (isUsedUp(c, c.now, c.options.session)) c.session = 0
+    if (needsNewSession(c, c.now, c.options.session)) c.session = 0
     if (c.session === 0) {
       openSession(c)
       break
@@ -236,7 +236,7 @@ function number(c: PbftClientState, operation: PbftOperation): void {
     const request = { session: c.session, seq, ackedThrough: c.ackedThrough, command }
     operation.request = kind === 'query' ? { ...request, readOnly: true } : request
   }
-  c.byNumber.set(numberOf(operation.request), operation)
+  c.byNumber.set(operationKey(operation.request), operation)
 }
 
 /**
@@ -262,7 +262,7 @@ function openSession(c: PbftClientState): void {
   const seq = nonce(c.random)
   opening.request = { session: 0, seq, ackedThrough: 0, command: payload }
   c.opening = opening
-  c.byNumber.set(numberOf(opening.request), opening)
+  c.byNumber.set(operationKey(opening.request), opening)
 }
 
 /** Broadcasts a query for unordered replies. `send` submits it for ordering after a timeout. */
@@ -365,7 +365,7 @@ function onReply(
   const { replica, view, answer } = reply
   if (!c.replicas.includes(replica)) return
   hearOfView(c, replica, view)
-  const operation = c.byNumber.get(numberOf(reply))
+  const operation = c.byNumber.get(operationKey(reply))
   if (operation === undefined) return
   if (reply.readEpoch !== undefined) return onRead(c, operation, reply, out)
   operation.answers.set(replica, answer)
@@ -515,6 +515,6 @@ function finish(
 
 function forget(c: PbftClientState, operation: PbftOperation, out: PbftClientEffect[]): void {
   const { request } = operation
-  if (request === null || !c.byNumber.delete(numberOf(request))) return
+  if (request === null || !c.byNumber.delete(operationKey(request))) return
   out.push({ type: 'Forget', session: request.session, seq: request.seq })
 }

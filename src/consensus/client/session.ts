@@ -64,7 +64,7 @@ export function beginSession(c: SessionState, session: number, aliveAt: number):
 }
 
 /** Whether the next command needs a new session. Operations in progress continue in the old one. */
-export function isUsedUp(c: SessionState, now: number, codec: SessionCodec): boolean {
+export function needsNewSession(c: SessionState, now: number, codec: SessionCodec): boolean {
   return hasIdled(c, now, codec) || isFull(c, codec)
 }
 

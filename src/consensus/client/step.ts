@@ -8,7 +8,7 @@ import { nextInt } from '../../base/random.js'
 import type { Request } from '../contract.js'
 import type { NodeId } from '../ids.js'
 import { backoffMs, transferMs } from './retry.js'
-import { beginSession, isUsedUp, nonce, seqEnded } from './session.js'
+import { beginSession, needsNewSession, nonce, seqEnded } from './session.js'
 import {
   type Attempt,
   type ClientEffect,
@@ -126,7 +126,7 @@ function sendQuery(c: ClientState, operation: Operation, out: ClientEffect[]): v
 function sendCommand(c: ClientState, operation: Operation, out: ClientEffect[]): void {
   if (operation.seq === 0 && operation.kind === 'enable') operation.seq = nonce(c.random)
   if (operation.seq === 0) {
-    if (isUsedUp(c, c.now, c.options.session)) c.session = 0
+    if (needsNewSession(c, c.now, c.options.session)) c.session = 0
     if (c.session === 0) {
       openSession(c, out)
       return

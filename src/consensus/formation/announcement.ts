@@ -12,8 +12,8 @@ import { decodeVote, encodeVote } from './majority.js'
 import {
   isValidStartup,
   readStart,
-  type SealedStart,
-  type Start,
+  type SignedStartupRecord,
+  type StartupRecord,
   writeStart,
 } from './member-starts.js'
 
@@ -23,12 +23,12 @@ export interface OwnStatement {
   /** `host:port`, or empty without a client port. */
   readonly clientEndpoint: string
   /** The startup record of the node's current run, or null if it announces none. */
-  readonly start: SealedStart | null
+  readonly start: SignedStartupRecord | null
 }
 
 export interface Announcement extends OwnStatement {
   /** The newest known startup record of each other member, signed by that member. */
-  readonly met: readonly SealedStart[]
+  readonly met: readonly SignedStartupRecord[]
   /** The node's signature of its `OwnStatement` fields. Empty with Raft. */
   readonly seal: Uint8Array
 }
@@ -59,7 +59,7 @@ export function decodeAnnouncement(bytes: Uint8Array): Announcement | null {
   const told = r.byte() === 1
   const count = r.varint()
   if (count > MET_MAX) return null
-  const unsealed: Start[] = []
+  const unsealed: StartupRecord[] = []
   for (let i = 0; i < count && r.ok; i++) unsealed.push(readStart(r))
   // Announcements of earlier releases end here, without signatures.
   const isSealed = r.ok && r.left > 0
@@ -91,13 +91,13 @@ function readSeal(r: Reader): Uint8Array {
 }
 
 /** Checks a startup record and its signature's size, as both are stored and forwarded as is. */
-function isPossible(start: SealedStart): boolean {
+function isPossible(start: SignedStartupRecord): boolean {
   const { length } = start.seal
   return isValidStartup(start) && (length === 0 || length === SIGNATURE_BYTES)
 }
 
-function oneOfEach(starts: readonly SealedStart[]): SealedStart[] {
-  const byId = new Map<NodeId, SealedStart>()
+function oneOfEach(starts: readonly SignedStartupRecord[]): SignedStartupRecord[] {
+  const byId = new Map<NodeId, SignedStartupRecord>()
   for (const start of starts)
     if (isPossible(start) && !byId.has(start.id)) byId.set(start.id, start)
   return [...byId.values()]

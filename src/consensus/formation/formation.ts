@@ -103,7 +103,7 @@ export function onHello(f: Formation, from: Member, state: FormationState): Form
 }
 
 /** Handles the end of a member's stream, after which its announced state no longer counts. */
-export function onGone(f: Formation, id: NodeId): void {
+export function onDisconnected(f: Formation, id: NodeId): void {
   f.heard.delete(id)
 }
 

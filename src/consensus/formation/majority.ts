@@ -111,7 +111,7 @@ function chosen({ vote }: PaxosState, view: PeerView): readonly Member[] | null 
  * may differ in a member whose joining entry was truncated, but they share the majority that
  * bootstrapped it.
  */
-export function areRivals(ours: readonly Member[], theirs: readonly Member[]): boolean {
+export function areDifferentClusters(ours: readonly Member[], theirs: readonly Member[]): boolean {
   const isInitial = ({ id }: Member) => addedAt(id) === 1
   const [a, b] = [ours.filter(isInitial), theirs.filter(isInitial)]
   if (![...a, ...b].some(({ uid }) => uid === '')) return false

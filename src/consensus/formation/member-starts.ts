@@ -14,7 +14,7 @@ import { type Reader, Writer } from '../../base/varint.js'
 import type { NodeId } from '../ids.js'
 
 /** A startup record, which identifies one run of one member's data directory. */
-export interface Start {
+export interface StartupRecord {
   readonly id: NodeId
   readonly uid: string
   /** Counts the directory's startups, from 1. */
@@ -27,7 +27,7 @@ export interface Start {
  * A startup record with its member's signature (authentication/handshake-seals.ts), so that a
  * replica that forwards the record cannot forge it.
  */
-export interface SealedStart extends Start {
+export interface SignedStartupRecord extends StartupRecord {
   /** The member's signature. Empty with Raft. */
   readonly seal: Uint8Array
 }
@@ -40,7 +40,7 @@ export type StartVerdict =
   | 'older'
 
 /** Compares a startup record with `met`, the newest known record of the same member. */
-export function judgeStart(start: Start, met: Start | undefined): StartVerdict {
+export function compareStartup(start: StartupRecord, met: StartupRecord | undefined): StartVerdict {
   // Accept a different directory: startup records do not decide which one belongs to the cluster.
   if (met === undefined || met.uid !== start.uid) return 'newer'
   if (start.number > met.number) return 'newer'
@@ -49,12 +49,12 @@ export function judgeStart(start: Start, met: Start | undefined): StartVerdict {
 }
 
 /** Whether a startup record's numbers are in range. */
-export function isValidStartup({ number, incarnation }: Start): boolean {
+export function isValidStartup({ number, incarnation }: StartupRecord): boolean {
   return Number.isSafeInteger(number) && number >= 1 && Number.isSafeInteger(incarnation)
 }
 
 /** The newest known startup record of each member. */
-export class KnownStartups<S extends Start = Start> {
+export class KnownStartups<S extends StartupRecord = StartupRecord> {
   readonly #byId = new Map<NodeId, S>()
 
   constructor(starts: readonly S[] = []) {
@@ -70,7 +70,7 @@ export class KnownStartups<S extends Start = Start> {
   }
 
   judge(start: S): StartVerdict {
-    return judgeStart(start, this.#byId.get(start.id))
+    return compareStartup(start, this.#byId.get(start.id))
   }
 
   /** Compares a startup record with the member's known record, and keeps it if it is newer. */
@@ -81,19 +81,19 @@ export class KnownStartups<S extends Start = Start> {
   }
 }
 
-export function writeStart(w: Writer, start: Start): void {
+export function writeStart(w: Writer, start: StartupRecord): void {
   w.chunk(utf8Encode(start.id)).chunk(utf8Encode(start.uid))
   w.varint(start.number).varint(start.incarnation)
 }
 
 /** Returns the bytes that a member signs for its startup record. */
-export function startBytes(start: Start): Uint8Array {
+export function startBytes(start: StartupRecord): Uint8Array {
   const w = new Writer(128)
   writeStart(w, start)
   return w.finish()
 }
 
-export function readStart(r: Reader): Start {
+export function readStart(r: Reader): StartupRecord {
   return {
     id: utf8Decode(r.chunk()),
     uid: utf8Decode(r.chunk()),

@@ -42,7 +42,7 @@ export const WATCH_LIMITS: WatchLimits = {
 }
 
 /** The watch statistics that the metrics report. */
-export interface WatchNumbers {
+export interface WatchStats {
   readonly watchers: number
   /** Watchers that are catching up. */
   readonly slow: number
@@ -98,7 +98,7 @@ export class WatchHub {
     return this.#sentRevision
   }
 
-  get numbers(): WatchNumbers {
+  get numbers(): WatchStats {
     const slow = this.#catchingUp.size
     const pending = Math.max(0, this.#source.revision - this.#sentRevision)
     return { watchers: this.#inStep.size + slow, slow, eventsSent: this.#eventsSent, pending }

@@ -6,7 +6,7 @@ import { present } from '../../base/assert.js'
 import { EMPTY } from '../../base/bytes.js'
 import { splitMacs } from '../../consensus/authentication/commit-macs.js'
 import type { Signer } from '../../consensus/authentication/suite.js'
-import { encodeFeatures, READABLE } from '../../consensus/features.js'
+import { encodeFeatures, SUPPORTED_FEATURES } from '../../consensus/features.js'
 import type { NodeId } from '../../consensus/ids.js'
 import { encodeKeyChange } from '../../consensus/key-change.js'
 import { encodeVersion } from '../../consensus/machine-version.js'
@@ -146,7 +146,11 @@ export class Adversary {
       publicKey,
       signatures: [],
     }
-    const other = cluster.one(encodeFeatures(READABLE), encodeVersion(2), encodeKeyChange(change))
+    const other = cluster.one(
+      encodeFeatures(SUPPORTED_FEATURES),
+      encodeVersion(2),
+      encodeKeyChange(change),
+    )
     const request = cluster.one(vote, forger.signRequest({ ...vote, command: other }))
     this.#keep({ type: 'Forward', requests: [request] })
     if (cluster.world.chance(0.5)) return

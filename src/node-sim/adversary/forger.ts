@@ -2,7 +2,7 @@
 import { makeAuth } from '../../consensus/auth.js'
 import { CommitMacs } from '../../consensus/authentication/commit-macs.js'
 import { RequestMacs } from '../../consensus/authentication/request-macs.js'
-import { signRequests, type Voice } from '../../consensus/authentication/sealed.js'
+import { type SigningIdentity, signRequests } from '../../consensus/authentication/sealed.js'
 import type { Signer } from '../../consensus/authentication/suite.js'
 import type { Request } from '../../consensus/contract.js'
 import { FIRST_EPOCH, type NodeId } from '../../consensus/ids.js'
@@ -25,7 +25,7 @@ interface ForgerSetup {
 
 export class Forger {
   readonly #setup: ForgerSetup
-  readonly #client: Voice
+  readonly #client: SigningIdentity
   readonly #macs: CommitMacs
 
   constructor(setup: ForgerSetup) {

@@ -3,7 +3,7 @@
  * inputs and messages, and add others.
  */
 import { randomBytes } from 'node:crypto'
-import { signRequests, type Voice } from '../../consensus/authentication/sealed.js'
+import { type SigningIdentity, signRequests } from '../../consensus/authentication/sealed.js'
 import type { Effect, Input, Request } from '../../consensus/contract.js'
 import { FIRST_EPOCH, type NodeId } from '../../consensus/ids.js'
 import { encodeMessage } from '../../consensus/pbft/codec.js'
@@ -39,7 +39,7 @@ export class FaultyCore {
   readonly #member: Member
   readonly #step: (input: Input<Message>) => Effects
   /** The client key with which this replica's owner signs junk requests. */
-  readonly #client: Voice
+  readonly #client: SigningIdentity
   #junkSeq = 0
   #delayed: { readonly dueAt: number; readonly run: () => Effects }[] = []
 

@@ -1,6 +1,6 @@
 /** A node's automatic maintenance of its data, with or without a client port. */
 
-import { releaseOf, unreadable } from '../../consensus/features.js'
+import { releaseOf, unsupportedFeatures } from '../../consensus/features.js'
 import type { ConfirmedBackups } from '../../server/confirmed-backups.js'
 import type { Backups } from '../../server/etcd/backups.js'
 import type { Wal } from '../../wal/wal.js'
@@ -77,7 +77,7 @@ export class DataMaintenance {
     const { dataDir, communicator, replica, log, life } = this.#node
     const { features } = replica.machine
     // After a restart, the machine has fewer features until the log is replayed.
-    if (unreadable(features, dataDir.identity.features).size === 0) return
+    if (unsupportedFeatures(features, dataDir.identity.features).size === 0) return
     const { starts, features: before } = dataDir.identity
     const has = starts === 1 && before.size === 0 ? 'uses the features of' : 'was upgraded to'
     log.info({ features: [...features] }, `the cluster ${has} ${releaseOf(features)}`)

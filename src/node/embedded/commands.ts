@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { types } from 'node:util'
 import { type ErrorKind, withKind } from '../../base/error-kind.js'
 import { TIMER_MS_MAX } from '../../base/timers.js'
-import { READABLE } from '../../consensus/features.js'
+import { SUPPORTED_FEATURES } from '../../consensus/features.js'
 import { encodeVersion } from '../../consensus/machine-version.js'
 import { copyForApplication } from '../../rpc/program-bytes.js'
 import { RpcError } from '../../rpc/status.js'
@@ -103,7 +103,7 @@ export function commandsOf(
       const isRaised = node.config.holdsMachineVersion === true && version > machines.version
       const reason = isRaised ? machines.cannotRaise(version) : null
       if (reason !== null) settled({ type: 'Overloaded', reason })
-      await order((leftMs) => client.enable(READABLE, leftMs))
+      await order((leftMs) => client.enable(SUPPORTED_FEATURES, leftMs))
       if (isRaised) await order((leftMs) => client.order(encodeVersion(version), leftMs))
     },
   }

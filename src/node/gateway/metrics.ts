@@ -4,7 +4,7 @@
  */
 import { Registry } from 'prom-client'
 import { VERSION } from '../../base/version.js'
-import type { WatchNumbers } from '../../machine/watch/hub.js'
+import type { WatchStats } from '../../machine/watch/hub.js'
 import type { CallTally } from '../../rpc/call-tally.js'
 import type { OutcomeCounters } from '../../server/etcd/outcomes.js'
 import { registerCallMetrics } from '../../server/http/metrics/network.js'
@@ -17,7 +17,7 @@ export interface GatewayMetricSources {
   readonly memberId: string
   readonly tally: CallTally
   readonly outcomes: Readonly<OutcomeCounters>
-  readonly watch: () => WatchNumbers
+  readonly watch: () => WatchStats
   answers(): boolean
   view(): number
   /** Number of replicas that cannot be reached. */

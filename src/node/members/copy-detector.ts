@@ -7,9 +7,9 @@
 
 import type { HandshakeSeals } from '../../consensus/authentication/handshake-seals.js'
 import {
-  judgeStart,
-  type SealedStart,
-  type Start,
+  compareStartup,
+  type SignedStartupRecord,
+  type StartupRecord,
   type StartVerdict,
   startBytes,
 } from '../../consensus/formation/member-starts.js'
@@ -54,7 +54,7 @@ export class CopyDetector {
   readonly #trust: HandshakeTrust
   readonly #events: CopyEvents
   readonly #onChange: () => void
-  #own: { readonly start: SealedStart; readonly met: StartsFile } | null = null
+  #own: { readonly start: SignedStartupRecord; readonly met: StartsFile } | null = null
   /** The incarnation in which each member last proved its identity. */
   readonly #proven = new Map<NodeId, number>()
   /** When each member's newest startup record was stored (monotonic ms). */
@@ -78,11 +78,11 @@ export class CopyDetector {
     this.#onChange = onChange
   }
 
-  get ownStart(): SealedStart | null {
+  get ownStart(): SignedStartupRecord | null {
     return this.#own?.start ?? null
   }
 
-  get peerStarts(): readonly SealedStart[] {
+  get peerStarts(): readonly SignedStartupRecord[] {
     return this.#own?.met.all ?? []
   }
 
@@ -95,12 +95,12 @@ export class CopyDetector {
     return this.#witnessesMin
   }
 
-  newestStartOf(id: NodeId): Start | undefined {
+  newestStartOf(id: NodeId): StartupRecord | undefined {
     return this.peerStarts.find((one) => one.id === id)
   }
 
   /** True if the startup record is signed by the member that it names. Always true with Raft. */
-  isAuthentic(start: SealedStart): boolean {
+  isAuthentic(start: SignedStartupRecord): boolean {
     return this.#trust.seals.isGood(start.id, 'start', startBytes(start), start.seal)
   }
 
@@ -108,7 +108,7 @@ export class CopyDetector {
    * Sets this node's startup record. Call this before any message is sent or handled, because PBFT
    * peers reject a handshake without a startup record.
    */
-  begin(start: Start, met: StartsFile, witnessesMin = 0): void {
+  begin(start: StartupRecord, met: StartsFile, witnessesMin = 0): void {
     this.#witnessesMin = witnessesMin
     const seal = this.#trust.seals.seal('start', startBytes(start))
     this.#own = { start: { ...start, seal }, met }
@@ -127,9 +127,9 @@ export class CopyDetector {
   }
 
   /** Counts the peer as a witness if the startup records that it has stored include this node's. */
-  noteWitness(id: NodeId, met: readonly SealedStart[]): void {
+  noteWitness(id: NodeId, met: readonly SignedStartupRecord[]): void {
     const own = this.ownStart
-    if (!met.some((one) => own?.id === one.id && judgeStart(own, one) === 'known')) return
+    if (!met.some((one) => own?.id === one.id && compareStartup(own, one) === 'known')) return
     this.#witnesses.add(id)
     const since = this.#events.calledSince(id)
     if (since !== null) this.#acceptedOn.set(id, since)
@@ -139,22 +139,30 @@ export class CopyDetector {
    * Returns the error to stop with if the peer `by` knows a later startup of this node's data
    * directory, which makes the directory an old copy. Otherwise returns null.
    */
-  whyOutdated(met: readonly SealedStart[], by: NodeId, hasFormed: boolean): NodeError | null {
+  whyOutdated(
+    met: readonly SignedStartupRecord[],
+    by: NodeId,
+    hasFormed: boolean,
+  ): NodeError | null {
     const start = this.ownStart
     if (start === null) return null
     const newest = met.find(({ id, uid }) => id === start.id && uid === start.uid)
-    if (newest === undefined || judgeStart(start, newest) !== 'older') return null
+    if (newest === undefined || compareStartup(start, newest) !== 'older') return null
     if (!this.isAuthentic(newest) || (hasFormed && this.#outranks(newest, by))) return null
     return this.#witnessesMin > 0 ? usedKey(by) : oldCopy(by, newest, start)
   }
 
   /** Stores a peer's startup record. Returns false if it is rate-limited or the write fails. */
-  tryRecord(start: SealedStart | null): boolean {
+  tryRecord(start: SignedStartupRecord | null): boolean {
     return !this.#isTooSoon(start) && this.#record(start) !== null
   }
 
   /** Returns why the calling peer is rejected, or null once its startup record is on disk. */
-  objection(start: SealedStart, isProven: boolean, resident: () => AddressOwner): Objection | null {
+  objection(
+    start: SignedStartupRecord,
+    isProven: boolean,
+    resident: () => AddressOwner,
+  ): Objection | null {
     const { id } = start
     if (this.#isReplayed(start, isProven))
       return {
@@ -187,7 +195,7 @@ export class CopyDetector {
    *
    * Startup number 1 is exempt, because a copy never has that number.
    */
-  #notAtAddress(start: SealedStart, resident: () => AddressOwner): Objection | null {
+  #notAtAddress(start: SignedStartupRecord, resident: () => AddressOwner): Objection | null {
     if (start.number === 1 || this.#own?.met.judge(start) !== 'newer') return null
     const found = resident()
     if (found === 'caller') return null
@@ -202,7 +210,7 @@ export class CopyDetector {
    * has stayed connected since it accepted this process, it has sent nothing to the copy. This node
    * then raises its own startup number above the copy's, and returns true.
    */
-  #outranks(later: Start, by: NodeId): boolean {
+  #outranks(later: StartupRecord, by: NodeId): boolean {
     const own = this.#own
     const number = later.number + 1
     const isUnbroken = this.#acceptedOn.get(by) === this.#events.calledSince(by)
@@ -222,12 +230,12 @@ export class CopyDetector {
    * 2. An attacker replays one of its handshakes without a proof, posing as an older release.
    * 3. Without this check, the node would disconnect the real member.
    */
-  #isReplayed(start: Start, isProven: boolean): boolean {
+  #isReplayed(start: StartupRecord, isProven: boolean): boolean {
     if (isProven) this.#proven.set(start.id, start.incarnation)
     return !isProven && this.#proven.get(start.id) === start.incarnation
   }
 
-  #isTooSoon(start: SealedStart | null): boolean {
+  #isTooSoon(start: SignedStartupRecord | null): boolean {
     if (start === null || this.#own?.met.judge(start) !== 'newer') return false
     const now = performance.now()
     const before = this.#recordedAt.get(start.id)
@@ -243,7 +251,7 @@ export class CopyDetector {
    * 2. The third node is restarted.
    * 3. If storing its record stopped the others, no node would be left, and none could restart.
    */
-  #record(start: SealedStart | null): StartVerdict | null {
+  #record(start: SignedStartupRecord | null): StartVerdict | null {
     if (start === null || this.#own === null) return 'known'
     try {
       const verdict = this.#own.met.meet(start)
@@ -266,7 +274,7 @@ function usedKey(by: NodeId): NodeError {
   )
 }
 
-function oldCopy(by: NodeId, newest: Start, own: Start): NodeError {
+function oldCopy(by: NodeId, newest: StartupRecord, own: StartupRecord): NodeError {
   return dataRefused(
     `this data directory is an old copy: ${by} knows start ${newest.number} of it, and this is ` +
       `${newest.number === own.number ? 'another start of that number' : `start ${own.number}`}. ` +

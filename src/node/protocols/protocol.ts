@@ -3,7 +3,7 @@
 import type { HandshakeSeals } from '../../consensus/authentication/handshake-seals.js'
 import type { Keyring } from '../../consensus/authentication/keyring.js'
 import type { ReplicaKeys } from '../../consensus/authentication/replica-keys.js'
-import type { Voice } from '../../consensus/authentication/sealed.js'
+import type { SigningIdentity } from '../../consensus/authentication/sealed.js'
 import type { PbftStatus } from '../../gen/quorate/v1/quorate.js'
 import type { Recordable } from '../../replica/incident/recordable.js'
 import type { Consensus } from '../../replica/surroundings.js'
@@ -32,7 +32,7 @@ export interface ProtocolTraits {
   /** How the node submits requests of its own. */
   readonly submitting: Pick<SessionClientOptions, 'requestSigner' | 'refusal'>
   /** Signs this member's votes for maintenance. Absent if the members trust each other. */
-  readonly voice?: Voice & { isValidIn(epoch: number): boolean }
+  readonly voice?: SigningIdentity & { isValidIn(epoch: number): boolean }
   /** Returns how members authenticate their peer streams, or undefined if they do not. */
   memberProof(): MemberProof | undefined
   readonly seals: HandshakeSeals
@@ -82,11 +82,11 @@ export interface SigningKeys {
   /** The keys of the replicas in each epoch. */
   readonly replicaKeys: ReplicaKeys
   /** Signs as this replica. */
-  readonly voice: Voice
+  readonly voice: SigningIdentity
   /**
    * Signs as a client, for requests that this node submits on behalf of clients that trust it. It
    * uses another key than the replica: signatures of a replica must not be valid for a client
    * (PROTOCOL 8). Null if the node submits no requests.
    */
-  readonly client: Voice | null
+  readonly client: SigningIdentity | null
 }

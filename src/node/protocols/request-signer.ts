@@ -3,7 +3,7 @@
  * the event loop share a signature.
  */
 
-import { signRequests, type Voice } from '../../consensus/authentication/sealed.js'
+import { type SigningIdentity, signRequests } from '../../consensus/authentication/sealed.js'
 import type { Request } from '../../consensus/contract.js'
 
 interface Due {
@@ -12,10 +12,10 @@ interface Due {
 }
 
 export class RequestSigner {
-  readonly #voice: Voice
+  readonly #voice: SigningIdentity
   #due: Due[] = []
 
-  constructor(voice: Voice) {
+  constructor(voice: SigningIdentity) {
     this.#voice = voice
   }
 

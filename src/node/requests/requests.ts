@@ -4,7 +4,7 @@ import { messageOf } from '../../base/error-code.js'
 import type { Request } from '../../consensus/contract.js'
 import { REFUSED_BY_CHECK } from '../../machine/answers.js'
 import { AUTH_ERRORS } from '../../machine/auth/errors.js'
-import { machineCalled } from '../../machine/identity.js'
+import { machineDisplayName } from '../../machine/identity.js'
 import { CommandTag, decodeCommand } from '../../machine/kv/commands.js'
 import { KV_ERRORS } from '../../machine/kv/errors.js'
 import type { ReadDone, SubmitDone } from '../../replica/driver/outcomes.js'
@@ -135,7 +135,7 @@ export class Requests implements ServedRequests {
       return AUTH_ERRORS.denied.message
     if (kv !== null) return request === undefined ? null : this.#spaceRefusal(request)
     if (isKeyValue)
-      return `this cluster runs ${machineCalled(machine.identity.name)}, not the key-value store`
+      return `this cluster runs ${machineDisplayName(machine.identity.name)}, not the key-value store`
     if (request === undefined || request.session === 0 || request.readOnly === true) return null
     return this.checkRefusal(request.command)
   }

@@ -6,9 +6,14 @@ import { randomInt } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { TIMER_MS_MAX } from '../../base/timers.js'
 import { SESSION_CODEC } from '../../client/sessions.js'
-import { isUsedUp, noSession, type SessionState, seqEnded } from '../../consensus/client/session.js'
+import {
+  needsNewSession,
+  noSession,
+  type SessionState,
+  seqEnded,
+} from '../../consensus/client/session.js'
 import type { Request } from '../../consensus/contract.js'
-import { encodeFeatures, type Features, unreadable } from '../../consensus/features.js'
+import { encodeFeatures, type Features, unsupportedFeatures } from '../../consensus/features.js'
 import type { NodeId } from '../../consensus/ids.js'
 import { decodeAnswer, isUpgradeDenied } from '../../machine/answers.js'
 import type { ReadOutcome, SubmitDone, SubmitOutcome } from '../../replica/driver/outcomes.js'
@@ -123,7 +128,7 @@ export class SessionClient implements EtcdBackend {
   async enable(features: Features, timeoutMs: number, leaving?: NodeId): Promise<CommandOutcome> {
     const node = this.#node
     const command = encodeFeatures(features)
-    if (unreadable(features, node.replica.features).size === 0)
+    if (unsupportedFeatures(features, node.replica.features).size === 0)
       return { type: 'Result', result: command }
     const reason = node.members.cannotEnable(features, leaving)
     if (reason !== null) return { type: 'Overloaded', reason }
@@ -164,7 +169,8 @@ export class SessionClient implements EtcdBackend {
   #start(submission: Submission): void {
     const { lane } = submission
     const now = performance.now()
-    if (lane.session !== null && isUsedUp(lane.session, now, SESSION_CODEC)) lane.session = null
+    if (lane.session !== null && needsNewSession(lane.session, now, SESSION_CODEC))
+      lane.session = null
     if (lane.session !== null) this.#send(submission, lane.session, now)
     else
       void this.#opened(submission).then((opened) => {

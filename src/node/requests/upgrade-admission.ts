@@ -11,7 +11,7 @@
 import { adminChangeIn } from '../../consensus/admin-change.js'
 import { principalOf } from '../../consensus/auth.js'
 import type { Request } from '../../consensus/contract.js'
-import { decodeFeatures, unreadable } from '../../consensus/features.js'
+import { decodeFeatures, unsupportedFeatures } from '../../consensus/features.js'
 import { raisesVersionAbove } from '../../consensus/machine-version.js'
 import { AUTH_ERRORS } from '../../machine/auth/errors.js'
 import { adminRefusal } from '../../server/commands.js'
@@ -39,6 +39,6 @@ export function admitsForwarded(node: Node, request: Request): boolean {
   if (features === null) return !raisesVersionAbove(members.machines.supportedVersion, [request])
   // Admit features that are already enabled: the request changes nothing, and a correct peer may be
   // waiting for it.
-  if (unreadable(features, replica.features).size === 0) return true
+  if (unsupportedFeatures(features, replica.features).size === 0) return true
   return !isUnauthorizedUpgrade(node, request) && members.cannotEnable(features) === null
 }

@@ -8,7 +8,12 @@ import {
   importMachine,
   type MachineBackup,
 } from '../../machine/backup/own-machine.js'
-import { areMachinesCompatible, identityOf, machineCalled, STORE } from '../../machine/identity.js'
+import {
+  areMachinesCompatible,
+  identityOf,
+  machineDisplayName,
+  STORE,
+} from '../../machine/identity.js'
 import { Store } from '../../machine/kv/store.js'
 import { SessionMachine } from '../../machine/machine.js'
 import type { MachineIdentity, StateMachine } from '../../machine/state-machine.js'
@@ -118,7 +123,7 @@ function requireMachine({ name, version }: MachineIdentity, machine?: StateMachi
   const own = machine === undefined ? STORE : identityOf(machine)
   if (!areMachinesCompatible(name, own.name))
     throw new BackupError(
-      `it is a backup of ${machineCalled(name)}, and this node runs ${machineCalled(own.name)}`,
+      `it is a backup of ${machineDisplayName(name)}, and this node runs ${machineDisplayName(own.name)}`,
     )
   if (version > own.version)
     throw new BackupError(

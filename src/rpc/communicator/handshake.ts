@@ -5,9 +5,9 @@ import {
   type Features,
   featureSet,
   isFeature,
-  READABLE,
   releaseOf,
-  unreadable,
+  SUPPORTED_FEATURES,
+  unsupportedFeatures,
 } from '../../consensus/features.js'
 import { FIRST_EPOCH, type NodeId } from '../../consensus/ids.js'
 import {
@@ -62,7 +62,7 @@ export function makeHello(
     groupId: self.groupId,
     bootstrap: bootstrap(target),
     nonce: randomBytes(NONCE_BYTES),
-    features: [...READABLE],
+    features: [...SUPPORTED_FEATURES],
     proves,
     endpoint: '',
     label: '',
@@ -126,7 +126,7 @@ export function makeReply(
     incarnation: self.incarnation,
     bootstrap: tells ? bootstrap(hello.nodeId) : EMPTY,
     refusal: refusal ?? undefined,
-    features: [...READABLE],
+    features: [...SUPPORTED_FEATURES],
     challenge: EMPTY,
     keyChanges: [],
     epochProofs: [],
@@ -202,7 +202,7 @@ function tooOld(
 ): Refusal | null {
   const problem = (said.machine && members.machines?.problem(id, said.machine)) ?? null
   if (problem !== null) return refuse(RefusalCode.VERSION, problem)
-  const missing = unreadable(members.features(), supportedFeaturesOf(said))
+  const missing = unsupportedFeatures(members.features(), supportedFeaturesOf(said))
   if (missing.size === 0) return null
   const release = releaseOf(missing)
   return refuse(

@@ -4,7 +4,7 @@
  */
 
 import { crc32c } from '../../base/crc32c.js'
-import { NO_FEATURES, unreadable } from '../../consensus/features.js'
+import { NO_FEATURES, unsupportedFeatures } from '../../consensus/features.js'
 import { addedAt, type NodeId } from '../../consensus/ids.js'
 import {
   type ExchangeRequest,
@@ -239,7 +239,7 @@ export class IncomingStreams {
         stream.fail(new RpcError(Code.FAILED_PRECONDITION, 'no longer a member of this cluster'))
       else if ((members.uidOf(id) ?? uid) !== uid)
         stream.fail(new RpcError(Code.FAILED_PRECONDITION, 'another data directory'))
-      else if (unreadable(members.features(), readable.get(id) ?? NO_FEATURES).size > 0)
+      else if (unsupportedFeatures(members.features(), readable.get(id) ?? NO_FEATURES).size > 0)
         stream.fail(new RpcError(Code.FAILED_PRECONDITION, 'an older version'))
     }
   }

@@ -3,7 +3,7 @@
  * and remembers which process sent them, so that a restarted peer can be distinguished from a copy
  * of its data directory. It does no I/O: link.ts owns the connection.
  */
-import { NO_FEATURES, unreadable } from '../../consensus/features.js'
+import { NO_FEATURES, unsupportedFeatures } from '../../consensus/features.js'
 import type { NodeId } from '../../consensus/ids.js'
 import {
   type Hello,
@@ -95,7 +95,7 @@ export class PeerVerifier {
   problemWith(uid: string): string | null {
     const { members, readable } = this.#host
     if ((members.uidOf(this.#id) ?? uid) !== uid) return 'another data directory'
-    const missing = unreadable(members.features(), readable.get(this.#id) ?? NO_FEATURES)
+    const missing = unsupportedFeatures(members.features(), readable.get(this.#id) ?? NO_FEATURES)
     return missing.size > 0 ? 'an older version' : null
   }
 

@@ -6,7 +6,7 @@
 import { PRINCIPAL_BYTES } from '../../consensus/auth.js'
 import {
   newPbftClient,
-  numberOf,
+  operationKey,
   type PbftClientEffect,
   type PbftClientInput,
   type PbftClientOptions,
@@ -51,7 +51,7 @@ export class SimPbftClient implements SimClient {
   }
 
   awaits(request: RequestId): boolean {
-    return this.#state.byNumber.has(numberOf(request))
+    return this.#state.byNumber.has(operationKey(request))
   }
 
   ask({ id, type, bytes, deadline }: Parameters<SimClient['ask']>[0]): void {

@@ -6,7 +6,7 @@ import { assert, present } from '../../base/assert.js'
 import { encodePlain } from '../../base/plain.js'
 import { seededRandom } from '../../base/random.js'
 import type { Input } from '../../consensus/contract.js'
-import { NO_FEATURES, READABLE } from '../../consensus/features.js'
+import { NO_FEATURES, SUPPORTED_FEATURES } from '../../consensus/features.js'
 import type { NodeId } from '../../consensus/ids.js'
 import { type MemberChange, withDetails } from '../../consensus/member-change.js'
 import { isVoter, voterSets } from '../../consensus/quorum.js'
@@ -244,7 +244,7 @@ function beforeStep({ state }: Raft, input: Input<Message>): void {
   const type = input.type === 'Receive' ? input.message.type : null
   const asks = type === 'PreVote' || type === 'RequestVote'
   if (asks && state.role.type === 'follower') state.electionElapsed = ELECTION_TICKS
-  if (input.type === 'ChangeMembers') state.features = READABLE
+  if (input.type === 'ChangeMembers') state.features = SUPPORTED_FEATURES
   if (state.role.type !== 'leader') return
   for (const p of state.role.progress.values()) {
     p.sentCommit = Number.MAX_SAFE_INTEGER

@@ -5,7 +5,11 @@
  */
 import type { Configuration, Member } from '../../consensus/contract.js'
 import { type Formation, newFormation, onHello } from '../../consensus/formation/formation.js'
-import { judgeStart, KnownStartups, type Start } from '../../consensus/formation/member-starts.js'
+import {
+  compareStartup,
+  KnownStartups,
+  type StartupRecord,
+} from '../../consensus/formation/member-starts.js'
 import { applyMemberChange } from '../../consensus/member-change.js'
 import { check } from '../checkers/violation.js'
 
@@ -14,7 +18,7 @@ export interface Handshake {
   readonly member: Member
   /** The newest configuration in the peer's log. */
   readonly configuration: Configuration
-  readonly met: readonly Start[]
+  readonly met: readonly StartupRecord[]
   /** By uid: the true number of the latest start that the peer has seen. Only checks use it. */
   readonly lives: ReadonlyMap<string, number>
 }
@@ -34,9 +38,9 @@ export class Identity {
   readonly #lives = new Map<string, number>()
   #starts = 0
   #life = 0
-  #start: Start | null = null
+  #start: StartupRecord | null = null
   /** The startup record that the node presents while its disk is replaced, otherwise null. */
-  #impostor: Start | null = null
+  #impostor: StartupRecord | null = null
   /** The bootstrap state of the node while it runs on an empty disk, otherwise null. */
   #formation: Formation | null = null
 
@@ -50,7 +54,7 @@ export class Identity {
     this.#weakQuorum = weakQuorum
   }
 
-  get start(): Start | null {
+  get start(): StartupRecord | null {
     return this.#start
   }
 
@@ -131,7 +135,7 @@ export class Identity {
       return joined === 'joined-before' ? 'another directory has joined as this member' : null
     }
     const newest = met.find(({ id, uid }) => id === own.id && uid === own.uid)
-    const isOld = newest !== undefined && judgeStart(own, newest) === 'older'
+    const isOld = newest !== undefined && compareStartup(own, newest) === 'older'
     const knowsLater = (lives.get(own.uid) ?? 0) > copy.life
     check(
       isOld || !knowsLater,

@@ -3,7 +3,7 @@
 import type { Steps } from '../../base/steps.js'
 import type { Entry } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
-import { isolated } from '../../machine/isolated.js'
+import { isolateMachine } from '../../machine/isolated.js'
 import { SessionMachine } from '../../machine/machine.js'
 import type { StoredPages } from '../../machine/pages/files.js'
 import type { StateMachine } from '../../machine/state-machine.js'
@@ -29,7 +29,7 @@ export class ObservedMachine extends SessionMachine {
 
   constructor(host: MachineHost, ledger: StateMachine = host.context.application.newMachine()) {
     const { limits = PRODUCTION_LIMITS, sessionIdleMs } = host.context.swarm
-    const inner = ledger instanceof Ledger ? ledger : isolated(ledger, copyForApplication)
+    const inner = ledger instanceof Ledger ? ledger : isolateMachine(ledger, copyForApplication)
     super(inner, { ...limits.machine, sessionIdleMsMax: sessionIdleMs })
     this.ledger = ledger
     this.#host = host

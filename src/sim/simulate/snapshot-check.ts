@@ -2,7 +2,7 @@
  * Checks that a snapshot captures the state at the time of its first chunk. In a simulated cluster
  * a snapshot is usually complete before the next command, so this check forces commands in between.
  */
-import { isolated } from '../../machine/isolated.js'
+import { isolateMachine } from '../../machine/isolated.js'
 import type { StateMachine } from '../../machine/state-machine.js'
 import { check } from '../checkers/violation.js'
 import { copyForApplication } from '../program-bytes.js'
@@ -19,9 +19,9 @@ export function checkSnapshots(
   newMachine: () => StateMachine,
   commands: readonly TimedCommand[],
 ): void {
-  const machine = isolated(newMachine(), copyForApplication)
+  const machine = isolateMachine(newMachine(), copyForApplication)
   const restoredHash = (chunks: readonly Uint8Array[]): string => {
-    const restored = isolated(newMachine(), copyForApplication)
+    const restored = isolateMachine(newMachine(), copyForApplication)
     restored.restore(chunks)
     return restored.hash()
   }

@@ -7,7 +7,7 @@ import type {
   Request,
   SnapshotMeta,
 } from '../../../src/consensus/contract.js'
-import { encodeFeatures, featureSet, READABLE } from '../../../src/consensus/features.js'
+import { encodeFeatures, featureSet, SUPPORTED_FEATURES } from '../../../src/consensus/features.js'
 import {
   encodeKeyChange,
   type KeyChange,
@@ -75,7 +75,9 @@ export const snapshot: fc.Arbitrary<SnapshotMeta> = fc.record({
   bytes: number,
 })
 
-export const features = fc.subarray([...READABLE]).map((names) => featureSet(['upgrade', ...names]))
+export const features = fc
+  .subarray([...SUPPORTED_FEATURES])
+  .map((names) => featureSet(['upgrade', ...names]))
 export const version = fc.integer({ min: FIRST_VERSION + 1, max: VERSION_MAX })
 export const vote: fc.Arbitrary<Vote> = fc.record({
   subject: fc.constantFrom(...SUBJECTS),

@@ -18,7 +18,7 @@ import {
   encodeFeatures,
   featureSet,
   featuresUpTo,
-  READABLE,
+  SUPPORTED_FEATURES,
 } from '../../../src/consensus/features.js'
 import { decodeKeyChange } from '../../../src/consensus/key-change.js'
 import { decodeVersion } from '../../../src/consensus/machine-version.js'
@@ -75,7 +75,7 @@ class Replica {
     allowAnonymousClients: false,
   })
 
-  constructor(features = READABLE) {
+  constructor(features = SUPPORTED_FEATURES) {
     this.kv.installRoot(ROOT)
     this.machine = new SessionMachine(this.kv, undefined, features)
   }
@@ -117,7 +117,7 @@ class Replica {
   }
 
   /** Returns whether a client's ordinary command succeeds. */
-  run(command: string | Uint8Array, signer = ROOT_KEY, features = READABLE): boolean {
+  run(command: string | Uint8Array, signer = ROOT_KEY, features = SUPPORTED_FEATURES): boolean {
     const bytes = typeof command === 'string' ? encoded(command).commands[0]! : command
     return (
       this.kv.apply(bytes, { index: 1, time: 1, features, principal: signer.publicKey })[0] === 0
@@ -136,7 +136,7 @@ describe('a change is rejected without effect', () => {
     ['an edited number', { ...signed(GRANT, { number: 2 }), number: 1 }, INVALID],
     ['an edited epoch', { ...signed(GRANT, { epoch: 1 }), epoch: 0 }, INVALID],
     ['an edited replacesUsers', { ...signed(), replacesUsers: true }, INVALID],
-    ['edited features', { ...signed(), features: encodeFeatures(READABLE) }, INVALID],
+    ['edited features', { ...signed(), features: encodeFeatures(SUPPORTED_FEATURES) }, INVALID],
     ['signatures for another cluster', signed(GRANT, { clusterId: 'c2' }), INVALID],
     ['a future epoch', signed(GRANT, { epoch: 1 }), 'epoch 1 has not begun'],
     ['a future number', signed(GRANT, { number: 2 }), 'the next number is 1'],
@@ -231,9 +231,11 @@ describe('a valid change', () => {
   })
 
   it('finishes an upgrade although its submitter is not a user', () => {
-    const replica = new Replica(featureSet([...READABLE].filter((one) => one !== 'restingLeases')))
+    const replica = new Replica(
+      featureSet([...SUPPORTED_FEATURES].filter((one) => one !== 'restingLeases')),
+    )
     expect(replica.submit(signed(['upgrade finish restingLeases']))).toBeNull()
-    expect(replica.machine.features).toEqual(READABLE)
+    expect(replica.machine.features).toEqual(SUPPORTED_FEATURES)
   })
 })
 

@@ -1,7 +1,7 @@
 /** PBFT cores with real keys, each behind a keyring as in a node: unsigned messages have no effect. */
 import { describe, expect, it } from 'vitest'
 import { coreCrypto, Keyring } from '../../../src/consensus/authentication/keyring.js'
-import { signRequests, type Voice } from '../../../src/consensus/authentication/sealed.js'
+import { type SigningIdentity, signRequests } from '../../../src/consensus/authentication/sealed.js'
 import type { Request } from '../../../src/consensus/contract.js'
 import type { NodeId } from '../../../src/consensus/ids.js'
 import type { Message, Options } from '../../../src/consensus/pbft/index.js'
@@ -12,7 +12,7 @@ import { CLUSTER_ID, PbftCluster, type PbftFlight } from '../../support/pbft-clu
 const IDS = ['n1', 'n2', 'n3', 'n4']
 const SIGNERS = new Map(IDS.map((id, i) => [id, signerOf(i + 1)]))
 const CLIENT = signerOf(9)
-const VOICE: Voice = { suite: nodeSuite, signer: CLIENT, clusterId: CLUSTER_ID, epoch: 0 }
+const VOICE: SigningIdentity = { suite: nodeSuite, signer: CLIENT, clusterId: CLUSTER_ID, epoch: 0 }
 
 class RealCluster extends PbftCluster {
   readonly keyrings = new Map(IDS.map((id) => [id, newKeyring()]))

@@ -5,7 +5,7 @@ import { Writer } from '../../../src/base/varint.js'
 import { Keyring } from '../../../src/consensus/authentication/keyring.js'
 import { signRequests } from '../../../src/consensus/authentication/sealed.js'
 import type { Request } from '../../../src/consensus/contract.js'
-import { encodeFeatures, READABLE } from '../../../src/consensus/features.js'
+import { encodeFeatures, SUPPORTED_FEATURES } from '../../../src/consensus/features.js'
 import { batchDigest, signedBytes } from '../../../src/consensus/pbft/encoding.js'
 import type { PrePrepare } from '../../../src/consensus/pbft/messages.js'
 import { CLUSTER, named, REALM, signerOf, voice } from '../../support/keys.js'
@@ -41,7 +41,7 @@ const VALID = [
   signed({}),
   signed({ seq: 3, readOnly: true }),
   signed({ session: 0, command: EMPTY }),
-  signed({ session: 0, seq: 3, command: encodeFeatures(READABLE), enables: true }),
+  signed({ session: 0, seq: 3, command: encodeFeatures(SUPPORTED_FEATURES), enables: true }),
 ]
 
 it('admits each kind of well-formed request in a proposal', () => {

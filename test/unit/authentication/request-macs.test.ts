@@ -16,8 +16,8 @@ import {
   macReplies,
   type Replies,
   requestDigest,
+  type SigningIdentity,
   signRequests,
-  type Voice,
   verifyRepliesMac,
 } from '../../../src/consensus/authentication/sealed.js'
 import type { Signer, Suite } from '../../../src/consensus/authentication/suite.js'
@@ -55,7 +55,7 @@ function keyringOf(n: 1 | 2 | 3 | 4): Keyring {
 }
 
 /** `bare`: number of requests that are signed without MACs first. */
-function voice(clusterId = CLUSTER, signer = CLIENT, bare = 0): Voice {
+function voice(clusterId = CLUSTER, signer = CLIENT, bare = 0): SigningIdentity {
   const of = { suite: nodeSuite, signer, clusterId, epoch: 0 }
   return { ...of, macs: new RequestMacs({ ...of, replicas: REPLICAS }, bare) }
 }
@@ -226,7 +226,7 @@ describe('a request with MACs', () => {
   it('has none if a signature covers many requests, and none at first', () => {
     const many = Array.from({ length: MAC_REQUESTS_MAX + 1 }, (_, i) => request(i + 1))
     const few = many.slice(1)
-    const macsOf = (by: Voice, requests: readonly Request[]) =>
+    const macsOf = (by: SigningIdentity, requests: readonly Request[]) =>
       signRequests(by, requests).map((one) => one.auth!.length > WITHOUT_MACS)
     expect(macsOf(voice(), many)).not.toContain(true)
     expect(macsOf(voice(), few)).not.toContain(false)

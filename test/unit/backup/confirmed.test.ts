@@ -7,7 +7,7 @@ import { CONFIRM_BACKUP } from '../../../src/client/methods.js'
 import { ConfirmedBackup } from '../../../src/client/pbft/confirmed-backup.js'
 import { replyKeyring } from '../../../src/client/pbft/connect-cluster.js'
 import { downloadRequestBytes } from '../../../src/consensus/authentication/backup-statements.js'
-import { featuresUpTo, READABLE } from '../../../src/consensus/features.js'
+import { featuresUpTo, SUPPORTED_FEATURES } from '../../../src/consensus/features.js'
 import { nodeSuite } from '../../../src/crypto/node.js'
 import type {
   ConfirmBackupRequest as Request,
@@ -53,7 +53,7 @@ function replicaOf(replica: string, value = 'true', signer = keyOf(replica)) {
     ...{ kv, backups },
     serve: (stream: Stream) => confirmed.serve(stream),
     /** Returns the status. The store then changes, and drops the state's history. */
-    order(id = 1, { by = 'root', features = READABLE } = {}) {
+    order(id = 1, { by = 'root', features = SUPPORTED_FEATURES } = {}) {
       const context = { index: 9, time: 0, principal: keyOf(by).publicKey, features }
       const [status] = kv.apply(encodeCommand(CommandTag.BACKUP, idOf(id)), context)
       put({ key: 'k', value: `later at ${replica}` })

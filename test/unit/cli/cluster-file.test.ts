@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { planCluster } from '../../../src/cli/dev/folder.js'
-import { READABLE } from '../../../src/consensus/features.js'
+import { SUPPORTED_FEATURES } from '../../../src/consensus/features.js'
 import { genesisText } from '../../../src/consensus/genesis.js'
 import { readClusterFile } from '../../../src/crypto/cluster-file.js'
 import { runHere as run } from './run.js'
@@ -38,7 +38,7 @@ it('makes a file from public keys, and keeps its root when a client is added', a
   expect((await add()).stderr).toContain('later is listed twice')
   expect((await create('cluster.json')).stderr).toContain('already exists')
   const { genesis, clients, endpoints } = readClusterFile(at('cluster.json'))
-  expect(genesis).toEqual({ features: [...READABLE], root: textOf('root.pub') })
+  expect(genesis).toEqual({ features: [...SUPPORTED_FEATURES], root: textOf('root.pub') })
   expect(clients.map(({ name }) => name)).toEqual(['root', 'app', 'later'])
   expect(endpoints.get('n3')).toBe('127.0.0.1:3')
 })
@@ -109,6 +109,6 @@ it('the genesis is that of 0.6.0, unless the file has authEnabled', () => {
 it('dev names the first features only for a new PBFT cluster', () => {
   const flags = { protocol: 'pbft', dataDir: dir, restart: true }
   const { features, ...older } = planCluster(flags, null, null)
-  expect(features).toEqual([...READABLE])
+  expect(features).toEqual([...SUPPORTED_FEATURES])
   expect(planCluster(flags, older, null).features).toBeUndefined()
 })

@@ -5,7 +5,7 @@
 
 import { principalOf } from '../../../src/consensus/auth.js'
 import { Keyring } from '../../../src/consensus/authentication/keyring.js'
-import type { Voice } from '../../../src/consensus/authentication/sealed.js'
+import type { SigningIdentity } from '../../../src/consensus/authentication/sealed.js'
 import type { Signer } from '../../../src/consensus/authentication/suite.js'
 import type { Request } from '../../../src/consensus/contract.js'
 import { NO_FEATURES } from '../../../src/consensus/features.js'
@@ -132,7 +132,7 @@ export class FakeReplica implements ServedParts {
       own: { name: this.name, signer: this.signer },
     })
     const stranger = nodeSuite.signer(new Uint8Array(32).fill(99))
-    const voice: Voice = {
+    const voice: SigningIdentity = {
       suite: nodeSuite,
       clusterId: 'c',
       epoch: 0,

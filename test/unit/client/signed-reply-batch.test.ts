@@ -8,7 +8,7 @@ import {
   RequestMacVerifier,
   SIGNATURES_BEFORE_MACS,
 } from '../../../src/consensus/authentication/request-macs.js'
-import { macReplies, type Voice } from '../../../src/consensus/authentication/sealed.js'
+import { macReplies, type SigningIdentity } from '../../../src/consensus/authentication/sealed.js'
 import { nodeSuite } from '../../../src/crypto/node.js'
 import { CLUSTER, signerOf } from '../../support/keys.js'
 
@@ -26,7 +26,7 @@ const answers = [{ session: 4, seq: 1, request: REQUEST, answer: Uint8Array.of(7
 const ofN1 = { replica: 'n1', view: 0 }
 
 let hashed = 0
-function client(n: number): Voice {
+function client(n: number): SigningIdentity {
   const digest = (bytes: Uint8Array) => {
     hashed++
     return nodeSuite.digest(bytes)
@@ -41,7 +41,7 @@ function client(n: number): Voice {
 }
 
 /** The secret that n1 shares with a client after it has verified enough of its signatures. */
-function keyWith({ signer: { publicKey }, macs }: Voice): Uint8Array {
+function keyWith({ signer: { publicKey }, macs }: SigningIdentity): Uint8Array {
   const own = new RequestMacVerifier('n1', {
     suite: nodeSuite,
     signer: signerOf(1),

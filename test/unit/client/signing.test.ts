@@ -16,7 +16,7 @@ import { Keyring } from '../../../src/consensus/authentication/keyring.js'
 import { MAC_BYTES } from '../../../src/consensus/authentication/macs.js'
 import { signatureIn } from '../../../src/consensus/authentication/manifest.js'
 import { RequestMacs } from '../../../src/consensus/authentication/request-macs.js'
-import { signRequests, type Voice } from '../../../src/consensus/authentication/sealed.js'
+import { type SigningIdentity, signRequests } from '../../../src/consensus/authentication/sealed.js'
 import { readWarrantProof } from '../../../src/consensus/authentication/warrants.js'
 import type { Request } from '../../../src/consensus/contract.js'
 import { nodeSuite } from '../../../src/crypto/node.js'
@@ -45,7 +45,7 @@ it('a signed request keeps what it asks for', () => {
 })
 
 class FakeAsker implements SigningClient {
-  readonly voice: Voice
+  readonly voice: SigningIdentity
   session: number
   /** The signed requests that it got, by turn. */
   readonly turns: (readonly Request[])[] = []

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { NO_FEATURES, READABLE } from '../../../src/consensus/features.js'
+import { NO_FEATURES, SUPPORTED_FEATURES } from '../../../src/consensus/features.js'
 import { RefusalCode } from '../../../src/gen/quorate/peer/v1/peer.js'
 import {
   judgeReply,
@@ -84,7 +84,7 @@ it('a welcomed peer learns the uid, and a welcome without one is ignored', () =>
 })
 
 it('a member of 0.1.0 is welcome until a feature is enabled, and then learns which release it needs', () => {
-  const upgraded = { ...members, features: () => READABLE }
+  const upgraded = { ...members, features: () => SUPPORTED_FEATURES }
   const hello = makeHello(identity('n2'), 'n1', () => EMPTY)
   const old = { ...hello, features: [] }
   expect(refusalOf(identity('n1'), members, old)).toBeNull()
@@ -94,7 +94,7 @@ it('a member of 0.1.0 is welcome until a feature is enabled, and then learns whi
     text: 'this cluster was upgraded to Quorate 0.8.0: start 0.8.0 or later on n2',
   })
   const reply = makeReply(identity('n1'), hello, () => BOOTSTRAP, null)
-  const callers = { ...callersMembers, features: () => READABLE }
+  const callers = { ...callersMembers, features: () => SUPPORTED_FEATURES }
   expect(judgeReply(callers, hello, reply).type).toBe('welcome')
   const refused = judgeReply(callers, hello, { ...reply, features: ['of-a-later-release'] })
   expect(refused).toMatchObject({ type: 'refused', refusal: { code: RefusalCode.VERSION } })

@@ -7,15 +7,15 @@ import {
   FEATURES,
   type Feature,
   NO_FEATURES,
-  READABLE,
   releaseOf,
+  SUPPORTED_FEATURES,
 } from '../../../src/consensus/features.js'
 import { decodeBatch, encodeBatch } from '../../../src/consensus/pbft/encoding.js'
 import { decodeEntry, encodeEntry } from '../../../src/consensus/raft/codec-parts.js'
 
 const put: Request = { session: 3, seq: 1, ackedThrough: 0, command: Uint8Array.of(1, 2) }
 const opening: Request = { session: 0, seq: 7, ackedThrough: 0, command: new Uint8Array(0) }
-const unmarked: Request = { ...opening, seq: 8, command: encodeFeatures(READABLE) }
+const unmarked: Request = { ...opening, seq: 8, command: encodeFeatures(SUPPORTED_FEATURES) }
 const enabling: Request = { ...unmarked, enables: true }
 
 const raft = {
@@ -66,9 +66,9 @@ it('names the senders of requests so that 0.2.0 rejects the entry', () => {
 })
 
 it('encodes features independently of their order, and rejects other bytes', () => {
-  const bytes = encodeFeatures(READABLE)
-  expect(encodeFeatures(new Set([...READABLE].reverse()))).toEqual(bytes)
-  expect(decodeFeatures(bytes)).toEqual(READABLE)
+  const bytes = encodeFeatures(SUPPORTED_FEATURES)
+  expect(encodeFeatures(new Set([...SUPPORTED_FEATURES].reverse()))).toEqual(bytes)
+  expect(decodeFeatures(bytes)).toEqual(SUPPORTED_FEATURES)
   for (const none of [[], [0], [1], [255, 255, 255, 255, 15], [...bytes, 0]])
     expect(decodeFeatures(Uint8Array.from(none))).toBeNull()
 })
@@ -79,5 +79,5 @@ it('lists releases in the order of their versions, up to this one', () => {
     release.split('.').reduce((sum, part) => 1_000 * sum + Number(part), 0)
   expect(order.toSorted((a, b) => number(a) - number(b))).toEqual(order)
   expect(releaseOf(NO_FEATURES)).toBe('0.1.0')
-  expect(releaseOf(READABLE)).toBe(Object.values(FEATURES).at(-1))
+  expect(releaseOf(SUPPORTED_FEATURES)).toBe(Object.values(FEATURES).at(-1))
 })

@@ -5,8 +5,8 @@ import { readConfiguration, writeConfiguration } from '../../../src/consensus/en
 import { addedAt, addedId, isNodeId } from '../../../src/consensus/ids.js'
 import {
   applyMemberChange,
-  awaitsVote,
   hasRemoved,
+  isPendingVoter,
   JOIN_TOKEN_MS,
   leaveJoint,
   type MemberChange,
@@ -125,7 +125,7 @@ it('a new member awaits its vote until the configuration after the joint one is 
   const step = (from: Configuration, change: MemberChange) =>
     applyMemberChange(from, change, NEW) as Configuration
   const awaits = (configuration: Configuration, commitIndex: number, id = '9@2') =>
-    awaitsVote({ configuration, configuredAt: 12, commitIndex }, id)
+    isPendingVoter({ configuration, configuredAt: 12, commitIndex }, id)
   const before = withDetails(INITIAL, URLS)
   const learning = step(before, { ...adding, promotes: true })
   const joint = step(learning, { type: 'Promote', id: '9@2' })

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import { Reader, Writer } from '../../../src/base/varint.js'
 import { readConfiguration, writeConfiguration } from '../../../src/consensus/encoding.js'
-import { featuresUpTo, NO_FEATURES, READABLE } from '../../../src/consensus/features.js'
+import { featuresUpTo, NO_FEATURES, SUPPORTED_FEATURES } from '../../../src/consensus/features.js'
 import { addedAt, type NodeId } from '../../../src/consensus/ids.js'
 import {
   type AnyChange,
@@ -20,7 +20,7 @@ const URLS = new Map(['n1', 'n2', 'n3', 'n4', ...LONG].map((id) => [id, [`http:/
 /** A cluster of `ids` with membership changes enabled, led by the first node. */
 function clusterOf(ids: readonly NodeId[], options = {}): RaftCluster {
   const c = new RaftCluster(ids, options)
-  for (const node of c.nodes.values()) node.features = READABLE
+  for (const node of c.nodes.values()) node.features = SUPPORTED_FEATURES
   c.elect(ids[0] ?? '')
   pass(c, 3)
   return c
@@ -61,7 +61,7 @@ function join(c: RaftCluster, part: Parameters<typeof adding>[0] = {}): NodeId {
   const outcome = change(c, adding(part))
   if (outcome.type !== 'Changed') throw new Error(JSON.stringify(outcome))
   const { id } = outcome
-  c.join(id).features = READABLE
+  c.join(id).features = SUPPORTED_FEATURES
   expect(change(c, { type: 'Join', id, uid: `uid-${id}`, name: 'new' }).type).toBe('Changed')
   pass(c, 3)
   return id
@@ -390,7 +390,7 @@ describe('a node that joins by itself', () => {
     change(c, admit('n3', 'first'))
     const id = idOf(change(c, admit('n3', 'second')))
     expect(voters(c.node('n1'))).toBe(`n1,n2,n3//${id}`)
-    c.join(id).features = READABLE
+    c.join(id).features = SUPPORTED_FEATURES
     pass(c, 40)
     expect(voters(c.node('n1'))).toBe(`${id},n1,n2//`)
   })

@@ -1,6 +1,6 @@
 /** A log that has lost its snapshot, and is damaged again. */
 import { expect, it } from 'vitest'
-import { READABLE } from '../../../src/consensus/features.js'
+import { SUPPORTED_FEATURES } from '../../../src/consensus/features.js'
 import { DEFAULT_OPTIONS, raft, type WalRecord } from '../../../src/consensus/raft/index.js'
 import { RaftCluster } from '../../support/raft-cluster.js'
 import {
@@ -75,7 +75,7 @@ it('a base that was no snapshot never counts as committed', () => {
 it('the end of a lost snapshot is still known to be committed, so a single peer can help', () => {
   const c = new RaftCluster(['n1', 'n2'], { snapshotEntries: 4, keepEntries: 0 })
   const [n1, n2] = [c.node('n1'), c.node('n2')]
-  for (const node of [n1, n2]) node.features = READABLE
+  for (const node of [n1, n2]) node.features = SUPPORTED_FEATURES
   c.elect('n1')
   const change = { type: 'Readdress', id: 'n2', peerUrls: ['http://n2:1'] } as const
   n1.step({ type: 'ChangeMembers', number: 1, change, initialUrls: new Map() })

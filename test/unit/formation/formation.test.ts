@@ -6,7 +6,7 @@ import {
   type FormationDecision,
   formationState,
   newFormation,
-  onGone,
+  onDisconnected,
   onHello,
 } from '../../../src/consensus/formation/formation.js'
 
@@ -91,7 +91,7 @@ describe('formation', () => {
   it('forgets what a member sent when its connection ends', () => {
     const a = start('n1')
     hello(start('n2'), a)
-    onGone(a, 'n2')
+    onDisconnected(a, 'n2')
     expect(hello(start('n3'), a)).toEqual({ type: 'Wait', missing: ['n2'] })
   })
 
@@ -134,7 +134,7 @@ describe('formation with one faulty member of four', () => {
     for (const lie of [forged, withN1]) {
       const fresh = begin('n1')
       expect(says(fresh, 'n4', lie).type).toBe('Wait')
-      onGone(fresh, 'n4')
+      onDisconnected(fresh, 'n4')
       expect(says(fresh, 'n4', lie).type).toBe('Wait')
     }
   })
@@ -168,7 +168,7 @@ describe('formation with one faulty member of four', () => {
   it('trusts a list permanently once it is formed: a statement remains valid after its connection', () => {
     const late = begin('n1')
     says(late, 'n2')
-    onGone(late, 'n2')
+    onDisconnected(late, 'n2')
     expect(says(late, 'n3')).toEqual({ type: 'Form', members: list })
   })
 

@@ -16,12 +16,12 @@ import {
   type FormationState,
   formationState,
   newFormation,
-  onGone,
+  onDisconnected,
   onHello,
   onTick,
 } from '../../../src/consensus/formation/formation.js'
 import {
-  areRivals,
+  areDifferentClusters,
   decodeVote,
   FIRST_VOTE,
   type Vote,
@@ -77,8 +77,8 @@ class Machines {
   }
 
   cut(a: Machine, b: Machine): void {
-    if (a.process !== null) onGone(a.process, b.self.id)
-    if (b.process !== null) onGone(b.process, a.self.id)
+    if (a.process !== null) onDisconnected(a.process, b.self.id)
+    if (b.process !== null) onDisconnected(b.process, a.self.id)
     const kept = this.#sent.filter(
       ({ from, to }) => ![a, b].every((one) => one === from || one === to),
     )
@@ -204,7 +204,9 @@ describe('forming with a majority', () => {
     cluster.wipe(cluster.at(1))
     cluster.settle(cluster.all.slice(1), 5)
     expect([...cluster.lists]).toEqual(['n1-1,n2-1,', ',n2-1+,n3-1'])
-    expect(areRivals(present(cluster.at(0).list), present(cluster.at(2).list))).toBe(true)
+    expect(areDifferentClusters(present(cluster.at(0).list), present(cluster.at(2).list))).toBe(
+      true,
+    )
   })
 
   it.each([
@@ -215,7 +217,7 @@ describe('forming with a majority', () => {
     const [a = [], b = []] = lists.map((list) =>
       list.split(' ').map((uid, i) => ({ id: `n${i}`, uid: uid.replace('-', '') })),
     )
-    expect(areRivals(a, b)).toBe(false)
+    expect(areDifferentClusters(a, b)).toBe(false)
   })
 
   it('forms no cluster beside one whose members have changed', () => {

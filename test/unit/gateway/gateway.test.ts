@@ -5,7 +5,7 @@ import { afterEach, describe, expect, it } from 'vitest'
 import { toHex } from '../../../src/base/bytes.js'
 import { utf8Decode } from '../../../src/base/utf8.js'
 import { Client, compare, EtcdClient, op } from '../../../src/client/index.js'
-import { READABLE } from '../../../src/consensus/features.js'
+import { SUPPORTED_FEATURES } from '../../../src/consensus/features.js'
 import { nodeSuite } from '../../../src/crypto/node.js'
 import {
   AlarmRequest,
@@ -134,7 +134,7 @@ describe('users at a gateway', () => {
     const cluster = await startCluster()
     cluster.node('n3').lie = 'wrong-result'
     // Only with a root in its cluster file does a gateway manage users.
-    const file = { genesis: { features: [...READABLE], root: ROOT } }
+    const file = { genesis: { features: [...SUPPORTED_FEATURES], root: ROOT } }
     const { client: root } = await startGateway(cluster, {}, file)
     await expect(root.userDelete(APP)).rejects.toThrow('user name not found')
     await root.roleAdd('app')

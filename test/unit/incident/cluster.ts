@@ -1,6 +1,6 @@
 /** Three recorded Raft cores on a perfect network, in time that a test advances. */
 import type { Input, Request } from '../../../src/consensus/contract.js'
-import { READABLE } from '../../../src/consensus/features.js'
+import { SUPPORTED_FEATURES } from '../../../src/consensus/features.js'
 import { DEFAULT_OPTIONS, type Message, raft } from '../../../src/consensus/raft/index.js'
 import { Delays } from '../../../src/replica/delays.js'
 import type { Reason } from '../../../src/replica/incident/format.js'
@@ -92,7 +92,12 @@ export class RecordedCluster {
       this.nowMs += TICK_MS
       for (const node of this.nodes) {
         if (node.life === 'up') node.delays.timerSet(this.nowMs, this.nowMs + TICK_MS)
-        this.give(node, { type: 'Tick', now: this.nowMs, nextDeadline: null, features: READABLE })
+        this.give(node, {
+          type: 'Tick',
+          now: this.nowMs,
+          nextDeadline: null,
+          features: SUPPORTED_FEATURES,
+        })
       }
     }
   }

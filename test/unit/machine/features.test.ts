@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import type { Request } from '../../../src/consensus/contract.js'
-import { encodeFeatures, NO_FEATURES, READABLE } from '../../../src/consensus/features.js'
+import { encodeFeatures, NO_FEATURES, SUPPORTED_FEATURES } from '../../../src/consensus/features.js'
 import { SessionMachine } from '../../../src/machine/machine.js'
 import type { ApplyContext } from '../../../src/machine/state-machine.js'
 import { Counter } from './counter.js'
@@ -14,7 +14,7 @@ class Cautious extends Counter {
 }
 
 const opening: Request = { session: 0, seq: 9, ackedThrough: 0, command: new Uint8Array(0) }
-const command = encodeFeatures(READABLE)
+const command = encodeFeatures(SUPPORTED_FEATURES)
 const enabling: Request = { ...opening, seq: 10, command, enables: true }
 const ask = (seq: number): Request => ({ ...opening, session: 1, seq })
 
@@ -31,7 +31,7 @@ it('a feature is enabled from the entry after the command that enables it', () =
   const [before, enabled, same] = machine.applyEntry({ index: 2, time: 2, requests })
   expect([before?.[1], same?.[1]]).toEqual([0, 0])
   expect(enabled?.subarray(1)).toEqual(command)
-  expect(machine.features).toEqual(READABLE)
+  expect(machine.features).toEqual(SUPPORTED_FEATURES)
   const [behind] = machine.applyEntry({ index: 3, time: 3, requests: [ask(4)] })
   expect(behind?.[1]).toBe(1)
 })
@@ -44,7 +44,7 @@ it('enabled features are part of snapshots and of the hash', () => {
   expect(machine.fullHash()).not.toBe(other.fullHash())
   const restored = new SessionMachine(new Cautious())
   restored.restore(Array.from(machine.snapshot(), (piece) => new Uint8Array(piece)))
-  expect(restored.features).toEqual(READABLE)
+  expect(restored.features).toEqual(SUPPORTED_FEATURES)
   expect(restored.fullHash()).toBe(machine.fullHash())
 })
 

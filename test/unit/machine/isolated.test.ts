@@ -1,5 +1,5 @@
 import { expect, it, vi } from 'vitest'
-import { isolated } from '../../../src/machine/isolated.js'
+import { isolateMachine } from '../../../src/machine/isolated.js'
 import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
 import { LocalReplica } from '../../../src/node/local-replica.js'
 import { copyForApplication } from '../../../src/rpc/program-bytes.js'
@@ -32,7 +32,7 @@ it('the result of a query does not change with a later command', () => {
 
 it('the key-value store is called without copies', () => {
   const store = new KvMachine()
-  expect(isolated(store, copyForApplication)).toBe(store)
+  expect(isolateMachine(store, copyForApplication)).toBe(store)
 })
 
 it('simulate gives a machine and its workload the bytes of a real node', { tags: 'slow' }, () => {

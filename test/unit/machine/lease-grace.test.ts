@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { featuresUpTo, READABLE } from '../../../src/consensus/features.js'
+import { featuresUpTo, SUPPORTED_FEATURES } from '../../../src/consensus/features.js'
 import { LeaseTimeToLiveResponse } from '../../../src/gen/etcd/api/etcdserverpb/rpc.js'
 import { importStore } from '../../../src/machine/backup/import.js'
 import { machineSnapshot } from '../../../src/machine/backup/machine-snapshot.js'
@@ -9,7 +9,7 @@ import type { ApplyContext } from '../../../src/machine/state-machine.js'
 import { encodeOperation, type KvOperation } from '../../../src/sim/etcd/requests.js'
 import { backupOf, readerOf } from '../backup/helpers.js'
 
-const PBFT = { features: READABLE, principal: new Uint8Array(32) }
+const PBFT = { features: SUPPORTED_FEATURES, principal: new Uint8Array(32) }
 const id = '7'
 
 /** A store with a lease of 10 s, granted at the time 100 s. */
@@ -27,7 +27,7 @@ describe('a lease', () => {
   it.each([
     [3_000, 'over PBFT', PBFT],
     [0, 'beside replicas of 0.5.0', { ...PBFT, features: featuresUpTo('0.5.0') }],
-    [0, 'over Raft', { features: READABLE }],
+    [0, 'over Raft', { features: SUPPORTED_FEATURES }],
   ])('outlasts its TTL by %i ms %s', (ms, _, context) => {
     const { machine, apply } = granted(context)
     expect(machine.nextDeadline()).toBe(110_000 + ms)
@@ -45,7 +45,7 @@ describe('a lease', () => {
   it('begins anew after a restore, with the first entry that has a time', () => {
     const store = importStore(readerOf(backupOf(granted(PBFT).machine)), { leasesRest: true })
     const machine = new SessionMachine(new KvMachine())
-    machine.restore(machineSnapshot(store, 0, READABLE))
+    machine.restore(machineSnapshot(store, 0, SUPPORTED_FEATURES))
     machine.applyEntry({ index: 1, time: 0, requests: [] })
     machine.applyEntry({ index: 2, time: 500_000, requests: [] })
     expect(machine.nextDeadline()).toBe(513_000)

@@ -1,16 +1,16 @@
 import { expect, it } from 'vitest'
 import { SILENT } from '../../../src/base/log.js'
-import { featuresUpTo, READABLE } from '../../../src/consensus/features.js'
-import { isolated } from '../../../src/machine/isolated.js'
+import { featuresUpTo, SUPPORTED_FEATURES } from '../../../src/consensus/features.js'
+import { isolateMachine } from '../../../src/machine/isolated.js'
 import { MACHINE_LIMITS } from '../../../src/machine/limits.js'
 import { SessionMachine } from '../../../src/machine/machine.js'
 import type { StateMachine } from '../../../src/machine/state-machine.js'
 import { MachineHashes } from '../../../src/node/data/machine-hashes.js'
 import { Counter } from './counter.js'
 
-const hosted = (changes: Partial<StateMachine> = {}, features = READABLE) =>
+const hosted = (changes: Partial<StateMachine> = {}, features = SUPPORTED_FEATURES) =>
   new SessionMachine(
-    isolated(Object.assign(new Counter(), { count: 5 }, changes), Buffer.from),
+    isolateMachine(Object.assign(new Counter(), { count: 5 }, changes), Buffer.from),
     MACHINE_LIMITS,
     features,
   )

@@ -5,7 +5,7 @@ import { EMPTY } from '../../../src/base/bytes.js'
 import { Keyring } from '../../../src/consensus/authentication/keyring.js'
 import { signRequests } from '../../../src/consensus/authentication/sealed.js'
 import type { Request, Voters } from '../../../src/consensus/contract.js'
-import { READABLE } from '../../../src/consensus/features.js'
+import { SUPPORTED_FEATURES } from '../../../src/consensus/features.js'
 import { raisesVersionAbove } from '../../../src/consensus/machine-version.js'
 import { decodeVote, type Subject, signVote } from '../../../src/consensus/maintenance-vote.js'
 import type { State } from '../../../src/consensus/pbft/state.js'
@@ -14,7 +14,7 @@ import { nodeSuite } from '../../../src/crypto/node.js'
 import { AlarmRequest } from '../../../src/gen/etcd/api/etcdserverpb/rpc.js'
 import { customMachineSnapshot } from '../../../src/machine/backup/machine-snapshot.js'
 import type { MachineBackup } from '../../../src/machine/backup/own-machine.js'
-import { isolated } from '../../../src/machine/isolated.js'
+import { isolateMachine } from '../../../src/machine/isolated.js'
 import { VOTED_ALARM } from '../../../src/machine/kv/alarms.js'
 import { CommandTag, encodeCommand } from '../../../src/machine/kv/commands.js'
 import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
@@ -33,9 +33,9 @@ const voteOf = (n: number, subject: Subject, value: number, epoch = 0) =>
 
 function around(inner: StateMachine) {
   const machine = new SessionMachine(
-    isolated(inner, (bytes) => Buffer.from(bytes)),
+    isolateMachine(inner, (bytes) => Buffer.from(bytes)),
     MACHINE_LIMITS,
-    READABLE,
+    SUPPORTED_FEATURES,
   )
   const order = (request: Request, voters = FOUR) =>
     machine.applyEntry({ index: machine.appliedIndex + 1, time: 0, requests: [request], voters })
@@ -147,7 +147,13 @@ describe('the machine', () => {
   it('takes no vote into a restored cluster', () => {
     const { machine, vote } = around(journal())
     vote(1, 'version', 2)
-    const place = { appliedIndex: 1, time: 0, ordinal: 0, features: READABLE, tally: machine.tally }
+    const place = {
+      appliedIndex: 1,
+      time: 0,
+      ordinal: 0,
+      features: SUPPORTED_FEATURES,
+      tally: machine.tally,
+    }
     const backup: Partial<MachineBackup> = {
       clusterId: 'c',
       place,

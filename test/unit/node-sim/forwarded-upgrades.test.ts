@@ -3,7 +3,11 @@ import { describe, expect, it } from 'vitest'
 import { EMPTY, toHex } from '../../../src/base/bytes.js'
 import { signRequests } from '../../../src/consensus/authentication/sealed.js'
 import type { Signer } from '../../../src/consensus/authentication/suite.js'
-import { encodeFeatures, featuresUpTo, READABLE } from '../../../src/consensus/features.js'
+import {
+  encodeFeatures,
+  featuresUpTo,
+  SUPPORTED_FEATURES,
+} from '../../../src/consensus/features.js'
 import { GENESIS_FEATURES } from '../../../src/consensus/genesis.js'
 import { encodeVersion } from '../../../src/consensus/machine-version.js'
 import { encodeMessage } from '../../../src/consensus/pbft/codec.js'
@@ -22,7 +26,7 @@ const PLAN = {
   network: { latencyMs: 1, bytesPerMs: 100_000, bufferBytes: 256 * 1024, splitRate: 0 },
 } as const
 const [ROOT, STRANGER] = [signerOf(8), signerOf(9)]
-const UPGRADE = encodeFeatures(READABLE)
+const UPGRADE = encodeFeatures(SUPPORTED_FEATURES)
 
 async function started(cluster: Cluster) {
   const { members } = cluster
@@ -59,7 +63,7 @@ describe('a forwarded upgrade', { tags: 'slow' }, () => {
       const { nodes, forward } = await started(cluster)
       expect(await forward(STRANGER, UPGRADE)).toEqual({ entries: 0, view: 0 })
       expect(await forward(ROOT, UPGRADE)).toEqual({ entries: 1, view: 0 })
-      expect(nodes[0]!.replica.features).toEqual(READABLE)
+      expect(nodes[0]!.replica.features).toEqual(SUPPORTED_FEATURES)
     }))
 
   it('is not ordered while a replica runs an earlier release', () =>
@@ -82,7 +86,7 @@ it('a backup rejects its own requests if its peers would drop them', { tags: 'sl
   simulated(PLAN, async (cluster) => {
     const { nodes, settled } = await started(cluster)
     const { client } = nodes[1]!.requests
-    expect(await client.enable(READABLE, 500)).toMatchObject({
+    expect(await client.enable(SUPPORTED_FEATURES, 500)).toMatchObject({
       reason: expect.stringContaining('permission denied'),
     })
     const query = new Uint8Array(3 * 1024 * 1024)
@@ -103,10 +107,10 @@ it('callers report an upgrade that is denied only at its execution', { tags: 'sl
         return answers.map((answer, i) => (entry.requests[i]!.enables ? encodeOk(EMPTY) : answer))
       }
     }
-    expect(await nodes[1]!.requests.client.enable(READABLE, 500)).toMatchObject({
+    expect(await nodes[1]!.requests.client.enable(SUPPORTED_FEATURES, 500)).toMatchObject({
       reason: expect.stringContaining('permission denied'),
     })
     const client = await cluster.loadedQuorate('client', undefined, ROOT)
-    await expect(client.enable([...READABLE])).rejects.toThrow('permission denied')
+    await expect(client.enable([...SUPPORTED_FEATURES])).rejects.toThrow('permission denied')
   }),
 )

@@ -1,6 +1,6 @@
 /** The maintenance of PBFT replicas without client keys, in simulated time. */
 import { describe, expect, it } from 'vitest'
-import { featuresUpTo, READABLE } from '../../../src/consensus/features.js'
+import { featuresUpTo, SUPPORTED_FEATURES } from '../../../src/consensus/features.js'
 import { newGenesis } from '../../../src/consensus/genesis.js'
 import { VOTED_ALARM } from '../../../src/machine/kv/alarms.js'
 import { DEFAULT_LIMITS, type NodeLimits, type PbftKeys } from '../../../src/node/config.js'
@@ -138,7 +138,7 @@ describe('replicas without client keys', { tags: 'slow' }, () => {
       expect(warnings()).not.toContain('full')
       for (const key of 'abc') await client.put(key, LARGE)
       expect(warnings()).toContain('with the upgrade finished, the store is full for n1')
-      await client.enable([...READABLE])
+      await client.enable([...SUPPORTED_FEATURES])
       await alarms(1)
       expect(warnings()).not.toContain('upgrade')
     }))
@@ -152,7 +152,7 @@ it('a replica with a client key clears its alarm from before the votes', { tags:
     await alarms(1)
     expect(kv.alarms).not.toEqual([VOTED_ALARM])
     expect(warnings()).toMatch(/a single replica raises alarms.*expire a lease early/)
-    await client.enable([...READABLE])
+    await client.enable([...SUPPORTED_FEATURES])
     await client.del('key')
     await client.submit(command.compact(3))
     await alarms(0)

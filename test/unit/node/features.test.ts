@@ -3,7 +3,7 @@ import {
   type Features,
   featureSet,
   NO_FEATURES,
-  READABLE,
+  SUPPORTED_FEATURES,
 } from '../../../src/consensus/features.js'
 import type { NodeConfig } from '../../../src/node/config.js'
 import { RaftMembership } from '../../../src/node/protocols/raft-membership.js'
@@ -23,9 +23,10 @@ function nodeWith(readable: { readonly [peer: string]: Features | null }): RaftM
 
 it('a feature can be enabled once every member has reported that it can read it', () => {
   const users = featureSet(['users'])
-  const answer = (n3: Features | null) => nodeWith({ n2: READABLE, n3 }).cannotEnable(users)
-  expect(answer(READABLE)).toBeNull()
+  const answer = (n3: Features | null) =>
+    nodeWith({ n2: SUPPORTED_FEATURES, n3 }).cannotEnable(users)
+  expect(answer(SUPPORTED_FEATURES)).toBeNull()
   expect(answer(NO_FEATURES)).toContain('n3 runs a release before 0.2.0')
   expect(answer(null)).toContain('n3 has not been heard from')
-  expect(nodeWith({ n2: READABLE }).cannotEnable(users, 'n3')).toBeNull()
+  expect(nodeWith({ n2: SUPPORTED_FEATURES }).cannotEnable(users, 'n3')).toBeNull()
 })

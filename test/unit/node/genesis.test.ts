@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { toGatewayConfig } from '../../../src/cli/commands/gateway.js'
 import { Client, EtcdClient, readPbftTrust } from '../../../src/client/index.js'
-import { READABLE } from '../../../src/consensus/features.js'
+import { SUPPORTED_FEATURES } from '../../../src/consensus/features.js'
 import { readClusterFile } from '../../../src/crypto/cluster-file.js'
 import { createNode, type EmbeddedNode, type NodeOptions } from '../../../src/index.js'
 import { Gateway } from '../../../src/node/gateway/gateway.js'
@@ -68,10 +68,12 @@ async function prepared() {
 
 it('the features of a new file hold before the first entry', { tags: 'slow' }, async () => {
   const { cluster, start, at } = await prepared()
-  expect(new LocalReplica('n1', new Notes(), cluster.genesis).machine.features).toEqual(READABLE)
+  expect(new LocalReplica('n1', new Notes(), cluster.genesis).machine.features).toEqual(
+    SUPPORTED_FEATURES,
+  )
   await start('n1')
   const { enabled = {} } = JSON.parse(readFileSync(at('n1/node.json'), 'utf8'))
-  expect(Object.keys(enabled)).toEqual([...READABLE])
+  expect(Object.keys(enabled)).toEqual([...SUPPORTED_FEATURES])
 })
 
 it('only root has rights at first, and a caller without a key reads nothing', SLOW, async () => {
@@ -130,12 +132,12 @@ it(
     const [first] = await startAll()
     await expect.poll(() => statusOf('n1')).toMatchObject({ formed: true })
     await first?.close()
-    const features = [...READABLE].filter((name) => String(name) !== 'reserve')
+    const features = [...SUPPORTED_FEATURES].filter((name) => String(name) !== 'reserve')
     for (const changed of [otherRoot, { root: undefined }, { features }, OF_0_5_0])
       await expect(start('n1', changed)).rejects.toThrow(
         /cannot change once the cluster has formed/,
       )
-    await start('n1', { features: [...READABLE].reverse() })
+    await start('n1', { features: [...SUPPORTED_FEATURES].reverse() })
   },
 )
 
@@ -202,6 +204,8 @@ it('a replica refuses a first state that it cannot have', async () => {
   )
   await expect(start('n1', { features: ['users'] })).rejects.toThrow(/features: expected at least/)
   await expect(start('n1', { root: 'a'.repeat(64) })).rejects.toThrow(/one of the clients/)
-  await expect(start('n1', { features: [...READABLE, 'later'] })).rejects.toThrow(/lacks \(later\)/)
+  await expect(start('n1', { features: [...SUPPORTED_FEATURES, 'later'] })).rejects.toThrow(
+    /lacks \(later\)/,
+  )
   expect(readClusterFile(at('n1.json')).replicas).toHaveLength(4)
 })

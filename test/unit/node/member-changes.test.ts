@@ -1,6 +1,6 @@
 /** What a leader does around a change of the members, and what a program's own calls repeat. */
 import { describe, expect, it } from 'vitest'
-import { featureSet, NO_FEATURES, READABLE } from '../../../src/consensus/features.js'
+import { featureSet, NO_FEATURES, SUPPORTED_FEATURES } from '../../../src/consensus/features.js'
 import type { AnyChange, ChangeOutcome } from '../../../src/consensus/member-change.js'
 import { parseJoinToken } from '../../../src/crypto/join-token.js'
 import { executeChange, replaceMember, setJoinToken } from '../../../src/node/members/changes.js'
@@ -54,7 +54,7 @@ function leader({ outcomes = [], down = [], older = [], unreadable = '', parts }
     },
     ...parts,
   })
-  const readableBy = (id: string) => (older.includes(id) ? NO_FEATURES : READABLE)
+  const readableBy = (id: string) => (older.includes(id) ? NO_FEATURES : SUPPORTED_FEATURES)
   Object.assign(node, { communicator: { connected: isConnected, readableBy } })
   return { node, steps }
 }

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest'
 import { EMPTY } from '../../../src/base/bytes.js'
 import { NO_SEALS } from '../../../src/consensus/authentication/handshake-seals.js'
-import { type Features, featureSet, READABLE } from '../../../src/consensus/features.js'
+import { type Features, featureSet, SUPPORTED_FEATURES } from '../../../src/consensus/features.js'
 import { encodeAnnouncement } from '../../../src/consensus/formation/announcement.js'
 import { FIRST_VOTE } from '../../../src/consensus/formation/majority.js'
 import { RaftMembership } from '../../../src/node/protocols/raft-membership.js'
@@ -39,10 +39,10 @@ it('a feature waits for an added member that has not started, but not for an ini
 })
 
 it.each([
-  ['the same features', [...READABLE], true],
-  ['one fewer', [...READABLE].slice(1), false],
-  ['one more', [...READABLE, 'later'], false],
-  ['another one', [...[...READABLE].slice(1), 'later'], false],
+  ['the same features', [...SUPPORTED_FEATURES], true],
+  ['one fewer', [...SUPPORTED_FEATURES].slice(1), false],
+  ['one more', [...SUPPORTED_FEATURES, 'later'], false],
+  ['another one', [...[...SUPPORTED_FEATURES].slice(1), 'later'], false],
 ])('knows whether a member that reads %s is of the same release', (_, features, isSame) => {
   const { members } = membership('n2', new Set(features) as never)
   expect(members.isOfSameRelease('n2')).toBe(isSame)

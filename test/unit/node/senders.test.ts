@@ -1,7 +1,12 @@
 /** When a cluster begins to know who sent a request. */
 import { expect, it } from 'vitest'
 import type { Request } from '../../../src/consensus/contract.js'
-import { encodeFeatures, FEATURES, READABLE, releaseOf } from '../../../src/consensus/features.js'
+import {
+  encodeFeatures,
+  FEATURES,
+  releaseOf,
+  SUPPORTED_FEATURES,
+} from '../../../src/consensus/features.js'
 import { encodeAnswer } from '../../../src/machine/answers.js'
 import { SendersFeatureGate } from '../../../src/node/requests/senders.js'
 import type { SubmitDone, SubmitOutcome } from '../../../src/replica/driver/outcomes.js'
@@ -98,6 +103,6 @@ it('requests that wait for the feature at the same time do not share an outcome'
 })
 
 it('the first request of a cluster that this release formed enables every feature', () => {
-  const { sent } = setup({ isNew: true, formedBy: releaseOf(READABLE) })(opening)
+  const { sent } = setup({ isNew: true, formedBy: releaseOf(SUPPORTED_FEATURES) })(opening)
   expect(sent).toMatchObject([{ command: encodeFeatures(Object.keys(FEATURES)) }, opening])
 })

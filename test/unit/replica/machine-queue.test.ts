@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { Counter } from '../../../examples/counter/counter.js'
 import type { Steps } from '../../../src/base/steps.js'
-import { isolated } from '../../../src/machine/isolated.js'
+import { isolateMachine } from '../../../src/machine/isolated.js'
 import { SessionMachine } from '../../../src/machine/machine.js'
 import { MachineQueue } from '../../../src/replica/machine-queue.js'
 import { simulatedSurroundings } from '../../support/surroundings.js'
@@ -40,7 +40,10 @@ it.each([
   const counter = new Counter()
   let applied = 0
   counter.apply = () => Uint8Array.of(++applied)
-  const { queue, machine, world, run } = rig(2, new SessionMachine(isolated(counter, Buffer.from)))
+  const { queue, machine, world, run } = rig(
+    2,
+    new SessionMachine(isolateMachine(counter, Buffer.from)),
+  )
   const opening = { session: 0, seq: 1, ackedThrough: 0, command: new Uint8Array(0) }
   machine.applyEntry({ index: 1, time: 0, requests: [opening] })
   const entries = batches.map((seqs, at) => ({

@@ -9,9 +9,9 @@ import {
 import {
   readDigest,
   requestDigest,
+  type SigningIdentity,
   signRequests,
   signSubscription,
-  type Voice,
   verifyRepliesMac,
 } from '../../../src/consensus/authentication/sealed.js'
 import type { Request } from '../../../src/consensus/contract.js'
@@ -64,7 +64,7 @@ class World {
   }
 }
 
-const askedBy = (voice: Voice, session: number, ...seqs: number[]): Request[] =>
+const askedBy = (voice: SigningIdentity, session: number, ...seqs: number[]): Request[] =>
   signRequests(
     voice,
     seqs.map((seq) => ({ session, seq, ackedThrough: 0, command: Uint8Array.of(seq) })),
@@ -73,7 +73,7 @@ const asked = (client: number, ...seqs: number[]): Request[] =>
   askedBy(voiceOf(client), client, ...seqs)
 
 /** A client with MACs. This replica has verified enough of its signatures to accept them. */
-function known({ keyring }: World, n: number): Voice {
+function known({ keyring }: World, n: number): SigningIdentity {
   const voice = { ...voiceOf(n), macs: new RequestMacs({ ...voiceOf(n), replicas }, 0) }
   for (let seq = 0; seq < SIGNATURES_BEFORE_MACS; seq++)
     expect(askedBy(voice, n, seq).every((one) => keyring.verifyRequest(one))).toBe(true)

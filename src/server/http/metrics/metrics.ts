@@ -6,7 +6,7 @@
 
 import { Counter, Histogram, Registry } from 'prom-client'
 import type { ArchiveStatus } from '../../../gen/quorate/v1/quorate.js'
-import type { WatchNumbers } from '../../../machine/watch/hub.js'
+import type { WatchStats } from '../../../machine/watch/hub.js'
 import type { CallTally } from '../../../rpc/call-tally.js'
 import type { OutcomeCounters } from '../../etcd/outcomes.js'
 import { helpOf } from './counters.js'
@@ -49,7 +49,7 @@ export interface MetricsView extends BuildInfo {
   readonly store: StoreNumbers | null
   /** Statistics of etcd's API. Null if it is not served. */
   readonly etcd: {
-    readonly watch: () => WatchNumbers
+    readonly watch: () => WatchStats
     readonly outcomes: Readonly<OutcomeCounters>
   } | null
   readonly backups?: { readonly ageSeconds: number | null }

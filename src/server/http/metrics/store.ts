@@ -1,7 +1,7 @@
 /** Metrics of the store and its watchers: `etcd_mvcc_`, and `etcd_debugging_` as in etcd. */
 import type { ArchiveStatus } from '../../../gen/quorate/v1/quorate.js'
 import type { Counts } from '../../../machine/kv/counts.js'
-import type { WatchNumbers } from '../../../machine/watch/hub.js'
+import type { WatchStats } from '../../../machine/watch/hub.js'
 import type { CallTally } from '../../../rpc/call-tally.js'
 import type { MetricRegistrar } from './register.js'
 
@@ -89,7 +89,7 @@ function readLeases(to: MetricRegistrar, counts: () => Readonly<Counts>): void {
 
 export function registerWatchMetrics(
   to: MetricRegistrar,
-  watch: () => WatchNumbers,
+  watch: () => WatchStats,
   tally: CallTally,
 ): void {
   to.gauge('etcd_debugging_mvcc_watcher_total', 'Watches.', () => watch().watchers)

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { featuresUpTo, READABLE } from '../../../../src/consensus/features.js'
+import { featuresUpTo, SUPPORTED_FEATURES } from '../../../../src/consensus/features.js'
 import { type CommandTag, decodeCommand } from '../../../../src/machine/kv/commands.js'
 import { reserveLeaseId, reserveMark } from '../../../../src/machine/kv/reserve.js'
 import { runWrite } from '../../../../src/server/etcd/commands.js'
@@ -25,7 +25,7 @@ let space: SpaceGuard
 
 beforeEach(() => {
   member = new Member()
-  member.features = READABLE
+  member.features = SUPPORTED_FEATURES
   const compacted = () => {
     while (member.kv.collect(1_000));
   }

@@ -1,7 +1,7 @@
 /** Tokens that a change of users has ended. Each change ends all JSON Web Tokens. */
 import { generateKeyPairSync } from 'node:crypto'
 import { expect, test } from 'vitest'
-import { READABLE } from '../../../../../src/consensus/features.js'
+import { SUPPORTED_FEATURES } from '../../../../../src/consensus/features.js'
 import { decodeCommand } from '../../../../../src/machine/kv/commands.js'
 import { type CallerCredentials, Identity } from '../../../../../src/server/etcd/users/identity.js'
 import { Jwts } from '../../../../../src/server/etcd/users/jwts.js'
@@ -34,7 +34,7 @@ function setup() {
     tokens: new SimpleTokens({ now: () => 0, caughtUp: () => true }),
     jwts,
     appliedIndex: () => 0,
-    features: () => READABLE,
+    features: () => SUPPORTED_FEATURES,
     certificatesNameUsers: false,
   })
   const login = async (): Promise<CallerCredentials> => {
@@ -73,7 +73,7 @@ test('a command is checked again when it is applied, if users have changed in be
     Uint8Array,
   ]
   const apply = (bytes: Uint8Array, command: Uint8Array) =>
-    answer(command, machine.apply(bytes, { index: 1, time: 1, features: READABLE }))
+    answer(command, machine.apply(bytes, { index: 1, time: 1, features: SUPPORTED_FEATURES }))
   expect(apply(sent[0], addUser)).toBe('ok')
   expect(apply(sent[1], grant)).toBe(OLD)
   // The revision of other callers is that of the member, which may be behind.
@@ -102,7 +102,7 @@ test('a member that has not applied the change yet changes no users for an ended
     backend: { read, commandTimeoutMs: 1 },
     tokens,
     appliedIndex: () => 1,
-    features: () => READABLE,
+    features: () => SUPPORTED_FEATURES,
     certificatesNameUsers: false,
   })
   const call: CallerCredentials = {
