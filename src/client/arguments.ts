@@ -30,12 +30,12 @@ export function requireInteger(what: string, value: number): number {
   throw invalid(what, 'a whole number', value)
 }
 
-export function leaseId(id: string): string {
+export function requireLeaseId(id: string): string {
   if (id === '0' || isWhole(id)) return id
   throw invalid('a lease', 'given by its id in decimal digits (lease.id)', id)
 }
 
-export function duration(what: string, unit: 'ms' | 'seconds', value: number): number {
+export function requireDuration(what: string, unit: 'ms' | 'seconds', value: number): number {
   if (typeof value !== 'object' && !Number.isNaN(Number(value))) return Number(value)
   throw invalid(what, `a number of ${unit}`, value)
 }

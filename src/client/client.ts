@@ -24,7 +24,7 @@ import {
 import { decodeAnswer, isUpgradeDenied } from '../machine/answers.js'
 import { AUTH_ERRORS } from '../machine/auth/errors.js'
 import type { UnaryMethod } from '../rpc/types.js'
-import { duration } from './arguments.js'
+import { requireDuration } from './arguments.js'
 import { type AttemptOptions, Attempts, asRpcError } from './attempts.js'
 import { Channels } from './channels.js'
 import { publish, traced } from './diagnostics.js'
@@ -499,7 +499,7 @@ export class Client {
   }
 
   #timeoutOf(options: CallTimeout): number {
-    return duration('a timeout', 'ms', options.timeoutMs ?? this.#settings.commandTimeoutMs)
+    return requireDuration('a timeout', 'ms', options.timeoutMs ?? this.#settings.commandTimeoutMs)
   }
 
   /** Returns the first node that is not known to be unresponsive, or else the first node. */

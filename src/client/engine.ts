@@ -422,6 +422,6 @@ function failed(reason: NoResponseReason, last: Verdict | null): ClientError {
     case 'Indeterminate':
       return new ClientError('Unavailable', last.reason, last.code)
     default:
-      return new ClientError('Unavailable', `${reason} before any node answered`)
+      return new ClientError('Unavailable', `${reason} before any node responded`)
   }
 }

@@ -16,7 +16,7 @@ import {
 import { CommandTag, encodeCommand } from '../machine/kv/commands.js'
 import { Code, toCode } from '../rpc/status.js'
 import { chunkLength, writeChunk } from '../rpc/wire.js'
-import { invalid, leaseId, oneOf, requireInteger } from './arguments.js'
+import { invalid, oneOf, requireInteger, requireLeaseId } from './arguments.js'
 import { ClientError } from './errors.js'
 import { markAsKeyValue } from './key-value-mark.js'
 import { rejection } from './verdict.js'
@@ -123,7 +123,7 @@ export function putRequest(key: Bytes, value: Bytes, options: PutOptions = {}): 
   return {
     key: toBytes(key, 'a key'),
     value: toBytes(value),
-    lease: leaseId(options.lease ?? '0'),
+    lease: requireLeaseId(options.lease ?? '0'),
     prevKv: options.prevKv ?? false,
     ignoreValue: options.ignoreValue ?? false,
     ignoreLease: options.ignoreLease ?? false,

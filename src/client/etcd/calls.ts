@@ -14,7 +14,7 @@ import type {
   StreamMethod,
   UnaryMethod,
 } from '../../rpc/types.js'
-import { duration } from '../arguments.js'
+import { requireDuration } from '../arguments.js'
 import { asRpcError } from '../attempts.js'
 import { Channels } from '../channels.js'
 import type { CallTimeout } from '../client.js'
@@ -153,7 +153,7 @@ export class Calls {
     signal?: AbortSignal,
   ): Promise<Res> {
     return traced(method.path, signal, async () => {
-      const ms = duration('a timeout', 'ms', timeoutMs)
+      const ms = requireDuration('a timeout', 'ms', timeoutMs)
       const channel = this.#channels.to(endpointOf(endpoint, this.#settings.secure))
       const metadata = LOCAL_PATHS.includes(method.path) ? {} : METADATA
       try {
@@ -177,7 +177,7 @@ export class Calls {
     options: CallTimeout & { readonly serializable?: boolean },
   ): AsyncGenerator<Res, void> {
     const { timeoutMs = this.#settings.requestTimeoutMs, signal } = options
-    const silenceMs = Math.min(duration('a timeout', 'ms', timeoutMs), TIMER_MS_MAX)
+    const silenceMs = Math.min(requireDuration('a timeout', 'ms', timeoutMs), TIMER_MS_MAX)
     const metadata = options.serializable === true ? {} : METADATA
     const attempt = (channel: Channel, ms: number, observer: CallObserver) => {
       const open = async () => {
@@ -291,7 +291,7 @@ export class Calls {
     const round = this.endpoints.length
     const retries = {
       repeat,
-      timeoutMs: duration('a timeout', 'ms', timeoutMs),
+      timeoutMs: requireDuration('a timeout', 'ms', timeoutMs),
       attemptTimeoutMs,
       round,
       stopped: this.whyClosed,

@@ -40,7 +40,7 @@ import type {
 } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import type { KeyValue } from '../../gen/etcd/api/mvccpb/kv.js'
 import type { UnaryMethod } from '../../rpc/types.js'
-import { leaseId, requireInteger } from '../arguments.js'
+import { requireInteger, requireLeaseId } from '../arguments.js'
 import type { CallTimeout } from '../client.js'
 import { givenEndpoints } from '../endpoints.js'
 import { asReadError, ClientError } from '../errors.js'
@@ -230,7 +230,7 @@ export class EtcdClient {
     checkOptions('grant', options)
     return this.#calls.unary(
       methods.LEASE_GRANT,
-      { TTL: String(requireInteger('ttl', ttl)), ID: leaseId(id) },
+      { TTL: String(requireInteger('ttl', ttl)), ID: requireLeaseId(id) },
       callOf('write', options),
     )
   }
@@ -238,13 +238,17 @@ export class EtcdClient {
   /** Revokes a lease and deletes its keys. */
   async revoke(id: string, options: CallTimeout = {}): Promise<LeaseRevokeResponse> {
     checkOptions('revoke', options)
-    return this.#calls.unary(methods.LEASE_REVOKE, { ID: leaseId(id) }, callOf('write', options))
+    return this.#calls.unary(
+      methods.LEASE_REVOKE,
+      { ID: requireLeaseId(id) },
+      callOf('write', options),
+    )
   }
 
   /** Renews a lease once. The response's TTL is 0 if the cluster does not know the lease. */
   async keepAliveOnce(id: string, options: CallTimeout = {}): Promise<LeaseKeepAliveResponse> {
     checkOptions('keepAliveOnce', options)
-    return (await renewLease(this.#calls, leaseId(id), options)).response
+    return (await renewLease(this.#calls, requireLeaseId(id), options)).response
   }
 
   /** Returns a lease's remaining seconds (-1 if it is unknown) and, with `keys`, its keys. */
@@ -256,7 +260,7 @@ export class EtcdClient {
     checkOptions('timeToLive', options)
     return this.#calls.unary(
       methods.LEASE_TIME_TO_LIVE,
-      { ID: leaseId(id), keys },
+      { ID: requireLeaseId(id), keys },
       callOf('read', options),
     )
   }

@@ -16,7 +16,7 @@ import type {
 } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import type { CallObserver } from '../../rpc/types.js'
-import { duration, leaseId } from '../arguments.js'
+import { requireDuration, requireLeaseId } from '../arguments.js'
 import type { CallTimeout } from '../client.js'
 import { publish, traced } from '../diagnostics.js'
 import { displayEndpoint } from '../endpoints.js'
@@ -50,8 +50,8 @@ export async function grantLease(
 ): Promise<Lease> {
   const sentAt = performance.now()
   const request = {
-    TTL: String(Math.ceil(duration('ttl', 'seconds', ttl))),
-    ID: leaseId(options.id ?? '0'),
+    TTL: String(Math.ceil(requireDuration('ttl', 'seconds', ttl))),
+    ID: requireLeaseId(options.id ?? '0'),
   }
   // If the cluster chooses the id, a retry at worst leaves an unused lease, which expires.
   const repeat = request.ID === '0' ? 'repeatable' : 'write'
@@ -245,7 +245,7 @@ export function renewLease(
   options: CallTimeout,
 ): Promise<KeepAliveResult> {
   const { requestTimeoutMs, attemptTimeoutMs } = calls.settings
-  const timeoutMs = duration('a timeout', 'ms', options.timeoutMs ?? requestTimeoutMs)
+  const timeoutMs = requireDuration('a timeout', 'ms', options.timeoutMs ?? requestTimeoutMs)
   const retries = { timeoutMs, attemptTimeoutMs, round: 1, stopped: calls.whyClosed }
   const attemptAt = (endpoint: string): Attempt<KeepAliveResult> => ({
     endpoint,

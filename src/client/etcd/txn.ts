@@ -8,7 +8,7 @@ import type {
   TxnRequest,
   TxnResponse,
 } from '../../gen/etcd/api/etcdserverpb/rpc.js'
-import { leaseId, oneOf, requireInteger } from '../arguments.js'
+import { oneOf, requireInteger, requireLeaseId } from '../arguments.js'
 import { checkOptions } from '../known-options.js'
 import * as kv from '../kv.js'
 
@@ -45,7 +45,7 @@ export const compare = {
   modRevision: (key: kv.Bytes, is: Comparator, revision: number, span?: CompareSpan): Compare =>
     made(key, is, 2, { $case: 'modRevision', value: requireInteger('a revision', revision) }, span),
   lease: (key: kv.Bytes, is: Comparator, lease: string, span?: CompareSpan): Compare =>
-    made(key, is, 4, { $case: 'lease', value: leaseId(lease) }, span),
+    made(key, is, 4, { $case: 'lease', value: requireLeaseId(lease) }, span),
 } as const
 
 function made(

@@ -21,13 +21,13 @@ import { Code, RpcError } from '../../rpc/status.js'
 import type { EtcdBackend, Votes } from './backend.js'
 import { etcdError, noSpace, notServing } from './errors.js'
 import type { SpaceCompaction } from './space-compaction.js'
-import { reserveBytes, type Sizes, SpaceReserve } from './space-reserve.js'
+import { reserveBytes, SpaceReserve, type StoreSizes } from './space-reserve.js'
 
 const { ACTIVATE, DEACTIVATE } = AlarmRequest_AlarmAction
 const { NOSPACE } = AlarmType
 
 export interface SpaceParts {
-  readonly store: Sizes & {
+  readonly store: StoreSizes & {
     readonly alarms: readonly Alarm[]
     readonly space?: Pick<
       StoreSpace,

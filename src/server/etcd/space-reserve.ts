@@ -12,7 +12,7 @@ const RESERVE_SHARE = 1 / 16
 /** The assumed size of a lease. The store's size excludes leases, but they take memory too. */
 const LEASE_BYTES = 256
 
-export interface Sizes {
+export interface StoreSizes {
   readonly bytesInUse: number
   readonly leases?: { readonly size: number }
 }
@@ -22,12 +22,12 @@ export function reserveBytes(storeBytes: number): number {
 }
 
 export class SpaceReserve {
-  readonly #store: Sizes
+  readonly #store: StoreSizes
   /** The store's size when it became full. Null while the store has space. */
   #fullBytes: number | null = null
   #hadAlarm = false
 
-  constructor(store: Sizes) {
+  constructor(store: StoreSizes) {
     this.#store = store
   }
 
