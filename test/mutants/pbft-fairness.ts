@@ -139,7 +139,7 @@ export const BUGS: Bugs = {
   },
   'pbft-requests-verified-ahead-of-votes': {
     file: 'server/signed-intake.ts',
-    find: 'this.#taken >= MESSAGES_PER_TURN || this.#busyMs >= TURN_MS_MAX',
+    find: '(this.#busyMs ?? 0) >= TURN_MS_MAX',
     replace: 'false',
     why: 'On a saturated CPU, votes wait behind new requests until every view times out.',
     caughtBy: {

@@ -11,7 +11,7 @@ import { attempt, type Cluster } from '../cluster.js'
 import { VERIFY_MS } from '../cpu.js'
 import { CPU_OVERLOAD } from '../plan.js'
 
-/** Loads are multiples of the rate at which the primary can verify single signatures. */
+/** The baseline load, as a multiple of the rate at which the primary can verify single signatures. */
 const PEAK_LOAD = 0.9
 const PEAK_MS = 3_000
 /** The required throughput under overload, as a share of that at the peak load. */

@@ -1,4 +1,4 @@
-import { expect, it, onTestFinished, vi } from 'vitest'
+import { beforeEach, expect, it, vi } from 'vitest'
 import type {
   Command,
   SubmitCommandsRequest,
@@ -59,6 +59,12 @@ const commandsOf = (count: number): Command[] =>
     timeoutMs: 2 ** 32 - 1,
   }))
 
+// On a busy machine, the real clock would defer messages to a later turn.
+beforeEach(() => {
+  const clock = vi.spyOn(performance, 'now').mockReturnValue(0)
+  return () => clock.mockRestore()
+})
+
 it('sends large answers in order, in messages of limited size', async () => {
   // The same answer to every request.
   const bytes = new Uint8Array(300 * 1024)
@@ -81,12 +87,11 @@ it('sends large answers in order, in messages of limited size', async () => {
 })
 
 it.each([
-  [0, [1, 2, 3, 4]],
+  [1, [1, 2, 3, 4, 5]],
   [10, [1]],
 ])('verifies a few signed messages of %i ms in each turn, in order', async (ms, firstTurn) => {
   const verified: number[] = []
-  const clock = vi.spyOn(performance, 'now').mockImplementation(() => ms * verified.length)
-  onTestFinished(() => clock.mockRestore())
+  vi.mocked(performance.now).mockImplementation(() => ms * verified.length)
   const refusal = ({ seq }: { seq: number }) => {
     verified.push(seq)
     return 'not good'
