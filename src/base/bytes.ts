@@ -49,7 +49,7 @@ export function concat(parts: readonly Uint8Array[]): Uint8Array {
 export const IN_HEAP_BYTES_MAX = 64
 
 /** Returns a read-only suffix. A short array is copied, which is cheaper than a view. */
-export function restOf(bytes: Uint8Array, from: number): Uint8Array {
+export function suffixOf(bytes: Uint8Array, from: number): Uint8Array {
   if (bytes.length > IN_HEAP_BYTES_MAX || bytes.constructor !== Uint8Array)
     return bytes.subarray(from)
   const rest = new Uint8Array(Math.max(0, bytes.length - from))
@@ -111,7 +111,7 @@ export function fromHex(text: string): Uint8Array | null {
 }
 
 /** Writes 64 bits, little-endian. The number is a non-negative safe integer. */
-export function setNumber(view: DataView, at: number, value: number): void {
+export function setUint64(view: DataView, at: number, value: number): void {
   view.setUint32(at, value % 0x1_0000_0000, true)
   view.setUint32(at + 4, Math.floor(value / 0x1_0000_0000), true)
 }
@@ -120,7 +120,7 @@ export function setNumber(view: DataView, at: number, value: number): void {
  * Reads 64 bits, little-endian. It avoids the multiplication if possible: V8 would make the result
  * and every derived index a double, and deoptimize all code that uses one.
  */
-export function getNumber(view: DataView, at: number): number {
+export function getUint64(view: DataView, at: number): number {
   const [low, high] = [view.getUint32(at, true), view.getUint32(at + 4, true)]
   return high === 0 ? low : low + high * 0x1_0000_0000
 }

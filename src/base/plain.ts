@@ -4,20 +4,20 @@
  */
 
 /** Objects that never change and may be shared by copies, such as options and configurations. */
-export type Shared = ReadonlySet<object>
+export type SharedObjects = ReadonlySet<object>
 
 type Names = ReadonlyMap<string, string>
 
-export function clonePlain<T>(value: T, shared: Shared): T {
+export function clonePlain<T>(value: T, shared: SharedObjects): T {
   return copy(value, shared, null) as T
 }
 
 /** Returns a copy with every string, including map keys, replaced according to `names`. */
-export function renamePlain<T>(value: T, shared: Shared, names: Names): T {
+export function renamePlain<T>(value: T, shared: SharedObjects, names: Names): T {
   return copy(value, shared, names) as T
 }
 
-function copy(value: unknown, shared: Shared, names: Names | null): unknown {
+function copy(value: unknown, shared: SharedObjects, names: Names | null): unknown {
   if (typeof value === 'string') return names?.get(value) ?? value
   if (typeof value !== 'object' || value === null || shared.has(value)) return value
   if (Array.isArray(value)) return value.map((item) => copy(item, shared, names))
@@ -38,7 +38,7 @@ function copy(value: unknown, shared: Shared, names: Names | null): unknown {
  * Returns a canonical encoding: equal for equal data, and different otherwise. Keys, maps and sets
  * are sorted, since insertion order does not matter. Shared objects are encoded as `*`.
  */
-export function encodePlain(value: unknown, shared: Shared): string {
+export function encodePlain(value: unknown, shared: SharedObjects): string {
   if (typeof value === 'number' || typeof value === 'boolean') return String(value)
   if (typeof value === 'string') return JSON.stringify(value)
   if (value === null) return '~'

@@ -18,7 +18,7 @@ class TextBytes extends Uint8Array {
 }
 
 /** Returns a function that copies bytes for an application. `base` is the host's Buffer. */
-export function programBytesOf(base: { readonly prototype: object } = TextBytes): CopyBytes {
+export function createByteCopier(base: { readonly prototype: object } = TextBytes): CopyBytes {
   // Extend Uint8Array and swap the prototype, because Buffer cannot be subclassed.
   class ProgramBytes extends Uint8Array {
     override subarray(start = 0, end = this.length): ProgramBytes {

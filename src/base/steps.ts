@@ -13,14 +13,14 @@ export function finish<T>(steps: Steps<T>): T {
 }
 
 /** Runs the first step synchronously, and schedules each further one with `soon`. */
-export function inTurns<T>(
+export function runStepsAsync<T>(
   steps: Steps<T>,
   soon: (task: () => void) => void,
   done: (result: T) => void,
 ): void {
   const { done: isOver, value } = steps.next()
   if (isOver === true) done(value)
-  else soon(() => inTurns(steps, soon, done))
+  else soon(() => runStepsAsync(steps, soon, done))
 }
 
 /** The bytes copied per step. Copying this much into fresh memory takes milliseconds. */

@@ -11,9 +11,9 @@ import {
 } from '../consensus/admin-change.js'
 import type { ClusterKeys } from '../crypto/cluster-file.js'
 import {
-  type Pending,
-  parsePending,
-  pendingText,
+  formatPendingKeyChange,
+  type PendingKeyChange,
+  parsePendingKeyChange,
   SignaturesJson,
   signaturesFromJson,
   signaturesToJson,
@@ -39,16 +39,16 @@ const AdminJson = z.strictObject({
   replicas: z.record(z.string(), z.string()),
 })
 
-export interface PendingAdmin extends Omit<Pending, 'change'> {
+export interface PendingAdmin extends Omit<PendingKeyChange, 'change'> {
   readonly change: AdminChange
   /** The text from which the change's commands were encoded. */
   readonly lines: readonly Words[]
 }
 
-export type ChangeFile = Pending | PendingAdmin
+export type ChangeFile = PendingKeyChange | PendingAdmin
 
 /** Returns the cluster id and replica keys, which tell signers of a change file who may sign. */
-export function signersOf({ clusterId, replicas }: ClusterKeys): Omit<Pending, 'change'> {
+export function signersOf({ clusterId, replicas }: ClusterKeys): Omit<PendingKeyChange, 'change'> {
   const keys = replicas.map(({ name, publicKey }) => [name, toHex(publicKey)])
   return { clusterId, replicas: Object.fromEntries(keys) }
 }
@@ -71,7 +71,7 @@ export function readChangeFile(file: string): ChangeFile {
   } catch (error) {
     throw usageError(`${file} cannot be read: ${messageOf(error)}`)
   }
-  const pending = parsePending(text) ?? parseAdmin(text)
+  const pending = parsePendingKeyChange(text) ?? parseAdmin(text)
   if (pending !== null) return pending
   throw usageError(
     `${file} is not a change file: create one with quorate member propose, replace, add or remove`,
@@ -80,7 +80,11 @@ export function readChangeFile(file: string): ChangeFile {
 
 export function writeChangeFile(file: string, pending: ChangeFile): void {
   try {
-    replaceFileSync(file, 'lines' in pending ? adminText(pending) : pendingText(pending), FILE_MODE)
+    replaceFileSync(
+      file,
+      'lines' in pending ? adminText(pending) : formatPendingKeyChange(pending),
+      FILE_MODE,
+    )
   } catch (error) {
     throw new CliError(EXIT.generic, `${file} cannot be written: ${messageOf(error)}`)
   }

@@ -1,7 +1,7 @@
 /** Creates keys and related files, which are never overwritten. */
 import { basename, dirname } from 'node:path'
 import { messageOf, systemCode } from '../base/error-code.js'
-import { ignoresModes, KeyFileError, MARKER_SUFFIX } from '../crypto/private-file.js'
+import { DEV_KEY_MARKER_SUFFIX, ignoresModes, KeyFileError } from '../crypto/private-file.js'
 import { createFileSync, pathExists } from '../node/host/small-file.js'
 
 const KEY_FILE_MODE = 0o600
@@ -32,7 +32,7 @@ export function writeNewFile(path: string, text: string, mode = 0o644): void {
  * modes. A key that is copied to another file system is checked again.
  */
 export function markAsDevelopmentKey(path: string): void {
-  const marker = path + MARKER_SUFFIX
+  const marker = path + DEV_KEY_MARKER_SUFFIX
   if (!pathExists(marker) && ignoresModes(dirname(path)))
     writeNewFile(marker, `Other users can read ${basename(path)}. Do not deploy it.\n`)
 }

@@ -5,7 +5,7 @@
  * false verdict lasts only until the probe's response arrives.
  */
 import { EMPTY } from '../base/bytes.js'
-import { PassingMap } from '../base/passing-map.js'
+import { ShortLivedMap } from '../base/short-lived-map.js'
 import { Code, RpcError } from '../rpc/status.js'
 import type { Channel, UnaryMethod } from '../rpc/types.js'
 import { publish } from './diagnostics.js'
@@ -60,7 +60,7 @@ export interface LivenessWaiter {
 
 /** The calls, or the streams, that wait for a response on one channel. */
 class Waiting {
-  readonly waiters = new PassingMap<LivenessWaiter>()
+  readonly waiters = new ShortLivedMap<LivenessWaiter>()
   /** When the wait for the next byte began. */
   since = NEVER
   isObserved = false

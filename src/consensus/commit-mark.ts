@@ -3,7 +3,7 @@
  * one 44-byte record, always overwritten in place within one sector, so that a power loss leaves
  * either the old or the new mark.
  */
-import { getNumber, setNumber } from '../base/bytes.js'
+import { getUint64, setUint64 } from '../base/bytes.js'
 import { crc32c } from '../base/crc32c.js'
 import type { Index } from './ids.js'
 
@@ -35,10 +35,10 @@ export function encodeCommitMark({ index, term, shown }: CommitMark, start: numb
   const view = new DataView(out.buffer)
   view.setUint32(0, MAGIC, true)
   view.setUint32(4, FORMAT, true)
-  setNumber(view, 8, start)
-  setNumber(view, 16, index)
-  setNumber(view, 24, term)
-  setNumber(view, 32, shown)
+  setUint64(view, 8, start)
+  setUint64(view, 16, index)
+  setUint64(view, 24, term)
+  setUint64(view, 32, shown)
   view.setUint32(SUM_AT, crc32c(out, 0, 0, SUM_AT), true)
   return out
 }
@@ -50,9 +50,9 @@ export function decodeCommitMark(bytes: Uint8Array, lastStart: number): Recovere
   if (view.getUint32(0, true) !== MAGIC || view.getUint32(4, true) !== FORMAT) return null
   if (view.getUint32(SUM_AT, true) !== crc32c(bytes, 0, 0, SUM_AT)) return null
   return {
-    index: getNumber(view, 16),
-    term: getNumber(view, 24),
-    shown: getNumber(view, 32),
-    isOfLastStart: getNumber(view, 8) === lastStart,
+    index: getUint64(view, 16),
+    term: getUint64(view, 24),
+    shown: getUint64(view, 32),
+    isOfLastStart: getUint64(view, 8) === lastStart,
   }
 }

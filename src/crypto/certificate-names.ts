@@ -31,7 +31,7 @@ export type HolderMatch =
   | 'none'
 
 /** Checks whether a certificate belongs to `holder`. `subjectAltName` is in Node's format. */
-export function claimOf(subjectAltName: string | undefined, holder: Holder): HolderMatch {
+export function matchHolder(subjectAltName: string | undefined, holder: Holder): HolderMatch {
   const uris = holdersIn(subjectAltName)
   if (uris.length === 0) return 'none'
   return uris.includes(uriOf(holder)) ? 'own' : 'foreign'

@@ -200,11 +200,11 @@ function namesExtension(hosts: readonly string[], ...uris: readonly string[]): x
 }
 
 function validity(days: number): { readonly notBefore: Date; readonly notAfter: Date } {
-  return { notBefore: new Date(Date.now() - BACKDATED_MS), notAfter: endOf(days) }
+  return { notBefore: new Date(Date.now() - BACKDATED_MS), notAfter: certificateExpiry(days) }
 }
 
 /** Returns the expiry of a certificate that is created now. */
-export function endOf(days = DAYS): Date {
+export function certificateExpiry(days = DAYS): Date {
   return new Date(Date.now() + days * DAY_MS)
 }
 

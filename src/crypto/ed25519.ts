@@ -45,7 +45,7 @@ export const openSsl: Ed25519 = {
 /** The libsodium implementation. Null if it is not installed, or not available for this system. */
 export const libsodium: Ed25519 | null = bySodium(load())
 
-export const fastest: Ed25519 = libsodium ?? openSsl
+export const fastestEd25519: Ed25519 = libsodium ?? openSsl
 
 /** Reused buffers outside V8's heap. Passing a short on-heap array to native code is slower. */
 const SIGNATURE = new Uint8Array(SIGNATURE_BYTES)

@@ -80,7 +80,7 @@ const PendingJson = KeyChangeJson.extend({
 })
 
 /** The change to be signed, and the replicas that can sign it. */
-export interface Pending {
+export interface PendingKeyChange {
   readonly change: KeyChange
   readonly clusterId: string
   /** Public keys in hex, by name. */
@@ -88,7 +88,7 @@ export interface Pending {
 }
 
 /** Returns null if the text is not a pending change. */
-export function parsePending(text: string): Pending | null {
+export function parsePendingKeyChange(text: string): PendingKeyChange | null {
   try {
     const { cluster: clusterId, replicas, ...change } = PendingJson.parse(JSON.parse(text))
     return { change: fromJson(change), clusterId, replicas }
@@ -97,11 +97,15 @@ export function parsePending(text: string): Pending | null {
   }
 }
 
-export function pendingText({ change, clusterId, replicas }: Pending): string {
+export function formatPendingKeyChange({ change, clusterId, replicas }: PendingKeyChange): string {
   return `${JSON.stringify({ cluster: clusterId, ...toJson(change), replicas }, null, 2)}\n`
 }
 
-export function signedBy(pending: Pending, name: string, signer: Signer): Pending {
+export function signKeyChange(
+  pending: PendingKeyChange,
+  name: string,
+  signer: Signer,
+): PendingKeyChange {
   const { change, clusterId } = pending
   return withSignature(pending, name, signer.sign(keyChangeBytes(clusterId, change)))
 }
@@ -151,7 +155,7 @@ export interface KnownKeys {
  * Returns why the key change `next` is not validly signed, or null. Throws KeyFileError if an
  * earlier change is not validly signed, or if the replicas' keys do not match the earlier changes.
  */
-export function problemOf(known: KnownKeys, next: KeyChange): string | null {
+export function keyChangeProblem(known: KnownKeys, next: KeyChange): string | null {
   const keys = keysOf(known)
   const command = encodeKeyChange(next)
   return keys.problem({ enables: true, command })

@@ -16,7 +16,7 @@ import {
   rawPrivateKey,
   rawPublicKey,
 } from './der.js'
-import { type Ed25519, fastest } from './ed25519.js'
+import { type Ed25519, fastestEd25519 } from './ed25519.js'
 import { digest, mac } from './hashing.js'
 import { montgomeryOf, montgomerySecretOf } from './montgomery.js'
 import { checkPublicKey, isStrictSignature } from './strict.js'
@@ -36,7 +36,7 @@ export function createNodeSuite(ed25519: Ed25519): Suite {
 }
 
 /** Returns a signer for an Ed25519 private key. */
-export function signerOf(key: KeyObject, ed25519: Ed25519 = fastest): Signer {
+export function signerOf(key: KeyObject, ed25519: Ed25519 = fastestEd25519): Signer {
   // Convert the key only once, because that takes longer than the key agreement.
   let converted: KeyObject | null = null
   return {
@@ -69,4 +69,4 @@ function verifierOf(publicKey: Uint8Array, ed25519: Ed25519): Verifier {
   }
 }
 
-export const nodeSuite: Suite = createNodeSuite(fastest)
+export const nodeSuite: Suite = createNodeSuite(fastestEd25519)

@@ -9,7 +9,7 @@ import { probeNewFile } from './mount.js'
 /** Maximum size, so that a wrong file is not read completely. */
 const KEY_FILE_BYTES_MAX = 16 * 1024
 /** A file with this suffix marks the key beside it as one for development. */
-export const MARKER_SUFFIX = '.development-only.txt'
+export const DEV_KEY_MARKER_SUFFIX = '.development-only.txt'
 
 /** The message says what is wrong with the file, and what to do. */
 export class KeyFileError extends Error implements QuorateError {
@@ -23,7 +23,7 @@ export class KeyFileError extends Error implements QuorateError {
  * symlink, the file system of the target counts.
  */
 function isExempt(path: string): boolean {
-  return existsSync(path + MARKER_SUFFIX) && ignoresModes(dirname(realpathSync(path)))
+  return existsSync(path + DEV_KEY_MARKER_SUFFIX) && ignoresModes(dirname(realpathSync(path)))
 }
 
 export function ignoresModes(directory: string): boolean {

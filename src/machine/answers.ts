@@ -1,5 +1,5 @@
 /** Encodes the responses to ordered requests (`Answer`): one tag byte, then the body. */
-import { restOf, setBytes } from '../base/bytes.js'
+import { setBytes, suffixOf } from '../base/bytes.js'
 import { replaceHead } from '../base/margins.js'
 import { SMALL_RESPONSE_BYTES_MAX } from '../base/response-size.js'
 import { copyInto, type Steps } from '../base/steps.js'
@@ -76,7 +76,7 @@ export function encodeAnswer(answer: Answer): Uint8Array {
 
 /** Returns null if the bytes are malformed. The result may be a view. */
 export function decodeAnswer(bytes: Uint8Array): Answer | null {
-  if (bytes[0] === ANSWER_TAG.Ok) return { type: 'Ok', result: restOf(bytes, 1) }
+  if (bytes[0] === ANSWER_TAG.Ok) return { type: 'Ok', result: suffixOf(bytes, 1) }
   const reader = new Reader(bytes)
   switch (reader.byte()) {
     case ANSWER_TAG.SessionOpened: {

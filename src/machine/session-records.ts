@@ -2,7 +2,7 @@
  * Encodes sessions in a snapshot: each session is followed by its stored responses, and several are
  * combined into a frame.
  */
-import { PassingMap } from '../base/passing-map.js'
+import { ShortLivedMap } from '../base/short-lived-map.js'
 import { utf8Decode } from '../base/utf8.js'
 import { Reader, Writer } from '../base/varint.js'
 import type { Sender, Session, SessionOwner, Sessions, SessionsView } from './sessions.js'
@@ -107,7 +107,7 @@ export class SessionsReader {
       lastTime,
       lastOrdinal,
       ackedThrough,
-      answers: new PassingMap(),
+      answers: new ShortLivedMap(),
       answerBytes: 0,
       user,
       ...(owner === null ? {} : { owner }),

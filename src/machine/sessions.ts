@@ -9,7 +9,7 @@
  */
 import { assert } from '../base/assert.js'
 import { toHex } from '../base/bytes.js'
-import { PassingMap } from '../base/passing-map.js'
+import { ShortLivedMap } from '../base/short-lived-map.js'
 import { utf8Encode } from '../base/utf8.js'
 import { Hasher } from './hash.js'
 import type { MachineLimits } from './limits.js'
@@ -21,7 +21,7 @@ export interface Session {
   lastTime: number
   lastOrdinal: number
   ackedThrough: number
-  answers: PassingMap<Uint8Array>
+  answers: ShortLivedMap<Uint8Array>
   answerBytes: number
   /**
    * The session's user, as in `Request.user`, or undefined for a member's internal session. Null if
@@ -85,7 +85,7 @@ export class SessionsView {
 
   /** Called before a session changes for the first time after the capture. */
   keep(session: Session): void {
-    this.#kept.set(session.id, { ...session, answers: new PassingMap(session.answers) })
+    this.#kept.set(session.id, { ...session, answers: new ShortLivedMap(session.answers) })
   }
 }
 
@@ -136,7 +136,7 @@ export class Sessions {
       lastTime: time,
       lastOrdinal: id,
       ackedThrough: 0,
-      answers: new PassingMap(),
+      answers: new ShortLivedMap(),
       answerBytes: 0,
       user,
       ...(owner === undefined ? {} : { owner }),

@@ -4,7 +4,7 @@
  */
 import type { ErrorKind, QuorateError } from '../base/error-kind.js'
 import type { FileError } from '../wal/file-system.js'
-import { endLostBefore, GO_ON_WITHOUT, REPLACE_MEMBER } from '../wal/refusal.js'
+import { CONTINUE_WITHOUT_NODE, lostTailMessage, REPLACE_MEMBER } from '../wal/refusal.js'
 
 /** An error that prevents a node from starting or stops it, with `quorate serve`'s exit code. */
 export class NodeError extends Error implements QuorateError {
@@ -78,7 +78,7 @@ export function endLost(index: number, isAlone: boolean): NodeError {
   const advice = isAlone
     ? `${RESTORE_BACKUP}, or move the file \`committed\` out of the data directory to continue with what is left`
     : REPLACE_MEMBER
-  return dataRefused(`${endLostBefore(index)}. ${advice}`)
+  return dataRefused(`${lostTailMessage(index)}. ${advice}`)
 }
 
 /** The error for a member's data directory whose log is missing. */
@@ -87,7 +87,7 @@ export function wiped(path: string, isAlone = false): NodeError {
     return damaged(`${path} was wiped: its log is missing. Put it back if it was only moved`, true)
   return dataRefused(
     `${path} was wiped: this node is a member of a cluster, but its log is missing. ` +
-      `Put the directory back as it was when the node last ran, ${GO_ON_WITHOUT}`,
+      `Put the directory back as it was when the node last ran, ${CONTINUE_WITHOUT_NODE}`,
   )
 }
 

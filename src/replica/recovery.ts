@@ -9,7 +9,7 @@ import { AssertionError } from '../base/assert.js'
 import type { Log } from '../base/log.js'
 import type { Core, Effect, Self, SnapshotMeta } from '../consensus/contract.js'
 import type { Index } from '../consensus/ids.js'
-import { describe } from '../wal/refusal.js'
+import { describeWalError } from '../wal/refusal.js'
 import { SNAPSHOT_CORRUPT } from '../wal/snapshot-reader.js'
 import { damaged, diskFailed, endLost } from './errors.js'
 import type { Storage } from './storage.js'
@@ -91,7 +91,7 @@ function* recovery<M extends { readonly type: string }, R, C extends Core<M, R>>
   setup: RecoverySetup<M, R, C>,
 ): Reading<Recovered<M, R, C>> {
   const { storage, consensus, self, log, events } = setup
-  const damage = storage.damage === null ? null : describe(storage.damage.error.refusal)
+  const damage = storage.damage === null ? null : describeWalError(storage.damage.error.refusal)
   const replayed = replay(setup, storage.records, damage)
   const newest = restoredBy(replayed)
   if (newest === null) return judged(setup, { ...replayed, self, loaded: null, damage })

@@ -8,7 +8,7 @@ import type { FileError } from '../wal/file-system.js'
 import { isPageFile } from '../wal/page-files.js'
 import { SNAPSHOT_CORRUPT } from '../wal/snapshot-reader.js'
 import type { SnapshotStore } from '../wal/snapshot-store.js'
-import { type NamedFile, ownFileOf } from '../wal/snapshot-verifier.js'
+import { type NamedFile, namedSnapshotFile } from '../wal/snapshot-verifier.js'
 import type { SnapshotFiles } from './snapshots/files.js'
 import type { Surroundings } from './surroundings.js'
 
@@ -131,7 +131,7 @@ export class Scrubber {
   /** Lists the files that the snapshot needs, and checks that they exist. */
   #list(snapshot: SnapshotMeta, now: number): void {
     const { store, snapshots } = this.#setup
-    const own = ownFileOf(snapshot)
+    const own = namedSnapshotFile(snapshot)
     this.#isBusy = true
     this.#dueAt.list = now + this.#limits.passMs
     const listed = (error: FileError | null, pages: readonly NamedFile[] | null): void =>
@@ -153,7 +153,7 @@ export class Scrubber {
     // file would never be idle.
     if (this.#damaged.length === 0) this.#addUrgentBytes(this.#files.filter(isListed))
     this.#snapshot = snapshot
-    this.#files = [...pages, ownFileOf(snapshot)]
+    this.#files = [...pages, namedSnapshotFile(snapshot)]
     if (this.#queue.length > 0) this.#leave(this.#queue.filter(({ file }) => isListed(file)))
     // A listed file counts as repaired unless it is still marked unreadable, because rewriting the
     // same pages at the same index gives a file of the same name.

@@ -1,12 +1,12 @@
 /** Opens and closes a replica's files: the log, the commit mark and the snapshots. */
 
 import type { Hasher } from '../base/sha256.js'
-import { inTurns, type Steps } from '../base/steps.js'
+import { runStepsAsync, type Steps } from '../base/steps.js'
 import type { Member, Self } from '../consensus/contract.js'
 import type { Done, FileSystem } from '../wal/file-system.js'
-import { type Opened, openWal } from '../wal/open.js'
-import type { Damage } from '../wal/recovery.js'
-import { describe, type WalError } from '../wal/refusal.js'
+import { type OpenedWal, openWal } from '../wal/open.js'
+import type { CorruptionReport } from '../wal/recovery.js'
+import { describeWalError, type WalError } from '../wal/refusal.js'
 import type { Identity } from '../wal/segment-header.js'
 import { SnapshotStore, type SnapshotStoreOptions } from '../wal/snapshot-store.js'
 import { STEP_BYTES } from '../wal/survey.js'
@@ -63,7 +63,7 @@ export interface Storage<R> {
    * replica runs.
    */
   readonly records: R[]
-  readonly damage: Damage | null
+  readonly damage: CorruptionReport | null
   readonly isAlone: boolean
 }
 
@@ -100,7 +100,7 @@ export function openStorage<M extends { readonly type: string }, R>(
     }
     // Close the WAL before reporting an error, as it may already be creating its next segment.
     const giveUp = (reason: NodeError): void => wal.close(() => done(reason))
-    inTurns(decode(opened, consensus), clock.soon, (records) => {
+    runStepsAsync(decode(opened, consensus), clock.soon, (records) => {
       if (records instanceof NodeError) return giveUp(records)
       const { start, lastStart = start - 1 } = setup
       const place = { path: `${directory}/${COMMIT_FILE}`, start, lastStart }
@@ -128,12 +128,12 @@ function walFailure({ events }: Surroundings): (error: WalError) => void {
 
 function walError(error: WalError | null, isAlone: boolean): NodeError {
   if (error?.refusal.code === 'WAL_CORRUPT' && isAlone)
-    return damaged(describe(error.refusal), true)
+    return damaged(describeWalError(error.refusal), true)
   return (error?.refusal.code === 'WAL_IO' ? diskFailed : dataRefused)(String(error?.message))
 }
 
 function* decode<M extends { readonly type: string }, R>(
-  opened: Opened,
+  opened: OpenedWal,
   { protocol }: Consensus<M, R>,
 ): Steps<R[] | NodeError> {
   const records: R[] = []

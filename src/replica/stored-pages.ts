@@ -3,7 +3,7 @@ import { present } from '../base/assert.js'
 import { EMPTY } from '../base/bytes.js'
 import type { PageFile, StoredPages } from '../machine/pages/files.js'
 import type { Done, FileError } from '../wal/file-system.js'
-import type { PageFiles, SetAside } from '../wal/page-files.js'
+import type { PageFiles, QuarantineSuffix } from '../wal/page-files.js'
 import { corruptSnapshot, SNAPSHOT_CORRUPT, type SnapshotReader } from '../wal/snapshot-reader.js'
 import { diskFailed, fileFailed } from './errors.js'
 import type { ReplicaEvents } from './surroundings.js'
@@ -83,7 +83,7 @@ class OpenPages implements StoredPages {
   }
 
   /** Quarantines the file and stops the node. A restart treats the checkpoint as lost. */
-  #setAside(file: PageFile, why: SetAside, { message }: FileError): void {
+  #setAside(file: PageFile, why: QuarantineSuffix, { message }: FileError): void {
     if (this.#isDamaged) return
     this.#isDamaged = true
     this.#events.note({ rule: 'recovery', event: 'page-damaged' })

@@ -3,7 +3,7 @@
  * neither side sees what the other changes later.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { PassingMap } from '../base/passing-map.js'
+import { ShortLivedMap } from '../base/short-lived-map.js'
 import { TIMER_MS_MAX } from '../base/timers.js'
 import { LocalStream } from './local-stream.js'
 import { copyForApplication } from './program-bytes.js'
@@ -30,7 +30,7 @@ export class LocalChannel implements Channel {
   readonly endpoint: string
   state: ChannelState = 'ready'
   readonly #server: LocalServer
-  readonly #calls = new PassingMap<LocalCall>()
+  readonly #calls = new ShortLivedMap<LocalCall>()
   #begun = 0
 
   constructor(endpoint: string, server: LocalServer) {

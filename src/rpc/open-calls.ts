@@ -4,7 +4,7 @@
  * is shorter if a budget is exhausted and other calls are rejected. A streaming call queues little,
  * so it may stay unread until a budget is exhausted.
  */
-import { PassingMap } from '../base/passing-map.js'
+import { ShortLivedMap } from '../base/short-lived-map.js'
 import { ByteBudget } from './byte-budget.js'
 import { FairScheduler } from './fair-scheduler.js'
 
@@ -54,7 +54,7 @@ export class OpenCalls {
   readonly receiving: ByteBudget
   readonly unread: ByteBudget
   readonly scheduler: FairScheduler = new FairScheduler()
-  readonly #calls = new PassingMap<OpenCall>()
+  readonly #calls = new ShortLivedMap<OpenCall>()
   #lastCall = 0
   readonly connections: Set<Stallable> = new Set()
   readonly #timer: NodeJS.Timeout

@@ -1,4 +1,4 @@
-import { type CopyBytes, programBytesOf } from '../base/program-bytes.js'
+import { type CopyBytes, createByteCopier } from '../base/program-bytes.js'
 
 /** Copies bytes for the embedding application, into a Buffer whose `slice` also copies. */
-export const copyForApplication: CopyBytes = programBytesOf(Buffer)
+export const copyForApplication: CopyBytes = createByteCopier(Buffer)

@@ -6,12 +6,12 @@ import type { IndexReport, StoredIndex, VerifyOptions } from './api/index-api.js
 import type { CronOptions, ListedCron } from './api/job-api.js'
 import { optionCheck } from './api/options.js'
 import type { RewriteOptions, RewriteReport } from './api/rewrite-api.js'
-import { type Run, TRANSACTION_RULE } from './commit/run.js'
+import { TRANSACTION_RULE, type TransactionRun } from './commit/run.js'
 import { Engine } from './engine/engine.js'
 import { expirySchedule } from './engine/expiry.js'
 import { LiveQueries } from './engine/live.js'
 import type { TimerSchedule } from './engine/schedule.js'
-import type { Change, Transaction } from './engine/transaction.js'
+import type { Transaction, TransactionFunction } from './engine/transaction.js'
 import { clear, each } from './engine/whole-table.js'
 import { declaredIndexes, type IndexDefinition, isSameIndex } from './format/catalog.js'
 import { parseJob } from './format/jobs.js'
@@ -38,7 +38,7 @@ const CRON_ATTEMPTS = 3
 const WARNINGS_MAX = 1_000
 const GRACE_MS = 5_000
 /** The transaction whose function runs in this async context. Used to reject nested calls. */
-const CALLING = new AsyncLocalStorage<Run>()
+const CALLING = new AsyncLocalStorage<TransactionRun>()
 /** The job handler that is executing in this async context. */
 const HANDLING = new AsyncLocalStorage<{ isRunning: boolean }>()
 
@@ -277,7 +277,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     return this.close()
   }
 
-  protected bind<R>(change: (tx: api.Tx<L>) => R | Promise<R>): Change<R> {
+  protected bind<R>(change: (tx: api.Tx<L>) => R | Promise<R>): TransactionFunction<R> {
     // Keep the caller's async context. The function would otherwise get that of another caller.
     const caller = new AsyncResource('quorate.tables')
     return (transaction) => {
@@ -364,7 +364,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     return graceMs
   }
 
-  #readOnly<R>(query: (view: api.View<L>) => R | Promise<R>): Change<R> {
+  #readOnly<R>(query: (view: api.View<L>) => R | Promise<R>): TransactionFunction<R> {
     const bound = this.bind((tx) => query(tx as api.View<L>))
     return (transaction) => {
       transaction.run.isReadOnly = true
@@ -372,7 +372,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     }
   }
 
-  #once<R>(id: string, ttlMs: number, change: Change<R>): Change<R> {
+  #once<R>(id: string, ttlMs: number, change: TransactionFunction<R>): TransactionFunction<R> {
     return async (transaction) => {
       // Reject an empty idempotency key, which would make all such requests duplicates.
       if (id === '') throw new TablesError('Invalid', '`once` must not be empty')
@@ -388,7 +388,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
 }
 
 /** Lets a job's writes use a full store's reserved space, or its queue could never drain. */
-function ofJob<R>(change: Change<R>): Change<R> {
+function ofJob<R>(change: TransactionFunction<R>): TransactionFunction<R> {
   return (transaction) => {
     transaction.run.freesSpace = true
     return change(transaction)

@@ -14,7 +14,7 @@ import type * as api from './api/api.js'
 import { TablesError } from './api/errors.js'
 import { optionCheck } from './api/options.js'
 import { Database } from './database.js'
-import { Opener, type StoreLocation } from './store/opener.js'
+import { ConnectionManager, type StoreLocation } from './store/opener.js'
 
 /** Values of `dataDir` that are special in other databases or in a shell, but not here. */
 const HABITS = [
@@ -168,7 +168,7 @@ function replaceable(): Map<string, () => void> {
 const REPLACEABLE = Symbol.for('quorate.tables.replaceable')
 
 class OpenedDatabase<L extends api.Layout> extends Database<L> implements OpenedTables<L> {
-  readonly #opener: Opener
+  readonly #opener: ConnectionManager
   readonly #confirmsArchive: boolean
   /** The result of the first `close({ archived: true })`: why archiving failed, or null. */
   #whyUnarchived: Promise<string | null> | undefined
@@ -180,7 +180,7 @@ class OpenedDatabase<L extends api.Layout> extends Database<L> implements Opened
 
   constructor(location: StoreLocation, where: string, layout: L, options: api.TablesOptions) {
     const report = options?.onError ?? ((error: Error) => console.error(error))
-    const opener = new Opener(location, report)
+    const opener = new ConnectionManager(location, report)
     const onError = (error: Error) => void (opener.isReported(error) || report(error))
     super(opener, layout, { ...options, onError }, () => Date.now())
     this.#opener = opener

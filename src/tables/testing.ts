@@ -2,7 +2,7 @@
 import type { Layout, TablesOptions, TestTables, Tx } from './api/api.js'
 import { TablesError } from './api/errors.js'
 import { Database } from './database.js'
-import type { Change } from './engine/transaction.js'
+import type { TransactionFunction } from './engine/transaction.js'
 import type { Simulation, SimulationReport } from './simulation/api.js'
 import { MemorySource } from './store/memory-source.js'
 import { nextTurn } from './store/waiting.js'
@@ -65,7 +65,7 @@ class TestDatabase<L extends Layout> extends Database<L> {
     }
   }
 
-  protected override bind<R>(change: (tx: Tx<L>) => R | Promise<R>): Change<R> {
+  protected override bind<R>(change: (tx: Tx<L>) => R | Promise<R>): TransactionFunction<R> {
     const bound = super.bind(change)
     return async (transaction) => {
       await transaction.run.dryRun(async () => bound(transaction))

@@ -35,7 +35,7 @@ export interface CorruptRegion {
   readonly outcome: 'lost' | 'harmless' | 'hopeless'
 }
 
-export interface Damage {
+export interface CorruptionReport {
   /** The error that causes the log to be rejected, or otherwise the first error. */
   readonly error: WalError
   readonly stretches: readonly CorruptRegion[]
@@ -43,7 +43,7 @@ export interface Damage {
 
 export interface TrustedRecords {
   readonly items: readonly (RecoveredRecord | LostRecord)[]
-  readonly damage: Damage | null
+  readonly damage: CorruptionReport | null
   /** `damage.error` if the log cannot be repaired. */
   readonly refusal: WalError | null
   /** The lost parts: each one's first and last segment (by position), and its highest log index. */

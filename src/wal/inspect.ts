@@ -6,7 +6,7 @@ import { finish } from '../base/steps.js'
 import type { Done, FileSystem } from './file-system.js'
 import { selectTrustedRecords } from './heal.js'
 import { readSegments } from './open.js'
-import { buildRecoveryResult, type Recovered, type SegmentFile } from './recovery.js'
+import { buildRecoveryResult, type RecoveryResult, type SegmentFile } from './recovery.js'
 import { ioError, WalError } from './refusal.js'
 import { type Identity, readSegmentHeader } from './segment-header.js'
 import { segmentNumber } from './segments.js'
@@ -17,7 +17,7 @@ const READS_MAX = 5
 
 export interface Inspection {
   /** The intact and trusted records, even if the log is rejected. */
-  readonly recovered: Recovered
+  readonly recovered: RecoveryResult
   /** The log's owner; null if there is no log. */
   readonly identity: Identity | null
 }

@@ -2,7 +2,7 @@
 import { present } from '../base/assert.js'
 import { concat, EMPTY } from '../base/bytes.js'
 import type { Hasher } from '../base/sha256.js'
-import { inTurns, type Steps } from '../base/steps.js'
+import { runStepsAsync, type Steps } from '../base/steps.js'
 import type { TornTail } from './damage.js'
 import {
   type Done,
@@ -15,10 +15,10 @@ import {
 } from './file-system.js'
 import { EMPTY_RECORD_BYTES, RECORD_ALIGN, writeRecord } from './record.js'
 import {
-  type Damage,
+  type CorruptionReport,
   type LostRecord,
-  type Recovered,
   type RecoveredRecord,
+  type RecoveryResult,
   recoverInSteps,
   type SegmentFile,
 } from './recovery.js'
@@ -35,7 +35,7 @@ import { hashInSteps, STEP_BYTES } from './survey.js'
 import { Wal, type WalOptions } from './wal.js'
 import { WrittenSegment } from './written-segment.js'
 
-export interface Opened {
+export interface OpenedWal {
   readonly wal: Wal
   /** The State and batch records, in order, with a Lost record in place of each corrupt part. */
   readonly records: readonly (RecoveredRecord | LostRecord)[]
@@ -44,10 +44,10 @@ export interface Opened {
    * The corruption found, if any. A Lost record replaces each corrupt part that had content. The
    * same corruption is reported again at the next startup.
    */
-  readonly damage: Damage | null
+  readonly damage: CorruptionReport | null
 }
 
-export type OpenDone = (error: WalError | null, opened: Opened | null) => void
+export type OpenDone = (error: WalError | null, opened: OpenedWal | null) => void
 
 export function openWal(fs: FileSystem, dir: string, options: WalOptions, done: OpenDone): void {
   const failed = (error: FileError): void => done(ioError(error), null)
@@ -60,7 +60,7 @@ export function openWal(fs: FileSystem, dir: string, options: WalOptions, done: 
         if (unread !== null || files === null) return failed(present(unread))
         if (files.length === 0) return beginLog(fs, dir, options, done)
         const { soon = (task) => task() } = options
-        inTurns(verify(dir, files, options), soon, (found) =>
+        runStepsAsync(verify(dir, files, options), soon, (found) =>
           found instanceof WalError ? done(found, null) : resumeLog(fs, dir, options, found, done),
         )
       })
@@ -142,7 +142,7 @@ function beginLog(fs: FileSystem, dir: string, options: WalOptions, done: OpenDo
 
 interface OpenedLog {
   readonly files: readonly SegmentFile[]
-  readonly recovered: Recovered
+  readonly recovered: RecoveryResult
   /** The running hash of the used part of the last segment. */
   readonly hasher: Hasher
   readonly written: readonly WrittenSegment[]
@@ -265,7 +265,11 @@ function cutTail(file: File, cut: TornTail | null, done: Done<void>): void {
  */
 function writeAgain(
   file: File,
-  tail: { readonly recovered: Recovered; readonly bytes: Uint8Array; readonly closing: Uint8Array },
+  tail: {
+    readonly recovered: RecoveryResult
+    readonly bytes: Uint8Array
+    readonly closing: Uint8Array
+  },
   done: Done<void>,
 ): void {
   const { recovered, bytes, closing } = tail
@@ -289,7 +293,10 @@ function writeAgain(
  * 3. That shape states that the first batch is on disk.
  * 4. The torn batch is where the first one's shape should be, which would look like corruption.
  */
-function closingShape(recovered: Recovered, salt: number): { bytes: Uint8Array; chain: number } {
+function closingShape(
+  recovered: RecoveryResult,
+  salt: number,
+): { bytes: Uint8Array; chain: number } {
   const { lastKind, lastBatch, highestIndex, chain } = recovered
   if (lastKind !== 'batch') return { bytes: EMPTY, chain }
   const last = present(recovered.segments.at(-1))

@@ -15,8 +15,8 @@ const LIST = 0x50
 const DIGEST_BYTES = 32
 
 /** The suffixes that are appended to the name of a corrupt or an unreadable file. */
-export const SET_ASIDE = ['damaged', 'unreadable'] as const
-export type SetAside = (typeof SET_ASIDE)[number]
+export const QUARANTINE_SUFFIXES = ['damaged', 'unreadable'] as const
+export type QuarantineSuffix = (typeof QUARANTINE_SUFFIXES)[number]
 
 /** The name includes the digest, because different page files can have the same log index. */
 export function pageFileName({ index, digest }: SnapshotFile): string {
@@ -132,7 +132,7 @@ export class PageFiles {
   }
 
   /** Quarantines a file, so that the next startup does not use the snapshots that list it. */
-  setAside(file: SnapshotFile, why: SetAside, done: Done<void>): void {
+  setAside(file: SnapshotFile, why: QuarantineSuffix, done: Done<void>): void {
     const path = this.pathOf(file)
     this.#rename(path, `${path}.${why}`, done)
   }

@@ -3,7 +3,7 @@
  * checksum includes its position and its log, so that a record in a wrong place is invalid. Its
  * length is used only after that checksum was verified. All numbers are little-endian.
  */
-import { getNumber, setNumber } from '../base/bytes.js'
+import { getUint64, setUint64 } from '../base/bytes.js'
 import { crc32c } from '../base/crc32c.js'
 
 const RECORD_VERSION = 1
@@ -94,9 +94,9 @@ export function writeRecord(
   view.setUint8(8, KINDS.indexOf(record.kind) + 1)
   view.setUint8(9, RECORD_VERSION)
   view.setUint16(10, record.allBeforeDurable ? FLAG_ALL_BEFORE_DURABLE : 0, true)
-  setNumber(view, 12, record.batch)
-  setNumber(view, 20, record.durableBatch)
-  setNumber(view, 28, record.lastIndex)
+  setUint64(view, 12, record.batch)
+  setUint64(view, 20, record.durableBatch)
+  setUint64(view, 28, record.lastIndex)
   view.setUint32(36, record.previousSum, true)
   view.setUint32(40, payloadSum, true)
   const sum = headerSum(out, at, place)
@@ -124,10 +124,10 @@ export function readRecordHeader(segment: Uint8Array, place: RecordPosition): Re
   return {
     kind,
     length,
-    batch: getNumber(view, 12),
-    durableBatch: getNumber(view, 20),
+    batch: getUint64(view, 12),
+    durableBatch: getUint64(view, 20),
     allBeforeDurable: (view.getUint16(10, true) & FLAG_ALL_BEFORE_DURABLE) !== 0,
-    lastIndex: getNumber(view, 28),
+    lastIndex: getUint64(view, 28),
     previousSum: view.getUint32(36, true),
     payloadSum: view.getUint32(40, true),
     sum,

@@ -8,7 +8,7 @@ import { finish, type Steps } from '../base/steps.js'
 import type { TornTail } from './damage.js'
 import type { SegmentFile } from './headers.js'
 import {
-  type Damage,
+  type CorruptionReport,
   hasLogMetadata,
   type LostRecord,
   selectTrustedRecords,
@@ -19,7 +19,7 @@ import type { Identity } from './segment-header.js'
 import { type LogScan, type RecoveredRecord, scanLog } from './survey.js'
 
 export type { SegmentFile } from './headers.js'
-export type { CorruptRegion, Damage, LostRecord } from './heal.js'
+export type { CorruptionReport, CorruptRegion, LostRecord } from './heal.js'
 export type { RecoveredRecord } from './survey.js'
 
 export interface RecoveredSegment {
@@ -34,12 +34,12 @@ export interface RecoveredSegment {
   readonly hasState: boolean
 }
 
-export interface Recovered {
+export interface RecoveryResult {
   readonly segments: readonly RecoveredSegment[]
   /** All records, except the seal records that end segments. */
   readonly items: readonly (RecoveredRecord | LostRecord)[]
   readonly cut: TornTail | null
-  readonly damage: Damage | null
+  readonly damage: CorruptionReport | null
   readonly lastBatch: number
   readonly highestIndex: number
   readonly lastKind: RecordKind | null
@@ -58,14 +58,14 @@ export interface RecoverOptions {
 }
 
 /** Reads all segments, given in the order of their numbers. */
-export function recover(files: readonly SegmentFile[], options: RecoverOptions): Recovered {
+export function recover(files: readonly SegmentFile[], options: RecoverOptions): RecoveryResult {
   return finish(recoverInSteps(files, options))
 }
 
 export function* recoverInSteps(
   files: readonly SegmentFile[],
   options: RecoverOptions,
-): Steps<Recovered> {
+): Steps<RecoveryResult> {
   const surveyed = yield* scanLog(files, options)
   const healed = selectTrustedRecords(surveyed)
   if (healed.refusal !== null) throw healed.refusal
@@ -73,7 +73,7 @@ export function* recoverInSteps(
 }
 
 /** Summarises the records that `heal` trusts. */
-export function buildRecoveryResult(surveyed: LogScan, healed: TrustedRecords): Recovered {
+export function buildRecoveryResult(surveyed: LogScan, healed: TrustedRecords): RecoveryResult {
   const { items, damage, losses } = healed
   const lastIndices = new Map<string, number>()
   const stated = new Set<string>()

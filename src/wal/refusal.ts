@@ -20,10 +20,11 @@ export interface WalErrorDetails {
 }
 
 /** The advice for an operator who has no backup. */
-export const GO_ON_WITHOUT = 'or continue without this node (docs/recovery.md, "A lost disk")'
+export const CONTINUE_WITHOUT_NODE =
+  'or continue without this node (docs/recovery.md, "A lost disk")'
 
 /** The message for a log that lacks an entry that this node had recorded as committed. */
-export function endLostBefore(index: number): string {
+export function lostTailMessage(index: number): string {
   return `the log has lost its end: entry ${index} was committed and on this disk`
 }
 
@@ -37,13 +38,19 @@ export class WalError extends Error {
   readonly refusal: WalErrorDetails
 
   constructor(refusal: WalErrorDetails) {
-    super(`${describe(refusal)}. ${refusal.advice}`)
+    super(`${describeWalError(refusal)}. ${refusal.advice}`)
     this.refusal = refusal
   }
 }
 
 /** Returns what is wrong, without the advice. */
-export function describe({ code, file, offset, problem, entries }: WalErrorDetails): string {
+export function describeWalError({
+  code,
+  file,
+  offset,
+  problem,
+  entries,
+}: WalErrorDetails): string {
   return `${code}: ${file} at byte ${offset}: ${problem}${entriesText(entries)}`
 }
 

@@ -5,7 +5,7 @@
  */
 
 import { assert } from '../base/assert.js'
-import { getNumber, setNumber } from '../base/bytes.js'
+import { getUint64, setUint64 } from '../base/bytes.js'
 import { crc32c } from '../base/crc32c.js'
 import { utf8Decode, utf8Encode } from '../base/utf8.js'
 
@@ -52,10 +52,10 @@ export function writeSegmentHeader(header: SegmentHeader): Uint8Array {
   const view = new DataView(out.buffer)
   view.setUint32(0, SEGMENT_MAGIC, true)
   view.setUint32(4, header.version, true)
-  setNumber(view, 8, header.number)
-  setNumber(view, 16, header.previousEnd)
+  setUint64(view, 8, header.number)
+  setUint64(view, 16, header.previousEnd)
   out.set(header.previousHash, HASH_AT)
-  setNumber(view, CAPACITY_AT, header.capacity)
+  setUint64(view, CAPACITY_AT, header.capacity)
   let at = TEXTS_AT
   const { clusterId, nodeId, uid } = header.identity
   for (const text of [clusterId, nodeId, uid]) {
@@ -99,11 +99,11 @@ export function readSegmentHeader(segment: Uint8Array): ReadSegmentHeader {
     type: 'ok',
     header: {
       version,
-      number: getNumber(view, 8),
+      number: getUint64(view, 8),
       identity: { clusterId, nodeId, uid },
       previousHash: new Uint8Array(segment.subarray(HASH_AT, HASH_AT + 32)),
-      previousEnd: getNumber(view, 16),
-      capacity: getNumber(view, CAPACITY_AT),
+      previousEnd: getUint64(view, 16),
+      capacity: getUint64(view, CAPACITY_AT),
     },
   }
 }

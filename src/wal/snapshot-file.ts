@@ -2,7 +2,7 @@
  * The snapshot file format (docs/internals/wal-format.md): a header, the content, and a table with
  * a checksum per 64 KiB piece. Each piece can be verified alone, so corrupt data is never sent.
  */
-import { concat, EMPTY, getNumber, setNumber, toHex } from '../base/bytes.js'
+import { concat, EMPTY, getUint64, setUint64, toHex } from '../base/bytes.js'
 import { crc32c } from '../base/crc32c.js'
 
 const NAME = /^snap-([0-9a-f]{14})\.snap$/
@@ -92,8 +92,8 @@ export function writeSnapshotHeader(
   const view = new DataView(out.buffer)
   view.setUint32(0, MAGIC, true)
   view.setUint32(4, VERSION, true)
-  setNumber(view, 8, header.index)
-  setNumber(view, 16, header.bytes)
+  setUint64(view, 8, header.index)
+  setUint64(view, 16, header.bytes)
   out.set(digest, 24)
   view.setUint32(56, PIECE_BYTES, true)
   view.setUint32(60, header.tableSum, true)
@@ -111,8 +111,8 @@ export function readSnapshotHeader(bytes: Uint8Array, index: number): SnapshotHe
   if (version > VERSION)
     return `it is written in format ${version}, which this version does not know`
   const header = {
-    index: getNumber(view, 8),
-    bytes: getNumber(view, 16),
+    index: getUint64(view, 8),
+    bytes: getUint64(view, 16),
     digest: toHex(bytes.subarray(24, 56)),
     tableSum: view.getUint32(60, true),
   }

@@ -56,7 +56,7 @@ export class SnapshotStore {
   /** Number of received snapshots since the start. */
   #received = 0
   /** The snapshot of this node's own state that is being written. */
-  #own: Receiving | null = null
+  #own: SnapshotWriter | null = null
   readonly #options: SnapshotStoreOptions
 
   constructor(fs: FileSystem, dir: string, options: SnapshotStoreOptions) {
@@ -94,7 +94,7 @@ export class SnapshotStore {
       this.#own = null
       ended(error, file)
     }
-    const opened: Done<Receiving> = (error, receiving) => {
+    const opened: Done<SnapshotWriter> = (error, receiving) => {
       const iterator = chunks[Symbol.iterator]()
       if (error !== null || receiving === null) {
         iterator.return?.()
@@ -122,13 +122,13 @@ export class SnapshotStore {
   }
 
   /** Starts receiving a snapshot in order. It is a temporary file until `finish` calls back. */
-  receive(index: number, done: Done<Receiving>, kind: Kind = 'snapshot'): void {
+  receive(index: number, done: Done<SnapshotWriter>, kind: Kind = 'snapshot'): void {
     // Use a unique name, since an abandoned transfer's file may still be awaiting deletion.
     const path = `${this.#dir}/${snapshotName(index)}.${++this.#received}.tmp`
     this.#fs.open(path, 'create', (error, file) => {
       if (error !== null || file === null) return done(error, null)
       const target = { fs: this.#fs, dir: this.#dir, path, index, kind }
-      done(null, new Receiving(file, target, this.#options))
+      done(null, new SnapshotWriter(file, target, this.#options))
     })
   }
 
@@ -222,7 +222,7 @@ interface Target {
 
 const READ_BACK_BYTES = 16 * PIECE_BYTES
 
-export class Receiving {
+export class SnapshotWriter {
   readonly #file: File
   readonly #target: Target
   readonly #options: SnapshotStoreOptions

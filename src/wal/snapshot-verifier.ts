@@ -12,7 +12,7 @@ export interface NamedFile extends SnapshotFile {
   readonly name: string
 }
 
-export function ownFileOf({ index, digest, bytes }: SnapshotFile): NamedFile {
+export function namedSnapshotFile({ index, digest, bytes }: SnapshotFile): NamedFile {
   return { index, digest, bytes, name: snapshotName(index) }
 }
 
@@ -34,7 +34,7 @@ export class SnapshotVerifier {
   /** Returns the page files that a snapshot lists, oldest first. */
   pageFilesOf(snapshot: SnapshotFile, done: Done<NamedFile[]>): void {
     const named = (file: SnapshotFile): NamedFile => ({ ...file, name: pageFileName(file) })
-    this.#withOpen(this.#fs, ownFileOf(snapshot), done, (reader, end) =>
+    this.#withOpen(this.#fs, namedSnapshotFile(snapshot), done, (reader, end) =>
       readPageList(reader, (error, files) => end(error, files?.map(named) ?? null)),
     )
   }

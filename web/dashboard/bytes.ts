@@ -72,7 +72,7 @@ const DEPTH_MAX = 32
  * Indents a JSON object or array, or returns null for other text. It changes only whitespace,
  * because parsing would round numbers and drop duplicate names.
  */
-export function jsonOf(text: string): string | null {
+export function indentJson(text: string): string | null {
   if (!/^\s*[[{]/.test(text)) return null
   let depth = 0
   const newLine = (step: number) => {

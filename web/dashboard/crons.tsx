@@ -1,7 +1,7 @@
 /** Lists the cron jobs with their next and last runs. */
 import type { CronEntry } from '../../src/replica/dashboard-tables.js'
 import { Badge, Panel } from '../shared/components.js'
-import { FailureView, line, Time } from './table-parts.js'
+import { escapeSingleLine, FailureView, Time } from './table-parts.js'
 
 /** A run is shown as late only after this delay. */
 const LATE_MS = 10_000
@@ -14,11 +14,12 @@ export function Crons({ crons, now }: { crons: readonly CronEntry[]; now: number
           <li key={name}>
             <header>
               <h3 class="mono">
-                {line(name)} {isRunning && <Badge tone="good">running</Badge>}{' '}
+                {escapeSingleLine(name)} {isRunning && <Badge tone="good">running</Badge>}{' '}
                 {nextAt !== null && nextAt < now - LATE_MS && <Badge tone="warn">late</Badge>}
               </h3>
               <span>
-                <code>{line(pattern)}</code> <span class="muted">{line(timezone)}</span>
+                <code>{escapeSingleLine(pattern)}</code>{' '}
+                <span class="muted">{escapeSingleLine(timezone)}</span>
               </span>
             </header>
             <p>
@@ -27,7 +28,8 @@ export function Crons({ crons, now }: { crons: readonly CronEntry[]; now: number
                 'never'
               ) : (
                 <>
-                  {inZone(nextAt, timezone)} ({line(timezone)}), <Time at={nextAt} now={now} />
+                  {inZone(nextAt, timezone)} ({escapeSingleLine(timezone)}),{' '}
+                  <Time at={nextAt} now={now} />
                 </>
               )}
             </p>

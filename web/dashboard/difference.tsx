@@ -1,6 +1,6 @@
 /** Shows a line-by-line diff of two values. */
 import { diffLines } from 'diff'
-import { escapeInvisible, hexDump, jsonOf, textOf } from './bytes.js'
+import { escapeInvisible, hexDump, indentJson, textOf } from './bytes.js'
 
 /** The diff gives up after this many edits, since very different values take long to compare. */
 const EDITS_MAX = 2_000
@@ -76,5 +76,5 @@ function dumpOf(bytes: Uint8Array): string {
 
 /** Indents JSON, or returns null for other text. An absent key's empty value stays empty. */
 function formatted(text: string): string | null {
-  return text === '' ? '' : jsonOf(text)
+  return text === '' ? '' : indentJson(text)
 }

@@ -7,7 +7,7 @@ export const SLOW_MS = 200
 export type Fault = 'cut' | 'slow' | 'none'
 
 /** A window event that the page fires after it has changed the cluster, to refresh its views. */
-export const CHANGED = 'quorate-changed'
+export const CLUSTER_CHANGED_EVENT = 'quorate-changed'
 
 /** The nodes that drop, delay or lose what they send, or break the rules of PBFT. */
 export function faultyNodes({ nodes }: ClusterAnswer): readonly NodeReport[] {
@@ -31,7 +31,7 @@ export async function setFault(status: NodeStatus, to: string, fault: Fault): Pr
     const slow = { nodeId: to, delayMinMs: SLOW_MS, delayMaxMs: SLOW_MS }
     await post('faults', { node, targets: fault === 'slow' ? [...others, slow] : others })
   }
-  dispatchEvent(new Event(CHANGED))
+  dispatchEvent(new Event(CLUSTER_CHANGED_EVENT))
 }
 
 /** Clears all injected faults on all nodes. Rejects with ApiError. */
@@ -41,5 +41,5 @@ export async function healAll(cluster: ClusterAnswer): Promise<void> {
     await post('faults', { node: id, targets: [] })
     if (status?.protocol === 'pbft') await post('byzantine', { node: id, kinds: [] })
   }
-  dispatchEvent(new Event(CHANGED))
+  dispatchEvent(new Event(CLUSTER_CHANGED_EVENT))
 }

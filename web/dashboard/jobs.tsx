@@ -9,14 +9,14 @@ import type {
 } from '../../src/replica/dashboard-tables.js'
 import { Panel } from '../shared/components.js'
 import { post } from './api.js'
-import { jsonOf } from './bytes.js'
-import { CHANGED } from './faults.js'
+import { indentJson } from './bytes.js'
+import { CLUSTER_CHANGED_EVENT } from './faults.js'
 import {
-  counted,
-  duration,
+  escapeMultiline,
+  escapeSingleLine,
   FailureView,
-  line,
-  lines,
+  formatCount,
+  formatDuration,
   linkTo,
   Pager,
   Problem,
@@ -52,7 +52,7 @@ export function Jobs(props: Props & { state: string | null }) {
         oldestDueAt !== null && (
           <span class="muted">
             The oldest job has waited for{' '}
-            {duration(Math.max(0, Math.round((now - oldestDueAt) / 1_000)))}
+            {formatDuration(Math.max(0, Math.round((now - oldestDueAt) / 1_000)))}
           </span>
         )
       }
@@ -81,7 +81,7 @@ function JobList(props: Props & { state: JobState; time: string }) {
   const polled = usePolled<JobsAnswer>('jobs', { ...place, after: cursors.at(-1) })
   const { jobs = [], hasMore = false } = polled.answer ?? {}
   const { mend, stop, outcome, problem, status } = useMending(place)
-  const all = counted(queue[state], `${state} job`)
+  const all = formatCount(queue[state], `${state} job`)
   const cancel = (what: string, id?: string) =>
     confirm(`Cancel ${what}? That cannot be undone.`) && mend('cancel', id)
   const last = jobs.at(-1)
@@ -116,9 +116,9 @@ function JobList(props: Props & { state: JobState; time: string }) {
         {jobs.map(({ id, data, attempts, at, failure }) => (
           <li key={id}>
             <header>
-              <h3 class="mono">{line(id)}</h3>
+              <h3 class="mono">{escapeSingleLine(id)}</h3>
               <span class="muted">
-                {counted(attempts, 'attempt')}
+                {formatCount(attempts, 'attempt')}
                 {at !== null && `, ${time} `}
                 <Time at={at} now={now} />
               </span>
@@ -132,7 +132,7 @@ function JobList(props: Props & { state: JobState; time: string }) {
                   <button
                     type="button"
                     class="danger"
-                    onClick={() => cancel(`the job ${line(id)}`, id)}
+                    onClick={() => cancel(`the job ${escapeSingleLine(id)}`, id)}
                   >
                     Cancel
                   </button>
@@ -157,11 +157,11 @@ function JobList(props: Props & { state: JobState; time: string }) {
 }
 
 function Data({ data }: { data: string }) {
-  if (data.length <= DATA_LENGTH) return <div class="mono">{line(data)}</div>
+  if (data.length <= DATA_LENGTH) return <div class="mono">{escapeSingleLine(data)}</div>
   return (
     <details>
-      <summary class="mono">{line(data.slice(0, DATA_LENGTH))}…</summary>
-      <pre class="value">{lines(jsonOf(data) ?? data)}</pre>
+      <summary class="mono">{escapeSingleLine(data.slice(0, DATA_LENGTH))}…</summary>
+      <pre class="value">{escapeMultiline(indentJson(data) ?? data)}</pre>
     </details>
   )
 }
@@ -188,16 +188,19 @@ function useMending(place: { prefix: string; queue: string; state: JobState }) {
       const fields = { ...place, id, isAll: id === undefined }
       const { count } = await post<JobsChangedAnswer>(`${verb}-jobs`, fields, batches?.signal)
       const busy = verb === 'retry' ? ', or a newer job has its id' : ''
-      if (id === undefined) setOutcome(`${done} ${counted(count, 'job')}.`)
-      else if (count > 0) setOutcome(`${done} ${line(id)}.`)
-      else setOutcome(`Nothing has changed: ${line(id)} is no longer ${place.state}${busy}.`)
+      if (id === undefined) setOutcome(`${done} ${formatCount(count, 'job')}.`)
+      else if (count > 0) setOutcome(`${done} ${escapeSingleLine(id)}.`)
+      else
+        setOutcome(
+          `Nothing has changed: ${escapeSingleLine(id)} is no longer ${place.state}${busy}.`,
+        )
     } catch (error) {
       const isStopped = batches?.signal.aborted === true
       setOutcome(isStopped ? 'Stopped. Completed changes are kept.' : '')
       if (!isStopped) setProblem(error instanceof Error ? error.message : String(error))
     }
     if (batches !== null) setRunning(null)
-    dispatchEvent(new Event(CHANGED))
+    dispatchEvent(new Event(CLUSTER_CHANGED_EVENT))
   }
   return { mend, stop: running && (() => running.abort()), outcome, problem, status }
 }

@@ -9,7 +9,7 @@ import {
   formatSize,
   fromBase64,
   hexDump,
-  jsonOf,
+  indentJson,
   textOf,
   toEditableText,
 } from './bytes.js'
@@ -113,7 +113,7 @@ export function KeyView(props: { name: string; changes: readonly Change[]; mayWr
 function Shown({ version }: { version: Version }) {
   const { value, modRevision, createRevision, lease } = version
   const text = textOf(value)
-  const json = text === null ? null : jsonOf(text)
+  const json = text === null ? null : indentJson(text)
   const [chosen, setChosen] = useState<Format | null>(null)
   const format = chosen ?? (json !== null ? 'JSON' : text !== null ? 'Text' : 'Hex')
   const whole = (format === 'JSON' ? json : text) ?? ''

@@ -4,7 +4,7 @@ import type { LeasesAnswer } from '../../src/replica/dashboard-answers.js'
 import { Panel } from '../shared/components.js'
 import { post } from './api.js'
 import { formatBytes, fromBase64 } from './bytes.js'
-import { duration } from './table-parts.js'
+import { formatDuration } from './table-parts.js'
 
 const EVERY_MS = 1_000
 
@@ -41,7 +41,7 @@ export function Leases() {
                     <th scope="row" class="mono">
                       {formatBytes(fromBase64(name))}
                     </th>
-                    <td class="number">{duration(leftSeconds)}</td>
+                    <td class="number">{formatDuration(leftSeconds)}</td>
                     <td>
                       {value !== '' && <strong>{formatBytes(fromBase64(value))} </strong>}
                       <span class="muted mono">lease {lease}</span>
@@ -89,13 +89,13 @@ export function Leases() {
                     </th>
                     <td class="number">
                       <progress max={ttlSeconds} value={leftSeconds} aria-hidden="true" />{' '}
-                      {duration(leftSeconds)}
+                      {formatDuration(leftSeconds)}
                     </td>
                     <td class="mono keys-of">
                       {keys.map((key) => formatBytes(fromBase64(key))).join(', ')}
                       {keysTotal > keys.length && ` and ${keysTotal - keys.length} more`}
                     </td>
-                    <td class="number">{duration(ttlSeconds)}</td>
+                    <td class="number">{formatDuration(ttlSeconds)}</td>
                   </tr>
                 ))}
               </tbody>

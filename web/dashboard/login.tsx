@@ -2,7 +2,7 @@
 import { useState } from 'preact/hooks'
 import { Panel } from '../shared/components.js'
 import { logIn } from './api.js'
-import { CHANGED } from './faults.js'
+import { CLUSTER_CHANGED_EVENT } from './faults.js'
 
 export function Login() {
   const [name, setName] = useState('')
@@ -10,7 +10,7 @@ export function Login() {
   const [problem, setProblem] = useState('')
   const submit = () =>
     logIn(name, password).then(
-      () => dispatchEvent(new Event(CHANGED)),
+      () => dispatchEvent(new Event(CLUSTER_CHANGED_EVENT)),
       (error: Error) => setProblem(error.message),
     )
   return (

@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks'
 import type { ClusterAnswer, NodeReport } from '../../src/replica/dashboard-answers.js'
 import { Badge, Panel } from '../shared/components.js'
 import { post } from './api.js'
-import { CHANGED } from './faults.js'
+import { CLUSTER_CHANGED_EVENT } from './faults.js'
 import { certificateDays, hasRecentReport, isAlive, lagOf, leaderOf } from './verdict.js'
 
 export function Nodes({ cluster }: { cluster: ClusterAnswer }) {
@@ -94,7 +94,7 @@ function Promote({ node, cluster }: { node: NodeReport; cluster: ClusterAnswer }
   if (leader === null) return null
   const promote = () =>
     post('lead', { node: leader.id, to: node.id }).then(
-      () => dispatchEvent(new Event(CHANGED)),
+      () => dispatchEvent(new Event(CLUSTER_CHANGED_EVENT)),
       (error: Error) => setProblem(error.message),
     )
   return (

@@ -8,10 +8,10 @@ import type {
   Steps,
 } from '../../src/replica/dashboard-tables.js'
 import { post, saveErrorMessage } from './api.js'
-import { encode, jsonOf } from './bytes.js'
+import { encode, indentJson } from './bytes.js'
 import { Difference } from './difference.js'
-import { CHANGED } from './faults.js'
-import { line, lines, Problem } from './table-parts.js'
+import { CLUSTER_CHANGED_EVENT } from './faults.js'
+import { escapeMultiline, escapeSingleLine, Problem } from './table-parts.js'
 
 const ISO = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/
 /** The most time fields that get an "is a Date" checkbox. Further ones keep their stored type. */
@@ -63,7 +63,7 @@ export function RowDialog(props: Props) {
           {opened.key === null ? (
             `New row in ${table}`
           ) : (
-            <span class="mono">{line(opened.key)}</span>
+            <span class="mono">{escapeSingleLine(opened.key)}</span>
           )}
         </h2>
         <button type="button" onClick={() => mayClose() && close()}>
@@ -119,7 +119,7 @@ function Editor({ prefix, table, opened, row, onClose }: Props & { row: RowAnswe
           ? { isSaved: false }
           : await post<SavedAnswer>('save-row', { ...place, ...edit })
       setRefused(value)
-      dispatchEvent(new Event(CHANGED))
+      dispatchEvent(new Event(CLUSTER_CHANGED_EVENT))
       if (isSaved) return onClose()
       if (opened.key === null) setProblem('Nothing was saved: a row with this key exists.')
       else {
@@ -188,7 +188,7 @@ function Editor({ prefix, table, opened, row, onClose }: Props & { row: RowAnswe
               }
             />
             <span>
-              <code>{line(steps.join('.') || 'The row')}</code> is a Date
+              <code>{escapeSingleLine(steps.join('.') || 'The row')}</code> is a Date
             </span>
           </label>
         )
@@ -225,7 +225,7 @@ function Editor({ prefix, table, opened, row, onClose }: Props & { row: RowAnswe
           <button
             type="button"
             class="danger"
-            onClick={() => confirm(`Delete the row ${line(key)}?`) && write(null)}
+            onClick={() => confirm(`Delete the row ${escapeSingleLine(key)}?`) && write(null)}
           >
             Delete
           </button>
@@ -266,7 +266,7 @@ function fieldsOf(text: string): ReadonlyMap<string, unknown> | null {
 
 /** Formats a row. Escaping invisible characters is safe, as JSON has them only inside strings. */
 function shown({ text }: RowAnswer): string {
-  return lines(jsonOf(text) ?? text)
+  return escapeMultiline(indentJson(text) ?? text)
 }
 
 function compared(row: RowAnswer): Uint8Array {
@@ -274,7 +274,7 @@ function compared(row: RowAnswer): Uint8Array {
 }
 
 function selectField(area: HTMLTextAreaElement, field: string | null): void {
-  const name = `\n  ${line(JSON.stringify(field))}: `
+  const name = `\n  ${escapeSingleLine(JSON.stringify(field))}: `
   const found = area.value.indexOf(name)
   const from = found < 0 ? 0 : found + name.length
   const [value = ''] = found < 0 ? [] : (/^.*?(?=,?$)/m.exec(area.value.slice(from)) ?? [])

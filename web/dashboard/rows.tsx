@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks'
 import type { Cell, RowsAnswer, TableEntry } from '../../src/replica/dashboard-tables.js'
 import { Panel } from '../shared/components.js'
 import { RowDialog, type RowDialogTarget } from './row-dialog.js'
-import { counted, line, linkTo, Pager, Problem, Time } from './table-parts.js'
+import { escapeSingleLine, formatCount, linkTo, Pager, Problem, Time } from './table-parts.js'
 import { usePolled } from './use-polled.js'
 
 const FIRST_PAGE: readonly string[] = []
@@ -33,7 +33,7 @@ export function Rows(props: { prefix: string; table: TableEntry; now: number; ma
   const tuple = further.length === 0 ? '' : `, or [${[field, ...further].join(', ')}] as JSON`
   return (
     <Panel
-      title={line(table.name)}
+      title={escapeSingleLine(table.name)}
       aside={
         mayWrite && (
           <button type="button" onClick={() => setOpened({ key: null, like: answer })}>
@@ -51,7 +51,7 @@ export function Rows(props: { prefix: string; table: TableEntry; now: number; ma
           <option value="">By key</option>
           {table.indexes.map(({ name, state }) => (
             <option key={name} value={name} disabled={state !== 'ready'}>
-              By {line(name)}
+              By {escapeSingleLine(name)}
               {state !== 'ready' && ` (${state})`}
             </option>
           ))}
@@ -59,7 +59,7 @@ export function Rows(props: { prefix: string; table: TableEntry; now: number; ma
         <input
           type="search"
           aria-label="Search"
-          placeholder={line(`${field} begins with …${tuple}`)}
+          placeholder={escapeSingleLine(`${field} begins with …${tuple}`)}
           value={query.search}
           onInput={(event) => change({ search: event.currentTarget.value })}
         />
@@ -77,7 +77,7 @@ export function Rows(props: { prefix: string; table: TableEntry; now: number; ma
           {answer.rows.length > 0 && <Grid {...{ answer, now }} onOpen={setOpened} />}
           <div class="list-foot" aria-busy={!isCurrent}>
             <p class="muted">
-              {counted(answer.count, 'row')}
+              {formatCount(answer.count, 'row')}
               {query.search !== '' && ' found'}
               {answer.hasMoreColumns && '. Open a row to see all its fields.'}
             </p>
@@ -114,7 +114,7 @@ function Grid(props: {
             <th scope="col">Key</th>
             {columns.map((name, at) => (
               <th key={at} scope="col" class={isNumbers(at) ? 'number' : ''}>
-                {name === null ? 'Value' : line(name)}
+                {name === null ? 'Value' : escapeSingleLine(name)}
               </th>
             ))}
             {hasExpiry && <th scope="col">Expires</th>}
@@ -125,7 +125,7 @@ function Grid(props: {
             <tr key={key}>
               <th scope="row">
                 <button type="button" class="plain mono" onClick={() => onOpen({ key })}>
-                  {line(key)}
+                  {escapeSingleLine(key)}
                 </button>
               </th>
               {cells.map((cell, at) => (
@@ -134,7 +134,7 @@ function Grid(props: {
                   class={classOf(cell)}
                   onDblClick={() => onOpen({ key, field: columns[at] ?? null })}
                 >
-                  {cell !== null && line(cell.text)}
+                  {cell !== null && escapeSingleLine(cell.text)}
                 </td>
               ))}
               {hasExpiry && (

@@ -2,7 +2,7 @@
 import type { ComponentChildren } from 'preact'
 import type { TablesNotice } from '../../src/replica/dashboard-tables.js'
 import { Badge, Panel } from '../shared/components.js'
-import { CRONS, counted, duration, linkTo } from './table-parts.js'
+import { CRONS, formatCount, formatDuration, linkTo } from './table-parts.js'
 import type { ClusterHealth, Problem } from './verdict.js'
 
 const SIGNS = { good: '✓', warn: '!', bad: '✕' } as const
@@ -56,11 +56,11 @@ function findingsIn(tables: readonly TablesNotice[]): Finding[] {
   const late = queues.filter(({ waitedMs }) => waitedMs > LONG_WAIT_MS)
   return [
     ...dead.map(({ prefix, name, dead }) => ({
-      text: `The queue ${name} has ${counted(dead, 'dead job')}.`,
+      text: `The queue ${name} has ${formatCount(dead, 'dead job')}.`,
       link: linkTo(prefix, name, 'dead'),
     })),
     ...late.map(({ prefix, name, waitedMs }) => {
-      const time = duration(Math.round(waitedMs / 1_000))
+      const time = formatDuration(Math.round(waitedMs / 1_000))
       return name.endsWith(CRON)
         ? {
             text: `The cron job ${name.slice(0, -CRON.length)} is ${time} late.`,

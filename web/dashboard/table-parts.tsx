@@ -14,21 +14,21 @@ export function linkTo(prefix: string, name = '', state = ''): string {
 }
 
 /** Escapes invisible characters as JSON would, but keeps line ends. */
-export function lines(text: string): string {
+export function escapeMultiline(text: string): string {
   return escapeInvisible(text).replace(/[^\P{Cc}\n]|\p{Surrogate}/gu, (one) =>
     one === '\t' ? '\\t' : `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`,
   )
 }
 
-export function line(text: string): string {
-  return lines(text).replaceAll('\n', '\\n')
+export function escapeSingleLine(text: string): string {
+  return escapeMultiline(text).replaceAll('\n', '\\n')
 }
 
-export function counted(count: number, noun: string): string {
+export function formatCount(count: number, noun: string): string {
   return `${count.toLocaleString('en')} ${noun}${count === 1 ? '' : 's'}`
 }
 
-export function duration(seconds: number): string {
+export function formatDuration(seconds: number): string {
   if (seconds < 120) return `${seconds} s`
   const minutes = Math.floor(seconds / 60)
   if (minutes < 120) return `${minutes} min`
@@ -39,7 +39,7 @@ export function duration(seconds: number): string {
 /** `now` is the server's time, since the browser's clock may differ. */
 export function Time({ at, now }: { at: number | null; now: number }) {
   if (at === null) return null
-  const distance = duration(Math.round(Math.abs(at - now) / 1_000))
+  const distance = formatDuration(Math.round(Math.abs(at - now) / 1_000))
   const date = new Date(at).toISOString()
   return (
     <time dateTime={date} title={date}>
@@ -49,11 +49,11 @@ export function Time({ at, now }: { at: number | null; now: number }) {
 }
 
 export function FailureView({ failure: { error, stack } }: { failure: Failure }) {
-  if (stack === '') return <span class="error">{line(error)}</span>
+  if (stack === '') return <span class="error">{escapeSingleLine(error)}</span>
   return (
     <details>
-      <summary class="error">{line(error)}</summary>
-      <pre class="value">{lines(stack)}</pre>
+      <summary class="error">{escapeSingleLine(error)}</summary>
+      <pre class="value">{escapeMultiline(stack)}</pre>
     </details>
   )
 }
@@ -62,7 +62,7 @@ export function Problem({ text }: { text: string }) {
   if (text === '') return null
   return (
     <p class="notice bad" role="alert">
-      {line(text)}
+      {escapeSingleLine(text)}
     </p>
   )
 }

@@ -7,7 +7,7 @@ import { Badge, Panel } from '../shared/components.js'
 import { Crons } from './crons.js'
 import { Jobs } from './jobs.js'
 import { Rows } from './rows.js'
-import { CRONS, DEFAULT_PREFIX, line, linkTo, Problem } from './table-parts.js'
+import { CRONS, DEFAULT_PREFIX, escapeSingleLine, linkTo, Problem } from './table-parts.js'
 import { usePolled } from './use-polled.js'
 
 const NO_JOBS = { waiting: 0, delayed: 0, running: 0, dead: 0, oldestDueAt: null } as const
@@ -81,8 +81,8 @@ function OfPrefix(props: { cluster: ClusterAnswer; address: URLSearchParams; pre
         ) : name === '' ? (
           <Panel title="No tables">
             <p class="muted">
-              Nothing is stored below <code>{line(prefix)}</code>. A table or queue appears here
-              when an application first writes to it with <code>quorate/tables</code>.
+              Nothing is stored below <code>{escapeSingleLine(prefix)}</code>. A table or queue
+              appears here when an application first writes to it with <code>quorate/tables</code>.
             </p>
           </Panel>
         ) : name === CRONS ? (
@@ -129,7 +129,8 @@ function Group({ title, children }: { title: string; children: readonly Componen
 }
 
 function Prefix({ cluster, prefix }: { cluster: ClusterAnswer; prefix: string }) {
-  if (cluster.place !== undefined) return <p class="muted mono prefix">{line(prefix)}</p>
+  if (cluster.place !== undefined)
+    return <p class="muted mono prefix">{escapeSingleLine(prefix)}</p>
   return (
     <form
       class="prefix"
@@ -150,7 +151,7 @@ function Prefix({ cluster, prefix }: { cluster: ClusterAnswer; prefix: string })
             class="mono"
             href={`#tables?${new URLSearchParams({ prefix: one.prefix })}`}
           >
-            {line(one.prefix)}
+            {escapeSingleLine(one.prefix)}
           </a>
         ))}
     </form>

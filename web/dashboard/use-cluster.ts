@@ -2,7 +2,7 @@
 import { useEffect, useState } from 'preact/hooks'
 import type { ClusterAnswer, Sample } from '../../src/replica/dashboard-answers.js'
 import { ApiError, post } from './api.js'
-import { CHANGED } from './faults.js'
+import { CLUSTER_CHANGED_EVENT } from './faults.js'
 
 const EVERY_MS = 1_000
 /** The number of samples that the charts keep: ten minutes' worth. */
@@ -52,13 +52,13 @@ export function useCluster(): ClusterPollState {
       if (!document.hidden) ask()
     }
     document.addEventListener('visibilitychange', askNow)
-    addEventListener(CHANGED, askNow)
+    addEventListener(CLUSTER_CHANGED_EVENT, askNow)
     ask()
     return () => {
       isEnded = true
       clearTimeout(timer)
       document.removeEventListener('visibilitychange', askNow)
-      removeEventListener(CHANGED, askNow)
+      removeEventListener(CLUSTER_CHANGED_EVENT, askNow)
     }
   }, [])
   return seen

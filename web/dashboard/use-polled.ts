@@ -1,7 +1,7 @@
 /** Polls once per second while the page is visible, and immediately after the page has written. */
 import { useEffect, useState } from 'preact/hooks'
 import { isOutcomeUnknown, post } from './api.js'
-import { CHANGED } from './faults.js'
+import { CLUSTER_CHANGED_EVENT } from './faults.js'
 
 const EVERY_MS = 1_000
 /** The interval after a rejected request. It is long because the node logs each rejection. */
@@ -45,12 +45,12 @@ export function usePolled<Answer>(
       if (!signal.aborted && !document.hidden) timer = setTimeout(ask, pauseMs)
     }
     document.addEventListener('visibilitychange', ask)
-    addEventListener(CHANGED, ask)
+    addEventListener(CLUSTER_CHANGED_EVENT, ask)
     ask()
     return () => {
       stop()
       document.removeEventListener('visibilitychange', ask)
-      removeEventListener(CHANGED, ask)
+      removeEventListener(CLUSTER_CHANGED_EVENT, ask)
     }
   }, [path, asked])
   return { answer: seen.answer, isCurrent: seen.asked === asked, problem: seen.problem }

@@ -7,7 +7,12 @@ import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { messageOf } from '../../base/error-code.js'
-import { type Authority, endOf, renew, renewAuthority } from '../../crypto/certificates.js'
+import {
+  type Authority,
+  certificateExpiry,
+  renew,
+  renewAuthority,
+} from '../../crypto/certificates.js'
 import { readPrivateFile } from '../../crypto/private-file.js'
 import { pemOrDer, textOf } from '../../crypto/text-file.js'
 import { replaceFileSync } from '../../node/host/small-file.js'
@@ -39,7 +44,8 @@ export async function renewPki(names: readonly string[], flags: RenewFlags): Pro
     certificate: certificateIn(dir, one.name, old),
   }))
   // A certificate cannot outlive the CA's certificate, so renew that too if needed.
-  const isLasting = new Date(new X509Certificate(old.certificate).validTo) >= endOf(days)
+  const isLasting =
+    new Date(new X509Certificate(old.certificate).validTo) >= certificateExpiry(days)
   const authority = isLasting ? old : await renewAuthority(old)
   const renewed: { readonly file: string; readonly text: string }[] = []
   for (const { name, hosts, certificate } of certificates) {

@@ -18,7 +18,7 @@ import { LocalReplica } from '../../node/local-replica.js'
 import { type BackupChunks, backupOf } from '../../node/restore/write-backup.js'
 import { dataRefused } from '../../replica/errors.js'
 import { SNAPSHOT_FOLDER, snapshotHasher, WAL_FOLDER } from '../../replica/storage.js'
-import { describe } from '../../wal/refusal.js'
+import { describeWalError } from '../../wal/refusal.js'
 import { SnapshotStore } from '../../wal/snapshot-store.js'
 import { complain } from '../errors.js'
 import { inspect, recordsOf } from '../wal-view/wal-view.js'
@@ -61,7 +61,7 @@ async function recoverReadOnly(dir: string, { nodeId, clusterId }: DataDirIdenti
   // gives a state that the cluster had.
   const corruption = refusal ?? wal.damage?.error
   if (corruption !== undefined)
-    complain(`the backup may lack the latest writes: ${describe(corruption.refusal)}`)
+    complain(`the backup may lack the latest writes: ${describeWalError(corruption.refusal)}`)
   // Use empty signatures, since nothing that the core signs here is sent or stored.
   const crypto = { digest: nodeSuite.digest, sign: () => EMPTY }
   const options = { ...DEFAULT_OPTIONS, clusterId, crypto }

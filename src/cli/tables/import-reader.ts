@@ -3,13 +3,18 @@ import { messageOf } from '../../base/error-code.js'
 import type { Key } from '../../tables/api/api.js'
 import { TablesError } from '../../tables/api/errors.js'
 import { keyOf } from '../../tables/format/paths.js'
-import { type Line, parseLine, parseObject, type Stored } from '../../tables/tools/export-lines.js'
 import {
+  type ExportedEntry,
+  type ExportLine,
+  parseLine,
+  parseObject,
+} from '../../tables/tools/export-lines.js'
+import {
+  type ExistingContents,
+  formatPosition,
+  ImportValidator,
   LineError,
   type Position,
-  type Present,
-  Structure,
-  shownPosition,
 } from '../../tables/tools/import.js'
 import {
   type KeySamples,
@@ -28,14 +33,14 @@ const HEAD_BYTES = 2_048
 export interface ReaderOptions extends InputNames {
   /** With `table`: the fields of an object that make its key. */
   readonly fields: readonly string[]
-  readonly present: Present
+  readonly present: ExistingContents
   /** Existing keys to compare key types with. Null if an earlier pass has checked the keys. */
   readonly samples: KeySamples | null
   warn(text: string): void
 }
 
 export class ImportReader {
-  readonly structure: Structure
+  readonly structure: ImportValidator
   /** The number of lines or objects read so far. */
   count = 0
   readonly #options: ReaderOptions
@@ -44,7 +49,7 @@ export class ImportReader {
   #head = Buffer.alloc(0)
 
   constructor(options: ReaderOptions) {
-    this.structure = new Structure(options.present)
+    this.structure = new ImportValidator(options.present)
     this.#options = options
     this.#samples = new Map(options.samples)
   }
@@ -54,7 +59,7 @@ export class ImportReader {
    */
   async read(
     bytes: AsyncIterable<Buffer>,
-    take: (position: Position, stored: Stored) => Promise<void> | void,
+    take: (position: Position, stored: ExportedEntry) => Promise<void> | void,
   ): Promise<void> {
     const split = this.#options.table === undefined ? linesOf : objectsOf
     try {
@@ -84,7 +89,7 @@ export class ImportReader {
     }
   }
 
-  #parse(position: Position, text: string): Line {
+  #parse(position: Position, text: string): ExportLine {
     const { table, fields, samples } = this.#options
     try {
       const line =
@@ -102,7 +107,7 @@ export class ImportReader {
    * export format states its key explicitly, so a type mismatch only warns, and the last duplicate
    * wins.
    */
-  #checkKey(position: Position, { name: table = '', path }: Stored): void {
+  #checkKey(position: Position, { name: table = '', path }: ExportedEntry): void {
     const { warn } = this.#options
     const key = keyOf(path)
     const invalid = (message: string) => new TablesError('Invalid', message, { table, key })
@@ -118,10 +123,11 @@ export class ImportReader {
     }
     if (mismatch !== null) throw invalid(`${mismatch}: convert the field, as with CAST in SQL`)
     const earlier = this.#seen.add(path, position)
-    if (earlier !== null) throw invalid(`the key is repeated: ${shownPosition(earlier)} has it too`)
+    if (earlier !== null)
+      throw invalid(`the key is repeated: ${formatPosition(earlier)} has it too`)
     if (this.count === SEEN_KEYS_MAX)
       warn(
-        `duplicates among the keys after ${shownPosition(position)} are not detected: the last row with a key wins`,
+        `duplicates among the keys after ${formatPosition(position)} are not detected: the last row with a key wins`,
       )
   }
 }

@@ -4,7 +4,12 @@ import { resolve } from 'node:path'
 import { messageOf, systemCode } from '../../base/error-code.js'
 import { SILENT } from '../../base/log.js'
 import { NAME } from '../../tables/format/paths.js'
-import { Importer, LineError, type Present, shownPosition } from '../../tables/tools/import.js'
+import {
+  type ExistingContents,
+  formatPosition,
+  Importer,
+  LineError,
+} from '../../tables/tools/import.js'
 import { type KeySamples, sampleKeys } from '../../tables/tools/import-keys.js'
 import { CliError, complain, EXIT, lineOf, usageError } from '../errors.js'
 import { note, print } from '../output.js'
@@ -27,7 +32,7 @@ export interface ImportFlags extends TablesFlags {
   readonly keyField?: string | undefined
 }
 
-const NOTHING: Present = { tables: [], queues: [], empty: [], indexes: [] }
+const NOTHING: ExistingContents = { tables: [], queues: [], empty: [], indexes: [] }
 /** The validation pass updates its progress after this many lines. */
 const PROGRESS_LINES = 1_000
 
@@ -81,7 +86,7 @@ export class Import {
     })
 
   /** Validates a regular file in a first pass, so that a bad line is found before any write. */
-  async #check(present: Present, samples: KeySamples): Promise<void> {
+  async #check(present: ExistingContents, samples: KeySamples): Promise<void> {
     if (!this.#isRegular || this.#total !== undefined) return
     const [reader, progress] = [
       this.#reader(present, samples),
@@ -143,7 +148,7 @@ export class Import {
     return this.#file === undefined ? process.stdin : createReadStream(this.#file)
   }
 
-  #reader(present: Present, samples: KeySamples | null): ImportReader {
+  #reader(present: ExistingContents, samples: KeySamples | null): ImportReader {
     const { table, keyField = '' } = this.#flags
     const fields = keyField.split(',').map((field) => field.trim())
     return new ImportReader({ file: this.#file, table, fields, present, samples, warn })
@@ -163,7 +168,9 @@ const causeOf = (error: unknown): unknown => (error instanceof LineError ? error
 
 function written({ line, totals }: Importer, code: number): string {
   const known =
-    line === 0 ? 'Nothing was written' : `Written up to ${shownPosition(line)}: ${describe(totals)}`
+    line === 0
+      ? 'Nothing was written'
+      : `Written up to ${formatPosition(line)}: ${describe(totals)}`
   const isInDoubt = code === EXIT.unknown || code === EXIT.interrupted
   const next = isInDoubt || code === EXIT.unavailable ? 'Run' : 'Fix the problem and run'
   return `${known}${isInDoubt ? '; one more batch may have been written' : ''}. ${next} the import again`

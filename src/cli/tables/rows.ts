@@ -6,7 +6,7 @@ import { messageOf } from '../../base/error-code.js'
 import type { Key } from '../../tables/api/api.js'
 import { dateOf } from '../../tables/format/timers.js'
 import { RowChanged } from '../../tables/tools/inspector.js'
-import type { RowQuery, ShownRow } from '../../tables/tools/inspector-api.js'
+import type { RawRow, RowQuery } from '../../tables/tools/inspector-api.js'
 import { keyOfText, textOfKey } from '../../tables/tools/typed-key.js'
 import { CliError, EXIT, usageError } from '../errors.js'
 import { escapeJsonControls } from '../format/visible.js'
@@ -70,7 +70,7 @@ export function list(flags: ListFlags, table: string): Promise<void> {
   })
 }
 
-function shownRow({ row, text, expires }: ShownRow): string {
+function shownRow({ row, text, expires }: RawRow): string {
   if (text !== undefined) return `(stored by another tool) ${json(text)}`
   return json(row) + (expires === undefined ? '' : `  expires ${expires}`)
 }

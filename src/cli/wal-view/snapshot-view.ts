@@ -9,7 +9,7 @@ import { COMMIT_FILE, SNAPSHOT_FOLDER, WAL_FOLDER } from '../../replica/storage.
 import type { Done, FileError } from '../../wal/file-system.js'
 import { snapshotName } from '../../wal/snapshot-file.js'
 import { SNAPSHOT_CORRUPT } from '../../wal/snapshot-reader.js'
-import { ownFileOf, SnapshotVerifier } from '../../wal/snapshot-verifier.js'
+import { namedSnapshotFile, SnapshotVerifier } from '../../wal/snapshot-verifier.js'
 import { CliError, EXIT } from '../errors.js'
 import { detectFormatter, type InspectedWal, inspect, recordsOf } from './wal-view.js'
 
@@ -79,7 +79,7 @@ async function verifyAll(
     const isNeeded = snapshot === named[0]
     if (!isNeeded && !existsSync(join(folder, snapshotName(snapshot.index)))) continue
     const [, pages] = await outcome(verifier.pageFilesOf.bind(verifier, snapshot))
-    for (const file of [ownFileOf(snapshot), ...(pages ?? [])]) {
+    for (const file of [namedSnapshotFile(snapshot), ...(pages ?? [])]) {
       if (seen.has(file.name)) continue
       seen.add(file.name)
       bytes += file.bytes

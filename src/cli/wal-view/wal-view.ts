@@ -10,7 +10,7 @@ import { parseIdentity } from '../../node/directory/data-dir.js'
 import { IDENTITY_FILE } from '../../node/directory/files.js'
 import { nodeFileSystem } from '../../node/host/file-system.js'
 import { type Inspection, inspectWal } from '../../wal/inspect.js'
-import { endLostBefore, REPLACE_MEMBER, WalError } from '../../wal/refusal.js'
+import { lostTailMessage, REPLACE_MEMBER, WalError } from '../../wal/refusal.js'
 import { CliError, EXIT, usageError } from '../errors.js'
 import type { CommandView } from './commands.js'
 import { pbftFormatter } from './pbft.js'
@@ -104,7 +104,7 @@ function lostEnd(recovered: Recovered, protocol: ProtocolName, mark: EntryId): W
     code: 'WAL_CORRUPT',
     file: last.name,
     offset: last.end,
-    problem: endLostBefore(mark.index),
+    problem: lostTailMessage(mark.index),
     entries: null,
     advice: REPLACE_MEMBER,
   })

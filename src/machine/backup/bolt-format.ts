@@ -2,7 +2,7 @@
  * The file format of bbolt, in which etcd keeps its data: pages, a B+ tree of them for each bucket,
  * and two meta pages that name the root. All numbers are little-endian.
  */
-import { getNumber, setNumber } from '../../base/bytes.js'
+import { getUint64, setUint64 } from '../../base/bytes.js'
 
 /** Page size of the bbolt files that Quorate writes. */
 export const PAGE_BYTES = 4_096
@@ -42,7 +42,7 @@ export interface PageHead {
 
 export function writePageHead(out: Uint8Array, { id, flags, count, overflow }: PageHead): DataView {
   const view = new DataView(out.buffer, out.byteOffset, out.length)
-  setNumber(view, 0, id)
+  setUint64(view, 0, id)
   view.setUint16(8, flags, true)
   view.setUint16(10, count, true)
   view.setUint32(12, overflow, true)
@@ -52,7 +52,7 @@ export function writePageHead(out: Uint8Array, { id, flags, count, overflow }: P
 export function readPageHead(bytes: Uint8Array): PageHead {
   const view = new DataView(bytes.buffer, bytes.byteOffset, PAGE_HEAD_BYTES)
   return {
-    id: getNumber(view, 0),
+    id: getUint64(view, 0),
     flags: view.getUint16(8, true),
     count: view.getUint16(10, true),
     overflow: view.getUint32(12, true),
@@ -66,10 +66,10 @@ export function writeMeta(id: number, meta: Meta): Uint8Array {
   view.setUint32(0, MAGIC, true)
   view.setUint32(4, VERSION, true)
   view.setUint32(8, meta.pageBytes, true)
-  setNumber(view, 16, meta.root)
-  setNumber(view, 32, meta.freelist)
-  setNumber(view, 40, meta.end)
-  setNumber(view, 48, meta.transaction)
+  setUint64(view, 16, meta.root)
+  setUint64(view, 32, meta.freelist)
+  setUint64(view, 40, meta.end)
+  setUint64(view, 48, meta.transaction)
   view.setBigUint64(SUM_AT, sumOf(view), true)
   return out
 }
@@ -84,10 +84,10 @@ export function readMeta(bytes: Uint8Array): Meta | string {
   if (version !== VERSION) return `it is a bbolt file of version ${version}, not ${VERSION}`
   return {
     pageBytes: view.getUint32(8, true),
-    root: getNumber(view, 16),
-    freelist: getNumber(view, 32),
-    end: getNumber(view, 40),
-    transaction: getNumber(view, 48),
+    root: getUint64(view, 16),
+    freelist: getUint64(view, 32),
+    end: getUint64(view, 40),
+    transaction: getUint64(view, 48),
   }
 }
 

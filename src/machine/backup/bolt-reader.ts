@@ -3,7 +3,7 @@
  * their parent's page. All offsets, counts and orders are checked, so that a damaged file is
  * rejected and cannot cause an endless loop.
  */
-import { compareBytes, EMPTY, getNumber } from '../../base/bytes.js'
+import { compareBytes, EMPTY, getUint64 } from '../../base/bytes.js'
 import { latin1Decode } from '../../base/latin1.js'
 import {
   BUCKET_FLAG,
@@ -78,7 +78,7 @@ export class BoltReader {
   *entries(name: string): Generator<BoltEntry> {
     const bucket = this.#buckets.get(name)
     if (bucket === undefined) return
-    const root = getNumber(viewOf(bucket), 0)
+    const root = getUint64(viewOf(bucket), 0)
     // A root of 0 means an inline bucket, whose only page follows its header.
     const elements =
       root === 0 ? elementsOf(bucket.subarray(BUCKET_HEAD_BYTES), 0) : this.#tree(root)
@@ -159,7 +159,7 @@ function* elementsOf(page: Uint8Array, id: number): Generator<Element> {
 function childrenOf(page: Uint8Array, id: number): number[] {
   const view = viewOf(page)
   return Array.from({ length: headOf(page, id).count }, (_, i) =>
-    getNumber(view, PAGE_HEAD_BYTES + ELEMENT_BYTES * i + 8),
+    getUint64(view, PAGE_HEAD_BYTES + ELEMENT_BYTES * i + 8),
   )
 }
 

@@ -4,7 +4,7 @@
  * memory.
  */
 import { assert, present } from '../../base/assert.js'
-import { setNumber } from '../../base/bytes.js'
+import { setUint64 } from '../../base/bytes.js'
 import { latin1Encode } from '../../base/latin1.js'
 import {
   BUCKET_FLAG,
@@ -236,7 +236,7 @@ function writeBranch(id: number, children: readonly Child[]): Uint8Array {
     const element = PAGE_HEAD_BYTES + ELEMENT_BYTES * i
     view.setUint32(element, at - element, true)
     view.setUint32(element + 4, key.length, true)
-    setNumber(view, element + 8, page)
+    setUint64(view, element + 8, page)
     out.set(key, at)
     at += key.length
   }
@@ -263,7 +263,7 @@ function rootPage(id: number, roots: readonly Root[]): Uint8Array {
     view.setUint32(element + 8, name.length, true)
     view.setUint32(element + 12, BUCKET_HEAD_BYTES, true)
     out.set(latin1Encode(name), at)
-    setNumber(view, at + name.length, page)
+    setUint64(view, at + name.length, page)
     at += name.length + BUCKET_HEAD_BYTES
   }
   return out

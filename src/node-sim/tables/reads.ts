@@ -6,9 +6,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { localClient } from '../../node/embedded/local-client.js'
 import type { Node } from '../../node/node.js'
 import { hasKind } from '../../tables/api/errors.js'
-import type { Run } from '../../tables/commit/run.js'
+import type { TransactionRun } from '../../tables/commit/run.js'
 import { Database } from '../../tables/database.js'
-import type { Change } from '../../tables/engine/transaction.js'
+import type { TransactionFunction } from '../../tables/engine/transaction.js'
 import type { Tables, Tx, View } from '../../tables/index.js'
 import { attempt, type Cluster, SPARE_MACHINES } from '../cluster.js'
 import type { Member } from '../member.js'
@@ -195,13 +195,15 @@ class Observed extends Database<typeof LIST_TABLES> {
     this.#node = node
   }
 
-  protected override bind<R>(change: (tx: Tx<typeof LIST_TABLES>) => R | Promise<R>): Change<R> {
+  protected override bind<R>(
+    change: (tx: Tx<typeof LIST_TABLES>) => R | Promise<R>,
+  ): TransactionFunction<R> {
     const bound = super.bind(change)
     return (transaction) =>
       Promise.resolve(bound(transaction)).finally(() => this.#mark(transaction.run))
   }
 
-  #mark({ snapshot }: Run): void {
+  #mark({ snapshot }: TransactionRun): void {
     const cluster = this.#cluster
     const { core } = this.#node.replica
     if (!snapshot.isDirect || core === undefined) return

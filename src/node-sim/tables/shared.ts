@@ -11,7 +11,7 @@ import { checkpointAndStop, untilStopped } from '../../node/shared/holder.js'
 import { connect } from '../../rpc/channel.js'
 import { Database } from '../../tables/database.js'
 import type { HolderStore } from '../../tables/store/holder-store.js'
-import { type Connection, Opener } from '../../tables/store/opener.js'
+import { type Connection, ConnectionManager } from '../../tables/store/opener.js'
 import type { Cluster } from '../cluster.js'
 import type { Member } from '../member.js'
 import { SimProcess } from '../runtime.js'
@@ -55,7 +55,7 @@ export async function shareDataDirectory(
 function start(cluster: Cluster, member: Member, service: TablesService): [SimProcess, () => void] {
   const process = new SimProcess(cluster.runtime)
   const place = { connect: () => connectTo(cluster, member, process) }
-  const opener = new Opener(place, cluster.runtime.fail)
+  const opener = new ConnectionManager(place, cluster.runtime.fail)
   let close = (): void => {}
   process.after(0, () => {
     const db = new Database(opener, LAYOUT, optionsOf(cluster), () => Date.now())

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import { concat, EMPTY } from '../../base/bytes.js'
 import { isNodeId } from '../../consensus/ids.js'
-import { claimOf } from '../../crypto/certificate-names.js'
+import { matchHolder } from '../../crypto/certificate-names.js'
 import { clusterIdOf } from '../../crypto/cluster-id.js'
 import { digest } from '../../crypto/hashing.js'
 import { InquireRequest, InquireResponse } from '../../gen/quorate/peer/v1/peer.js'
@@ -157,7 +157,7 @@ export function inquiryRoute(
  */
 function isCertified(config: NodeConfig, name: string, { certificate }: CallContext): boolean {
   const holder = { role: 'member', cluster: config.clusterToken, name } as const
-  if (claimOf(certificate?.subjectAltName, holder) === 'foreign') return false
+  if (matchHolder(certificate?.subjectAltName, holder) === 'foreign') return false
   const named = { id: name, name, peerUrls: [], isLearner: false, hasJoined: false }
   const members = [...configuredPeers(config), named]
   return callerTrustOf({ certificate, isSealed: true }, config, members) === 'member'

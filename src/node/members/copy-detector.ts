@@ -16,7 +16,7 @@ import {
 import type { NodeId } from '../../consensus/ids.js'
 import { dataRefused, NodeError } from '../../replica/errors.js'
 import { type AddressOwner, NOT_AT_ADDRESS, type Objection } from '../../rpc/communicator/types.js'
-import { GO_ON_WITHOUT } from '../../wal/refusal.js'
+import { CONTINUE_WITHOUT_NODE } from '../../wal/refusal.js'
 import type { StartsFile } from '../directory/starts-file.js'
 
 /**
@@ -279,6 +279,6 @@ function oldCopy(by: NodeId, newest: StartupRecord, own: StartupRecord): NodeErr
     `this data directory is an old copy: ${by} knows start ${newest.number} of it, and this is ` +
       `${newest.number === own.number ? 'another start of that number' : `start ${own.number}`}. ` +
       'A member that has lost its log and votes must not rejoin under its name; ' +
-      `put the newest directory back, ${GO_ON_WITHOUT}`,
+      `put the newest directory back, ${CONTINUE_WITHOUT_NODE}`,
   )
 }

@@ -17,10 +17,10 @@ import { quorum } from '../../consensus/pbft/quorum.js'
 import { parseClusterFile, withKeyChange } from '../../crypto/cluster-file.js'
 import {
   dropInvalidSignatures,
-  type Pending,
-  parsePending,
-  pendingText,
-  signedBy,
+  formatPendingKeyChange,
+  type PendingKeyChange,
+  parsePendingKeyChange,
+  signKeyChange,
 } from '../../crypto/key-change-file.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import { enablingRefusal } from '../../server/commands.js'
@@ -60,13 +60,13 @@ export class SignedChanges {
     const change = { ...wanted, formerKey, epoch: keys.epoch + 1, signatures: [] }
     this.#requireNext(change)
     const replicas = Object.fromEntries(keys.newest.map((one) => [one.name, toHex(one.publicKey)]))
-    return pendingText({ change, clusterId: this.#node.members.clusterId, replicas })
+    return formatPendingKeyChange({ change, clusterId: this.#node.members.clusterId, replicas })
   }
 
   sign(text: string): string {
     const pending = this.#read(text)
     this.#requireNext(pending.change)
-    return pendingText(signedBy(pending, this.#node.name, this.#own.signer))
+    return formatPendingKeyChange(signKeyChange(pending, this.#node.name, this.#own.signer))
   }
 
   /** Resolves with the new cluster file once the change is in force. Safe to retry. */
@@ -121,8 +121,8 @@ export class SignedChanges {
     return holds()
   }
 
-  #read(text: string): Pending {
-    const pending = parsePending(text)
+  #read(text: string): PendingKeyChange {
+    const pending = parsePendingKeyChange(text)
     if (pending === null) throw refused('this text is not a change of the replicas')
     if (pending.clusterId !== this.#node.members.clusterId)
       throw refused('the change is for another cluster')

@@ -12,7 +12,7 @@ import { FrameReader } from '../../machine/frames.js'
 import { SessionMachine } from '../../machine/machine.js'
 import type { PageFile, StoredPages } from '../../machine/pages/files.js'
 import { SnapshotError } from '../../machine/state-machine.js'
-import { decodePageList, pageFileName, SET_ASIDE } from '../../wal/page-files.js'
+import { decodePageList, pageFileName, QUARANTINE_SUFFIXES } from '../../wal/page-files.js'
 import {
   PIECE_BYTES,
   SNAPSHOT_HEADER_BYTES,
@@ -110,7 +110,9 @@ function openPages(folder: string, files: readonly PageFile[]): StoredPages {
   const open = new Map<PageFile, number>()
   for (const file of files) {
     const own = join(folder, pageFileName(file))
-    const path = [own, ...SET_ASIDE.map((why) => `${own}.${why}`)].find((one) => pathExists(one))
+    const path = [own, ...QUARANTINE_SUFFIXES.map((why) => `${own}.${why}`)].find((one) =>
+      pathExists(one),
+    )
     const fd = unlessLost(() => openSync(path ?? own, 'r'))
     if (fd !== null) open.set(file, fd)
   }

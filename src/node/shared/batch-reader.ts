@@ -3,11 +3,11 @@
  * reads follow the same rules as local ones.
  */
 import { FORMAT } from '../../tables/format/paths.js'
-import { Budget } from '../../tables/store/budget.js'
+import { ByteBudget } from '../../tables/store/budget.js'
 import { DirectReader } from '../../tables/store/direct.js'
 import type { BatchResponse, HolderStore, ReadBatch } from '../../tables/store/holder-store.js'
 import type { OwnStore } from '../../tables/store/own-store.js'
-import { Slices } from '../../tables/store/slices.js'
+import { TimeSlicer } from '../../tables/store/slices.js'
 import { type Entry, SCRATCH_BYTES } from '../../tables/store/store.js'
 import { NodeStore } from '../embedded/node-store.js'
 import type { Node } from '../node.js'
@@ -28,7 +28,7 @@ export function batchReaderOf(node: Node): HolderStore {
 export class BatchReader implements HolderStore {
   readonly #own: OwnStore
   readonly #isJoining: () => boolean
-  readonly #slices = new Slices(SLICE_MS)
+  readonly #slices = new TimeSlicer(SLICE_MS)
   readonly #scratch = Buffer.alloc(SCRATCH_BYTES)
 
   constructor(own: OwnStore, isJoining: () => boolean) {
@@ -51,7 +51,7 @@ export class BatchReader implements HolderStore {
     if (applied === null || applied.revision < revision) return null
     const reader = revision === 0 ? applied : applied.at(revision)
     const direct = new DirectReader({ prefix, scratch: this.#scratch }, own, reader, this.#slices)
-    const budget = new Budget(RESULT_BYTES_MAX)
+    const budget = new ByteBudget(RESULT_BYTES_MAX)
     const results: Entry[][] = []
     for (const query of batch.queries) {
       const entries =

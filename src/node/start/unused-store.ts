@@ -15,7 +15,7 @@ import { isReserveLease } from '../../machine/kv/reserve.js'
 import { dataRefused } from '../../replica/errors.js'
 import { COMMIT_FILE, SNAPSHOT_FOLDER, WAL_FOLDER } from '../../replica/storage.js'
 import { inspectWal } from '../../wal/inspect.js'
-import type { Recovered } from '../../wal/recovery.js'
+import type { RecoveryResult } from '../../wal/recovery.js'
 import { segmentNumber } from '../../wal/segments.js'
 import { snapshotIndex } from '../../wal/snapshot-file.js'
 import { markUnformed } from '../directory/data-dir.js'
@@ -97,7 +97,7 @@ function readCommitIndex(path: string, disk: Disk): Promise<number | null> {
 }
 
 /** Reads the whole WAL. Returns null if it is corrupt, or has grown beyond its first segment. */
-async function readWholeLog(folder: string, disk: Disk): Promise<Recovered | null> {
+async function readWholeLog(folder: string, disk: Disk): Promise<RecoveryResult | null> {
   const segments = namesIn(folder, disk).flatMap((name) => segmentNumber(name) ?? [])
   if (segments.length !== 1 || segments[0] !== 1) return null
   return new Promise((resolve) =>

@@ -15,7 +15,7 @@
  *    if it was lost. It finishes only with its response, a Restore or its deadline.
  */
 
-import { PassingMap } from '../../base/passing-map.js'
+import { ShortLivedMap } from '../../base/short-lived-map.js'
 import { type RequestIdentity, sessionKey } from '../../consensus/auth.js'
 import { PROBE_BYTES_MAX } from '../../consensus/client/retry.js'
 import type { Entry, Request } from '../../consensus/contract.js'
@@ -77,19 +77,19 @@ const RESTORED: SubmitOutcome = {
 export class PendingRequests {
   readonly #limits: PendingLimits
   readonly #leads: () => boolean
-  readonly #sessions = new Map<number | string, PassingMap<PendingRequest>>()
+  readonly #sessions = new Map<number | string, ShortLivedMap<PendingRequest>>()
   /** Number of pending requests. */
   size = 0
   #submitted = 0
   readonly #admission: AdmissionControl<PendingRequest>
   /** Requests that may be forwarded, by their numbers. */
-  readonly #forwarded = new PassingMap<PendingRequest>()
+  readonly #forwarded = new ShortLivedMap<PendingRequest>()
   #queue: PendingRequest[] = []
   #queuedBytes = 0
   /** Requests in the current proposal. */
   #proposed: readonly PendingRequest[] = []
   /** Entries that the core has committed, and the machine has yet to apply, by index. */
-  readonly #unapplied = new PassingMap<Entry>()
+  readonly #unapplied = new ShortLivedMap<Entry>()
   /** A lower bound of all pending deadlines, so that most ticks need not scan the requests. */
   #earliestDeadline = Number.POSITIVE_INFINITY
   /** The time of the last tick (ms). Infinite before the first tick, so that no age is reported. */
@@ -196,7 +196,7 @@ export class PendingRequests {
     }
     let session = this.#sessions.get(key)
     if (session === undefined) {
-      session = new PassingMap()
+      session = new ShortLivedMap()
       this.#sessions.set(key, session)
     }
     session.set(request.seq, pending)

@@ -2,7 +2,7 @@
  * Pending linearizable reads. All reads of one turn become one Read input for the core. They can
  * share a round of heartbeats because they arrived before it was sent; later reads cannot join it.
  */
-import { PassingMap } from '../../base/passing-map.js'
+import { ShortLivedMap } from '../../base/short-lived-map.js'
 import type { ReadDone, ReadOutcome } from './outcomes.js'
 
 interface ReadWaiter {
@@ -17,7 +17,7 @@ export class PendingReads {
   #queued: ReadWaiter[] = []
   /** Reads that wait for a leader. */
   #parked: ReadWaiter[] = []
-  readonly #inFlight = new PassingMap<ReadWaiter[]>()
+  readonly #inFlight = new ShortLivedMap<ReadWaiter[]>()
   /** Number of pending reads. */
   size = 0
   #lastNumber = 0

@@ -9,7 +9,7 @@ import type { FileError } from '../../wal/file-system.js'
 import { decodePageList, type PageFiles } from '../../wal/page-files.js'
 import { PIECE_BYTES, type SnapshotFile } from '../../wal/snapshot-file.js'
 import type { SnapshotReader } from '../../wal/snapshot-reader.js'
-import type { Receiving, SnapshotStore } from '../../wal/snapshot-store.js'
+import type { SnapshotStore, SnapshotWriter } from '../../wal/snapshot-store.js'
 import type { SkippingSender } from './sink.js'
 
 type Ended = (error: FileError | null) => void
@@ -99,9 +99,9 @@ interface TargetSetup {
 }
 
 /** Stores an incoming checkpoint. Its snapshot file is renamed into place last. */
-export class CheckpointTarget implements Pick<Receiving, 'write' | 'finish' | 'abort'> {
+export class CheckpointTarget implements Pick<SnapshotWriter, 'write' | 'finish' | 'abort'> {
   readonly #store: SnapshotStore
-  readonly #snapshot: Receiving
+  readonly #snapshot: SnapshotWriter
   readonly #snapshotBytes: number
   readonly #interrupted: InterruptedTransfer
   readonly #sender: SkippingSender | undefined
@@ -109,13 +109,13 @@ export class CheckpointTarget implements Pick<Receiving, 'write' | 'finish' | 'a
   #first = EMPTY
   /** The page files that are still incomplete. Null until the snapshot file is complete. */
   #waiting: SnapshotFile[] | null = null
-  #pages: Receiving | null = null
+  #pages: SnapshotWriter | null = null
   #release: (() => void) | null = null
   #hasFailed = false
   #isBusy = false
   #isAborted = false
 
-  constructor(snapshot: Receiving, snapshotBytes: number, setup: TargetSetup) {
+  constructor(snapshot: SnapshotWriter, snapshotBytes: number, setup: TargetSetup) {
     this.#store = setup.store
     this.#snapshot = snapshot
     this.#snapshotBytes = snapshotBytes
@@ -133,7 +133,7 @@ export class CheckpointTarget implements Pick<Receiving, 'write' | 'finish' | 'a
     })
   }
 
-  finish(expected: SnapshotFile | null, done: Parameters<Receiving['finish']>[1]): void {
+  finish(expected: SnapshotFile | null, done: Parameters<SnapshotWriter['finish']>[1]): void {
     if (this.#waiting?.length !== 0) {
       this.#hasFailed = true
       this.abort()

@@ -3,7 +3,7 @@ import type { SnapshotMeta } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
 import { decodeSnapshotMeta } from '../../consensus/raft/codec.js'
 import type { Done, FileError } from '../../wal/file-system.js'
-import type { Receiving } from '../../wal/snapshot-store.js'
+import type { SnapshotWriter } from '../../wal/snapshot-store.js'
 import { DISK_FULL } from '../errors.js'
 import type { TargetFile } from '../state-transfer/fetcher.js'
 import { CheckpointTarget } from './checkpoint-transfer.js'
@@ -97,7 +97,7 @@ export class IncomingSnapshots {
     const { clock } = this.#setup
     if (this.#files.isBeingWritten(target.index)) return clock.soon(() => done(null))
     this.#files.beginWriting(target.index)
-    const opened: Done<Receiving> = (error, receiving) => {
+    const opened: Done<SnapshotWriter> = (error, receiving) => {
       if (receiving !== null && !hasPages) return done(this.#targetFile(receiving, target))
       if (receiving !== null) {
         const setup = { store: this.#files.store, interrupted: this.#files.interrupted, sender }
@@ -115,7 +115,7 @@ export class IncomingSnapshots {
   }
 
   #targetFile(
-    receiving: Pick<Receiving, 'write' | 'finish' | 'abort'>,
+    receiving: Pick<SnapshotWriter, 'write' | 'finish' | 'abort'>,
     target: SnapshotMeta,
   ): TargetFile {
     let isAborted = false

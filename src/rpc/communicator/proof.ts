@@ -8,7 +8,7 @@ import { randomBytes, type X509Certificate } from 'node:crypto'
 import { equalBytes } from '../../base/bytes.js'
 import { PeerSession } from '../../consensus/authentication/peer-session.js'
 import type { NodeId } from '../../consensus/ids.js'
-import { claimOf, holdersIn } from '../../crypto/certificate-names.js'
+import { holdersIn, matchHolder } from '../../crypto/certificate-names.js'
 import {
   type Hello,
   type HelloReply,
@@ -181,7 +181,7 @@ export function certificateProblem(
 ): string | null {
   const names = certificate?.subjectAltName
   const holder = { role: 'member', cluster: clusterToken, name: labelOf?.(id) ?? id } as const
-  if (claimOf(names, holder) !== 'foreign') return null
+  if (matchHolder(names, holder) !== 'foreign') return null
   return `${id} shows the certificate of ${holdersIn(names).join(', ').slice(0, 200)}`
 }
 

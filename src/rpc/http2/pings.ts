@@ -1,5 +1,5 @@
 /** Sends PING frames (RFC 9113, 6.7), and acknowledges the peer's, sometimes with a delay. */
-import type { PassingMap } from '../../base/passing-map.js'
+import type { ShortLivedMap } from '../../base/short-lived-map.js'
 import { connectionFrame, Flag, FrameType } from './frames.js'
 import type { Stream } from './stream.js'
 
@@ -66,7 +66,7 @@ export class Pings {
    * sent, the client needs the ACK at once to size its window. `dataBytes` is the total DATA sent
    * on this connection.
    */
-  settle(streams: PassingMap<Stream>, dataBytes: number): void {
+  settle(streams: ShortLivedMap<Stream>, dataBytes: number): void {
     if (!this.#isHeld) return
     if (this.#measurements <= FIRST_MEASUREMENTS && dataBytes > MEASURED_BYTES_MIN)
       return this.release()

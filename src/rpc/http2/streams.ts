@@ -2,7 +2,7 @@
  * The streams of one connection (RFC 9113, 5.1): open ones, requests that wait to be opened, and
  * recently closed ones, whose late frames are ignored.
  */
-import { PassingMap } from '../../base/passing-map.js'
+import { ShortLivedMap } from '../../base/short-lived-map.js'
 import { Errors, Http2Error } from './errors.js'
 import type { Settings } from './settings.js'
 import type { Stream } from './stream.js'
@@ -11,7 +11,7 @@ export const STREAM_ID_MAX = 2 ** 31 - 1
 const IGNORED_MAX = 1_024
 
 export class Streams {
-  readonly open: PassingMap<Stream> = new PassingMap()
+  readonly open: ShortLivedMap<Stream> = new ShortLivedMap()
   /** Client: requests beyond the server's limit of concurrent streams. */
   readonly waiting: Set<Stream> = new Set()
   /** Streams that this side has reset or rejected. Their late frames are ignored. */

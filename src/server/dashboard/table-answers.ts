@@ -13,7 +13,7 @@ import type { ReadOptions } from '../../tables/api/api.js'
 import { TablesError, type TablesErrorKind } from '../../tables/api/errors.js'
 import { JOB_STATES } from '../../tables/format/job-states.js'
 import { type Inspector, RowChanged } from '../../tables/tools/inspector.js'
-import type { DatePlaces } from '../../tables/tools/inspector-api.js'
+import type { DatePaths } from '../../tables/tools/inspector-api.js'
 import { keyOfText } from '../../tables/tools/typed-key.js'
 import { jobEntry, rowsAnswer, tablesAnswer } from './table-lists.js'
 import type { TablePath } from './table-requests.js'
@@ -107,7 +107,7 @@ async function saveRow({ tables, fields, options }: Call): Promise<SavedAnswer> 
       const row = parseRow(textOf(fields, 'text'))
       const expires = textOf(fields, 'expires', '') || null
       // The cast is safe because the inspector validates the dates.
-      const dates = fields.dates as DatePlaces | undefined
+      const dates = fields.dates as DatePaths | undefined
       await tables.set(table, key, { row, dates, expires }, { ...options, ifRevision })
     }
     return { isSaved: true }

@@ -2,7 +2,7 @@
 import type { Cell, JobEntry, RowsAnswer, TablesAnswer } from '../../replica/dashboard-tables.js'
 import type { ListedJob } from '../../tables/api/job-api.js'
 import { isPlainObject } from '../../tables/format/json.js'
-import type { Overview, RowPage, ShownRow } from '../../tables/tools/inspector-api.js'
+import type { Overview, RawRow, RowPage } from '../../tables/tools/inspector-api.js'
 import { textOfKey } from '../../tables/tools/typed-key.js'
 
 const COLUMNS_MAX = 30
@@ -48,7 +48,7 @@ export function rowsAnswer({ rows, count, next }: RowPage): RowsAnswer {
   }
 }
 
-function cellOf({ row, text, dates = [] }: ShownRow, column: string | null): Cell | null {
+function cellOf({ row, text, dates = [] }: RawRow, column: string | null): Cell | null {
   const cell = (type: Cell['type'], all: string) => ({ type, text: cut(all, CELL_LENGTH_MAX) })
   if (text !== undefined) return column === null ? cell('foreign', text) : null
   const isField = isPlainObject(row) && column !== null && Object.hasOwn(row, column)

@@ -4,7 +4,7 @@
  * to reject what the machine would reject anyway.
  */
 import { setImmediate as nextLoop } from 'node:timers/promises'
-import { restOf } from '../../base/bytes.js'
+import { suffixOf } from '../../base/bytes.js'
 import { writerAround } from '../../base/margins.js'
 import { SMALL_RESPONSE_BYTES_MAX } from '../../base/response-size.js'
 import { utf8Decode } from '../../base/utf8.js'
@@ -191,5 +191,5 @@ export function answerOf(outcome: CommandOutcome): Uint8Array {
 function payload(result: Uint8Array): Uint8Array {
   const code = result[0] ?? Code.UNKNOWN
   if (code !== Code.OK) throw machineError(code, result.subarray(1))
-  return restOf(result, 1)
+  return suffixOf(result, 1)
 }

@@ -4,7 +4,7 @@
  */
 
 import { BinaryWriter } from '@bufbuild/protobuf/wire'
-import { EMPTY, restOf, setBytes } from '../../base/bytes.js'
+import { EMPTY, setBytes, suffixOf } from '../../base/bytes.js'
 import { replaceHead } from '../../base/margins.js'
 import { copyInto, type Steps } from '../../base/steps.js'
 import type { ResponseHeader } from '../../gen/etcd/api/etcdserverpb/rpc.js'
@@ -62,7 +62,7 @@ export class Headers {
     setBytes(out, HEADER_AT, who)
     for (let at = HEADER_AT; at < end; at++) out[who.length + at] = response[at] as number
     setBytes(out, HEADER_AT + who.length + revisionBytes, this.#termField)
-    if (end < response.length) out.set(restOf(response, end), HEADER_AT + length)
+    if (end < response.length) out.set(suffixOf(response, end), HEADER_AT + length)
     return out
   }
 

@@ -1,6 +1,6 @@
 /** The interface through which the model checker drives and checks a consensus protocol. */
 
-import type { Shared } from '../../base/plain.js'
+import type { SharedObjects } from '../../base/plain.js'
 import type { Core, Input, Protocol } from '../../consensus/contract.js'
 import type { Index, NodeId } from '../../consensus/ids.js'
 
@@ -52,7 +52,7 @@ export interface ProtocolAdapter<
   readonly members: readonly NodeId[]
   /** The log record that bootstraps the cluster, identical on every disk. */
   readonly bootstrap: R
-  readonly shared: Shared
+  readonly shared: SharedObjects
   readonly timers: readonly Timer<C>[]
   /** Returns the core's whole state as plain data. */
   stateOf(core: C): object

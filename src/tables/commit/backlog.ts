@@ -5,7 +5,12 @@
 import { TablesError } from '../api/errors.js'
 import { median } from '../store/waiting.js'
 import type { Call } from './call.js'
-import { OPERATIONS_MAX, type Run, type RunOutcome, type TransactionBody } from './run.js'
+import {
+  OPERATIONS_MAX,
+  type RunOutcome,
+  type TransactionBody,
+  type TransactionRun,
+} from './run.js'
 
 const WAITING_MAX = 10_000
 /** How many recent commit attempts are sampled to estimate the time per attempt. */
@@ -40,7 +45,7 @@ export class PendingWrite {
    * The function's previous execution, if it made many sequential reads. The next execution
    * prefetches those reads in one batch.
    */
-  last: Run | null = null
+  last: TransactionRun | null = null
   #resolve: ((outcome: RunOutcome) => void) | null
 
   constructor(

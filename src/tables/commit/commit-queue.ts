@@ -6,14 +6,14 @@
  */
 import crypto from 'node:crypto'
 import { hasKind } from '../api/errors.js'
-import { Slices } from '../store/slices.js'
+import { TimeSlicer } from '../store/slices.js'
 import { Snapshot } from '../store/snapshot.js'
 import { isFull, type Store } from '../store/store.js'
 import { nextTurn, pause } from '../store/waiting.js'
 import { Backlog, type LaneName, PendingWrite, type WriteLane } from './backlog.js'
 import type { Call } from './call.js'
 import { CommitGroup, commitDetectsStaleReads, onlyDeletes, storesValues } from './group.js'
-import { Run, type RunOutcome, type TransactionBody } from './run.js'
+import { type RunOutcome, type TransactionBody, TransactionRun } from './run.js'
 import type { TicketQueue } from './ticket-queue.js'
 import { AtMostOnceWriter } from './writer.js'
 
@@ -34,7 +34,7 @@ export const CONFLICT = 'other processes keep changing what the function reads'
 
 interface Executed {
   readonly write: PendingWrite
-  readonly run: Run
+  readonly run: TransactionRun
   readonly outcome: RunOutcome
 }
 
@@ -42,7 +42,7 @@ export class CommitQueue {
   readonly backlog = new Backlog()
   readonly #store: Store
   readonly #tickets: TicketQueue | null
-  readonly #slices = new Slices(SLICE_MS)
+  readonly #slices = new TimeSlicer(SLICE_MS)
   #writer: AtMostOnceWriter | null = null
   #isWorking = false
 
@@ -149,7 +149,7 @@ export class CommitQueue {
     const slowAt = isKnown ? Number.POSITIVE_INFINITY : performance.now() + SLOW_MS
     write.last?.prefetch(snapshot)
     return new Promise((resolve) => {
-      const run = new Run(snapshot, this.#slices, write.call)
+      const run = new TransactionRun(snapshot, this.#slices, write.call)
       // Define the callback in a variable. V8 allocates a function literal that is assigned
       // directly to a property in the old generation, which would keep `run` alive until the next
       // full GC.
@@ -195,7 +195,7 @@ export class CommitQueue {
         isFull = waits >= SLOW_STEPS && performance.now() > slowAt
         if (isFull) break
         const { requests } = snapshot
-        const run = new Run(snapshot, this.#slices, write.call, group.writes)
+        const run = new TransactionRun(snapshot, this.#slices, write.call, group.writes)
         executed = { write, run, outcome: await run.execute(write.body) }
         waits += snapshot.requests - requests
         if (!write.isWaiting) continue

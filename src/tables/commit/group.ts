@@ -17,7 +17,7 @@ import {
   CONDITIONAL_OPERATIONS_MAX,
   KEYS_MAX,
   OPERATIONS_MAX,
-  type Run,
+  type TransactionRun,
   type Writes,
 } from './run.js'
 
@@ -39,7 +39,7 @@ type Condition =
 export class CommitGroup {
   readonly writes: Writes = new Map()
   readonly #conditions = new Map<string, Condition>()
-  readonly #guarded: Run['guarded'] = new Map()
+  readonly #guarded: TransactionRun['guarded'] = new Map()
   /** The revision of the index catalog on which the group's writes are based. */
   #catalog: number | undefined
   #bytes = 0
@@ -49,7 +49,7 @@ export class CommitGroup {
    * Asks the store why a group commit failed. Returns, for each transaction, the name of its first
    * comparison that is now false, or '' if all still hold.
    */
-  static async causesOfConflict(store: Store, runs: readonly Run[]): Promise<string[]> {
+  static async causesOfConflict(store: Store, runs: readonly TransactionRun[]): Promise<string[]> {
     const ofRuns = runs.map(conditionsOf)
     const all = [...new Map(ofRuns.flatMap((conditions) => [...conditions]))]
     const readAt = runs[0]?.snapshot.revision ?? 0
@@ -67,14 +67,14 @@ export class CommitGroup {
   }
 
   /** Whether the transaction `run` has read a key that this group writes. */
-  outdates(run: Run): boolean {
+  outdates(run: TransactionRun): boolean {
     const paths = run.listings.length > 0 ? this.writes.keys() : run.reads.keys()
     for (const path of paths) if (this.writes.has(path) && run.hasRead(path)) return true
     return false
   }
 
   /** Adds a transaction to the group and returns null, or returns an error if it does not fit. */
-  add(run: Run): TablesError | null {
+  add(run: TransactionRun): TablesError | null {
     const conditions = [...conditionsOf(run)].filter(([name]) => !this.#conditions.has(name))
     let bytes = conditions.reduce((sum, [name]) => sum + name.length, this.#bytes)
     let keys = this.writes.size
@@ -139,7 +139,7 @@ function inChunks(operations: readonly RequestOp[]): RequestOp[] {
  * after listing a non-empty range: another tool could delete keys in the range without updating the
  * table's deletion mark, the key through which commits detect deletions.
  */
-export function commitDetectsStaleReads(run: Run): boolean {
+export function commitDetectsStaleReads(run: TransactionRun): boolean {
   const { reads, listings, hasPeeked, acceptsOldHints } = run
   return (
     !hasPeeked &&
@@ -149,12 +149,12 @@ export function commitDetectsStaleReads(run: Run): boolean {
 }
 
 /** True if the transaction writes a non-empty value. Most bookkeeping keys have empty values. */
-export function storesValues({ writes }: Run): boolean {
+export function storesValues({ writes }: TransactionRun): boolean {
   return [...writes.values()].some(Boolean)
 }
 
 /** True if the transaction deletes keys and stores no value, except the result of `once`. */
-export function onlyDeletes({ writes }: Run): boolean {
+export function onlyDeletes({ writes }: TransactionRun): boolean {
   let deletes = false
   for (const [path, text] of writes) {
     if (path.startsWith(ONCE)) continue
@@ -174,7 +174,7 @@ function comparisonOf(store: Store, { from, to, revision }: Condition, readAt: n
  * Returns the conditions under which the transaction's reads are still valid. If they are too many
  * for one Txn, merges them into one key range per table.
  */
-function conditionsOf({ reads: all, listings, writes }: Run): Map<string, Condition> {
+function conditionsOf({ reads: all, listings, writes }: TransactionRun): Map<string, Condition> {
   const reads = [...all].filter(([path]) => path !== CATALOG)
   const spans = listings.filter(({ isCompared }) => isCompared)
   const exact = spans.length === 0 ? new Map<string, Condition>() : conditionsOfSpans(spans)
@@ -200,7 +200,7 @@ function conditionsOfSpans(
 
 const only = (path: string): Span => ({ from: path, to: successorOf(path) })
 
-function tooLarge(what: string, { writes }: Run): TablesError {
+function tooLarge(what: string, { writes }: TransactionRun): TablesError {
   const [first] = writes.keys()
   const place = first === undefined ? {} : tableAndKeyOf(first)
   return new TablesError('TooLarge', `the transaction ${what}`, place)

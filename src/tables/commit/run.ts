@@ -2,8 +2,8 @@
 import { RequestOp } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { hasKind, TablesError } from '../api/errors.js'
 import { contains, type Span, successorOf, tableAndKeyOf } from '../format/paths.js'
-import type { Budget } from '../store/budget.js'
-import type { Slices } from '../store/slices.js'
+import type { ByteBudget } from '../store/budget.js'
+import type { TimeSlicer } from '../store/slices.js'
 import type { Snapshot } from '../store/snapshot.js'
 import type { Entry } from '../store/store.js'
 import { AwaitTrackingPromise, afterMicrotasks, never } from '../store/waiting.js'
@@ -17,7 +17,7 @@ export const OPERATIONS_MAX = 120
 /** Nested Txns allow a commit to write more keys than OPERATIONS_MAX (group.ts). */
 export const KEYS_MAX = 10_000
 export const BYTES_MAX = 1_400_000
-/** The maximum number of conditional operations (`Run.guarded`) in one commit. */
+/** The maximum number of conditional operations (`TransactionRun.guarded`) in one commit. */
 export const CONDITIONAL_OPERATIONS_MAX = 500
 const GUARDED_BYTES_MAX = 700_000
 /** Limits a transaction's reads, to stop a loop that polls a row: its snapshot never changes. */
@@ -31,7 +31,7 @@ const UNAWAITED = 'the transaction returned with a pending read or `update`; awa
 /** The value to store under each key. Undefined deletes the key. */
 export type Writes = Map<string, string | undefined>
 
-export type TransactionBody<R = unknown> = (run: Run) => Promise<R>
+export type TransactionBody<R = unknown> = (run: TransactionRun) => Promise<R>
 
 export type RunOutcome<R = unknown> =
   | { readonly type: 'Returned'; readonly value: R }
@@ -60,10 +60,10 @@ export interface PageOptions {
   /** Additional writes that the listing treats as if the transaction had already made them. */
   readonly pending?: Writes
   /** A byte budget. The page ends early when it is exhausted. */
-  readonly budget?: Budget | undefined
+  readonly budget?: ByteBudget | undefined
 }
 
-export class Run {
+export class TransactionRun {
   readonly snapshot: Snapshot
   /** The read set: the revision of each key read from the snapshot, or 0 if it was absent. */
   readonly reads = new Map<string, number>()
@@ -85,12 +85,12 @@ export class Run {
   hasPeeked = false
   /** True if listings that the commit does not validate may come from a stale snapshot. */
   acceptsOldHints = false
-  /** True until the transaction function settles, which may be after this `Run` was aborted. */
+  /** True until the transaction function settles, which may be after it was aborted. */
   isFunctionRunning = true
   /** The number of sequential rounds of reads. Concurrent reads count as one round. */
   steps = 0
   onStep: (() => void) | null = null
-  readonly #slices: Slices
+  readonly #slices: TimeSlicer
   readonly #call: Call
   /** The writes of the earlier transactions in the same group commit. */
   readonly #earlier: Writes
@@ -110,7 +110,7 @@ export class Run {
   #guardedBytes = 0
   #lastPath: string | null = null
 
-  constructor(snapshot: Snapshot, slices: Slices, call: Call, earlier: Writes = new Map()) {
+  constructor(snapshot: Snapshot, slices: TimeSlicer, call: Call, earlier: Writes = new Map()) {
     this.snapshot = snapshot
     this.#slices = slices
     this.#call = call
@@ -287,7 +287,7 @@ export class Run {
    * True if both executions read the same data. Compares values as well as revisions, because after
    * a restore the same revision may hold another value.
    */
-  hasReadTheSameAs(other: Run): boolean {
+  hasReadTheSameAs(other: TransactionRun): boolean {
     const isSame = (a: Entry, b: Entry | undefined) =>
       a.revision === b?.revision && a.path === b.path && a.text === b.text
     return (

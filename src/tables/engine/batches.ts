@@ -3,11 +3,11 @@
  * batch size, and `inBatches` uses it to iterate over a key range.
  */
 import { hasKind } from '../api/errors.js'
-import type { Run } from '../commit/run.js'
+import type { TransactionRun } from '../commit/run.js'
 import { type Span, spanAfter } from '../format/paths.js'
-import { Budget } from '../store/budget.js'
+import { ByteBudget } from '../store/budget.js'
 import type { Entry } from '../store/store.js'
-import type { Change, Transaction } from './transaction.js'
+import type { Transaction, TransactionFunction } from './transaction.js'
 
 /** Each read of a batch stops after the row that brings it to this many bytes. */
 export const BATCH_BYTES = 1_000_000
@@ -26,7 +26,7 @@ export type Rows = readonly (readonly [path: string, text: string])[]
 /** One attempt at a batch. */
 export class Batch {
   /** The byte budget for listing the batch's rows. */
-  readonly budget: Budget = new Budget(BATCH_BYTES)
+  readonly budget: ByteBudget = new ByteBudget(BATCH_BYTES)
   /** The maximum number of rows. */
   readonly limit: number
   /** The actual number of rows. */
@@ -52,7 +52,7 @@ export class Batch {
   }
 
   /** Reads paths in order until the byte budget is spent. The commit does not validate them. */
-  async fetch(run: Run, paths: readonly string[]): Promise<(Entry | undefined)[]> {
+  async fetch(run: TransactionRun, paths: readonly string[]): Promise<(Entry | undefined)[]> {
     if (paths[0] === undefined) return []
     const found = await run.peek(paths[0], (snapshot) => snapshot.getFirst(paths, BATCH_BYTES))
     this.take(found.map((entry) => [entry?.path ?? '', entry?.text ?? '']))
@@ -71,12 +71,12 @@ export class BatchSizer {
    * halving also narrows down an invalid row, and `onRefused` turns that row's error into a result.
    */
   async next<R>(
-    work: (begin: (run?: Run) => Batch) => Promise<R>,
+    work: (begin: (run?: TransactionRun) => Batch) => Promise<R>,
     onRefused?: (error: unknown) => R,
   ): Promise<R> {
     for (;;) {
       let [batch, conflicts] = [new Batch(0), 0]
-      const begin = (run?: Run): Batch => {
+      const begin = (run?: TransactionRun): Batch => {
         if (run !== undefined && run.conflicts > conflicts && batch.length > 0)
           this.#halve(batch, CONTENDED_LENGTH)
         conflicts = run?.conflicts ?? 0
@@ -120,7 +120,7 @@ export class BatchSizer {
 
 interface Work<R> {
   /** Runs one batch as a read or a write. */
-  call<T>(change: Change<T>): Promise<T>
+  call<T>(change: TransactionFunction<T>): Promise<T>
   /**
    * Processes one batch of at least one row, and may run several times. The commit validates only
    * the rows that this function reads again itself. The snapshot's cache serves those reads.

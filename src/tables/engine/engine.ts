@@ -4,18 +4,18 @@ import { hasKind, messageOf, TablesError, withCallerStack } from '../api/errors.
 import { type LaneName, OVERLOADED } from '../commit/backlog.js'
 import { Call, TIMEOUT_MS } from '../commit/call.js'
 import { CommitQueue } from '../commit/commit-queue.js'
-import { Run, type RunOutcome, type TransactionBody } from '../commit/run.js'
+import { type RunOutcome, type TransactionBody, TransactionRun } from '../commit/run.js'
 import { TicketQueue } from '../commit/ticket-queue.js'
 import { tableAndKeyOf } from '../format/paths.js'
 import { parseTimer } from '../format/timers.js'
 import { ChangeFeed } from '../store/feed.js'
-import { Slices } from '../store/slices.js'
+import { TimeSlicer } from '../store/slices.js'
 import { Snapshot } from '../store/snapshot.js'
 import { isFull, type Store } from '../store/store.js'
 import { nextTurn, pause, Sleeper } from '../store/waiting.js'
 import { deleteExpiredRows, EXPIRIES_MAX } from './expiry.js'
 import { IndexNotReady } from './indexing.js'
-import { type Change, ExpiredRows, Transaction } from './transaction.js'
+import { ExpiredRows, Transaction, type TransactionFunction } from './transaction.js'
 
 const SLICE_MS = 4
 
@@ -45,7 +45,7 @@ export class Engine {
   /** A separate queue for renewing and ending job claims, which must not wait for other writes. */
   readonly #claimQueue: CommitQueue
   /** Live queries get separate time slices, because hundreds of them can wake at once. */
-  readonly #slices = { calls: new Slices(SLICE_MS), live: new Slices(SLICE_MS) }
+  readonly #slices = { calls: new TimeSlicer(SLICE_MS), live: new TimeSlicer(SLICE_MS) }
   readonly #closing = new Sleeper()
   readonly #closed = new AbortController()
   /** The latest snapshot of each kind. New reads share it until it starts to read the store. */
@@ -90,12 +90,20 @@ export class Engine {
     return this.#refusal.then()
   }
 
-  write<R>(change: Change<R>, options: CallOptions = {}, lane: LaneName = 'calls'): Promise<R> {
+  write<R>(
+    change: TransactionFunction<R>,
+    options: CallOptions = {},
+    lane: LaneName = 'calls',
+  ): Promise<R> {
     return this.#call(change, options, (call, body) => this.#queue.write(call, body, lane), true)
   }
 
   /** An internal write. It retries through outages until the signal is aborted. */
-  background<R>(lane: LaneName | 'claims', signal: AbortSignal, change: Change<R>): Promise<R> {
+  background<R>(
+    lane: LaneName | 'claims',
+    signal: AbortSignal,
+    change: TransactionFunction<R>,
+  ): Promise<R> {
     return this.#call(change, { signal, timeoutMs: Number.POSITIVE_INFINITY }, (call, body) =>
       lane === 'claims'
         ? this.#claimQueue.write(call, body, 'jobs')
@@ -109,7 +117,7 @@ export class Engine {
   }
 
   /** An internal read. It retries through outages until the signal is aborted. */
-  backgroundRead<R>(signal: AbortSignal, query: Change<R>): Promise<R> {
+  backgroundRead<R>(signal: AbortSignal, query: TransactionFunction<R>): Promise<R> {
     const slices = this.#slices.calls
     return this.#call(
       query,
@@ -119,12 +127,12 @@ export class Engine {
         const snapshot = new Snapshot(this.#store, slices)
         snapshot.endsAt = performance.now() + TIMEOUT_MS
         snapshot.begin()
-        return new Run(snapshot, slices, call).execute(body)
+        return new TransactionRun(snapshot, slices, call).execute(body)
       },
     )
   }
 
-  read<R>(query: Change<R>, options: ReadOptions = {}): Promise<R> {
+  read<R>(query: TransactionFunction<R>, options: ReadOptions = {}): Promise<R> {
     const kind = options.consistency === 'stale' ? 'stale' : 'linearizable'
     const slices = this.#slices.calls
     const attempt = async (call: Call, body: TransactionBody<R>) => {
@@ -132,7 +140,7 @@ export class Engine {
       await slices.next()
       const snapshot = this.#snapshotFor(kind, slices, call)
       snapshot.begin()
-      return new Run(snapshot, slices, call).execute(body)
+      return new TransactionRun(snapshot, slices, call).execute(body)
     }
     return this.#call(query, options, attempt, true)
   }
@@ -141,14 +149,14 @@ export class Engine {
    * Runs a live query at `revision` or later; Infinity requires a linearizable read. The snapshot
    * is taken in the next event loop turn, so that queries woken by one change share their reads.
    */
-  readLive<R>(query: Change<R>, signal: AbortSignal, revision: number): Promise<R> {
+  readLive<R>(query: TransactionFunction<R>, signal: AbortSignal, revision: number): Promise<R> {
     const slices = this.#slices.live
     const attempt = async (call: Call, body: TransactionBody<R>) => {
       await slices.next()
       const isFirst = this.#snapshots.live?.hasBegun !== false
       const snapshot = this.#snapshotFor('live', slices, call)
       snapshot.revisionMin = Math.max(isFirst ? 0 : snapshot.revisionMin, revision)
-      return new Run(snapshot, slices, call).execute(body)
+      return new TransactionRun(snapshot, slices, call).execute(body)
     }
     return this.#call(query, { signal, timeoutMs: Number.POSITIVE_INFINITY }, attempt, true)
   }
@@ -175,7 +183,7 @@ export class Engine {
     this.feed.close()
   }
 
-  #snapshotFor(kind: ReadKind, slices: Slices, call: Call): Snapshot {
+  #snapshotFor(kind: ReadKind, slices: TimeSlicer, call: Call): Snapshot {
     let snapshot = this.#snapshots[kind]
     if (snapshot?.hasBegun !== false) snapshot = new Snapshot(this.#store, slices, kind === 'stale')
     this.#snapshots[kind] = snapshot
@@ -184,7 +192,7 @@ export class Engine {
   }
 
   async #call<R>(
-    change: Change<R>,
+    change: TransactionFunction<R>,
     options: CallOptions,
     attempt: (call: Call, body: TransactionBody<R>) => Promise<RunOutcome<R>>,
     isFromApplication = false,

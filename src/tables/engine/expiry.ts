@@ -5,7 +5,7 @@
  * read first only if its table has indexes.
  */
 import { compare } from '../../client/etcd/txn.js'
-import { CONDITIONAL_OPERATIONS_MAX, type Run } from '../commit/run.js'
+import { CONDITIONAL_OPERATIONS_MAX, type TransactionRun } from '../commit/run.js'
 import { indexEntryIfValid } from '../format/entries.js'
 import {
   contains,
@@ -18,7 +18,7 @@ import {
 } from '../format/paths.js'
 import { dueTimers, isExpired, parseTimer, timerOf } from '../format/timers.js'
 import { parseStoredValue } from '../format/values.js'
-import { Budget } from '../store/budget.js'
+import { ByteBudget } from '../store/budget.js'
 import { type Entry, nestedTxn } from '../store/store.js'
 import { BATCH_BYTES, BatchSizer } from './batches.js'
 import type { Engine } from './engine.js'
@@ -60,9 +60,13 @@ export function expirySchedule(engine: Engine): TimerSchedule {
  * Returns the expiry timers of some expired rows in `span`, if there are any. Other tables may have
  * very many due timers, so it scans timers and rows alternately until either scan is complete.
  */
-export async function findExpiredTimers(run: Run, span: Span, now: number): Promise<string[]> {
+export async function findExpiredTimers(
+  run: TransactionRun,
+  span: Span,
+  now: number,
+): Promise<string[]> {
   const [batches, found] = [new BatchSizer(), new Set<string>()]
-  const scan = (part: Span, limit: number, budget: Budget) =>
+  const scan = (part: Span, limit: number, budget: ByteBudget) =>
     run.peek(span.from, (snapshot) => snapshot.scan(part, limit, false, budget))
   let [due, rows] = [dueTimers(EXPIRY, Math.floor(now)), span]
   let timers = await run.peek(span.from, (snapshot) => snapshot.list(due, EXPIRIES_MAX))
@@ -80,7 +84,7 @@ export async function findExpiredTimers(run: Run, span: Span, now: number): Prom
     })
     if (hasAllRows) return [...found]
     due = spanAfter(due, timers.at(-1)?.path ?? '')
-    timers = await scan(due, SEARCH_LENGTH, new Budget(BATCH_BYTES))
+    timers = await scan(due, SEARCH_LENGTH, new ByteBudget(BATCH_BYTES))
   }
 }
 
@@ -121,7 +125,7 @@ export async function deleteExpiredRows({ run, indexing }: Transaction, timers: 
 }
 
 /** Reads the first rows of `paths` in two batches. A short first batch measures the row size. */
-async function firstRows(run: Run, paths: readonly string[]) {
+async function firstRows(run: TransactionRun, paths: readonly string[]) {
   const [batches, rows] = [new BatchSizer(), [] as (Entry | undefined)[]]
   for (let nth = 0; nth < 2; nth++)
     await batches.next(async (begin) => {

@@ -12,7 +12,7 @@
  */
 import { compare, op } from '../../client/etcd/txn.js'
 import { reserveLeaseId } from '../../machine/kv/reserve.js'
-import type { Run } from '../commit/run.js'
+import type { TransactionRun } from '../commit/run.js'
 import { FENCE, startingWith, successorOf, WRITERS } from '../format/paths.js'
 import { dateOf } from '../format/timers.js'
 import { parseStoredValue } from '../format/values.js'
@@ -47,7 +47,7 @@ export interface OldWriterCheck {
   readonly until: string | undefined
 }
 
-export async function checkOldWriters(run: Run, now: number): Promise<OldWriterCheck> {
+export async function checkOldWriters(run: TransactionRun, now: number): Promise<OldWriterCheck> {
   const [[stored] = [], ...found] = await run.peek(FENCE, readFence)
   const receipts = found.flat().flatMap(({ path, text }) => (text === FENCED ? [] : path))
   const { looked, until } = parseStoredValue(stored?.text)
@@ -80,7 +80,7 @@ async function readFence(snapshot: Snapshot): Promise<readonly (readonly Entry[]
  * Makes the next commit of each 0.4.0 writer fail, and records the time of this check. `begins` is
  * true if this commit sets the format version, which starts the period of recorded checks.
  */
-export function fenceOldWriters(run: Run, fence: OldWriterCheck, begins: boolean): void {
+export function fenceOldWriters(run: TransactionRun, fence: OldWriterCheck, begins: boolean): void {
   for (const path of fence.receipts) {
     const key = run.snapshot.store.keyOf(path)
     const success = [op.put(key, FENCED, { ignoreLease: true })]

@@ -6,12 +6,12 @@ import { inspect } from 'node:util'
 import { onAbort } from '../../client/abort.js'
 import type { WatchOptions } from '../api/api.js'
 import { TablesError } from '../api/errors.js'
-import type { Run } from '../commit/run.js'
+import type { TransactionRun } from '../commit/run.js'
 import { folderOf, type Span } from '../format/paths.js'
 import type { ChangeNotice, Listener } from '../store/feed.js'
 import { Sleeper } from '../store/waiting.js'
 import type { Engine } from './engine.js'
-import type { Change, Transaction } from './transaction.js'
+import type { Transaction, TransactionFunction } from './transaction.js'
 
 /** If more changes than this arrive while a query runs, it reruns even if none affects it. */
 const NOTICES_MAX = 1_000
@@ -50,7 +50,7 @@ export class LiveQueries {
     this.#engine = engine
   }
 
-  watch<R>(queryOf: () => Change<R>, options: WatchOptions): AsyncGenerator<R, void> {
+  watch<R>(queryOf: () => TransactionFunction<R>, options: WatchOptions): AsyncGenerator<R, void> {
     const subscriber: Subscriber = {
       firstRun: 0,
       shown: 0,
@@ -78,7 +78,7 @@ export class LiveQueries {
 
   async *#results<R>(
     subscriber: Subscriber,
-    queryOf: () => Change<R>,
+    queryOf: () => TransactionFunction<R>,
     { signal, share }: WatchOptions,
   ): AsyncGenerator<R, void> {
     if (share !== undefined && (typeof share !== 'string' || share === ''))
@@ -105,7 +105,7 @@ export class LiveQueries {
     }
   }
 
-  #queryFor(name: string | undefined, queryOf: () => Change): LiveQuery {
+  #queryFor(name: string | undefined, queryOf: () => TransactionFunction): LiveQuery {
     if (name === undefined) return new LiveQuery(this.#engine, queryOf(), () => {})
     const query =
       this.#shared.get(name) ??
@@ -124,7 +124,7 @@ function end(subscriber: Subscriber): void {
 
 class LiveQuery {
   readonly #engine: Engine
-  readonly #query: Change
+  readonly #query: TransactionFunction
   readonly #stop = new AbortController()
   readonly #sleeper = new Sleeper()
   readonly #waiting = new Set<Subscriber>()
@@ -137,7 +137,7 @@ class LiveQuery {
   #result: Result = { number: 0, run: 0, value: undefined }
   #failure: { readonly error: unknown } | null = null
   /** The query's last execution, with its read set. Null while it runs and buffers changes. */
-  #last: Run | null = null
+  #last: TransactionRun | null = null
   readonly #buffered: ChangeNotice[] = []
   /** The revision that the query must see when it runs again, or 0 if its result is up to date. */
   #outdatedAt = 0
@@ -145,7 +145,7 @@ class LiveQuery {
   #validUntil = Number.POSITIVE_INFINITY
 
   /** Listens for changes until the last subscriber leaves or a run fails, then calls `onEnd`. */
-  constructor(engine: Engine, query: Change, onEnd: () => void) {
+  constructor(engine: Engine, query: TransactionFunction, onEnd: () => void) {
     this.#engine = engine
     this.#query = query
     const release = engine.hold()
@@ -201,7 +201,7 @@ class LiveQuery {
     const { signal } = this.#stop
     const needsRun = () => this.#outdatedAt > 0 && this.#waiting.size > 0
     try {
-      for (let last: Run | null = null; !signal.aborted; ) {
+      for (let last: TransactionRun | null = null; !signal.aborted; ) {
         if (this.#engine.now() >= this.#validUntil) this.#outdatedAt ||= NEWEST
         if (needsRun()) last = await this.#run(last)
         const due = [...this.#behind].filter((subscriber) => this.#hasNewsFor(subscriber))
@@ -221,7 +221,7 @@ class LiveQuery {
     return Math.min(CLOCK_MS, Math.max(1, this.#validUntil - this.#engine.now()))
   }
 
-  async #run(before: Run | null): Promise<Run> {
+  async #run(before: TransactionRun | null): Promise<TransactionRun> {
     const { signal } = this.#stop
     const revision = this.#outdatedAt
     this.#runs++
@@ -247,7 +247,7 @@ class LiveQuery {
   }
 
   /** Narrows the subscription to the keys and key ranges that the query has read. */
-  #listenTo({ reads, listings }: Run): void {
+  #listenTo({ reads, listings }: TransactionRun): void {
     const interests = new Map<string, (string | Span)[]>()
     for (const part of [...reads.keys(), ...listings]) {
       const folder = folderOf(typeof part === 'string' ? part : part.from)
@@ -282,6 +282,6 @@ class LiveQuery {
   }
 }
 
-function outdates({ path, revision }: ChangeNotice, run: Run): boolean {
+function outdates({ path, revision }: ChangeNotice, run: TransactionRun): boolean {
   return revision > run.snapshot.revision && (path === null || run.hasRead(path))
 }

@@ -1,13 +1,14 @@
 /**
- * Reads and writes rows and jobs on top of the raw keys of a `Run`. It detects expired rows, and
- * adds the bookkeeping keys that the writes require: timers, index entries and deletion marks.
+ * Reads and writes rows and jobs on top of the raw keys of a `TransactionRun`. It detects expired
+ * rows, and adds the bookkeeping keys that the writes require: timers, index entries and deletion
+ * marks.
  */
 import { TablesError } from '../api/errors.js'
 import {
   type PageOptions,
-  type Run,
   TRANSACTION_RULE,
   type TransactionBody,
+  type TransactionRun,
   type Writes,
 } from '../commit/run.js'
 import { delayBehindRunningJob, runningMarkOf } from '../format/jobs.js'
@@ -19,7 +20,7 @@ import {
   tableAndKeyOf,
 } from '../format/paths.js'
 import { isExpired, parseTimer, timerOf } from '../format/timers.js'
-import { Budget } from '../store/budget.js'
+import { ByteBudget } from '../store/budget.js'
 import { EXPIRIES_MAX, findExpiredTimers } from './expiry.js'
 import { IndexUpdater } from './indexing.js'
 
@@ -38,10 +39,10 @@ export class ExpiredRows {
   }
 }
 
-export type Change<R = unknown> = (transaction: Transaction) => R | Promise<R>
+export type TransactionFunction<R = unknown> = (transaction: Transaction) => R | Promise<R>
 
 export class Transaction {
-  readonly run: Run
+  readonly run: TransactionRun
   readonly indexing: IndexUpdater
   /** The added jobs that may replace a running job with the same id. */
   readonly replaced = new Set<string>()
@@ -65,11 +66,11 @@ export class Transaction {
    * Wraps a transaction function. Every retry judges expiry as of `calledAt`. Otherwise, in a table
    * whose rows keep expiring, the function could be retried forever.
    */
-  static body<R>(change: Change<R>, calledAt: number): TransactionBody<R> {
+  static body<R>(change: TransactionFunction<R>, calledAt: number): TransactionBody<R> {
     return (run) => new Transaction(run, calledAt).#execute(change)
   }
 
-  private constructor(run: Run, calledAt: number) {
+  private constructor(run: TransactionRun, calledAt: number) {
     this.run = run
     this.indexing = new IndexUpdater(this, calledAt)
     this.#calledAt = calledAt
@@ -140,7 +141,7 @@ export class Transaction {
     this.#staleTimers.push(timer)
   }
 
-  async #execute<R>(change: Change<R>): Promise<R> {
+  async #execute<R>(change: TransactionFunction<R>): Promise<R> {
     try {
       const result = await change(this)
       this.#hasReturned = true
@@ -193,7 +194,7 @@ export class Transaction {
     const limit = Math.min(EXPIRIES_MAX, Math.floor(AHEAD_BYTES / rowBytes))
     if (limit <= page.limit) return
     let missing = page.limit
-    const ahead = { ...page, limit, isCompared: false, budget: new Budget(AHEAD_BYTES) }
+    const ahead = { ...page, limit, isCompared: false, budget: new ByteBudget(AHEAD_BYTES) }
     for (const [path, text] of await this.run.list(span, ahead))
       if (!this.#isOverdue(path, text) && --missing === 0) return
   }

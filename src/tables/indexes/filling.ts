@@ -5,7 +5,7 @@
 import { compare, op } from '../../client/etcd/txn.js'
 import { TablesError } from '../api/errors.js'
 import type { StoredIndex } from '../api/index-api.js'
-import type { Run } from '../commit/run.js'
+import type { TransactionRun } from '../commit/run.js'
 import type { Batch } from '../engine/batches.js'
 import { writeCatalog } from '../engine/stored-catalog.js'
 import { type IndexDefinition, type IndexId, isSameIndex } from '../format/catalog.js'
@@ -19,7 +19,7 @@ import {
 } from '../format/entries.js'
 import { deletionMarkOf, folderOf, INDEXES, startingWith, successorOf } from '../format/paths.js'
 import { parseStoredValue } from '../format/values.js'
-import type { Budget } from '../store/budget.js'
+import type { ByteBudget } from '../store/budget.js'
 import { type Entry, nestedTxn } from '../store/store.js'
 
 /** Index entries have no value, so a batch of entries is this many times as long as one of rows. */
@@ -41,7 +41,7 @@ interface Step {
 }
 
 export async function advanceIndexBuild(
-  run: Run,
+  run: TransactionRun,
   all: readonly StoredIndex[],
   index: StoredIndex,
   text: string | undefined,
@@ -66,7 +66,7 @@ export async function advanceIndexBuild(
 }
 
 /** Writes each entry only if its row is unchanged, so concurrent writes cannot fail the commit. */
-async function fill(run: Run, index: StoredIndex, { from, batch, findings }: Step) {
+async function fill(run: TransactionRun, index: StoredIndex, { from, batch, findings }: Step) {
   const { store } = run.snapshot
   const rows = await listFrom(run, from, batch.limit, batch.budget)
   batch.take(rows.map(({ path, text }) => [path, text]))
@@ -85,7 +85,7 @@ async function fill(run: Run, index: StoredIndex, { from, batch, findings }: Ste
   return isChecked ? { from: `${indexFolderOf(index)}/` } : null
 }
 
-async function check(run: Run, index: StoredIndex, { from, batch, findings }: Step) {
+async function check(run: TransactionRun, index: StoredIndex, { from, batch, findings }: Step) {
   const isMended = index.state === 'mending'
   const limit = 1 + batch.limit * (isMended ? 1 : ENTRIES_PER_ROW)
   const listed = (await listFrom(run, from, limit, batch.budget)).map(({ path }) => path)
@@ -103,7 +103,7 @@ async function check(run: Run, index: StoredIndex, { from, batch, findings }: St
   return isLast ? null : { from: entries.at(-1) ?? from }
 }
 
-async function remove(run: Run, index: StoredIndex, { from, batch }: Step) {
+async function remove(run: TransactionRun, index: StoredIndex, { from, batch }: Step) {
   const { store } = run.snapshot
   const [folder, limit] = [indexFolderOf(index), batch.limit * ENTRIES_PER_ROW]
   const listed = await listFrom(run, from, limit, batch.budget)
@@ -116,10 +116,10 @@ async function remove(run: Run, index: StoredIndex, { from, batch }: Step) {
 }
 
 function listFrom(
-  run: Run,
+  run: TransactionRun,
   from: string,
   limit: number,
-  budget: Budget,
+  budget: ByteBudget,
 ): Promise<readonly Entry[]> {
   const { to } = startingWith(`${folderOf(from)}/`)
   return run.peek(from, (snapshot) => snapshot.list({ from, to }, limit, false, budget))
@@ -131,7 +131,7 @@ function listFrom(
  * count towards the byte budget, because otherwise one large row would stall the scan.
  */
 export async function compareWithRows(
-  run: Run,
+  run: TransactionRun,
   index: IndexDefinition,
   batch: Batch,
   repeated: readonly string[],

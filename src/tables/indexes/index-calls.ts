@@ -2,7 +2,7 @@
 import type { CallOptions, Schema } from '../api/api.js'
 import { TablesError } from '../api/errors.js'
 import type { IndexReport, StoredIndex, VerifyOptions } from '../api/index-api.js'
-import type { Run } from '../commit/run.js'
+import type { TransactionRun } from '../commit/run.js'
 import { type Batch, inBatches, type Rows } from '../engine/batches.js'
 import type { Engine } from '../engine/engine.js'
 import { readCatalog, writeCatalog } from '../engine/stored-catalog.js'
@@ -32,7 +32,7 @@ export async function setIndexStateAndWait(
   state: 'dropping' | 'mending',
   options: CallOptions = {},
 ): Promise<boolean> {
-  const begin = async (run: Run): Promise<boolean> => {
+  const begin = async (run: TransactionRun): Promise<boolean> => {
     const all = (await readCatalog(run)) ?? []
     const index = all.find((one) => isSameIndex(one, named))
     if (index === undefined || index.state === 'dropping') return index !== undefined
@@ -65,7 +65,7 @@ export async function verifyIndex(
   let done = 0
   async function scan(
     folder: string,
-    inspect: (run: Run, index: StoredIndex, rows: Rows, batch: Batch) => Promise<void>,
+    inspect: (run: TransactionRun, index: StoredIndex, rows: Rows, batch: Batch) => Promise<void>,
   ): Promise<void> {
     // A read that completes is never rerun, so each batch is added to the report once.
     const readyIndex = async ({ run, indexing }: Transaction) => {

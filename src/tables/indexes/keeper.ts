@@ -5,7 +5,7 @@
  */
 import { hasKind, TablesError } from '../api/errors.js'
 import type { StoredIndex } from '../api/index-api.js'
-import type { Run } from '../commit/run.js'
+import type { TransactionRun } from '../commit/run.js'
 import { type Batch, BatchSizer } from '../engine/batches.js'
 import type { Engine } from '../engine/engine.js'
 import { checkOldWriters, FENCE_CHECK_INTERVAL_MS, fenceOldWriters } from '../engine/fence.js'
@@ -127,7 +127,7 @@ export class IndexMaintainer {
     }
   }
 
-  async #hasWork(run: Run): Promise<boolean> {
+  async #hasWork(run: TransactionRun): Promise<boolean> {
     const [{ isDue, open }, format] = await Promise.all([this.#look(run), run.get(FORMAT.path)])
     this.#wereEmpty ??= format === undefined
     return isDue || open !== undefined
@@ -152,8 +152,8 @@ export class IndexMaintainer {
 
   /** Does one batch of maintenance. `findings` is null if another instance made progress. */
   async #step(
-    run: Run,
-    begin: (run: Run) => Batch,
+    run: TransactionRun,
+    begin: (run: TransactionRun) => Batch,
   ): Promise<IndexBuildStep | { progress: string; findings: null } | null> {
     const { stored, all, added, fence, isBreached, isDue, open } = await this.#look(run)
     run.isRace = true
@@ -172,7 +172,7 @@ export class IndexMaintainer {
     return advanceIndexBuild(run, all, open, progress, begin(run))
   }
 
-  async #look(run: Run) {
+  async #look(run: TransactionRun) {
     const [stored, fence] = await Promise.all([
       readCatalog(run),
       checkOldWriters(run, this.#engine.now()),
@@ -223,7 +223,7 @@ export class IndexMaintainer {
 
 /** Resets the index's stored progress, and returns the index with the new state. */
 export function restartIndexBuild(
-  run: Run,
+  run: TransactionRun,
   index: StoredIndex,
   state: StoredIndex['state'],
 ): StoredIndex {

@@ -7,7 +7,7 @@ import type { Job } from '../api/api.js'
 import { hasKind, TablesError } from '../api/errors.js'
 import { CONFLICT } from '../commit/commit-queue.js'
 import type { Engine } from '../engine/engine.js'
-import type { Change, Transaction } from '../engine/transaction.js'
+import type { Transaction, TransactionFunction } from '../engine/transaction.js'
 import {
   claimTokenOf,
   extendClaim,
@@ -37,7 +37,7 @@ const FINISH_RUNS_MAX = 100
 export type JobHandler = (
   text: string,
   job: Omit<Job<unknown>, 'finish'>,
-  finish: (change: Change) => Promise<void>,
+  finish: (change: TransactionFunction) => Promise<void>,
 ) => unknown
 
 export interface JobClaim {
@@ -139,7 +139,7 @@ export class JobAttempt {
         return reveal()
       },
     }
-    const finish = (change: Change): Promise<void> => {
+    const finish = (change: TransactionFunction): Promise<void> => {
       this.#finished = this.#finishQueued(change)
       this.#finished.catch(() => {})
       return this.#finished
@@ -244,14 +244,14 @@ export class JobAttempt {
   }
 
   /** Completes the job in the main commit queue. Renewals continue, since the wait may be long. */
-  #finishQueued(change: Change | null): Promise<void> {
+  #finishQueued(change: TransactionFunction | null): Promise<void> {
     this.#isFinishing = true
     return this.#finish(change, 'jobs').finally(() => {
       this.#isFinishing = false
     })
   }
 
-  async #finish(change: Change | null, lane: 'claims' | 'jobs'): Promise<void> {
+  async #finish(change: TransactionFunction | null, lane: 'claims' | 'jobs'): Promise<void> {
     const { path, token } = this.#claim
     let runs = 0
     const ending = async (transaction: Transaction): Promise<StoredJob | null> => {
@@ -314,7 +314,7 @@ export class JobAttempt {
   }
 
   /** Writes, and retries while the store is full, because that is not the job's fault. */
-  async #write<R>(change: Change<R>, lane: 'claims' | 'jobs' = 'claims'): Promise<R> {
+  async #write<R>(change: TransactionFunction<R>, lane: 'claims' | 'jobs' = 'claims'): Promise<R> {
     const engine = this.#engine
     for (let failures = 0; ; await pause(failures++)) {
       try {

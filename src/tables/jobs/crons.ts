@@ -2,7 +2,7 @@
 import { hasKind, TablesError } from '../api/errors.js'
 import type { ListedCron } from '../api/job-api.js'
 import type { Engine } from '../engine/engine.js'
-import type { Change, Transaction } from '../engine/transaction.js'
+import type { Transaction, TransactionFunction } from '../engine/transaction.js'
 import { parseJob, serializeJob } from '../format/jobs.js'
 import {
   CRONS,
@@ -29,7 +29,7 @@ export async function storeCron(
   pattern: CronPatternInZone,
 ): Promise<void> {
   const calledAt = engine.now()
-  const change: Change = async (transaction) => {
+  const change: TransactionFunction = async (transaction) => {
     const job = parseJob(await transaction.get(path))
     const stored = cronScheduleOf(job)
     if (stored.pattern === pattern.pattern && stored.timezone === pattern.timezone) return

@@ -6,7 +6,7 @@ import { inspect } from 'node:util'
 import type { DeadJob, Key, ListOptions } from '../api/api.js'
 import { requireCount, TablesError } from '../api/errors.js'
 import type { JobCounts, JobListOptions, ListedJob } from '../api/job-api.js'
-import type { Run } from '../commit/run.js'
+import type { TransactionRun } from '../commit/run.js'
 import { spansOfQueue } from '../format/job-states.js'
 import { dataOf, parseJob } from '../format/jobs.js'
 import {
@@ -118,7 +118,7 @@ async function followTime({ transaction }: TransactionScope, later: Span): Promi
 }
 
 /** Returns the timer keys of running jobs. Skips stale markers, left when 0.4.0 cancels a job. */
-async function claimsOf(run: Run, queue: string, span: Span): Promise<string[]> {
+async function claimsOf(run: TransactionRun, queue: string, span: Span): Promise<string[]> {
   const marks = await run.list(span, { limit: Number.POSITIVE_INFINITY })
   const timers = marks.map(
     ([mark]) => dueFolderOf(queue) + mark.slice(runningFolderOf(queue).length),

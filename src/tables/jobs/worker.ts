@@ -6,7 +6,7 @@
 import crypto from 'node:crypto'
 import { TIMER_MS_MAX } from '../../base/timers.js'
 import { TablesError } from '../api/errors.js'
-import type { Run } from '../commit/run.js'
+import type { TransactionRun } from '../commit/run.js'
 import type { Engine } from '../engine/engine.js'
 import { type TimerBatchResult, TimerSchedule } from '../engine/schedule.js'
 import type { Transaction } from '../engine/transaction.js'
@@ -163,7 +163,7 @@ export class QueueWorker {
    * the job's completion, committed or in the same group commit. A crash therefore leaves at most
    * `concurrency` claimed jobs.
    */
-  async #freeSlots(run: Run, ending: readonly JobClaim[]): Promise<number> {
+  async #freeSlots(run: TransactionRun, ending: readonly JobClaim[]): Promise<number> {
     const texts = await run.allBefore(ending.map(({ path }) => path))
     const ended = ending.filter(
       ({ token }, at) => this.attempts.has(token) && claimTokenOf(parseJob(texts[at])) !== token,
@@ -294,7 +294,7 @@ export class QueueWorker {
  * `listed` has all that were read. The commit does not validate the list, so new jobs cause no
  * conflict.
  */
-async function dueTimers(run: Run, due: Span, limit: number) {
+async function dueTimers(run: TransactionRun, due: Span, limit: number) {
   let page = await run.list(due, { limit: limit + 1, isCompared: false })
   const dateAt = (at: number) => parseTimer(page[at]?.[0] ?? '').date
   const date = dateAt(limit - 1)

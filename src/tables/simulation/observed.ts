@@ -2,9 +2,9 @@
 import type * as api from '../api/api.js'
 import { hasKind } from '../api/errors.js'
 import type { CronOptions } from '../api/job-api.js'
-import type { Run } from '../commit/run.js'
+import type { TransactionRun } from '../commit/run.js'
 import { Database } from '../database.js'
-import type { Change } from '../engine/transaction.js'
+import type { TransactionFunction } from '../engine/transaction.js'
 import { folderOf, pathOf } from '../format/paths.js'
 import { cronPathOf } from '../jobs/crons.js'
 import type { SimulatedConnection } from './link.js'
@@ -30,7 +30,7 @@ export class ObservedTables extends Database<Layout> {
   readonly #link: SimulatedConnection
   readonly #onAttempt: (name: string) => void
   /** The current execution of the application's transaction function. */
-  #run: Run | null = null
+  #run: TransactionRun | null = null
 
   constructor(
     seed: SeedRun,
@@ -64,7 +64,7 @@ export class ObservedTables extends Database<Layout> {
   }
 
   override read<R>(query: Function<api.View<Layout>, R>, options?: api.ReadOptions): Promise<R> {
-    let last: Run | undefined
+    let last: TransactionRun | undefined
     const observed = this.#observed(query, (run) => (last = run))
     return this.#call(
       'db.read',
@@ -103,7 +103,7 @@ export class ObservedTables extends Database<Layout> {
     )
   }
 
-  protected override bind<R>(change: Function<api.Tx<Layout>, R>): Change<R> {
+  protected override bind<R>(change: Function<api.Tx<Layout>, R>): TransactionFunction<R> {
     const bound = super.bind(change)
     return (transaction) => {
       this.#run = transaction.run
@@ -136,7 +136,7 @@ export class ObservedTables extends Database<Layout> {
     )
   }
 
-  #observed<T, R>(change: Function<T, R>, onRun?: (run: Run) => void): Function<T, R> {
+  #observed<T, R>(change: Function<T, R>, onRun?: (run: TransactionRun) => void): Function<T, R> {
     const { runtime } = this.#seed
     const { actor } = runtime
     return async (tables) => {

@@ -4,7 +4,7 @@
 export const RESPONSE_LIMIT = { answerBytesMax: 8 * 1024 * 1024 } as const
 
 /** A read's byte limit. The entry that exceeds it is still returned, so reads always progress. */
-export class Budget {
+export class ByteBudget {
   #bytesLeft: number
 
   constructor(bytes: number) {

@@ -7,9 +7,9 @@ import { ANSWER_BYTES_MAX } from '../../machine/kv/replies.js'
 import type { RevisionReader } from '../../machine/kv/revision-reader.js'
 import type { Version } from '../../machine/kv/version.js'
 import type { Span } from '../format/paths.js'
-import type { Budget } from './budget.js'
+import type { ByteBudget } from './budget.js'
 import type { OwnStore } from './own-store.js'
-import type { Slices } from './slices.js'
+import type { TimeSlicer } from './slices.js'
 import { countEntry, type Entry, type Store } from './store.js'
 
 /** The approximate number of bytes to read before yielding to other work. */
@@ -19,7 +19,7 @@ const KEY_BYTES = 1_000
 /** The cost, in equivalent bytes, of one step of a range scan, even if it finds no live key. */
 const STORE_STEP_BYTES = 5_000
 
-export type Query = { readonly budget?: Budget | undefined } & (
+export type Query = { readonly budget?: ByteBudget | undefined } & (
   | { readonly type: 'Get'; readonly path: string }
   | {
       readonly type: 'Page'
@@ -34,14 +34,14 @@ export class DirectReader {
   readonly #store: Pick<Store, 'prefix' | 'scratch'>
   readonly #own: OwnStore
   readonly reader: RevisionReader
-  readonly #slices: Slices
+  readonly #slices: TimeSlicer
   #bytesLeft = STEP_BYTES
 
   constructor(
     store: Pick<Store, 'prefix' | 'scratch'>,
     own: OwnStore,
     reader: RevisionReader,
-    slices: Slices,
+    slices: TimeSlicer,
   ) {
     this.#store = store
     this.#own = own

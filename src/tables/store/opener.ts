@@ -82,7 +82,7 @@ export interface Connection {
   close(): Promise<void>
 }
 
-export class Opener implements Source {
+export class ConnectionManager implements Source {
   /** Called on first use, and on the first use after `suspend`. */
   onUse = (): void => {}
   /** Called when this process starts or stops running the node. */

@@ -1,7 +1,7 @@
 /** Runs work in time slices, yielding to the event loop so that an embedded node can heartbeat. */
 import { afterMicrotasks, nextTurn } from './waiting.js'
 
-export class Slices {
+export class TimeSlicer {
   readonly #sliceMs: number
   /** A FIFO queue, implemented as two stacks. */
   #arrived: (() => void)[] = []

@@ -9,11 +9,11 @@ import type { RequestOp, ResponseOp } from '../../gen/etcd/api/etcdserverpb/rpc.
 import type { RevisionReader } from '../../machine/kv/revision-reader.js'
 import { hasKind } from '../api/errors.js'
 import { CATALOG, FORMAT, type Span, spanAfter } from '../format/paths.js'
-import { Budget, RESPONSE_LIMIT } from './budget.js'
+import { ByteBudget, RESPONSE_LIMIT } from './budget.js'
 import { DirectReader, type Query } from './direct.js'
 import type { BatchResponse } from './holder-store.js'
 import type { OwnStore } from './own-store.js'
-import type { Slices } from './slices.js'
+import type { TimeSlicer } from './slices.js'
 import {
   countEntry,
   countOf,
@@ -58,7 +58,7 @@ export class Snapshot {
   /** True if the transactions on this snapshot may write, and so need the index catalog. */
   isForWrites = false
   readonly store: Store
-  readonly #slices: Slices
+  readonly #slices: TimeSlicer
   readonly #isStale: boolean
   readonly #cache = new Map<string, Promise<readonly Entry[]>>()
   /** Caches the entries that reads with a byte budget have returned, by path. */
@@ -74,7 +74,7 @@ export class Snapshot {
    */
   #asksHolder = true
 
-  constructor(store: Store, slices: Slices, isStale = false) {
+  constructor(store: Store, slices: TimeSlicer, isStale = false) {
     this.store = store
     this.#slices = slices
     this.#isStale = isStale
@@ -122,7 +122,7 @@ export class Snapshot {
 
   /** Reads the paths in order until their values reach `bytes`, and caches them for `get`. */
   async getFirst(paths: readonly string[], bytes: number): Promise<(Entry | undefined)[]> {
-    const budget = new Budget(bytes)
+    const budget = new ByteBudget(bytes)
     const sent = this.isDirect ? [] : await this.#getWithin(paths, bytes)
     const found: (Entry | undefined)[] = []
     this.#fetched ??= new Map()
@@ -137,7 +137,7 @@ export class Snapshot {
     return found
   }
 
-  list(span: Span, limit: number, reverse = false, budget?: Budget): Promise<readonly Entry[]> {
+  list(span: Span, limit: number, reverse = false, budget?: ByteBudget): Promise<readonly Entry[]> {
     if (budget !== undefined) return this.#listWithin(span, limit, reverse, budget)
     if (limit <= PAGE_LENGTH) return this.#page(span, limit, reverse)
     const name = JSON.stringify([span.from, span.to, limit, reverse])
@@ -151,7 +151,7 @@ export class Snapshot {
     span: Span,
     limit: number,
     reverse: boolean,
-    budget: Budget,
+    budget: ByteBudget,
   ): Promise<readonly Entry[]> {
     try {
       return await this.#send({ type: 'Page', span, limit, reverse, budget })
@@ -173,9 +173,9 @@ export class Snapshot {
     // The first read decides whether the local store is read directly, which needs no budgets.
     if (this.store.own !== null && paths[0] !== undefined) await this.get(paths[0])
     if (this.isDirect) return []
-    let budget: Budget | undefined
+    let budget: ByteBudget | undefined
     const reads = paths.map((path, at) => {
-      if (at % READS_PER_REQUEST_MAX === 0) budget = new Budget(bytes)
+      if (at % READS_PER_REQUEST_MAX === 0) budget = new ByteBudget(bytes)
       return at === 0 ? this.get(path) : this.#send({ type: 'Get', path, budget })
     })
     return Promise.all(reads)

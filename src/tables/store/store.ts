@@ -15,7 +15,7 @@ import type { RevisionReader } from '../../machine/kv/revision-reader.js'
 import { messageOf, TablesError, type TablesErrorKind } from '../api/errors.js'
 import type { StoredIndex } from '../api/index-api.js'
 import { FORMAT, type Span } from '../format/paths.js'
-import type { Budget } from './budget.js'
+import type { ByteBudget } from './budget.js'
 import { Counters } from './counters.js'
 import type { HolderStore } from './holder-store.js'
 import { OWN_STORE, type OwnStore } from './own-store.js'
@@ -115,7 +115,7 @@ export class Store {
     return text === undefined ? op.delete(key) : put(key, Buffer.from(text), lease)
   }
 
-  entriesOf(response: ResponseOp | undefined, budget?: Budget): Entry[] {
+  entriesOf(response: ResponseOp | undefined, budget?: ByteBudget): Entry[] {
     if (response?.response?.$case !== 'responseRange') throw new Error('a range has no response')
     const entries: Entry[] = []
     for (const { key, value, modRevision: revision } of response.response.value.kvs) {

@@ -17,7 +17,7 @@ export const EXPORT = { format: 'quorate-tables', version: 1 } as const
 type Members = Readonly<Record<string, unknown>>
 
 /** A key and value to export or import. `name` is its table or queue. */
-export interface Stored {
+export interface ExportedEntry {
   readonly type: 'rows' | 'jobs' | 'crons' | 'once'
   readonly name?: string
   readonly path: string
@@ -26,8 +26,8 @@ export interface Stored {
   readonly order?: number
 }
 
-export type Line =
-  | Stored
+export type ExportLine =
+  | ExportedEntry
   | { readonly type: 'start' }
   | { readonly type: 'end' }
   | { readonly type: 'index'; readonly index: IndexDefinition }
@@ -37,7 +37,7 @@ const OF_JOB = ['due', 'data', 'attempts', 'error', 'claim', 'lost', 'cutOff', '
 const OF_DEAD = ['dead', 'expires', 'data', 'attempts', 'error', 'failed', 'stack', 'claim']
 
 /** Returns a stored key's export line, or null if another tool wrote it in a foreign format. */
-export function lineOf({ type, name, path, text, order }: Stored): Members | null {
+export function lineOf({ type, name, path, text, order }: ExportedEntry): Members | null {
   const members = parseStoredValue(text)
   const dead = folderOf(path) !== (name ?? CRONS) && { dead: true }
   try {
@@ -56,7 +56,7 @@ export function lineOf({ type, name, path, text, order }: Stored): Members | nul
 }
 
 /** Parses and validates a line. Throws a TablesError if it is invalid. */
-export function parseLine(value: unknown): Line {
+export function parseLine(value: unknown): ExportLine {
   const line: Members = isPlainObject(value) ? value : {}
   if ('index' in line && 'table' in line && !('row' in line)) {
     const { table, index, ...options } = line
@@ -106,7 +106,7 @@ export function parseLine(value: unknown): Line {
 }
 
 /** Converts a plain object to a row, using `fields` as its key. Throws a TablesError. */
-export function parseObject(row: unknown, table: string, fields: readonly string[]): Stored {
+export function parseObject(row: unknown, table: string, fields: readonly string[]): ExportedEntry {
   const parts = fields.map((field) => {
     const part = fieldOf(Object(row), field)
     if ((typeof part === 'string' && part !== '') || Number.isSafeInteger(part)) return part

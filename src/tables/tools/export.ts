@@ -2,12 +2,12 @@
 import type { EtcdClient } from '../../client/etcd/client.js'
 import { CRONS, deadFolderOf, dueFolderOf, ONCE } from '../format/paths.js'
 import { isExpired, timerOf } from '../format/timers.js'
-import { EXPORT, lineOf, type Stored } from './export-lines.js'
+import { EXPORT, type ExportedEntry, lineOf } from './export-lines.js'
 import type { Inspector } from './inspector.js'
 import type { Overview } from './inspector-api.js'
 import { FixedRevisionReader } from './past.js'
 
-export interface Totals extends Record<Stored['type'], number> {
+export interface Totals extends Record<ExportedEntry['type'], number> {
   indexes: number
   /** The number of expired rows and dead jobs, which are skipped. */
   expired: number
@@ -41,7 +41,7 @@ export async function* exportTables(
   { only, timeoutMs, totals, onForeign }: ExportOptions,
 ): AsyncGenerator<string, void> {
   const isWanted = (name: string) => only?.includes(name) ?? true
-  const parts = new Map<string, Pick<Stored, 'type' | 'name'>>()
+  const parts = new Map<string, Pick<ExportedEntry, 'type' | 'name'>>()
   const queues = overview.queues.map(({ name }) => name).filter(isWanted)
   for (const { name } of overview.tables)
     if (isWanted(name)) parts.set(name, { type: 'rows', name })

@@ -4,7 +4,7 @@
  */
 import type { CallOptions } from '../api/api.js'
 import { messageOf, TablesError } from '../api/errors.js'
-import type { Run } from '../commit/run.js'
+import type { TransactionRun } from '../commit/run.js'
 import { BATCH_BYTES, BATCH_LENGTH_MAX, type Batch, BatchSizer } from '../engine/batches.js'
 import type { Transaction } from '../engine/transaction.js'
 import type { IndexDefinition } from '../format/catalog.js'
@@ -13,7 +13,7 @@ import { cronScheduleOf } from '../format/plan.js'
 import { isExpired } from '../format/timers.js'
 import { parseStoredValue } from '../format/values.js'
 import { noTotals } from './export.js'
-import type { Line, Stored } from './export-lines.js'
+import type { ExportedEntry, ExportLine } from './export-lines.js'
 import type { ObjectPosition } from './import-keys.js'
 import { type Inspector, rejectWrongKind, requireAddable } from './inspector.js'
 import type { Overview } from './inspector-api.js'
@@ -22,37 +22,37 @@ import { datePathsAfterEdit } from './shown-rows.js'
 /** A line number, or the position of a plain object in the input. */
 export type Position = number | ObjectPosition
 
-export function shownPosition(position: Position): string {
+export function formatPosition(position: Position): string {
   if (typeof position === 'number') return `line ${position}`
   const { line, object } = position
   return line === object ? `line ${line}` : `line ${line} (object ${object})`
 }
 
 /** The store's contents before the import. */
-export type Present = Pick<Overview, 'tables' | 'queues' | 'empty' | 'indexes'>
+export type ExistingContents = Pick<Overview, 'tables' | 'queues' | 'empty' | 'indexes'>
 
 interface Numbered {
   readonly position: Position
-  readonly stored: Stored
+  readonly stored: ExportedEntry
 }
 
 /** A line is invalid, or could not be written. */
 export class LineError extends Error {
   constructor(position: Position, cause: unknown) {
-    super(`${shownPosition(position)}: ${messageOf(cause)}`, { cause })
+    super(`${formatPosition(position)}: ${messageOf(cause)}`, { cause })
   }
 }
 
 /** Validates an import as a whole: each export is complete, and names and indexes fit the store. */
-export class Structure {
+export class ImportValidator {
   readonly indexes: IndexDefinition[] = []
   /** The tables and queues that the store lacks. */
   readonly added: string[] = []
-  readonly #store: Present
-  readonly #types = new Map<string, Stored['type']>()
+  readonly #store: ExistingContents
+  readonly #types = new Map<string, ExportedEntry['type']>()
   #isOpen = false
 
-  constructor(store: Present) {
+  constructor(store: ExistingContents) {
     this.#store = store
     for (const { name } of store.tables) this.#types.set(name, 'rows')
     for (const { name } of store.queues) this.#types.set(name, 'jobs')
@@ -62,7 +62,7 @@ export class Structure {
     return this.#isOpen
   }
 
-  add(line: Line): void {
+  add(line: ExportLine): void {
     if (line.type === 'start' && this.#isOpen)
       throw new TablesError('Invalid', 'a new export starts here, so the previous one is truncated')
     if (line.type === 'start' || line.type === 'end') this.#isOpen = line.type === 'start'
@@ -82,7 +82,7 @@ export class Structure {
       )
   }
 
-  #name(name: string, type: Stored['type']): void {
+  #name(name: string, type: ExportedEntry['type']): void {
     const known = this.#types.get(name)
     if (known === undefined && !this.#store.empty.includes(name)) this.added.push(name)
     if (known !== undefined && known !== type) {
@@ -118,7 +118,7 @@ export class Importer {
   }
 
   /** Returns true if it is time to `flush`. */
-  add(position: Position, stored: Stored): boolean {
+  add(position: Position, stored: ExportedEntry): boolean {
     this.#bytes += stored.path.length + Buffer.byteLength(stored.text)
     return (
       this.#waiting.push({ position, stored }) >= BATCH_LENGTH_MAX || this.#bytes >= BATCH_BYTES
@@ -132,7 +132,7 @@ export class Importer {
     const fail = (error: unknown): never => {
       throw error instanceof LineError ? error : new LineError(lines[0]?.position ?? 0, error)
     }
-    const write = (begin: (run: Run) => Batch) =>
+    const write = (begin: (run: TransactionRun) => Batch) =>
       this.#tables.write((one) => store(one, lines, begin(one.run)), this.#options)
     while (lines.length > 0) {
       const { length, live, unchanged, newer, undated } = await this.#batches

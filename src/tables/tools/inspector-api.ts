@@ -24,13 +24,13 @@ export interface QueueSummary extends JobCounts {
 }
 
 /** The path to each Date in a row, such as `[['createdAt']]`. */
-export type DatePlaces = readonly (readonly (string | number)[])[]
+export type DatePaths = readonly (readonly (string | number)[])[]
 
-export interface ShownRow {
+export interface RawRow {
   readonly key: Key
   /** The row as stored, with Dates as ISO strings. Absent if `text` is present. */
   readonly row?: unknown
-  readonly dates?: DatePlaces
+  readonly dates?: DatePaths
   readonly expires?: string
   /** The raw value, if another tool has stored something that is not a row. */
   readonly text?: string
@@ -50,7 +50,7 @@ export interface RowQuery extends Range<unknown>, ReadOptions {
 
 /** A page omits expired rows and is limited in bytes, so even an empty one may have a `next`. */
 export interface RowPage {
-  readonly rows: readonly ShownRow[]
+  readonly rows: readonly RawRow[]
   /** A URL-safe cursor for the next page. */
   readonly next?: string
   /** How many rows the whole range has. */
@@ -60,9 +60,9 @@ export interface RowPage {
 export interface RowEdit {
   readonly row: unknown
   /** The paths of Dates. Default: those that held a Date before and still hold a date string. */
-  readonly dates?: DatePlaces | undefined
+  readonly dates?: DatePaths | undefined
   /** Paths to convert to Dates in addition to `dates`. */
-  readonly addedDates?: DatePlaces | undefined
+  readonly addedDates?: DatePaths | undefined
   /** An ISO string, or null for never. Default: as before. */
   readonly expires?: string | null | undefined
 }

@@ -9,7 +9,7 @@ import type { IndexReport, StoredIndex, VerifyOptions } from '../api/index-api.j
 import type { JobListOptions, JobState, ListedCron, ListedJob } from '../api/job-api.js'
 import { inBatches } from '../engine/batches.js'
 import { Engine } from '../engine/engine.js'
-import type { Change, Transaction } from '../engine/transaction.js'
+import type { Transaction, TransactionFunction } from '../engine/transaction.js'
 import {
   canAddIndex,
   definitionConflict,
@@ -40,10 +40,10 @@ import type {
   BatchOptions,
   EditOptions,
   Overview,
+  RawRow,
   RowEdit,
   RowPage,
   RowQuery,
-  ShownRow,
 } from './inspector-api.js'
 import { type Kind, kindOf, overviewOf } from './overview.js'
 import { PAGE_LENGTH, pageOf, rawRowOf, textOfEdit } from './shown-rows.js'
@@ -82,7 +82,7 @@ export class Inspector {
     return this.#read(({ transaction, now }) => pageOf(transaction.run, table, query, now()), query)
   }
 
-  async get(table: string, key: Key, options?: ReadOptions): Promise<ShownRow | undefined> {
+  async get(table: string, key: Key, options?: ReadOptions): Promise<RawRow | undefined> {
     const path = pathOf(requireName(table), key)
     return this.#read(async ({ transaction, now }) => {
       const [entry] = await transaction.run.peek(path, (snapshot) => snapshot.get(path))
@@ -209,7 +209,7 @@ export class Inspector {
     return verifyIndex(this.#keeping(), { table, name }, options, onProgress)
   }
 
-  write<R>(change: Change<R>, options?: CallOptions): Promise<R> {
+  write<R>(change: TransactionFunction<R>, options?: CallOptions): Promise<R> {
     return this.#keeping().write(change, options)
   }
 

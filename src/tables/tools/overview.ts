@@ -1,5 +1,5 @@
 /** Discovers a store's tables and queues from its keys, and counts their rows and jobs. */
-import type { Run } from '../commit/run.js'
+import type { TransactionRun } from '../commit/run.js'
 import { readCatalog } from '../engine/stored-catalog.js'
 import {
   deadFolderOf,
@@ -58,7 +58,7 @@ export async function overviewOf(
  * Returns whether `name` is a table or a queue, which has due times or dead jobs. A commit does not
  * validate these reads.
  */
-export async function kindOf(run: Run, name: string): Promise<Kind> {
+export async function kindOf(run: TransactionRun, name: string): Promise<Kind> {
   const [rows = 0, ...ofQueue] = await run.peek(`${name}/`, async (snapshot) => {
     const count = async (folder: string) => Number((await snapshot.count(rowsIn(folder)))[0]?.text)
     const hadDead = snapshot.get(deletionMarkOf(deadFolderOf(name))).then(({ length }) => length)
@@ -71,7 +71,7 @@ export async function kindOf(run: Run, name: string): Promise<Kind> {
 const rowsIn = (folder: string): Span => startingWith(`${folder}/`)
 
 /** Lists all tables and queues. It reads one key of each, and skips to the next key prefix. */
-async function namesIn(run: Run): Promise<string[]> {
+async function namesIn(run: TransactionRun): Promise<string[]> {
   const names: string[] = []
   for (let from = ''; ; ) {
     const span = { from, to: '~' }
@@ -91,7 +91,7 @@ async function summaryOf(scope: TransactionScope, name: string): Promise<QueueSu
   return { name, ...counts, ...(counts.waiting > 0 && first && { oldestDueAt: first }) }
 }
 
-async function firstTimeIn(run: Run, timers: Span): Promise<Date | undefined> {
+async function firstTimeIn(run: TransactionRun, timers: Span): Promise<Date | undefined> {
   const [first] = await run.list(timers, { limit: 1 })
   return first && new Date(parseTimer(first[0]).date)
 }

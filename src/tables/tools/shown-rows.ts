@@ -4,7 +4,7 @@ import { inspect } from 'node:util'
 import type { Key, ListOptions } from '../api/api.js'
 import { type Place, requireCount, TablesError } from '../api/errors.js'
 import type { StoredIndex } from '../api/index-api.js'
-import type { Run } from '../commit/run.js'
+import type { TransactionRun } from '../commit/run.js'
 import { type Batch, BatchSizer } from '../engine/batches.js'
 import { readCatalog } from '../engine/stored-catalog.js'
 import { indexError, isSameIndex } from '../format/catalog.js'
@@ -17,13 +17,13 @@ import { parseStoredValue } from '../format/values.js'
 import { parseTime } from '../format/written-time.js'
 import { serializeRow } from '../rows/rows.js'
 import type { Entry } from '../store/store.js'
-import type { DatePlaces, RowEdit, RowPage, RowQuery, ShownRow } from './inspector-api.js'
+import type { DatePaths, RawRow, RowEdit, RowPage, RowQuery } from './inspector-api.js'
 import { withStoredTimes } from './time-bounds.js'
 
 export const PAGE_LENGTH = { usual: 100, max: 1_000 }
 const PAGE_BYTES = 4_000_000
 
-export function rawRowOf({ path, text, revision }: Entry): ShownRow {
+export function rawRowOf({ path, text, revision }: Entry): RawRow {
   const [{ key }, { row, dates }, expires] = [
     tableAndKeyOf(path),
     parseStoredValue(text),
@@ -41,7 +41,7 @@ export function rawRowOf({ path, text, revision }: Entry): ShownRow {
 
 /** Returns a page of rows. It deletes no expired rows, so read permission is enough. */
 export async function pageOf(
-  run: Run,
+  run: TransactionRun,
   table: string,
   query: RowQuery,
   now: number,
@@ -56,7 +56,7 @@ export async function pageOf(
   const folder = `${folderOf(all.from)}/`
   let last = after && folder + Buffer.from(after, 'base64url').toString('latin1')
   const counted = run.count(all)
-  const rows: ShownRow[] = []
+  const rows: RawRow[] = []
   let [left, bytes] = [Math.min(limit, PAGE_LENGTH.max), 0]
   /** Adds one batch of rows to the page. Returns whether more rows follow. */
   const addRows = async (batch: Batch): Promise<boolean> => {
@@ -82,7 +82,7 @@ export async function pageOf(
   return { rows, next: next || 'A', count: await counted }
 }
 
-async function readyIndex(run: Run, table: string, name: string): Promise<StoredIndex> {
+async function readyIndex(run: TransactionRun, table: string, name: string): Promise<StoredIndex> {
   const all = (await readCatalog(run)) ?? []
   const index = all.find((one) => isSameIndex(one, { table, name }))
   if (index?.state === 'ready') return index
@@ -92,7 +92,7 @@ async function readyIndex(run: Run, table: string, name: string): Promise<Stored
 }
 
 /** Returns the first and the last row of an index. */
-async function endsOf(run: Run, index: StoredIndex): Promise<ShownRow[]> {
+async function endsOf(run: TransactionRun, index: StoredIndex): Promise<RawRow[]> {
   const all = spanOfIndex(index, {})
   const ends = await run.peek(`${folderOf(all.from)}/`, (snapshot) =>
     Promise.all([false, true].map((reverse) => snapshot.list(all, 1, reverse))),
@@ -103,7 +103,12 @@ async function endsOf(run: Run, index: StoredIndex): Promise<ShownRow[]> {
   return rows.flat().map(rawRowOf)
 }
 
-async function rowsBehind(run: Run, index: StoredIndex, entries: readonly Entry[], batch: Batch) {
+async function rowsBehind(
+  run: TransactionRun,
+  index: StoredIndex,
+  entries: readonly Entry[],
+  batch: Batch,
+) {
   const paths = entries.map(({ path }) => rowPathOf(index, path))
   const rows = await batch.fetch(run, paths)
   // Skip stale index entries: another tool may have changed a row without updating the index.
@@ -137,7 +142,7 @@ export function textOfEdit(edit: RowEdit, before: string | undefined, place: Pla
   )
 }
 
-function withDates({ json }: Serialized, dates: DatePlaces, place: Place): unknown {
+function withDates({ json }: Serialized, dates: DatePaths, place: Place): unknown {
   const top = { value: JSON.parse(json) }
   for (const steps of dates) {
     const path = ['value', ...steps]
@@ -150,7 +155,7 @@ function withDates({ json }: Serialized, dates: DatePlaces, place: Place): unkno
   return top.value
 }
 
-const distinct = (places: DatePlaces): DatePlaces => [
+const distinct = (places: DatePaths): DatePaths => [
   ...new Map(places.map((steps) => [JSON.stringify(steps.map(String)), steps])).values(),
 ]
 
@@ -165,7 +170,7 @@ function storable(row: unknown, allowsDates: boolean, place: Place): Serialized 
  * Date if its field held a Date before. Array elements may have moved, so they are matched by their
  * previous value first, and only then by position.
  */
-export function datePathsAfterEdit(row: unknown, before: string | undefined): DatePlaces {
+export function datePathsAfterEdit(row: unknown, before: string | undefined): DatePaths {
   const { row: old, dates } = parseStoredValue(before)
   if (!Array.isArray(dates)) return []
   const placeText = (path: readonly unknown[]) => JSON.stringify(path.map(String))

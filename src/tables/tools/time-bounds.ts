@@ -3,7 +3,7 @@ import { inspect } from 'node:util'
 import type { Range } from '../api/api.js'
 import { type IndexDefinition, indexError } from '../format/catalog.js'
 import { parseTime } from '../format/written-time.js'
-import type { ShownRow } from './inspector-api.js'
+import type { RawRow } from './inspector-api.js'
 
 const STORED_FORM = '0000-00-00T00:00:00.000Z'
 /** The maximum of each part, from year to second. Day 31 is accepted as the end of any month. */
@@ -18,7 +18,7 @@ export async function withStoredTimes(
   index: IndexDefinition,
   range: Range<unknown>,
   now: number,
-  samples: () => Promise<readonly ShownRow[]>,
+  samples: () => Promise<readonly RawRow[]>,
 ): Promise<Range<unknown>> {
   const bounds = Object.entries(range).filter(([, bound]) => bound !== undefined)
   if (bounds.length === 0) return range

@@ -1,14 +1,14 @@
 import { inspect } from 'node:util'
 import { deserialize, serialize } from 'node:v8'
 import { describe, expect, it } from 'vitest'
-import { programBytesOf } from '../../../src/base/program-bytes.js'
+import { createByteCopier } from '../../../src/base/program-bytes.js'
 
 const PLAIN = new TextEncoder().encode('grüße')
 const INDEXES = [undefined, Number.NaN, -Infinity, -9, -2, -0.5, 0, 1.5, 3, 7, 9, Infinity]
 
 describe.each([
-  { host: 'with Buffer', copy: programBytesOf(Buffer) },
-  { host: 'without Buffer', copy: programBytesOf() },
+  { host: 'with Buffer', copy: createByteCopier(Buffer) },
+  { host: 'without Buffer', copy: createByteCopier() },
 ])("a program's bytes on a host $host", ({ copy }) => {
   it('decode as UTF-8, and so do their parts', () => {
     const bytes = copy(PLAIN)
@@ -27,12 +27,12 @@ describe.each([
 })
 
 it("a program's bytes pass for a Buffer", () => {
-  const [bytes, buffer] = [programBytesOf(Buffer)(PLAIN), Buffer.from(PLAIN)]
+  const [bytes, buffer] = [createByteCopier(Buffer)(PLAIN), Buffer.from(PLAIN)]
   expect(Buffer.isBuffer(bytes) && bytes.toString('hex')).toBe(buffer.toString('hex'))
   expect(inspect(bytes)).toBe(inspect(buffer))
   expect(deserialize(serialize(bytes))).toStrictEqual(buffer)
 })
 
 it('without Buffer, toString refuses an encoding that it lacks', () => {
-  expect(() => (programBytesOf()(PLAIN) as Buffer).toString('hex')).toThrow('has no Buffer')
+  expect(() => (createByteCopier()(PLAIN) as Buffer).toString('hex')).toThrow('has no Buffer')
 })

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect, createServer, type TLSSocket } from 'node:tls'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { claimOf } from '../../../src/crypto/certificate-names.js'
+import { matchHolder } from '../../../src/crypto/certificate-names.js'
 import { readClusterFile } from '../../../src/crypto/cluster-file.js'
 import { readSecretFile } from '../../../src/crypto/cluster-secret.js'
 import { readKeyFile } from '../../../src/crypto/key-file.js'
@@ -74,15 +74,17 @@ describe('a certificate', () => {
   it('names its holder, and is not valid for another one', () => {
     const holder = { role: 'member', cluster: 'quorate-cluster', name: 'n1' } as const
     const names = certificate('n1').subjectAltName
-    expect(claimOf(names, holder)).toBe('own')
-    expect(claimOf(names, { ...holder, name: 'n2' })).toBe('foreign')
-    expect(claimOf(names, { ...holder, cluster: 'other' })).toBe('foreign')
-    expect(claimOf(names, { ...holder, role: 'client' })).toBe('foreign')
-    expect(claimOf(certificate('alice').subjectAltName, { ...holder, name: 'alice' })).toBe(
+    expect(matchHolder(names, holder)).toBe('own')
+    expect(matchHolder(names, { ...holder, name: 'n2' })).toBe('foreign')
+    expect(matchHolder(names, { ...holder, cluster: 'other' })).toBe('foreign')
+    expect(matchHolder(names, { ...holder, role: 'client' })).toBe('foreign')
+    expect(matchHolder(certificate('alice').subjectAltName, { ...holder, name: 'alice' })).toBe(
       'foreign',
     )
-    expect(claimOf('DNS:n1, URI:https://quorate:member/quorate-cluster/n1', holder)).toBe('none')
-    expect(claimOf(undefined, holder)).toBe('none')
+    expect(matchHolder('DNS:n1, URI:https://quorate:member/quorate-cluster/n1', holder)).toBe(
+      'none',
+    )
+    expect(matchHolder(undefined, holder)).toBe('none')
   })
 })
 
@@ -110,7 +112,7 @@ describe('quorate pki add', () => {
     expect(await run(['pki', 'add', ...flags])).toMatchObject({ code: 0, stderr: '' })
     expect(await handshake('n4', 'bob', 'db4.example')).toBe(true)
     const holder = { role: 'member', cluster: 'quorate-cluster', name: 'n4' } as const
-    expect(claimOf(certificate('n4').subjectAltName, holder)).toBe('own')
+    expect(matchHolder(certificate('n4').subjectAltName, holder)).toBe('own')
     const again = await run(['pki', 'add', ...flags])
     expect(again.stderr).toContain('n4.tls.key already exists')
   })

@@ -15,7 +15,7 @@ import {
 } from '../../../src/tables/index.js'
 import { exportTables, noTotals } from '../../../src/tables/tools/export.js'
 import { parseLine } from '../../../src/tables/tools/export-lines.js'
-import { Importer, Structure } from '../../../src/tables/tools/import.js'
+import { Importer, ImportValidator } from '../../../src/tables/tools/import.js'
 import { Inspector } from '../../../src/tables/tools/inspector.js'
 import { upTo } from '../../support/tables-contract.js'
 import { deferred } from './support.js'
@@ -73,7 +73,10 @@ async function exported(
 }
 
 async function imported(tables: Inspector, lines: readonly string[]) {
-  const [importer, structure] = [new Importer(tables, {}), new Structure(await tables.overview())]
+  const [importer, structure] = [
+    new Importer(tables, {}),
+    new ImportValidator(await tables.overview()),
+  ]
   for (const [at, text] of lines.entries()) {
     const line = parseLine(JSON.parse(text))
     structure.add(line)
@@ -301,7 +304,7 @@ describe('an import', () => {
   it('refuses an export without its end, also if a whole one follows it', async () => {
     const overview = await place().tables.overview()
     const check = (...types: ('start' | 'end')[]) => {
-      const structure = new Structure(overview)
+      const structure = new ImportValidator(overview)
       for (const type of types) structure.add({ type })
       structure.end()
     }

@@ -1,7 +1,7 @@
 /** A change reaches each live query that has read it, and no other. */
 import fc from 'fast-check'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { Run } from '../../../src/tables/commit/run.js'
+import { TransactionRun } from '../../../src/tables/commit/run.js'
 import { contains } from '../../../src/tables/format/paths.js'
 import { indexed, table, type View } from '../../../src/tables/index.js'
 import { Listeners, type WatchedKeys } from '../../../src/tables/store/listeners.js'
@@ -104,7 +104,7 @@ it('shows a change only to the live queries that have read it', async () => {
     )
   }
   await settle()
-  const hasRead = vi.spyOn(Run.prototype, 'hasRead')
+  const hasRead = vi.spyOn(TransactionRun.prototype, 'hasRead')
   onTestFinished(() => hasRead.mockRestore())
   await db.write(({ b }) => b.set(7, { n: 7 })).then(settle)
   expect(new Set(shown.slice(40))).toEqual(new Set([{ n: 7 }, 1]))

@@ -3,7 +3,7 @@ import { type AddressInfo, createServer } from 'node:net'
 import { expect, it, onTestFinished } from 'vitest'
 import { EtcdClient } from '../../../src/client/etcd/client.js'
 import { op } from '../../../src/client/etcd/txn.js'
-import { type Connection, Opener } from '../../../src/tables/store/opener.js'
+import { type Connection, ConnectionManager } from '../../../src/tables/store/opener.js'
 
 it('names a holder that has frozen before the first request', async () => {
   const frozen = createServer((socket) => socket.on('error', () => {}).resume())
@@ -16,7 +16,7 @@ it('names a holder that has frozen before the first request', async () => {
     ended: once(frozen, 'close').then(() => {}),
     close: async () => void frozen.close(),
   }
-  const opener = new Opener({ connect: async () => connection }, () => {})
+  const opener = new ConnectionManager({ connect: async () => connection }, () => {})
   onTestFinished(() => opener.close(Promise.resolve()))
   await opener.open()
 

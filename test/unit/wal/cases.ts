@@ -4,8 +4,8 @@ import { nextInt, seededRandom } from '../../../src/base/random.js'
 import { readRecordHeader, recordBytes } from '../../../src/wal/record.js'
 import {
   type LostRecord,
-  type Recovered,
   type RecoveredRecord,
+  type RecoveryResult,
   recover,
   type SegmentFile,
 } from '../../../src/wal/recovery.js'
@@ -122,7 +122,7 @@ export function judge(
   files: readonly SegmentFile[],
   touched: Touched,
 ): Verdict {
-  let recovered: Recovered
+  let recovered: RecoveryResult
   try {
     recovered = recover(files, RECOVER)
   } catch (error) {
@@ -137,7 +137,7 @@ export function judge(
   }
 }
 
-function judgeItems(original: Original, recovered: Recovered, vouched: number): Verdict {
+function judgeItems(original: Original, recovered: RecoveryResult, vouched: number): Verdict {
   const { records } = original
   let next = 0
   let lost: LostRecord | null = null

@@ -12,7 +12,7 @@ import {
   writeAll,
 } from '../../../src/wal/file-system.js'
 import { MemoryFileSystem } from '../../../src/wal/memory-file-system.js'
-import { type Opened, openWal } from '../../../src/wal/open.js'
+import { type OpenedWal, openWal } from '../../../src/wal/open.js'
 import { SnapshotStore } from '../../../src/wal/snapshot-store.js'
 import { expectMode, lacks } from '../../support/facilities.js'
 import {
@@ -39,7 +39,7 @@ function call<T>(make: (done: Done<T>) => void): Promise<T> {
   })
 }
 
-function openLog(fs: FileSystem, dir: string): Promise<Opened> {
+function openLog(fs: FileSystem, dir: string): Promise<OpenedWal> {
   const options = walOptions({
     onFailure: (error) => {
       throw error

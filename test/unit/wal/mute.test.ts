@@ -1,20 +1,20 @@
 import { expect, it } from 'vitest'
 import { type Pbft, pbft, type WalRecord } from '../../../src/consensus/pbft/index.js'
-import type { Opened } from '../../../src/wal/open.js'
+import type { OpenedWal } from '../../../src/wal/open.js'
 import type { Wal } from '../../../src/wal/wal.js'
 import { PbftCluster } from '../../support/pbft-cluster.js'
 import { memory, opened, segmentPaths } from './support.js'
 
 const cluster = new PbftCluster(4)
 
-function recovered({ records }: Opened) {
+function recovered({ records }: OpenedWal) {
   const decoded = records.flatMap((item): readonly WalRecord[] =>
     item.kind === 'lost' ? [pbft.lost(item.shape)!] : pbft.decodeRecords(item.payload)!,
   )
   return pbft.recover(decoded, { id: 'n1', seed: 1, incarnation: 1 }, cluster.optionsOf('n1'))
 }
 
-const coreOf = (log: Opened): Pbft => recovered(log).core
+const coreOf = (log: OpenedWal): Pbft => recovered(log).core
 
 /** Appends as the driver does. */
 function append(wal: Wal, core: Pbft, record: WalRecord): void {

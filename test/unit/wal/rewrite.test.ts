@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import { seededRandom } from '../../../src/base/random.js'
 import { utf8Encode } from '../../../src/base/utf8.js'
 import type { MemoryFileSystem } from '../../../src/wal/memory-file-system.js'
-import type { Opened } from '../../../src/wal/open.js'
+import type { OpenedWal } from '../../../src/wal/open.js'
 import { SPARE_NAME } from '../../../src/wal/segments.js'
 import type { Wal } from '../../../src/wal/wal.js'
 import {
@@ -96,7 +96,7 @@ it('the log fails if one prepared file after the other is deleted', () => {
   let code: string | null = null
   const disk = memory({ fail: (operation) => (operation === 'rename' ? code : null) })
   const failures: unknown[] = []
-  const { wal } = open(disk, { onFailure: (error) => failures.push(error) }) as Opened
+  const { wal } = open(disk, { onFailure: (error) => failures.push(error) }) as OpenedWal
   const last = fillSegment(disk, wal)
   code = 'ENOENT'
   wal.sync(() => {})

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import type { Done, File, FileSystem } from '../../../src/wal/file-system.js'
 import type { SnapshotReader } from '../../../src/wal/snapshot-reader.js'
-import { type Receiving, SnapshotStore } from '../../../src/wal/snapshot-store.js'
+import { SnapshotStore, type SnapshotWriter } from '../../../src/wal/snapshot-store.js'
 import { memory, nativeHasher } from './support.js'
 
 /** Records every use of a handle that is closed, as its number may belong to another file by then. */
@@ -56,7 +56,7 @@ function watched() {
 
 it('closes the file of an aborted snapshot once its write has ended', () => {
   const { store, turns, wrong } = watched()
-  store.receive(7, (_, receiving: Receiving | null) => {
+  store.receive(7, (_, receiving: SnapshotWriter | null) => {
     receiving?.write(new Uint8Array(100), () => {})
     receiving?.abort()
   })

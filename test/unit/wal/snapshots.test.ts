@@ -5,7 +5,7 @@ import type { FileError } from '../../../src/wal/file-system.js'
 import { pageFileName } from '../../../src/wal/page-files.js'
 import { type SnapshotFile, snapshotName } from '../../../src/wal/snapshot-file.js'
 import type { SnapshotReader } from '../../../src/wal/snapshot-reader.js'
-import { type Receiving, SnapshotStore } from '../../../src/wal/snapshot-store.js'
+import { SnapshotStore, type SnapshotWriter } from '../../../src/wal/snapshot-store.js'
 import { memory, nativeHasher } from './support.js'
 
 const DIR = '/snap'
@@ -72,7 +72,7 @@ it('a file of pages has the hash of its table, and is received only with that', 
   const table = disk.fs.content(`${DIR}/${pageFileName(file)}`)!.subarray(-8)
   expect(file.digest).toBe(createHash('sha256').update(table).digest('hex'))
   const receive = (content: Uint8Array) => {
-    const receiving = run<Receiving>(disk, (done) => store.receive(5, done, 'pages'))!.value!
+    const receiving = run<SnapshotWriter>(disk, (done) => store.receive(5, done, 'pages'))!.value!
     run<void>(disk, (done) => receiving.write(content, done))
     return run<SnapshotFile>(disk, (done) => receiving.finish(file, done))
   }
@@ -209,8 +209,8 @@ describe('writing a snapshot', () => {
   it('is not affected by the end of an aborted one', () => {
     const disk = memory()
     const store = storeOn(disk)
-    const first = run<Receiving>(disk, (done) => store.receive(4, done))!.value!
-    const second = run<Receiving>(disk, (done) => store.receive(4, done))!.value!
+    const first = run<SnapshotWriter>(disk, (done) => store.receive(4, done))!.value!
+    const second = run<SnapshotWriter>(disk, (done) => store.receive(4, done))!.value!
     run<void>(disk, (done) => second.write(Uint8Array.of(1, 2, 3), done))
     first.abort()
     const result = run<SnapshotFile>(disk, (done) => second.finish(null, done))
@@ -221,10 +221,10 @@ describe('writing a snapshot', () => {
   it('notices if the file contains something else than was written', () => {
     const disk = memory()
     const store = storeOn(disk)
-    const receiving = run<Receiving>(disk, (done) => store.receive(4, done))!.value!
+    const receiving = run<SnapshotWriter>(disk, (done) => store.receive(4, done))!.value!
     run<void>(disk, (done) => receiving.write(Uint8Array.of(1, 2, 3), done))
     const path = `${DIR}/${snapshotName(4)}.1.tmp`
-    const file = run<{ write: Receiving['write'] }>(disk, (done) =>
+    const file = run<{ write: SnapshotWriter['write'] }>(disk, (done) =>
       disk.fs.open(path, 'existing', done as never),
     )!.value as unknown as { write(at: number, b: Uint8Array, d: () => void): void }
     file.write(97, Uint8Array.of(9), () => {})
@@ -243,13 +243,13 @@ describe('writing a snapshot', () => {
       contentOf(4, 999),
       [...contentOf(4, 1_000), new Uint8Array(1)],
     ]) {
-      const receiving = run<Receiving>(disk, (done) => store.receive(4, done))!.value!
+      const receiving = run<SnapshotWriter>(disk, (done) => store.receive(4, done))!.value!
       for (const piece of wrong) run<void>(disk, (done) => receiving.write(piece, done))
       const result = run<SnapshotFile>(disk, (done) => receiving.finish(announced, done))
       expect(result?.error?.code).toBe('DIGEST')
       expect(disk.fs.paths()).toEqual([])
     }
-    const receiving = run<Receiving>(disk, (done) => store.receive(4, done))!.value!
+    const receiving = run<SnapshotWriter>(disk, (done) => store.receive(4, done))!.value!
     for (const piece of contentOf(4, 1_000)) run<void>(disk, (done) => receiving.write(piece, done))
     const result = run<SnapshotFile>(disk, (done) => receiving.finish(announced, done))
     expect(result?.value).toEqual(announced)

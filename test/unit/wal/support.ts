@@ -7,7 +7,7 @@ import {
   MemoryFileSystem,
   type MemoryFileSystemOptions,
 } from '../../../src/wal/memory-file-system.js'
-import { type Opened, openWal } from '../../../src/wal/open.js'
+import { type OpenedWal, openWal } from '../../../src/wal/open.js'
 import type { LostRecord, RecoveredRecord } from '../../../src/wal/recovery.js'
 import { WalError } from '../../../src/wal/refusal.js'
 import type { Wal, WalOptions } from '../../../src/wal/wal.js'
@@ -62,8 +62,8 @@ export function walOptions(overrides: Partial<WalOptions> = {}): WalOptions {
 export function open(
   disk: { readonly fs: FileSystem; readonly turns: Turns },
   overrides: Partial<WalOptions> = {},
-): Opened | WalError | null {
-  let result: Opened | WalError | null = null
+): OpenedWal | WalError | null {
+  let result: OpenedWal | WalError | null = null
   openWal(disk.fs, DIR, walOptions(overrides), (error, opened) => {
     result = error ?? opened
   })
@@ -71,7 +71,7 @@ export function open(
   return result
 }
 
-export function opened(disk: { readonly fs: FileSystem; readonly turns: Turns }): Opened {
+export function opened(disk: { readonly fs: FileSystem; readonly turns: Turns }): OpenedWal {
   const result = open(disk)
   if (result === null || result instanceof WalError) throw result ?? new Error('not opened')
   return result

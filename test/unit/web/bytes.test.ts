@@ -1,12 +1,12 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { encode, formatBytes, jsonOf, toEditableText } from '../../../web/dashboard/bytes.js'
+import { encode, formatBytes, indentJson, toEditableText } from '../../../web/dashboard/bytes.js'
 
 it('indents JSON without changing its numbers, names or escapes', () => {
   const text = String.raw`{"id":7234567890123456789,"id":1.0,"2":[1e999,-0,{}],"1":"\u0041\",:{"}`
-  expect(jsonOf(text)?.replace(/\s/g, '')).toBe(text)
+  expect(indentJson(text)?.replace(/\s/g, '')).toBe(text)
   const isIndented = (value: unknown) =>
-    jsonOf(JSON.stringify([value], null, '\t')) === JSON.stringify([value], null, 2)
+    indentJson(JSON.stringify([value], null, '\t')) === JSON.stringify([value], null, 2)
   fc.assert(fc.property(fc.jsonValue(), isIndented), { seed: 1 })
 })
 

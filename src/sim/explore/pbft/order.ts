@@ -1,15 +1,15 @@
 /**
  * Sorts all lists of signed messages in a value by signer, to restore their order after renaming.
  */
-import { clonePlain, type Shared } from '../../../base/plain.js'
+import { clonePlain, type SharedObjects } from '../../../base/plain.js'
 
-export function sortedBySigner<T>(value: T, shared: Shared): T {
+export function sortedBySigner<T>(value: T, shared: SharedObjects): T {
   const copy = clonePlain(value, shared)
   sort(copy, shared)
   return copy
 }
 
-function sort(value: unknown, shared: Shared): void {
+function sort(value: unknown, shared: SharedObjects): void {
   if (typeof value !== 'object' || value === null || shared.has(value)) return
   if (value instanceof Uint8Array) return
   if (Array.isArray(value)) {

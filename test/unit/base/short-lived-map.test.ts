@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest'
-import { PassingMap } from '../../../src/base/passing-map.js'
 import { nextInt, seededRandom } from '../../../src/base/random.js'
+import { ShortLivedMap } from '../../../src/base/short-lived-map.js'
 
 test('it has the entries of a Map in the same order, also after it was empty', {
   tags: 'slow',
 }, () => {
   const random = seededRandom(1)
-  const map = new PassingMap<object>()
+  const map = new ShortLivedMap<object>()
   const model = new Map<number, object>()
   for (let step = 0; step < 3_000; step++) {
     const key = nextInt(random, 0, 100) * 2 ** (16 * nextInt(random, 0, 2))
@@ -25,7 +25,7 @@ test('it has the entries of a Map in the same order, also after it was empty', {
 })
 
 test('an iteration leaves out what is added or deleted meanwhile', () => {
-  const map = new PassingMap([1, 2, 3].map((key) => [key, { key }] as const))
+  const map = new ShortLivedMap([1, 2, 3].map((key) => [key, { key }] as const))
   const seen: number[] = []
   for (const { key } of map.values()) {
     seen.push(key)

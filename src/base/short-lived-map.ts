@@ -21,7 +21,7 @@ interface Item<V> {
   newer: Item<V> | null
 }
 
-export class PassingMap<V extends object> {
+export class ShortLivedMap<V extends object> {
   size = 0
   #buckets: (Item<V> | null)[] = bucketsOf(BUCKETS_MIN)
   #oldest: Item<V> | null = null
