@@ -77,7 +77,7 @@ async function withNode<T>(
   work: (node: EmbeddedNode) => Promise<T>,
 ): Promise<T> {
   const node = await createNode({ ...COMMON, ...options })
-  const failed = new Promise<never>((_, reject) => node.on('error', reject))
+  const failed = new Promise<never>((_, reject) => node.on('failed', reject))
   const result = Promise.race([failed, node.leaderKnown(PATIENT).then(() => work(node))])
   await result.catch(() => {})
   await node.close()
