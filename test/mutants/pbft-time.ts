@@ -199,6 +199,15 @@ export const BUGS: Bugs = {
       test: { file: 'machine/lease-grace.test.ts', title: 'begins anew after a restore' },
     },
   },
+  'pbft-due-lease-not-timed': {
+    file: 'consensus/pbft/view-change.ts',
+    find: 'if (timeIsFrozen(s))',
+    replace: 'if (false)',
+    why: 'A faulty primary of an idle cluster keeps a lease from expiring.',
+    caughtBy: {
+      test: { file: 'consensus/pbft/agreed-time.test.ts', title: 'when a lease is due' },
+    },
+  },
   'clock-wrong-on-the-word-of-f': {
     file: 'node/status/clock-problems.ts',
     find: 'differences.length <= f',
