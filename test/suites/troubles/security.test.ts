@@ -1,8 +1,33 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, it } from 'vitest'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { expect, it, onTestFinished } from 'vitest'
 import { Authority, writePair } from '../../support/certificates.js'
-import { alertsNow, prepared, recovers, run, started, statusNames } from './signs.js'
+import {
+  alertsIn,
+  alertsNow,
+  POLL,
+  prepared,
+  recovers,
+  run,
+  scrape,
+  started,
+  statusNames,
+} from './signs.js'
+
+/** Repeats each call, also after a failure. Returns a function that stops them. */
+function keepCalling(calls: readonly (() => Promise<unknown>)[]): () => Promise<void> {
+  let isStopped = false
+  const loops = calls.map(async (call) => {
+    while (!isStopped) await call().catch(() => sleep(100))
+  })
+  const stop = async () => {
+    isStopped = true
+    await Promise.all(loops)
+  }
+  onTestFinished(stop)
+  return stop
+}
 
 it('a store left open', async () => {
   const cluster = await started()
@@ -76,4 +101,45 @@ it('a PBFT replica that contradicts itself', async () => {
   const what = new RegExp(`${primary} is faulty`)
   await statusNames(cluster, { what, cause: /contradict/, next: /who had its key/ })
   expect(await alertsNow(cluster)).toContain('QuorateFaultyReplica')
+})
+
+it('a PBFT primary that ignores some clients', async () => {
+  const cluster = await started({ protocol: 'pbft', flags: ['--enable-fault-injection'] })
+  // `starve` ignores sessions with odd numbers. Sessions that open together get consecutive ones.
+  const options = { commandTimeoutMs: POLL.timeout }
+  const clients = Array.from({ length: 4 }, () => cluster.newClient(options))
+  onTestFinished(() => clients.forEach((client) => void client.close()))
+  await Promise.all(clients.map((client) => client.put('key', 'first')))
+  const primary = await cluster.primary()
+  await cluster.client.setByzantine(cluster.endpoint(primary), ['starve'])
+  const stop = keepCalling(clients.map((client) => () => client.put('key', 'value')))
+  await statusNames(cluster, {
+    what: new RegExp(`${primary} has delayed requests as primary`),
+    cause: /ordered some requests while others passed the request timeout/,
+    next: /replace such a primary automatically/,
+  })
+  await stop()
+  expect(await alertsNow(cluster)).toContain('QuorateSlowPrimary')
+})
+
+it('clients that log in for each request', async () => {
+  const cluster = await started({ nodes: 1 })
+  const root = ['--user', 'root:secret']
+  for (const step of ['user add root:secret', 'auth enable'])
+    expect(await run(cluster, ...step.split(' '))).toMatchObject({ code: 0 })
+  const url = `${cluster.node('n1').clientUrl}/v3/auth/authenticate`
+  const body = JSON.stringify({ name: 'root', password: 'secret' })
+  const login = async () => (await fetch(url, { method: 'POST', body })).text()
+  const stop = keepCalling(Array.from({ length: 16 }, () => login))
+  const sign = {
+    what: /costly requests to n1 have been queueing/,
+    cause: /the busiest caller is 127\.0\.0\.1, .* mostly \/v3\/auth\/authenticate/,
+    next: /reuse its login/,
+  }
+  // The login of `status` waits in the same queue, which can take longer than its default timeout.
+  await statusNames(cluster, sign, ...root, '--dial-timeout', '30s', '--command-timeout', '30s')
+  const overloaded = await scrape(cluster)
+  await stop()
+  expect(await alertsIn(cluster, [overloaded])).toEqual(['QuorateOverloaded'])
+  await recovers(cluster, ...root)
 })
