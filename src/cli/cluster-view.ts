@@ -61,8 +61,9 @@ export function whySilent(seen: readonly StatusResult[]): {
 export function reasonOf(one: Exclude<StatusResult, EndpointStatus>): string {
   const { endpoint, error, diagnosed } = one
   const [problem] = diagnosed?.problems ?? []
-  if (problem !== undefined)
-    return problem.kind === 'no-quorum' ? 'runs, but a login needs a quorum' : 'waits to join'
+  if (problem?.kind === 'no-quorum') return 'runs, but a login needs a quorum'
+  if (problem?.kind === 'overloaded') return 'runs, but its logins are queueing'
+  if (problem !== undefined) return 'waits to join'
   return error.startsWith(`${endpoint}: `) ? error.slice(endpoint.length + 2) : error
 }
 

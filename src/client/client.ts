@@ -284,8 +284,8 @@ export class Client {
   }
 
   /**
-   * Reports why the node at `endpoint` has no quorum or belongs to no cluster. Unlike `status`, it
-   * needs no login, because such a node cannot authenticate users.
+   * Reports what keeps the node at `endpoint` from logging users in: it has no quorum, belongs to no
+   * cluster, or has too many logins. Unlike `status`, it needs no login.
    */
   diagnose(endpoint: string, options: CallTimeout = {}): Promise<DiagnoseResponse> {
     checkOptions('diagnose', options)

@@ -31,7 +31,7 @@ export function dashboardOf(
       admitHttp({ ...users, trail: requests.audit }, path, context).catch((error: unknown) => {
         // If the node has no quorum, report that instead of the authentication error. Otherwise the
         // page would ask for a login, which needs a quorum.
-        const [problem] = node.status.diagnose().problems
+        const problem = node.status.diagnose().problems.find(({ kind }) => kind === 'no-quorum')
         throw problem === undefined ? error : unavailable(warningOf(problem))
       }),
     access: { names: allowedCallersOf(config).hosts, hasUsers },

@@ -32,6 +32,23 @@ export function overloadProblems({ requests, members, name }: Node): Problem[] {
   ]
 }
 
+/**
+ * Reports a lasting queue of logins to a caller that has not logged in, such as `status` when its own
+ * login times out in that queue. The report names no caller.
+ */
+export function loginOverloadProblems({ requests, members, name }: Node): Problem[] {
+  if ((requests.queues.passwords?.busyMs ?? 0) < LASTING_S * 1_000) return []
+  const member = members.nameOf(name)
+  return [
+    problem('overloaded', {
+      member,
+      what: `logins to ${member} have been queueing for more than ${LASTING_S} s`,
+      cause: 'clients log in faster than the node can check their passwords',
+      next: 'run quorate status with --dial-timeout 1m --command-timeout 1m to see the busiest caller',
+    }),
+  ]
+}
+
 function mostFrequent(values: readonly string[]): string {
   const counts = new Map<string, number>()
   for (const value of values) counts.set(value, (counts.get(value) ?? 0) + 1)

@@ -1,5 +1,6 @@
 /** Whole nodes whose queue of costly reads is blocked: what clients and operators see. */
 import { expect, test } from 'vitest'
+import { reasonOf } from '../../../src/cli/cluster-view.js'
 import { EtcdClient, op } from '../../../src/client/index.js'
 import { commandsOf } from '../../../src/node/embedded/commands.js'
 import type { Member } from '../../../src/node-sim/member.js'
@@ -53,6 +54,25 @@ test('status and metrics report a lasting overload with its method and busiest c
     unblock()
     await Promise.all(reads)
     expect(overloads()).toEqual([])
+  }))
+
+test('a caller that cannot log in learns of a queue of logins, but not who causes it', () =>
+  played({ members: 1 }, async ({ leader }) => {
+    const { status, requests } = leader.node!
+    const logins = requests.queues.passwords!
+    const need = { slot: true, responseBytes: 0, heldBytes: 0 }
+    const slowLogin = () => logins.run({ ...THIS_NODE, peer: 'busy:1' }, need, () => sleep(20_000))
+    const all = []
+    while (logins.waiting === 0) all.push(slowLogin())
+    expect(status.diagnose().problems).toEqual([])
+    await sleep(15_000)
+    const diagnosed = status.diagnose()
+    expect(diagnosed.problems).toMatchObject([{ kind: 'overloaded' }])
+    expect(JSON.stringify(status.problems.list())).toContain('caller is busy')
+    expect(JSON.stringify(diagnosed)).not.toContain('caller is busy')
+    expect(reasonOf({ endpoint: 'n1', error: 'timeout', diagnosed })).toMatch(/logins are queueing/)
+    await Promise.all(all)
+    expect(status.diagnose().problems).toEqual([])
   }))
 
 test('an embedded query waits for its turn only until its timeout', () =>

@@ -4858,7 +4858,7 @@ export const QuorateDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Says why this node has no quorum. It needs no login, because a login needs a quorum. It shows no addresses. */
+    /** Reports what keeps this node from logging users in, such as a lost quorum. It needs no login, and shows no addresses. */
     diagnose: {
       name: "Diagnose",
       requestType: DiagnoseRequest as typeof DiagnoseRequest,
