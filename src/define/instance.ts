@@ -19,7 +19,6 @@ const LOGGED_PER_SECOND_MAX = 10
 
 export type Functions = ReadonlyMap<string, CommandDefinition<object>>
 
-/** A validated definition. */
 export interface Definition {
   readonly identity: MachineIdentity
   readonly mapNames: readonly string[]

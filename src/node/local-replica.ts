@@ -13,7 +13,6 @@ import type { Driver } from '../replica/driver/driver.js'
 import type { Replica } from '../replica/replica.js'
 import { copyForApplication } from '../rpc/program-bytes.js'
 
-/** A replica of either protocol. */
 export type RunningReplica = Omit<Replica<never, never>, 'driver' | 'recorder'> & {
   readonly driver: Pick<Driver<never, never>, keyof Driver<never, never>>
 }

@@ -45,10 +45,7 @@ export class Node implements ServedNode {
   readonly status: Status
   readonly data: DataMaintenance
 
-  /**
-   * Creates the node's parts. They refer to each other, so each constructor may use only the parts
-   * that were created before it.
-   */
+  /** The node's parts refer to each other, so each constructor may use only earlier parts. */
   constructor(given: Surroundings, machine: StateMachine) {
     this.name = given.config.name
     this.config = given.config

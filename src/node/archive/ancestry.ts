@@ -52,10 +52,7 @@ export class BranchTracker {
     return this.lineages.length > 0 && this.ownLineage === null
   }
 
-  /**
-   * True if the cluster was restored from the archive and has other members, which may not know
-   * from which restore point.
-   */
+  /** True if a restored cluster has other members, which may not know the restore point. */
   get isRestoredWithPeers(): boolean {
     return this.#isRestored && membersOf(this.#context.node).length > 1
   }

@@ -1,8 +1,8 @@
 /**
- * Detects that an archive has become empty after this member saw a backup in it. In a bucket, the
- * leader then starts a new archive. In a directory, requests fail instead, unless the directory was
- * emptied in place while the node ran. The danger is an unmounted disk:
- *
+ * Detects that an archive has become empty after this member saw a backup in it.
+ * In a bucket, the leader then starts a new archive. In a directory, requests fail instead, unless
+ * the directory was emptied in place while the node ran. This prevents the following after a disk
+ * is unmounted:
  * 1. The new archive would be written to the very disk whose loss it should survive.
  * 2. The next mount would hide that archive, and the leader would fork the old one.
  */
@@ -11,10 +11,7 @@ import type { Node } from '../node.js'
 import { BACKUPS, BRANCHES } from './names.js'
 import { ObjectError, type ObjectStore } from './objects.js'
 
-/**
- * How often to check whether any member has saved the archive's first backup. The interval doubles
- * from `min` to `max`.
- */
+/** The interval between checks for the archive's first backup. It doubles from `min` to `max`. */
 const POLL_INTERVAL_MS = { min: 1_000, max: 60_000 }
 const REPORTED_MS = 3_600_000
 

@@ -189,10 +189,7 @@ export class Journal implements StoreFollower {
     return true
   }
 
-  /**
-   * Returns the oldest batches of changes, which accept no more entries. `isAll` is true if the
-   * journal has no other batches.
-   */
+  /** Closes and returns the oldest batches of changes. `isAll` is true if no others remain. */
   take(batchesMax: number): { batches: ChangeBatch[]; isAll: boolean } {
     const isAll = this.#batches.length <= batchesMax
     if (isAll) this.#open = null

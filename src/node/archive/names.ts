@@ -55,10 +55,7 @@ export interface Branch {
   readonly parent: BranchParent | null
   /** The members of the cluster that wrote the branch, as 8 hex digits per data directory. */
   readonly members: readonly string[]
-  /**
-   * True if a single-node cluster wrote the branch, and recorded that in its data directory
-   * (data/own-branches.ts).
-   */
+  /** True if a single-node cluster wrote and recorded the branch (data/own-branches.ts). */
   readonly isRecorded?: boolean
 }
 

@@ -170,7 +170,6 @@ function unknownBetween({ url }: ObjectStore, from: number, to: number): NodeErr
 
 /** Loads a full backup, and applies the incremental uploads that follow it. */
 export class Replay {
-  /** The timestamp of the state replayed so far. */
   time: number
   readonly #objects: ObjectStore
   readonly #chain: RestoreChain

@@ -14,10 +14,7 @@ export interface WriterState {
   readonly mark: Pick<DirectoryOrigin, 'archiveOrigin' | 'archiveUndoes'>
   /** Whether the store once had this restore point's state. Null if its history is too short. */
   hasHad(point: RestorePoint): boolean | null
-  /**
-   * Returns the last log index that this node can have uploaded to the branch `id`. Present only in
-   * a single-node cluster.
-   */
+  /** The last log index that this node can have uploaded to a branch. Single-node clusters only. */
   readonly through?: ((id: string) => number) | undefined
 }
 

@@ -1,7 +1,4 @@
-/**
- * Deletes expired or forked history from an archive. If it is interrupted, the retained states can
- * still be restored.
- */
+/** Deletes expired or forked history. An interruption leaves the retained states restorable. */
 import { dataRefused, NodeError, USAGE } from '../../replica/errors.js'
 import { type Branch, branchName, RENEW_SUFFIX, type RestorePoint } from './names.js'
 import { collect, inParallel, type ObjectStore } from './objects.js'

@@ -213,7 +213,8 @@ function lineageTo(
 }
 
 /**
- * True if the history `lineage` contains every change in `other`, so `other` is not a fork:
+ * True if the history `lineage` contains every change in `other`. Without this check, a late upload
+ * would be mistaken for a fork:
  * 1. A is leader, and sends an upload that is slow to arrive.
  * 2. B is elected, does not see that upload, and uploads the same changes itself.
  * Successive leaders of one cluster cover disjoint ranges of the log. A copy of the cluster repeats

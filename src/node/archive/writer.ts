@@ -207,7 +207,8 @@ export class ArchiveWriter {
       index: this.#index,
     }
     assert(point.sequence > (this.head?.sequence ?? 0), 'a sequence number is used once')
-    // PBFT primaries change without waiting for each other, so each backup gets its own branch.
+    // A new PBFT primary may upload while the old one still does, so each full backup starts its
+    // own branch.
     if (!protocol.electsLeader) this.ancestry.closeBranch()
     journal?.clear()
     this.#canAppend = false
@@ -362,10 +363,7 @@ export class ArchiveWriter {
     return { batches, point: { sequence: ++this.#sequence, time, index, revision, hash } }
   }
 
-  /**
-   * Confirms leadership with a quorum, and waits until this node has applied all entries that
-   * earlier leaders applied.
-   */
+  /** Confirms leadership with a quorum, then waits to apply all that earlier leaders applied. */
   async #confirm(): Promise<void> {
     const { replica, life, config } = this.#context.node
     const timeoutMs = 2 * config.timing.electionTimeoutMs

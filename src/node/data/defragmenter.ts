@@ -22,7 +22,6 @@ const POLL_MS = 10
 const ORDER_MS_MAX = 2_000
 /** Time for the other replicas to learn of a snapshot request before its index is reached. */
 const NOTICE_MS = 150
-/** Maximum number of no-op commands in flight. */
 const UNANSWERED_MAX = 64
 /** The longest wait for reads that began before the compaction. Their data is freed later. */
 const READERS_MS_MAX = 30_000

@@ -69,8 +69,8 @@ export class DiskGuard {
   }
 
   /**
-   * Returns why the request must not enter the log on this nearly full disk, or null. A follower
-   * never rejects a request for lack of space, because:
+   * Returns why the request must not enter the log on this nearly full disk, or null.
+   * A follower never rejects a request for lack of space, or this could happen:
    * 1. The disk of n1 is full, and n1 has transferred leadership to n2.
    * 2. A client sends a request to n1, is told to back off, and retries on n1.
    * 3. It never learns that n2 leads and has space.

@@ -15,17 +15,13 @@ const SLICE_MS = 1
  */
 const EVENTS_PER_CLOCK_READ = 16
 
-/** Receives the durations for the metrics. */
 export interface CompactionTimes {
   slice(ms: number): void
   /** Time from the start of the first slice of a compaction to the end of the last. */
   compacted(ms: number): void
 }
 
-/**
- * Wraps `times` to log each compaction with etcd's messages. Overlapping compactions share one
- * "finished" line.
- */
+/** Logs each compaction with etcd's messages. Overlapping ones share one "finished" line. */
 export function loggedCompactions(
   times: CompactionTimes,
   log: Log,

@@ -164,10 +164,7 @@ export class DirectoryLock implements Lock {
   }
 }
 
-/**
- * Asks a command that is using the directory temporarily to release it. Returns false if the holder
- * is not such a command.
- */
+/** Asks a command that is borrowing the directory to release it. False for any other holder. */
 export function requestRelease(path: string): boolean {
   try {
     if (readHolder(path)?.offer?.isBorrowed !== true) return false

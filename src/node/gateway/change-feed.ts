@@ -16,20 +16,12 @@ import { TOMBSTONE, type Version, versionOf } from '../../machine/kv/version.js'
 import { eventSize, type Pending, type WatchSource } from '../../machine/watch/events.js'
 import { Code, RpcError } from '../../rpc/status.js'
 
-/**
- * The maximum number and total size of cached pages of changes. The oldest pages are dropped, but
- * never the newest.
- */
+/** Limits on the cached pages of changes. The oldest pages are dropped, but never the newest. */
 const PAGES_MAX = 64
 const PAGES_BYTES_MAX = 32 * 1024 * 1024
-/** Maximum number of older pages that are requested at the same time. */
 const FETCHES_MAX = 4
-/**
- * Maximum size of a revision. A larger one is treated as compacted, because it could not be sent on
- * any stream.
- */
+/** A larger revision is treated as compacted, because it could not be sent on any stream. */
 const REVISION_BYTES_MAX = 96 * 1024 * 1024
-/** Pause after a failed request. */
 const AGAIN_MS = 200
 /** Start revision for a request that asks only for the current revision and no changes. */
 const NOTHING = Number.MAX_SAFE_INTEGER
@@ -39,9 +31,7 @@ const ALL_KEYS: readonly Interval[] = [{ low: '', high: ABOVE_ALL_KEYS }]
 const DENIED = `rpc error: code = PermissionDenied desc = ${AUTH_ERRORS.denied.message}`
 
 export interface FeedParts {
-  /**
-   * Runs a linearizable query. The result is one status byte followed by the response. Throws RpcError.
-   */
+  /** Runs a linearizable query. Returns a status byte followed by the response. Throws RpcError. */
   ask(query: Uint8Array): Promise<Uint8Array>
   /** Called when new revisions are known. */
   changed(): void

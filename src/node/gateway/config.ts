@@ -7,7 +7,6 @@ import type { Address, HttpCallers, TlsConfig } from '../config.js'
 
 export interface GatewayConfig {
   readonly listen: Address
-  /** TLS for the gateway's own port. */
   readonly tls?: TlsConfig
   /** For connections to replicas with TLS. */
   readonly replicaTls?: TlsOptions

@@ -7,10 +7,7 @@ import { readFileSync } from 'node:fs'
 import type { Log } from '../../base/log.js'
 import type { Metrics, PortName } from '../../server/http/metrics/metrics.js'
 
-/**
- * File descriptors reserved for files and everything else that the process opens, such as probes of
- * a full port.
- */
+/** Descriptors reserved for files and all other uses, such as probes of a full port. */
 const FILES = 128
 /** The maximum number of client connections. Even an idle one needs about 20 KiB of memory. */
 const CONNECTIONS_MAX = 65_536
@@ -66,10 +63,7 @@ interface LimitedPort {
   readonly advice: string
 }
 
-/**
- * Returns the callback for each connection that a full port rejects. It counts every rejection, and
- * warns once a minute.
- */
+/** Returns a callback that counts connections rejected by a full port, and warns once a minute. */
 export function rejectionReporter(
   { log, metrics }: { readonly log: Log; readonly metrics: Pick<Metrics, 'rejected'> },
   { port, connectionsMax, advice }: LimitedPort,

@@ -100,10 +100,7 @@ function opener(inlineBytes: number, synced: Synced): FileSystem['open'] {
   }
 }
 
-/**
- * Opens a file with O_DIRECT, to bypass the page cache. Falls back to a normal open if the system,
- * the file system or the runtime does not support that.
- */
+/** Opens a file with O_DIRECT to bypass the page cache, or normally where that is unsupported. */
 function openUncached(path: string, done: Done<File>): void {
   const asUsual = (): void => nodeFileSystem.open(path, 'existing', done)
   if (constants.O_DIRECT === undefined) return asUsual()

@@ -9,10 +9,7 @@ import { getHeapStatistics } from 'node:v8'
 
 const MIB = 1024 * 1024
 
-/**
- * Returns the memory limit in bytes: the minimum of the machine's memory and the limits of its
- * container, its service and everything that contains them.
- */
+/** Returns the lowest memory limit of the machine and all enclosing control groups, in bytes. */
 export function memoryMax(read: (path: string) => string | null = textOf): number {
   const groups = cgroupsOf(read('/proc/self/cgroup') ?? '').map((file) => read(file))
   const limits = [totalmem(), process.constrainedMemory(), ...groups.map(Number)]
@@ -20,10 +17,7 @@ export function memoryMax(read: (path: string) => string | null = textOf): numbe
   return Math.min(...limits.filter((bytes) => bytes > 0))
 }
 
-/**
- * Returns the files with the memory limits of the control groups (both versions) that contain the
- * process, from the innermost to the outermost.
- */
+/** Returns the memory limit files of the process's control groups (v1 and v2), innermost first. */
 function cgroupsOf(text: string): string[] {
   return text.split('\n').flatMap((line) => {
     const [, controllers, path] = /^\d+:([^:]*):(\/.*)$/.exec(line) ?? []
@@ -74,10 +68,7 @@ export function logBytesPerSnapshot(memoryBytes: number, heapBytes = heapMax()):
   return Math.max(LOG_BYTES_MIN, Math.min(LOG_BYTES_MAX, share))
 }
 
-/**
- * Whether a store of this size fits beside the rest of the node, if nothing else runs in the
- * process.
- */
+/** Whether a store of this size fits beside the node, if nothing else runs in the process. */
 export function quotaFitsMemory(
   quotaBytes: number,
   memoryBytes: number,

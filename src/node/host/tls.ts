@@ -229,7 +229,6 @@ function logExpiries(
   closed.then(stop, stop)
 }
 
-/** Returns warnings about certificates that expire soon. */
 export function expiryWarnings(expiries: readonly CertificateValidity[]): string[] {
   return expiries.filter(expiresSoon).map(expiryText)
 }

@@ -188,11 +188,10 @@ export class CopyDetector {
 
   /**
    * Rejects a peer's newer startup record until that process has responded at its member's address.
-   * Messages go nowhere else, so only that process can vote. An incoming connection is not enough:
+   * Messages go nowhere else, so only that process can vote. If an incoming connection were enough:
    * 1. A's directory is copied and started elsewhere. The copy sends B the next startup record.
    * 2. B stores that record, and sends it in its handshakes.
    * 3. A, which has lost nothing, concludes that it is an old copy.
-   *
    * Startup number 1 is exempt, because a copy never has that number.
    */
   #notAtAddress(start: SignedStartupRecord, resident: () => AddressOwner): Objection | null {
@@ -225,10 +224,11 @@ export class CopyDetector {
   }
 
   /**
-   * Detects a replayed handshake: a process that has proved its identity once always does so.
+   * Detects a replayed handshake, since a process that has proved its identity once always does so.
+   * Without this check:
    * 1. A member proves its identity only to peers that support it, as older releases do not.
    * 2. An attacker replays one of its handshakes without a proof, posing as an older release.
-   * 3. Without this check, the node would disconnect the real member.
+   * 3. The node disconnects the real member.
    */
   #isReplayed(start: StartupRecord, isProven: boolean): boolean {
     if (isProven) this.#proven.set(start.id, start.incarnation)
@@ -245,11 +245,11 @@ export class CopyDetector {
   }
 
   /**
-   * Stores a peer's startup record. Returns null if the write fails. A full disk must not stop the
-   * node:
+   * Stores a peer's startup record. Returns null if the write fails.
+   * A full disk must not stop the node, or this could happen:
    * 1. The disks of two nodes are full. They accept no commands, but serve reads.
    * 2. The third node is restarted.
-   * 3. If storing its record stopped the others, no node would be left, and none could restart.
+   * 3. Storing its record stops the others. No node is left, and none can restart.
    */
   #record(start: SignedStartupRecord | null): StartVerdict | null {
     if (start === null || this.#own === null) return 'known'

@@ -32,7 +32,6 @@ const PURPOSE = 'quorate: a change of the members'
 const UNPROVEN_USER =
   'quorate: the leader cannot verify the user that this member names: send the request to the leader'
 
-/** What the leader needs to execute forwarded changes. */
 export interface ForwardedChanges {
   /** The membership routes, without their permission checks. */
   readonly routes: readonly Route[]

@@ -13,7 +13,6 @@ import { createPages, type HealthPageParts } from '../../server/http/pages.js'
 import type { NodeConfig } from '../config.js'
 import { memoryMax } from '../host/memory.js'
 
-/** The configured names and addresses of this node. */
 type HttpConfig = Pick<NodeConfig, 'http' | 'listenClients' | 'advertiseClients' | 'initialCluster'>
 
 export interface HttpParts extends HealthPageParts {

@@ -46,7 +46,6 @@ export class ByzantineReplica {
     return [...switches, this.amnesia]
   }
 
-  /** Whether any Byzantine behaviour is switched on. */
   get areOn(): boolean {
     return this.#on.size > 0
   }

@@ -41,10 +41,7 @@ export interface LoadedKeys {
 
 const USAGE = 2
 
-/**
- * Throws NodeError if a file is missing or invalid, or if the cluster file has other members than
- * `names`.
- */
+/** Throws NodeError if a file is missing or invalid, or the cluster's members are not `names`. */
 export function readKeys(files: PbftFiles, names: readonly string[]): LoadedKeys {
   try {
     const cluster = readClusterFile(files.clusterFile)

@@ -20,7 +20,6 @@ import type { ClientList } from './client-list.js'
 
 export type TaggedUnion = { readonly type: string }
 
-/** The interface through which the rest of a node uses its protocol. */
 export interface ProtocolTraits {
   membership(node: Node): Membership
   /** Creates the service that signs replies to clients, or null if clients trust each member. */
@@ -62,7 +61,6 @@ export interface ProtocolTraits {
   details(): PbftStatus | undefined
 }
 
-/** The protocol traits, plus what a node needs at startup. */
 export interface NodeProtocol<M extends TaggedUnion, R extends TaggedUnion>
   extends ProtocolTraits,
     Consensus<M, R> {
@@ -76,12 +74,10 @@ export interface NodeProtocol<M extends TaggedUnion, R extends TaggedUnion>
   traceable(): Traceable<M, R>
 }
 
-/** The keys of a cluster whose replicas do not trust each other. */
 export interface SigningKeys {
   readonly keyring: Keyring
   /** The keys of the replicas in each epoch. */
   readonly replicaKeys: ReplicaKeys
-  /** Signs as this replica. */
   readonly voice: SigningIdentity
   /**
    * Signs as a client, for requests that this node submits on behalf of clients that trust it. It

@@ -19,7 +19,6 @@ export class RequestSigner {
     this.#voice = voice
   }
 
-  /** The public key of this node's client identity. */
   get principal(): Uint8Array {
     return this.#voice.signer.publicKey
   }

@@ -77,10 +77,7 @@ function pairSecrets(signer: Signer, replicaKeys: ReplicaKeys): MemberProof['sec
   }
 }
 
-/**
- * Returns a digest function that reuses its last result, as messages to all members are the same
- * bytes.
- */
+/** Returns a digest function that caches its last result, as all members get the same bytes. */
 function sharingDigests(): Hashing['digest'] {
   let last: { readonly bytes: Uint8Array; readonly digest: Uint8Array } | null = null
   return (bytes) => {

@@ -41,9 +41,7 @@ interface Submitter {
   readonly deadline: number
   readonly requester: Sender
   readonly done: SubmitDone
-  /**
-   * The caller's timeout. It must be cleared, or it keeps the response in memory through `done`.
-   */
+  /** The caller's timeout. Clear it, or it keeps the response in memory through `done`. */
   timer?: NodeJS.Timeout
 }
 
@@ -73,9 +71,7 @@ export class OrderedReads {
     }
   }
 
-  /**
-   * Starts a read when the state machine reaches it in the log. Returns the response, or NO_ANSWER.
-   */
+  /** Starts a read when the state machine reaches its entry. Returns the response, or NO_ANSWER. */
   readonly execute = (request: Request): Uint8Array => {
     const { machine, replies, reads, queue, clock } = this.#parts
     const hasListener = replies.hasListener(request)
@@ -129,8 +125,7 @@ export class OrderedReads {
       return Math.max(0, deadline - clock.now())
     }
     const { peer, path } = first?.requester ?? { peer: 'a client of another replica' }
-    // Release the memory reservation soon, once the signed reply counts against its stream or
-    // handler.
+    // Release the reservation soon, once the signed reply counts against its stream or handler.
     const holdUntilSent = ({ release }: Reservation): void => clock.soon(release)
     return { ...THIS_NODE, peer, path, remainingMs, holdUntilSent }
   }

@@ -31,7 +31,6 @@ const NONCE_MAX = 2 ** 47
 
 type Refusal = Exclude<SubmitOutcome, { readonly type: 'Answer' }>
 
-/** One of the node's parallel sessions, and the number of its commands in flight. */
 interface Lane {
   session: SessionState | null
   /** The current attempt to open a session, shared by all commands that wait for it. */
@@ -58,9 +57,7 @@ export interface SessionClientOptions {
   readonly requestSigner?: RequestSigner | null
   /** Why nothing can be submitted, if requests need a signature and the node has no key. */
   readonly refusal?: string
-  /**
-   * Number of sessions that share the commands, each with a limited number in progress. Default 1.
-   */
+  /** How many sessions share the commands, each with a limited number in flight. Default: 1. */
   readonly sessions?: number
   /** Whether a result is a rejection that metrics count as a failed proposal. */
   readonly isRefusal?: (result: Uint8Array) => boolean

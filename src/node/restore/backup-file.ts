@@ -22,7 +22,6 @@ export interface OpenBackup {
 }
 
 export interface OpenOptions {
-  /** Do not verify the checksum. */
   readonly skipHashCheck: boolean
   /** Reject a file that has no checksum, unless `skipHashCheck` is set. */
   readonly sumNeeded: boolean

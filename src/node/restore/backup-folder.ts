@@ -36,10 +36,7 @@ export function backupAt(path: string): string {
   return join(path, newest)
 }
 
-/**
- * Saves a backup in the folder, and returns its path. Verifies the new backup before it deletes
- * older ones. Throws NodeError.
- */
+/** Saves and verifies a backup, then deletes older ones. Returns its path. Throws NodeError. */
 export async function saveInFolder(
   folder: string,
   source: string,
@@ -88,10 +85,7 @@ export function verifyBackup(path: string): number {
   }
 }
 
-/**
- * Returns a name for a new backup. It sorts last even if a clock is wrong, since a restore takes
- * the last name.
- */
+/** Names a new backup. A restore takes the last name, so it sorts last even if a clock is wrong. */
 export function nextBackupName(newest: string | undefined, warn: SaveOptions['warn']): string {
   const now = Date.now()
   const last = newest === undefined ? 0 : timeOf(newest)

@@ -85,7 +85,6 @@ export async function* verifyChunks(
     throw dataRefused(`${source}: the received snapshot is incomplete`)
 }
 
-/** Converts errors of the file into NodeError. */
 async function onFile<T>(path: string, act: () => Promise<T>): Promise<T> {
   try {
     return await act()

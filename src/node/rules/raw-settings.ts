@@ -71,7 +71,6 @@ export interface SettingsSource {
   warn(text: string): void
 }
 
-/** Returns the error for a setting with which no node can run. */
 export function invalidSetting(text: string): NodeError {
   return new NodeError(USAGE, text)
 }

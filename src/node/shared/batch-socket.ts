@@ -8,15 +8,11 @@ import { MessageReader } from '../../rpc/message-reader.js'
 import type { BatchResponse, HolderStore } from '../../tables/store/holder-store.js'
 import { decodeAnswer, decodeBatch, encodeAnswer, encodeBatch } from './batch-codec.js'
 
-/** The maximum number of batches in flight on one connection. */
 export const BATCHES_MAX = 16
 const BATCH_BYTES_MAX = 256 * 1024
 const ANSWER_BYTES_MAX = 4 * 1024 * 1024
 
-/**
- * Returns a proxy for the store of the process that runs the node. Its reads do not keep this
- * process alive.
- */
+/** Returns a proxy for the lock holder's store. Its reads do not keep this process alive. */
 export function holderStoreOn(socket: Duplex): HolderStore {
   /**
    * The batches in flight. They stay here after a timeout, so that BATCHES_MAX also bounds the

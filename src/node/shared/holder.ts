@@ -111,10 +111,7 @@ export async function untilStopped(node: RunningNode): Promise<void> {
   if (refused !== undefined) throw dataRefused(refused)
 }
 
-/**
- * Stops the node. Writes a checkpoint first, while it still serves, so that the next process to run
- * the node replays little.
- */
+/** Writes a checkpoint while still serving, so that the next holder replays little. Then stops. */
 export async function checkpointAndStop(node: RunningNode): Promise<void> {
   const { replica, data, protocol } = node
   const index = replica.appliedIndex()

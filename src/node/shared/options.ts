@@ -8,7 +8,6 @@ const UNCOMPARED = [
   ...['restoreAt', 'restoreRevision', 'restoreBranch'],
 ]
 
-/** Returns a digest of each option that is set. */
 export function digestsOf(options: object): Record<string, string> {
   const digests = Object.entries(options)
     .filter(([name, value]) => value !== undefined && !UNCOMPARED.includes(name))

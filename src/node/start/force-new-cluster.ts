@@ -93,10 +93,7 @@ async function beginAlone(
   return found
 }
 
-/**
- * Returns this node as a member of the new cluster. Throws NodeError if entries of its log are
- * missing.
- */
+/** Returns this node as a member of the new cluster. Throws NodeError if its log lacks entries. */
 async function memberIn(
   storage: Storage<WalRecord>,
   config: NodeConfig,

@@ -96,7 +96,10 @@ function readCommitIndex(path: string, disk: Disk): Promise<number | null> {
   )
 }
 
-/** Reads the whole WAL. Returns null if it is corrupt, or has grown beyond its first segment. */
+/**
+ * Reads the whole WAL. Returns null if it is corrupt, or has grown beyond its first segment; that
+ * limit bounds the work.
+ */
 async function readWholeLog(folder: string, disk: Disk): Promise<RecoveryResult | null> {
   const segments = namesIn(folder, disk).flatMap((name) => segmentNumber(name) ?? [])
   if (segments.length !== 1 || segments[0] !== 1) return null

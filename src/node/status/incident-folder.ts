@@ -27,10 +27,7 @@ import { rename, unlinkIfExists } from '../host/file-names.js'
 export const FILE_EVERY_MS = 10 * 60_000
 export const FOLDER_BYTES_MAX = 256 * 1024 * 1024
 const FILES_MAX = 500
-/**
- * Disk space to leave free beyond the node's reserve, so that writing an incident file never makes
- * the node reject writes.
- */
+/** Free space beyond the reserve, so that an incident file never makes the node reject writes. */
 const SPARE_BYTES = 64 * 1024 * 1024
 const UNFINISHED = 'unfinished.tmp'
 const NAME = /^(\d{4}-\d\d-\d\dT\d\d)(\d\d)(\d\d)Z-([a-z]+)-[\w.-]+\.incident$/

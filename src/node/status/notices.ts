@@ -77,7 +77,6 @@ export class OperatorLog {
     this.#warn({ ...fields, 'response type': path }, 'request stats')
   }
 
-  /** Logs that the event loop was blocked for `ms`. */
   blocked(ms: number): void {
     const limitMs = this.#config.timing.electionTimeoutMs / 2
     if (ms > limitMs)
@@ -87,7 +86,6 @@ export class OperatorLog {
       )
   }
 
-  /** Logs that this leader sent no heartbeat for `ms`. */
   heartbeatLate(ms: number): void {
     const { heartbeatMs } = this.#config.timing
     this.#warn(

@@ -2,7 +2,6 @@
 import { TIMER_MS_MAX } from '../../base/timers.js'
 import type { NodeId } from '../../consensus/ids.js'
 
-/** Maximum number of callers that wait for a leader. */
 const WAITING_MAX = 1_024
 /**
  * How long a node without a leader waits at startup before it accepts clients. It matches etcd's
@@ -52,7 +51,6 @@ export class Readiness {
     })
   }
 
-  /** Records that the node now takes part in consensus. */
   begins(now: number): void {
     this.beganAt = now
     this.#orderedAt = now

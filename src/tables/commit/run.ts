@@ -117,7 +117,6 @@ export class TransactionRun {
     this.#earlier = earlier
   }
 
-  /** The number of this call's earlier commits that failed because of a conflict. */
   get conflicts(): number {
     return this.#call.conflicts
   }
@@ -310,8 +309,7 @@ export class TransactionRun {
 
   /**
    * Awaits the application's function, and fails the transaction if it left unawaited work.
-   * Checking for pending reads is not enough:
-   *
+   * Checking only for pending reads would miss this late write:
    * 1. The function sets a row, and updates it without `await`. That read completes immediately.
    * 2. The function returns, and the update writes a few microtasks later.
    */

@@ -14,8 +14,9 @@ export const BATCH_BYTES = 1_000_000
 export const BATCH_LENGTH_MAX = 500
 const FIRST_LENGTH = 16
 /**
- * The maximum batch length after a conflict. A commit validates this many rows individually, but
- * may validate more rows as a whole key range, which conflicts more often (group.ts).
+ * The maximum batch length after a conflict. It is small enough for the commit to validate each row
+ * separately. A longer batch may be validated as one key range, which conflicts more often
+ * (group.ts).
  */
 const CONTENDED_LENGTH = 40
 /** After a failure, this many batches must succeed before the failed length is tried again. */
@@ -44,7 +45,6 @@ export class Batch {
     return listed < this.limit && !this.budget.isSpent
   }
 
-  /** Records the number and size of the batch's rows. */
   take(rows: Rows): void {
     const bytes = rows.reduce((sum, [path, text]) => sum + path.length + Buffer.byteLength(text), 0)
     this.length = rows.length
@@ -122,8 +122,9 @@ interface Work<R> {
   /** Runs one batch as a read or a write. */
   call<T>(change: TransactionFunction<T>): Promise<T>
   /**
-   * Processes one batch of at least one row, and may run several times. The commit validates only
-   * the rows that this function reads again itself. The snapshot's cache serves those reads.
+   * Processes one batch of at least one row, and may run several times. The commit does not
+   * validate `rows`. To have a row validated, read it through `transaction`; the snapshot's cache
+   * serves that read.
    */
   step(transaction: Transaction, rows: Rows, batch: Batch): R | Promise<R>
   readonly reverse?: boolean

@@ -23,7 +23,6 @@ type ReadKind = 'linearizable' | 'stale' | 'live'
 
 interface Owner {
   readonly now: () => number
-  /** Receives the errors of background work. */
   readonly onError: (error: Error) => void
   /** True if no other instance shares the store, so due jobs and expiries need no random delay. */
   readonly isAlone: boolean

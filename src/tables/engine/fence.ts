@@ -21,8 +21,9 @@ import { type Entry, nestedTxn } from '../store/store.js'
 
 export const FENCE_CHECK_INTERVAL_MS = 60_000
 /**
- * The longest safe gap between checks for 0.4.0 writers. A writer commits for five minutes and its
- * receipt key lasts for ten, so the key exists for at least five minutes after any commit.
+ * The longest safe gap between the checks that detect 0.4.0 writers. A writer commits for five
+ * minutes and its receipt key lasts for ten, so the key outlasts any commit by at least five
+ * minutes.
  */
 const GAP_MS_MAX = 4 * 60_000
 const RECORDING_PERIOD_MS = 12 * 60_000
@@ -40,10 +41,10 @@ export interface OldWriterCheck {
   readonly receipts: readonly string[]
   /** True if a 0.4.0 writer has committed, or may have done so unnoticed. */
   readonly isBreached: boolean
-  /** True if the time of this check for 0.4.0 writers must be recorded in the store. */
+  /** True if the store must record when this check (which detects 0.4.0 writers) was made. */
   readonly isDue: boolean
   readonly checkedAt: number
-  /** The time after which checks for 0.4.0 writers no longer need to be recorded. */
+  /** The time after which the checks that detect 0.4.0 writers no longer need to be recorded. */
   readonly until: string | undefined
 }
 
@@ -62,8 +63,8 @@ export async function checkOldWriters(run: TransactionRun, now: number): Promise
 }
 
 /**
- * Reads the record of the last check for 0.4.0 writers, and those writers' receipt keys. The result
- * is cached while an in-process node's store is unchanged.
+ * Reads the receipt keys of 0.4.0 writers, and the record of when they were last checked. The
+ * result is cached while an in-process node's store is unchanged.
  */
 async function readFence(snapshot: Snapshot): Promise<readonly (readonly Entry[])[]> {
   const { store } = snapshot

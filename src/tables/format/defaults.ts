@@ -51,7 +51,8 @@ export function withStoredDefaults(
     if (stored instanceof TablesError) continue
     const again = read(deserialize(stored))
     const changing = partsOf(again, output, [])
-    // Ignore time-based and random values, which also differ between reads of the bare input.
+    // Ignore time-based and random values. They are recognized because they differ even between two
+    // reads of `input` without the stored defaults.
     if (
       parts.length > 0 &&
       !isEqual(output, again) &&

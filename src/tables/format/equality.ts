@@ -25,7 +25,6 @@ export function isEqualIgnoringUnstable(first: unknown, other: unknown, again: u
   return !hasSameShape(first, again) && !isDeepStrictEqual(first, again)
 }
 
-/** True if both are plain objects, or both are arrays of the same length. */
 export function hasSameShape(a: unknown, b: unknown): boolean {
   if (Array.isArray(a)) return Array.isArray(b) && a.length === b.length
   return isPlainObject(a) && isPlainObject(b)

@@ -82,7 +82,6 @@ export function runningMarkOf(path: string, text: string | undefined): string | 
   return claim === undefined ? undefined : `${runningFolderOf(queueOf(path))}/${due}/${path}`
 }
 
-/** Returns the job with its claim extended until this time. */
 export function extendClaim(job: StoredJob, time: number): StoredJob {
   const until = dateOf(time)
   if (job.behind === undefined) return { ...job, due: until }

@@ -17,7 +17,6 @@ export const ONCE = '~once'
 export const TICKETS = '~turns'
 export const WRITERS = '~writers'
 export const CRONS = '~crons'
-/** A valid name of a table, queue or cron job. */
 export const NAME = /^[\w-]{1,64}$/
 export const dueFolderOf = (queue: string): string => `${queue}~due`
 export const runningFolderOf = (queue: string): string => `${queue}~running`

@@ -22,10 +22,7 @@ export async function listIndexes(engine: Engine, options?: CallOptions) {
   return structuredClone(await engine.read(({ run }) => readCatalog(run), options)) ?? []
 }
 
-/**
- * Sets an index's state, and waits until the resulting work is done. Returns false if the index
- * does not exist.
- */
+/** Sets an index's state, and waits for the resulting work. Returns false if there is no index. */
 export async function setIndexStateAndWait(
   engine: Engine,
   named: IndexId,

@@ -28,7 +28,6 @@ const RETRY_MS = 1_000
  * only backs off, because a stale read may not see the finished index yet.
  */
 const PROMPT_WAITS = 8
-/** The maximum number of problems reported per index. */
 const FINDINGS_MAX = 20
 
 export class IndexMaintainer {
@@ -43,13 +42,11 @@ export class IndexMaintainer {
   readonly abandoned = new Set<IndexDefinition>()
   readonly #engine: Engine
   readonly #sleeper = new Sleeper()
-  /** The calls that wait for an index. */
   readonly #waiting = new Set<() => void>()
   readonly #reported = new Set<string>()
   #declared: readonly IndexDefinition[] = []
   /** The declared indexes that have been seen in the store. */
   readonly #seen = new WeakSet<IndexDefinition>()
-  /** The error of the last step, if it failed. */
   #failure: unknown
   /** The progress of the current index build, as this instance last wrote or read it. */
   #progress: string | undefined

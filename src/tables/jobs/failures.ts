@@ -35,7 +35,6 @@ export class PermanentError extends Error {
 
 export const isPermanent = (error: unknown): boolean => PERMANENT in Object(error)
 
-/** A worker's options after validation, with defaults applied. */
 export type WorkerConfig = ReturnType<typeof workerConfigOf>
 
 export function workerConfigOf(options: WorkOptions, place: Place) {

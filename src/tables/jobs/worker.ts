@@ -29,7 +29,6 @@ import { JobAttempt, type JobClaim, type JobHandler } from './attempt.js'
 import { markDead, type WorkerConfig } from './failures.js'
 import type { RunningJobs } from './running.js'
 
-/** The maximum number of jobs that one transaction claims. */
 const BATCH_MAX = 36
 /** A batch of claims ends after this many bytes, which leaves space for one maximum-size job. */
 const BATCH_BYTES = 100_000
@@ -43,7 +42,6 @@ const ALONE_MS_MAX = 3_600_000
 const ABORT_WAIT_MS = 1_000
 const CLAIM_EXPIRED = 'its claim ran out'
 
-/** The result of one transaction that claims due jobs. */
 interface Batch {
   readonly claims: JobClaim[]
   /** An error to report for each expired claim that was found. */

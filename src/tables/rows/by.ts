@@ -16,7 +16,6 @@ import { parseStoredValue } from '../format/values.js'
 import { checkQuery, rejectFieldFilters } from './query.js'
 import type { TransactionScope } from './rows.js'
 
-/** The number of rows that are fetched in one step. */
 const ROWS_PER_READ = 2_000
 
 interface Options extends Range<unknown> {

@@ -78,9 +78,8 @@ function isEquivalent(given: unknown, read: unknown): boolean {
 }
 
 /**
- * Throws if the schema would migrate an updated value as if it were old. This can happen when the
- * row cannot be converted to the current shape first (base.ts):
- *
+ * Throws if the schema would migrate an updated value as if it were old. Without this check, a row
+ * that cannot be converted to the current shape first (base.ts) could be corrupted:
  * 1. `{ v: 1, price: 10 }` is read as `{ v: 2, price: 1000 }`.
  * 2. The update sets the price to 300, which would be read as 30000.
  */

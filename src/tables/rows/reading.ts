@@ -102,7 +102,6 @@ export class SchemaProbe {
     return this.changesWith(input, rounds)?.length === 0
   }
 
-  /** Whether another output equals this one at the path. */
   isAt(path: Path, output: unknown): boolean {
     return isEqual(valueAt(this.output, path), valueAt(output, path))
   }

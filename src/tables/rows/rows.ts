@@ -15,7 +15,6 @@ import { checkQuery, rejectFieldFilters } from './query.js'
 import { applyUpdate } from './update.js'
 import { lostSourceFieldCheck, rejectRepeatedTransform } from './write-back.js'
 
-/** The maximum number of fields per value that get a warning. */
 const UNSTORED_MAX = 8
 
 export interface TransactionScope {

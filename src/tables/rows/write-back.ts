@@ -39,11 +39,9 @@ export function lostSourceFieldCheck(
 
 /**
  * For a row that is stored as the schema's input, throws if it contains a value that the schema
- * produced from the previous row and would transform again:
- *
+ * produced from the previous row and would transform again. Without this check:
  * 1. `Q&A` is stored, and read as `Q&amp;A`.
  * 2. The row is written back, and is then read as `Q&amp;amp;A`.
- *
  * `names` are the fields of an update. Its other fields do not come from the application.
  */
 export function rejectRepeatedTransform(
@@ -94,12 +92,12 @@ function overwrittenIn(next: SchemaProbe): Path[] {
 }
 
 /**
- * Throws if a value is written back as it was read, but without the stored field that supplies it:
- *
+ * Throws if a value is written back as it was read, but without the stored field that supplies it.
+ * Without this check:
  * 1. `{ banned_at: '2030' }` is stored, and read as `{ bannedAt: '2030' }`.
  * 2. The row is written back, and is then read as `{ bannedAt: null }`.
- *
- * `given` is the input of `next`, including the fields that the application removes with `undefined`.
+ * `given` is the input of `next`, including the fields that the application removes with
+ * `undefined`.
  */
 export function rejectLostSourceField(
   old: SchemaProbe,

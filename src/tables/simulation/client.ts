@@ -7,7 +7,6 @@ import { formatError, formatValue } from './words.js'
 
 /** How long a client waits for an unresponsive instance, which may still run the call later. */
 const TIMEOUT_MS = 5_000
-/** The interval at which a client polls for a ready instance. */
 const POLL_INTERVAL_MS = 100
 
 export class Client {

@@ -33,9 +33,7 @@ export class Runtime {
   /** The first failure, which ends the run. */
   failure: Failure | null = null
   isOver = false
-  /** Receives uncaught errors. */
   onUncaught = (_error: unknown, _actor: Actor): void => {}
-  /** Receives calls of `process.exit`. */
   onExit = (_code: unknown, _actor: Actor): void => {}
   readonly #startAt: number
   readonly #actors = new AsyncLocalStorage<Actor>()

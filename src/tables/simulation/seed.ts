@@ -42,7 +42,6 @@ export class SeedRun {
   /** The exception of each job's last attempt, by the job's key. */
   readonly thrown = new Map<string, unknown>()
   readonly #attempts = new Map<string, number>()
-  /** The clients that are still running. */
   readonly #clients = new Set<Client>()
   readonly #load = new AbortController()
   #outside: unknown

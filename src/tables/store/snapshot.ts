@@ -43,7 +43,6 @@ interface Read {
 }
 
 export class Snapshot {
-  /** The number of requests sent so far. */
   requests = 0
   /** The snapshot's revision, or 0 until the first read has fixed it. */
   revision = 0

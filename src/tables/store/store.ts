@@ -61,7 +61,10 @@ export class Store {
     readonly text: string | undefined
     readonly indexes: readonly StoredIndex[]
   } | null = null
-  /** Caches the keys read by the last check for 0.4.0 writers, while `reader` is current. */
+  /**
+   * Cached reads of the check that detects writers of release 0.4.0 (engine/fence.ts). Valid only
+   * for snapshots with the same `reader`.
+   */
   fence: { readonly reader: RevisionReader; readonly found: readonly (readonly Entry[])[] } | null =
     null
   /** The key prefix of the tables, as a Latin-1 string with one character per byte. */
@@ -91,7 +94,6 @@ export class Store {
     return this.#revision
   }
 
-  /** The median round-trip time of recent requests. */
   get roundTripMs(): number {
     return median(this.#roundTripsMs)
   }

@@ -57,10 +57,7 @@ export class SeenKeys {
   }
 }
 
-/**
- * The first and the last key of each table. Numbers sort before strings, so the two keys show
- * whether a table has keys of both types.
- */
+/** Each table's first and last key. Numbers sort before strings, so these reveal mixed types. */
 export type KeySamples = ReadonlyMap<string, readonly Key[]>
 
 export async function sampleKeys(

@@ -36,7 +36,6 @@ interface Numbered {
   readonly stored: ExportedEntry
 }
 
-/** A line is invalid, or could not be written. */
 export class LineError extends Error {
   constructor(position: Position, cause: unknown) {
     super(`${formatPosition(position)}: ${messageOf(cause)}`, { cause })

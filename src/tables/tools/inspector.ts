@@ -48,7 +48,6 @@ import type {
 import { type Kind, kindOf, overviewOf } from './overview.js'
 import { PAGE_LENGTH, pageOf, rawRowOf, textOfEdit } from './shown-rows.js'
 
-/** The row's revision differs from `ifRevision`. */
 export class RowChanged extends TablesError {
   constructor(place: Place, what: string) {
     super('Invalid', what, place)

@@ -40,7 +40,7 @@ export interface ProbeResults {
   readonly self: KnownMember
   /** The members with the addresses recorded in the data directory. */
   readonly recorded: readonly KnownMember[]
-  /** The members with the addresses in this node's settings. A member may have none there. */
+  /** The recorded members, each with its URLs from this node's settings (empty if unlisted). */
   readonly listed: readonly KnownMember[]
   /** What this node found when it probed its own recorded address. */
   readonly atOwn: Sighting
