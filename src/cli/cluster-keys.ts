@@ -124,7 +124,6 @@ function orUsage<T>(flag: string, read: () => T): T {
   }
 }
 
-/** Converts errors in a key file into usage errors. */
 export function withUsageErrors<T>(work: () => T): T {
   try {
     return work()

@@ -60,10 +60,7 @@ const CLIENT_NEXT: { readonly [K in ClientErrorKind]: string } = {
 
 const DEADLINE_EXCEEDED = 4
 
-/**
- * Recognizes errors of the client by their name, since the class may come from a module that was
- * loaded later.
- */
+/** Recognizes client errors by name, as their class may come from a module that loads later. */
 function isClientError(
   error: unknown,
 ): error is { kind: ClientErrorKind; message: string; code: number | null } {

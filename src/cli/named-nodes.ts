@@ -14,7 +14,6 @@ import {
 import { CliError, complain, exitCodeOf, lineOf, usageError } from './errors.js'
 import { type ClientFlags, endpointsOf, withMember } from './session.js'
 
-/** The nodes that a command names. */
 interface NamedNodes {
   readonly here: readonly EndpointStatus[]
   readonly known: MemberNames

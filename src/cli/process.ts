@@ -5,7 +5,6 @@ import { handleSignals, STOP_SIGNALS } from './signals.js'
 
 /** Signals within this time count as one, because terminals and npm send them twice. */
 const SIGNALS_ARE_ONE_MS = 500
-/** Maximum duration of a graceful stop. */
 const STOP_MS_MAX = 10_000
 
 /**

@@ -12,7 +12,6 @@ export const SERVE_FLAGS: readonly ServeFlag[] = Object.entries<Setting>(SETTING
   ([name, row]) => ({ ...row, name }),
 )
 
-/** The flags that make a node discover its initial members. */
 export const DISCOVERY = ['discovery-srv', 'discovery-token', 'discovery-endpoints']
 
 /** Returns a setting's default as a user would write it, or an empty string. */

@@ -8,7 +8,6 @@ import { resolve } from 'node:path'
 import type { Log } from '../base/log.js'
 
 export interface ServiceManager {
-  /** Reports that the service has started. */
   ready(): void
   stopping(): void
 }

@@ -237,7 +237,6 @@ export async function withSubmitter<T>(
   return withClient(flags, detect, extra)
 }
 
-/** Reads stdin to its end. */
 export async function readStdin(): Promise<Uint8Array> {
   // Reject a directory, which Node would read as empty input without an error.
   if (fstatSync(0).isDirectory()) throw usageError('stdin is a directory')

@@ -662,7 +662,6 @@ function dialPlainly({ dial, connections, tls }: ClientOptions): Dial {
   return (endpoint) => connections.channel(endpoint)
 }
 
-/** Returns only the timeout and the signal of a call's options. */
 function timeoutIn({ timeoutMs, signal }: CallTimeout): CallTimeout {
   return timeoutMs === undefined ? { signal } : { timeoutMs, signal }
 }

@@ -78,10 +78,7 @@ export class Connections {
     return this.#tls !== null
   }
 
-  /**
-   * Returns a channel that uses a shared connection to this endpoint (`host:port`) until it is
-   * closed.
-   */
+  /** Returns a channel that shares the connection to this endpoint (`host:port`) until closed. */
   channel(endpoint: string): Channel {
     const all = this.#to.get(endpoint) ?? []
     this.#to.set(endpoint, all)
@@ -148,7 +145,6 @@ class Connection {
     return new ConnectionShare(this, () => this.#leave())
   }
 
-  /** Opens another channel on this connection. */
   dial(): Channel {
     const tls = this.#tls === null ? {} : { tls: this.#tls }
     return dialEndpoint(this.#endpoint, { connection: this.#number, ...tls })

@@ -6,7 +6,6 @@ import { invalid } from './arguments.js'
 import { publish } from './diagnostics.js'
 import { mayFollowHint, parseEndpoints } from './endpoints.js'
 
-/** The maximum number of URLs that are taken from a member list. */
 const ENDPOINTS_MAX = 64
 
 interface SyncedClient {

@@ -40,10 +40,7 @@ function isSecure(endpoint: string): boolean {
   return endpoint.startsWith(SECURE) || endpoint.startsWith('unixs://')
 }
 
-/**
- * Returns `host:port` or `https://host:port`. Throws ClientError (InvalidRequest) if the text is
- * invalid.
- */
+/** Returns `host:port` or `https://host:port`. Throws ClientError (InvalidRequest) if invalid. */
 export function endpointOf(text: string, secure = false): string {
   if (isSocket(text)) return text
   const endpoint = parseEndpoint(text, secure)
@@ -97,7 +94,6 @@ export const OWN_NODE = 'this-node:2379'
 /** The placeholder endpoint of the gateway that runs inside a CLI command. */
 export const OWN_GATEWAY = 'own-gateway:2379'
 
-/** Returns the endpoint's display name for error messages. */
 export function displayEndpoint(endpoint: string): string {
   if (endpoint === OWN_GATEWAY) return 'the replicas'
   return endpoint === OWN_NODE ? 'this node' : endpoint

@@ -91,9 +91,7 @@ export class Liveness {
     this.#channelTo = channelTo
   }
 
-  /**
-   * Notifies `waiter` if the channel becomes unresponsive. Returns a function that cancels this.
-   */
+  /** Notifies `waiter` if the channel becomes unresponsive. Returns a function to cancel this. */
   wait(channel: Channel, kind: Kind, waiter: LivenessWaiter): () => void {
     const { waiters } = this.#healthOf(channel)[kind]
     const key = ++this.#lastWaiter

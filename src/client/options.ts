@@ -60,7 +60,6 @@ export interface ClientOptions {
 /** Opens the connection to an endpoint. Quorate's own tests replace it. */
 export type Dial = (endpoint: string) => Channel
 
-/** Maximum number of endpoints learned from nodes. */
 export const HINTED_ENDPOINTS_MAX = 16
 
 export interface Settings {

@@ -249,7 +249,6 @@ class Request<T> {
 /** The error text of a full store. It is not retried, because it persists until space is freed. */
 const NO_SPACE = 'etcdserver: mvcc: database space exceeded'
 
-/** Classifies the error of a call of etcd's API. */
 export function failureOf(error: RpcError, endpoint: string): Failure {
   const { code, message } = error
   const verdict = verdictOfError(error)

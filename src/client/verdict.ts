@@ -29,7 +29,6 @@ export type Verdict =
   | { readonly type: 'Rejected'; readonly error: ClientError }
   | { readonly type: 'Indeterminate'; readonly reason: string; readonly code: Code | null }
 
-/** The fields of an RpcError that are needed to classify it. */
 export type CallFailure = Pick<RpcError, 'code' | 'message' | 'trailers' | 'undelivered'>
 
 type Meaning = 'NotLeader' | 'NotServing' | 'Overloaded' | 'Rejected'
@@ -59,8 +58,7 @@ const NOT_TAKEN_UP: readonly (readonly [Meaning, RegExp])[] = [
 ]
 
 /**
- * Servers and proxies (HTTP's 401 and 403) use these codes to reject a request before it is
- * executed.
+ * Servers and proxies (HTTP 401 and 403) use these codes to reject a request before executing it.
  */
 const REJECTIONS: ReadonlyMap<Code, ClientErrorKind> = new Map([
   [Code.INVALID_ARGUMENT, 'InvalidRequest'],

@@ -31,7 +31,6 @@ export class CommitFile implements CommitMarkPort {
   readonly found: RecoveredCommitMark | null
   readonly #disk: FileSystem
   #file: File
-  /** The encoded commit mark that the file contains. */
   #bytes: Uint8Array
   readonly #start: number
   readonly #events: Events

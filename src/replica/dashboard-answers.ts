@@ -15,7 +15,6 @@ export type NodeStatus = AsJson<StatusResponse>
 
 export interface NodeReport {
   readonly id: string
-  /** The node's display name. */
   readonly name: string
   /** The node's client endpoint. Empty if the responding node does not know it. */
   readonly endpoint: string
@@ -48,7 +47,6 @@ export interface ClusterAnswer {
 export interface Sample {
   /** ms since 1970. */
   readonly atMs: number
-  /** Requests per second that the cluster executed. */
   readonly requestsPerSecond: number
   /** Duration of requests that clients sent to this node (ms); null if there were none. */
   readonly medianMs: number | null
@@ -111,7 +109,6 @@ export interface LockHolder {
   readonly value: string
   readonly lease: string
   readonly leftSeconds: number
-  /** Number of clients that wait for the lock or election. */
   readonly waiting: number
 }
 

@@ -113,6 +113,5 @@ export interface JobEntry {
 }
 
 export interface JobsChangedAnswer {
-  /** How many jobs were retried or cancelled. */
   readonly count: number
 }

@@ -11,7 +11,6 @@ export interface Delay {
 }
 
 export class Delays {
-  /** When the replica's tick timer should fire. */
   dueAt: number = Number.POSITIVE_INFINITY
   #loopMsTotal = 0
   /** When the running sync began, on a clock that stands still while the event loop is delayed. */

@@ -33,14 +33,9 @@ export class NodeError extends Error implements QuorateError {
  * later version.
  */
 export const DATA_REFUSED = 7
-/** Exit code for a disk that has failed or is full. */
 export const DISK_FAILED = 8
-/** Exit code for invalid flags. */
 export const USAGE = 2
-/**
- * Error codes of a full disk or an exhausted quota. The node can continue when there is space
- * again.
- */
+/** Error codes of a full disk or exhausted quota. The node can continue once space is freed. */
 export const DISK_FULL: ReadonlySet<string> = new Set(['ENOSPC', 'EDQUOT', 'EFBIG'])
 
 function kindOf(exitCode: number): ErrorKind {

@@ -33,7 +33,6 @@ export class LogScrubber {
   readonly #setup: LogScrubberSetup
   readonly #limits: ScrubLimits
   readonly #damaged = new Set<WrittenSegment>()
-  /** The segments still to verify in this pass. */
   #queue: Queued[] = []
   /** When the next read, the next pass over the log, and the next rewrite request are due. */
   readonly #dueAt = { part: 0, pass: 0, request: 0 }

@@ -60,7 +60,6 @@ export class MachineQueue implements MachinePort {
   readonly #events: ReplicaEvents
   readonly #log: Log
   #tasks: Task[] = []
-  /** Position of the next task. */
   #next = 0
   /** True while the tasks are running or scheduled to run. */
   #isBusy = false

@@ -52,7 +52,6 @@ export const UNKNOWN = 'unknown'
 /** A problem's texts, in lower case without a full stop. `what` has no numbers that change. */
 export interface Finding {
   readonly what: string
-  /** The problem's cause, if it is known. */
   readonly cause?: string | undefined
   readonly next: string
   readonly member?: string
@@ -100,7 +99,6 @@ export function problemsIn(
 }
 
 export interface SharedProblem extends Problem {
-  /** The names of the nodes that report the problem. */
   readonly seenBy: readonly string[]
 }
 

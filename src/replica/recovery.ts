@@ -23,7 +23,6 @@ const BEGINNING_LOST = 'the log has lost its oldest segments'
 /** The start of the assertion message with which Raft reports lost oldest segments. */
 const GAP_AFTER_SNAPSHOT = 'the log is missing entries'
 
-/** A verified snapshot and its content. */
 export interface Loaded {
   readonly snapshot: SnapshotMeta
   readonly chunks: Uint8Array[]

@@ -36,7 +36,6 @@ const QUIET_MS = 200
 /** How often a node that is shutting down checks whether its files have been verified. */
 const POLL_INTERVAL_MS = 5
 
-/** Overrides of the default limits. */
 export interface ReplicaLimits {
   readonly driver?: Partial<Limits>
   readonly snapshots?: SnapshotLimits
@@ -211,7 +210,6 @@ export class Replica<M extends { readonly type: string }, R> {
     return this.#retention.neededIndex
   }
 
-  /** Reports that the peer's inbound connection has closed. */
   disconnected(peer: NodeId): void {
     const { clock, timing } = this.#setup
     this.driver.disconnected(peer)

@@ -40,7 +40,6 @@ interface ScrubberSetup extends Surroundings {
   replace(damaged: SnapshotMeta): void
 }
 
-/** A file that waits to be verified. */
 interface Queued {
   readonly file: NamedFile
   /** The offset at which verification of the file continues. */
@@ -54,10 +53,8 @@ export class Scrubber {
   readonly counts = { bytes: 0, passes: 0, damaged: 0, repaired: 0 }
   readonly #setup: ScrubberSetup
   readonly #limits: ScrubLimits
-  /** The snapshot that `#files` belong to. */
   #snapshot: SnapshotMeta | undefined
   #files: readonly NamedFile[] = []
-  /** The files still to verify in this pass. */
   #queue: Queued[] = []
   #damaged: NamedFile[] = []
   /** When the next read, pass over all files, directory listing and repair request are due. */

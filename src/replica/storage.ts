@@ -18,7 +18,6 @@ import { type Hashing, TreeHasher } from './state-transfer/tree.js'
 import { TreeCache } from './state-transfer/tree-cache.js'
 import type { Clock, Consensus, Surroundings } from './surroundings.js'
 
-/** The names of the replica's files and subdirectories in the data directory. */
 export const WAL_FOLDER = 'wal'
 export const SNAPSHOT_FOLDER = 'snap'
 export const COMMIT_FILE = 'committed'

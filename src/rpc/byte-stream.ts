@@ -71,7 +71,6 @@ export interface Target {
   readonly avoided?: readonly string[]
 }
 
-/** Creates outgoing streams and listening ports. */
 export interface Network {
   /** The DNS resolver that `dial` uses. */
   readonly resolver?: Pick<Resolver, 'follow'>

@@ -7,7 +7,6 @@ export interface MethodTally {
   readonly method: string
   readonly type: 'unary' | 'bidi_stream'
   started: number
-  /** The numbers of messages received and sent. */
   received: number
   sent: number
   /** The number of finished calls, indexed by status code. */
@@ -39,7 +38,6 @@ export const HANDLING_BUCKETS_S = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 
 
 /** The metadata key in which etcd's clients send their version. */
 export const CLIENT_VERSION = 'client-api-version'
-/** Maximum number of client versions that are counted separately. */
 const VERSIONS_MAX = 32
 const VERSION_CHARS_MAX = 32
 
@@ -141,10 +139,7 @@ export class CallTally {
     this.bytesSent += bytes
   }
 
-  /**
-   * Returns a codec that counts a stream's messages: decoded ones as received, encoded ones as
-   * sent.
-   */
+  /** Returns a codec that counts decoded stream messages as received, and encoded ones as sent. */
   counting<T>(codec: Codec<T>, path: string): Codec<T> {
     const tally = this.#byPath.get(path)
     if (tally === undefined) return codec

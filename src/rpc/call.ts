@@ -213,7 +213,6 @@ export abstract class Call implements CallContext, StreamUser, Stallable {
     else if (this.#readsSince === NEVER) this.#readsSince = this.open.tick
   }
 
-  /** Records that the handler has ended the call. */
   protected finish(): void {
     this.#isFinished = true
     this.#callbacks = null

@@ -249,10 +249,7 @@ function unreadable({ code, message }: RpcError): RpcError {
   return new RpcError(code, `the response cannot be read: ${message}`)
 }
 
-/**
- * Maps HTTP/2 reset codes to statuses, as gRPC defines. None of them tells whether the request was
- * executed.
- */
+/** Maps HTTP/2 reset codes to gRPC's statuses. None shows whether the request was executed. */
 const OF_RESETS: ReadonlyMap<ErrorCode | null, Code> = new Map([
   [null, Code.UNAVAILABLE],
   [Errors.CANCEL, Code.CANCELLED],

@@ -13,7 +13,6 @@
 const SHARE_MS = 5
 
 export class FairScheduler {
-  /** Queued tasks by client. */
   readonly #waiting = new Map<object | string, (() => void)[]>()
   /** When clients' tasks first ran in this event loop turn (monotonic ms), or null if none has. */
   #began: number | null = null

@@ -33,10 +33,7 @@ export interface StreamOptions<In, Out> {
   readonly outgoing: Codec<Out>
   readonly joins: boolean
   readonly highWaterBytes: number
-  /**
-   * Maximum number of bytes queued by writers that ignore the result of `write`. Beyond it the call
-   * fails.
-   */
+  /** The call fails if writers that ignore the result of `write` queue more bytes than this. */
   readonly queuedBytesMax: number
   /** A byte budget that the send queues of all streams share. */
   readonly budget?: ByteBudget

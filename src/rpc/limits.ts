@@ -20,8 +20,7 @@ export interface ServerLimits extends CallBounds {
   /** Maximum open connections. Further ones are closed, except a few for health probes. */
   readonly connectionsMax: number
   /**
-   * The timeout from accepting a connection until its HTTP/2 preface or HTTP/1.1 request head is
-   * complete.
+   * The timeout from accepting a connection to a complete HTTP/2 preface or HTTP/1.1 request head.
    */
   readonly handshakeMsMax: number
   /** A connection that is idle for this long gets a ping, and is closed if it does not respond. */
@@ -166,7 +165,6 @@ export const CHANNEL_LIMITS: ChannelLimits = {
   streamQueuedBytesMax: 64 * MIB,
 }
 
-/** Returns the SETTINGS that a server sends. */
 export function http2SettingsOf(limits: ServerLimits): ConnectionOptions['settings'] {
   return {
     streamsMax: limits.streamsPerConnectionMax,

@@ -34,7 +34,6 @@ const PING_BYTES = 8
 /** The maximum keepalive interval. It doubles whenever a server reports too many pings. */
 const KEEPALIVE_MS_MAX = 2 * 60 * 60 * 1_000
 
-/** Error texts for a failed connection attempt. */
 export const REFUSED = 'connection refused'
 export const NO_CONNECTION = 'no connection in time'
 export const NO_SUCH_HOST = 'no such host'
@@ -48,7 +47,6 @@ export type OnLink = (session: Session | RpcError) => void
 export class Link {
   readonly endpoint: string
   readonly isSecure: boolean
-  /** The server's address as `host:port`. */
   readonly authority: string
   readonly #path: string | null
   readonly #tls: ClientTls | null

@@ -118,7 +118,6 @@ export class LocalStream<In, Out> implements ClientStream<In, Out>, ServerStream
     this.abort(new RpcError(Code.CANCELLED, 'the call was cancelled'))
   }
 
-  /** Ends the call at once. */
   abort(error: RpcError): void {
     for (const end of [this, this.#other]) {
       if (end.#isCancelled) continue

@@ -31,7 +31,6 @@ export class MessageReader {
   /** Whether the most recently started message is compressed. */
   #isCompressed = false
   #budget: Budget
-  /** The bytes to read next. */
   #chunk: Buffer | null = null
   #at = 0
   /** The incomplete message, including its prefix. */

@@ -1,7 +1,6 @@
 /** Creates method descriptors from generated service definitions. */
 import type { Codec, Route, StreamMethod, UnaryMethod } from './types.js'
 
-/** The generated code for a message. */
 interface MessageCodec<T> {
   encode(message: T): { finish(): Uint8Array }
   decode(bytes: Uint8Array): T

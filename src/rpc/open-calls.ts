@@ -8,11 +8,9 @@ import { ShortLivedMap } from '../base/short-lived-map.js'
 import { ByteBudget } from './byte-budget.js'
 import { FairScheduler } from './fair-scheduler.js'
 
-/** Limits for all calls of one server together. */
 export interface CallBounds {
   /** Maximum size of a message. A larger one ends its call with RESOURCE_EXHAUSTED. */
   readonly receiveBytesMax: number
-  /** Maximum number of concurrent calls over all connections. */
   readonly callsMax: number
   /** Maximum total size of partly received requests. */
   readonly receivingBytesMax: number
@@ -29,7 +27,10 @@ export const TICK_MS = 1_000
 export const SHORT_TICKS = 4
 const NEVER = Number.NEGATIVE_INFINITY
 
-/** Cutoffs in clock ticks. A call is ended if it has waited for its client since its cutoff. */
+/**
+ * Points in time, as tick numbers. A call is ended if it began to wait for its client at or before
+ * the cutoff that applies.
+ */
 export interface StallLimits {
   readonly long: number
   /** The cutoff for a client that sends nothing, while other clients' requests are rejected. */
@@ -40,7 +41,6 @@ export interface StallLimits {
   readonly short: number
 }
 
-/** A call or connection that is ended if its client stops sending or reading. */
 export interface Stallable {
   endIfStalled(limits: StallLimits): void
 }

@@ -28,7 +28,6 @@ import type { Listening, Security } from './types.js'
 
 /** Number of bytes needed to distinguish the protocols. */
 const SNIFFED_BYTES = 4
-/** First byte of a TLS handshake. */
 const TLS_HANDSHAKE = 0x16
 /** Length of the HTTP/2 preface and the header of the first SETTINGS frame. */
 const HTTP2_OPENING_BYTES = 24 + 9
@@ -99,8 +98,7 @@ export class SharedPort implements Port {
       // Bind exclusively. In a worker of node:cluster, the primary would otherwise own the port.
       net.listen({ ...where, backlog: BACKLOG, exclusive: true }, () => {
         net.off('error', reject)
-        // Errors when accepting a connection (such as EMFILE) lose that connection, but the port
-        // stays open.
+        // An accept error (such as EMFILE) loses that connection, but the port stays open.
         net.on('error', () => {})
         this.#nets.push(net)
         resolve(net)

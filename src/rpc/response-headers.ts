@@ -30,7 +30,6 @@ function fieldsOf({ code, text, trailers }: Status): Field[] {
   return fields
 }
 
-/** Returns the trailers that follow a response's messages. */
 export function trailersOf(status: Status): Block {
   return { common: NONE, own: fieldsOf(status) }
 }

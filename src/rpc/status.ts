@@ -56,10 +56,7 @@ export class RpcError extends Error {
 /** An error whose message reaches every client unchanged; see `messageFor`. */
 export class VerbatimError extends RpcError {}
 
-/**
- * The trailer (value `yes`) by which a server promises that it has not executed the request, and
- * will not.
- */
+/** The trailer (value `yes`) by which a server promises that the request is never executed. */
 export const NOT_EXECUTED = 'quorate-not-executed'
 export const WITH_NOT_EXECUTED: Trailers = { [NOT_EXECUTED]: 'yes' }
 

@@ -15,7 +15,6 @@ export class StreamCall extends Call implements RawStream {
   #onEnd: () => void = () => {}
   #onProblem: (error: RpcError) => void = () => {}
   #onOver: (error: RpcError) => void = () => {}
-  /** Called when the current message was sent. */
   #onWritten: (() => void) | null = null
   #isPaused = false
   #isHanding = false

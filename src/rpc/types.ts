@@ -56,7 +56,6 @@ export interface Reservation {
   release(): void
 }
 
-/** What a handler knows about its call besides the request. */
 export interface CallContext {
   /** `address:port` of the client. */
   readonly peer: string

@@ -18,7 +18,6 @@ export class UnaryCall extends Call {
   readonly #route: UnaryRoute
   readonly #serve: ServeUnary
   #request: Buffer | null = null
-  /** Bytes of the response that were not sent yet. */
   #unread = 0
   #reservation: Reservation | null = null
 

@@ -25,7 +25,6 @@ export interface WorkLimits {
   /** The number of slots: how many jobs may run at once. */
   readonly width: number
   readonly waitersMax: number
-  /** The memory budget for all responses together. */
   readonly responseBytesMax: number
   /** Limits the memory that waiting jobs hold. The job that crosses the limit is still accepted. */
   readonly heldBytesMax: number
@@ -189,7 +188,6 @@ export class WorkQueue {
     this.#dispatch()
   }
 
-  /** Frees the job's slot and its reserved bytes. */
   abort(job: Job): void {
     if (job.startedAt === null && job.reservedBytes === 0) return
     this.#freeSlot(job)

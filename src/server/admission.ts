@@ -68,7 +68,6 @@ export interface AdmissionParts {
 interface MethodAdmission extends AdmissionParts {
   readonly path: string
   readonly rules: MethodRules
-  /** The request codec of a unary method. */
   readonly codec?: Codec<unknown> | undefined
 }
 
@@ -191,10 +190,10 @@ function admitStream(
 
 /**
  * Throws RpcError if the member is not serving, or if the call requires a leader and there is none.
- * During startup the error is never "no leader", on which etcd's clients end a watch:
+ * During startup the error is never "no leader", on which etcd's clients end a watch. Otherwise:
  * 1. Two of three members run. The third restarts, but cannot connect to them.
  * 2. A client with all three endpoints asks it for a watch.
- * 3. The client must try another member instead of ending the watch.
+ * 3. The client would end the watch instead of trying another member.
  */
 function requireMember({ member }: MethodAdmission, context: CallContext): void {
   if (member === undefined) return

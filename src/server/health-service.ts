@@ -12,7 +12,6 @@ export interface Health {
   ready(): boolean
 }
 
-/** How often a Watch checks whether the status has changed. */
 const WATCH_MS = 250
 
 export function healthRoutes(health: Health): Route[] {

@@ -53,7 +53,6 @@ function rows<S extends Record<string, { readonly path: string }>>(
   return Object.entries(service).map(([name, { path }]) => [path, present(rules[name])])
 }
 
-/** The rules of each gRPC method, by path. */
 export const RULES: ReadonlyMap<string, MethodRules> = new Map([
   ...rows(etcdKv, {
     range: { ...RIGHTS, maySerialize: true },

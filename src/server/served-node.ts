@@ -100,9 +100,7 @@ export type TransferRefusal =
   | { readonly type: 'NotLeader'; readonly leader: NodeId | null }
   | { readonly type: 'Refused'; readonly reason: string }
 
-/** What the fault injection service needs from its node. */
 export interface FaultSwitch {
-  /** Returns the names that are not members of the cluster. */
   unknownNodes(ids: readonly NodeId[]): NodeId[]
   setPartition(blocked: readonly NodeId[], ttlMs: number): void
   setFaults(targets: readonly TargetFaults[], ttlMs: number): void

@@ -23,7 +23,6 @@ export interface AuthenticatedReplies {
  */
 export type ReplySink = (vouched: AuthenticatedReplies, asked: number) => void
 
-/** A caller that waits for the reply to one request. */
 export interface ReplyWaiter {
   /** Receives the reply. Null if the client gets it through its subscription instead. */
   readonly hear: ReplySink | null

@@ -16,7 +16,6 @@ export type Rival = (typeof RIVALS)[number]
 
 /** Number of measurements of each load on each cluster. */
 const ROUNDS = 2
-/** Connections to each endpoint. */
 const CLIENTS = 4
 const CONCURRENCIES = [1, 100, 500] as const
 const VALUE = new Uint8Array(256).fill(0x76)

@@ -10,7 +10,6 @@ import { LocalCluster } from '../local/cluster.js'
 
 export type BenchProtocol = 'raft' | 'pbft'
 
-/** The maximum wait for all nodes to be ready. */
 export const READY_MS_MAX = 40_000
 
 /**

@@ -99,10 +99,7 @@ export function commandOf(scenario: Scenario, n: number): Uint8Array {
   return encodePut(putRequest(keyOf(scenario, n), valueFor(scenario)))
 }
 
-/**
- * Number of clients that connect concurrently. All hundred at once would block the nodes for
- * seconds.
- */
+/** How many clients connect concurrently. A hundred at once would block the nodes for seconds. */
 const OPENERS = 8
 const OPEN_MS_MAX = 20_000
 /** The command that opens a client's session. It deletes a missing key, so no revision changes. */

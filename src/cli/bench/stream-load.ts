@@ -19,7 +19,6 @@ const SESSIONS = 8
 const NONCE_MAX = 2 ** 47
 
 export interface StreamLoadOptions {
-  /** The leader's endpoint. */
   readonly endpoint: string
   readonly concurrency: number
   readonly warmUpMs: number

@@ -32,7 +32,6 @@ export function show(file: string, flags: ShowFlags): void {
   print(`fingerprint: ${fingerprintOf(pending)}`)
 }
 
-/** Adds the signature of one replica to the file. */
 export function sign(file: string, flags: SignFlags): void {
   const { signingKey, fingerprint } = flags
   if (signingKey === undefined)

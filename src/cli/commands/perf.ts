@@ -5,7 +5,6 @@ import { note, print } from '../output.js'
 import { type ClientFlags, withEtcd } from '../session.js'
 
 interface Load {
-  /** The number of writes per second to send. */
   readonly rate: number
   readonly clients: number
 }

@@ -29,9 +29,7 @@ import { writeKeyFile, writeNewFile } from '../new-file.js'
 import { print, printJson } from '../output.js'
 import { isHostName, parseNamedHosts } from '../parse/hosts.js'
 
-/** The maximum number of clients that one `quorate pki` command creates files for. */
 const CLIENTS_MAX = 1_000
-/** The minimum cluster size with PBFT. */
 const NODES_MIN = 4
 
 export const CLUSTER_FILE = 'cluster.json'
@@ -60,7 +58,6 @@ export interface PkiFlags {
   readonly json?: boolean
 }
 
-/** A member or client with its hosts. */
 export interface Machine {
   readonly role: Role
   readonly name: string

@@ -10,7 +10,6 @@ import { CliError, EXIT, usageError } from '../errors.js'
 import { print } from '../output.js'
 import { type ClientFlags, withClient } from '../session.js'
 
-/** How often to check whether the leadership has moved. */
 const POLL_INTERVAL_MS = 50
 
 export async function transfer(name: string, flags: ClientFlags): Promise<void> {

@@ -47,7 +47,6 @@ export interface Upgrade {
   readonly newest: string
   /** True if all features of `newest` are enabled. */
   readonly finished: boolean
-  /** The names of the features of `newest`. */
   readonly features: readonly string[]
   /** Set if a member supports a higher state machine version than the cluster has enabled. */
   readonly heldMachine?: { readonly version: number; readonly next: number }

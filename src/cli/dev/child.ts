@@ -20,9 +20,7 @@ export interface ChildOptions {
   readonly onDeath: (death: ChildExit) => void
 }
 
-/**
- * Most objects of a node are short-lived, so a larger young generation helps (docs/sizing.md).
- */
+/** Most objects of a node are short-lived, so a larger young generation helps (docs/sizing.md). */
 export const EXEC_ARGV = ['--max-semi-space-size=32', '--min-semi-space-size=4']
 /** Makes glibc request memory in pages of 2 MiB, where Linux supports that (docs/sizing.md). */
 export const TUNABLES = { GLIBC_TUNABLES: 'glibc.malloc.hugetlb=1' }

@@ -28,10 +28,7 @@ const ClusterSchema = z.object({
     )
     .min(1)
     .max(LOCAL_NODES_MAX),
-  /**
-   * PBFT: the permitted clients, and whether others are permitted as well (see
-   * crypto/cluster-file.ts).
-   */
+  /** PBFT: the permitted clients, and whether others are permitted too (crypto/cluster-file.ts). */
   clients: z.array(z.object({ name: z.string(), publicKey: z.string() })).optional(),
   allowAnonymousClients: z.boolean().optional(),
   /** PBFT: the state before the first entry (consensus/genesis.ts). */

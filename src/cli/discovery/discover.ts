@@ -19,7 +19,6 @@ import { discoverByService, serviceOf } from './service.js'
 const FILE = 'discovered'
 
 export interface DiscoveredMembers {
-  /** This node's name among the members. */
   readonly name: string
   /** The initial members, in the format of `--initial-cluster`. */
   readonly cluster: string

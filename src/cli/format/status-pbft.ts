@@ -32,7 +32,6 @@ const NOUNS: Readonly<Record<string, string>> = {
   Checkpoint: 'checkpoints',
 }
 
-/** Returns the PBFT-specific fields of `status --json`. */
 export function pbftFields(status: StatusResponse): Record<string, unknown> {
   const { pbft } = status
   if (pbft === undefined) return {}

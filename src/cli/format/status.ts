@@ -173,7 +173,6 @@ export function archiveLines(seen: readonly StatusResult[]): string[] {
   ]
 }
 
-/** Returns the headings and rows of the `status` table. */
 export function statusTable(seen: readonly StatusResult[]): {
   readonly head: readonly string[]
   readonly rows: string[][]
@@ -247,7 +246,6 @@ export function timeLeft({ catchUpMs }: Pick<EndpointStatus['status'], 'catchUpM
   return seconds < 120 ? `, ${seconds} s left` : `, ${Math.ceil(seconds / 60)} min left`
 }
 
-/** Size of the store and its quota. */
 function storeText({ storeBytes, quotaBytes }: EndpointStatus['status']): string {
   return quotaBytes === undefined ? '-' : `${bytesText(storeBytes)} of ${bytesText(quotaBytes)}`
 }

@@ -149,7 +149,6 @@ export class LocalCluster {
     return this.nodes.map(({ endpoint }) => endpoint)
   }
 
-  /** The process ids of the nodes that are alive. */
   get pids(): number[] {
     return this.nodes.flatMap((node) => (node.alive ? (node.process.child.pid ?? []) : []))
   }

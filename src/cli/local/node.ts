@@ -50,7 +50,6 @@ export class LocalNode {
   readonly clientUrl: string
   readonly peerUrl: string
   readonly dataDir: string
-  /** The value of `--initial-cluster`. */
   readonly initialCluster: string
   /** All processes that have run this node, oldest first. */
   readonly processes: LocalProcess[] = []

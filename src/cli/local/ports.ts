@@ -17,7 +17,6 @@ export interface PortBlock extends PortRange {
   release(): void
 }
 
-/** Reserves any free block of ports for a local cluster. */
 export async function reservePorts(): Promise<PortBlock> {
   const first = randomInt(BLOCKS)
   for (let i = 0; i < BLOCKS; i++) {

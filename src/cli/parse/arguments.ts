@@ -36,9 +36,7 @@ export function normalizeArguments(program: Command, args: readonly string[]): s
 }
 
 interface Parted {
-  /**
-   * The names of the command and its subcommand. Empty if none is given, which commander reports.
-   */
+  /** The names of the command and subcommand. Empty if none is given, which commander reports. */
   readonly verb: readonly string[]
   /** Flags found before the command. */
   readonly flags: readonly string[]

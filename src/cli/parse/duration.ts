@@ -2,7 +2,6 @@ import { durationMs } from '../../base/duration.js'
 
 export const DAY_MS = 24 * 3_600_000
 
-/** The longest retention that automatic compaction accepts. */
 export const RETENTION_MS_MAX = 10_000 * 3_600_000
 
 /**

@@ -8,7 +8,6 @@ export interface WatchArguments {
   readonly prefix: boolean
   readonly prevKv: boolean
   readonly rev: number
-  /** The command to run for each change, with its arguments. */
   readonly command: readonly string[]
 }
 

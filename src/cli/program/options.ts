@@ -10,7 +10,6 @@ export const DEFAULT_ENDPOINTS = '127.0.0.1:2379,127.0.0.1:2389,127.0.0.1:2399'
 /** Sets the exit code of a command that ends without an error, but perhaps not with 0. */
 export type SetExitCode = (code: number) => void
 
-/** Maximum number of nodes on one machine, real or simulated. */
 export const LOCAL_NODES_MAX = 31
 
 export function clientOptions(command: Command): Command {
@@ -208,12 +207,10 @@ function quote(text: string): string {
   return JSON.stringify(text)
 }
 
-/** etcdctl's `--hex`, for commands that print keys and values. */
 export function hexOption(): Option {
   return env(new Option('--hex', 'with -w simple, print bytes as \\x61'))
 }
 
-/** etcdctl's `-w`. */
 export function writeOutOption(): Option {
   const option = new Option('-w, --write-out <format>', 'output format, as in etcdctl')
   return env(option.choices(WRITE_OUTS).default('simple'))

@@ -31,7 +31,6 @@ class Splitter {
   #lastByte = 0
   /** The position of the current object, or of the last one. */
   #position = { line: 1, object: 0 }
-  /** The parts of the current object from earlier chunks. */
   readonly #parts: Buffer[] = []
   #partBytes = 0
   #depth = 0

@@ -216,7 +216,6 @@ export class Calls {
     return this.streamAt(this.#next().endpoint, method, first, options)
   }
 
-  /** Opens a stream to this endpoint and sends `first`. */
   streamAt<Req, Res>(
     endpoint: string,
     method: StreamMethod<Req, Res>,

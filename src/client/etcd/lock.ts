@@ -19,7 +19,6 @@ import {
   waitForKeyDeletion,
 } from './wait-queue.js'
 
-/** The default lease TTL in seconds. */
 const TTL_S = 10
 /** A holder starts to watch its key after this time, so that a brief hold needs no watch. */
 const WATCH_DELAY_MS = 100

@@ -14,7 +14,6 @@ export interface User {
   readonly password: string
 }
 
-/** The member that a call goes to, and how to log in there. */
 export interface LoginMember {
   readonly endpoint: string
   /** How long the call may wait for a login. Default: no limit. */

@@ -51,7 +51,6 @@ const IDENTIFY: WatchCreateRequest = {
   watchId: Number.MAX_SAFE_INTEGER,
 }
 
-/** The interface of a watch towards its stream and the pool of streams. */
 export interface Subscription {
   /** If true, the watch does not keep the process alive. */
   readonly isBackground: boolean
@@ -82,7 +81,6 @@ export interface WatchStreamEvents {
   onClosed(stream: WatchStream, watches: Subscription[], error: RpcError): void
 }
 
-/** The state of one create request on the stream. */
 interface Entry {
   /** The watch to create. Null for a heartbeat request, and after the watch was cancelled. */
   watch: Subscription | null

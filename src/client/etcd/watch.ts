@@ -51,7 +51,6 @@ export interface WatchOptions {
   readonly onDisconnect?: (error: ClientError) => void
 }
 
-/** Internal options, for the watches that the client itself creates. */
 export interface InternalWatchOptions extends WatchOptions {
   /** If true, the watch does not keep the process alive. */
   readonly isBackground?: boolean

@@ -62,7 +62,6 @@ interface ClusterOptions {
   }
 }
 
-/** A cluster whose replicas and keys are known. */
 export interface ConnectedCluster {
   readonly core: PbftClientState
   readonly voice: SigningIdentity

@@ -1,7 +1,6 @@
 /** Detects the protocol of a cluster: Raft if f+1 endpoints report it, PBFT if one does. */
 import type { CallTimeout } from '../client.js'
 
-/** The part of Client that protocol detection needs. */
 interface StatusClient {
   readonly endpoints: readonly string[]
   status(endpoint: string, options: CallTimeout): Promise<{ readonly protocol: string }>

@@ -58,7 +58,6 @@ export interface LinkEvents {
 /** `unordered` marks a query that the replica serves from its own state, without ordering it. */
 type Outgoing = Request & { readonly unordered?: true; readonly deadline?: number | undefined }
 
-/** Why a stream was lost. */
 export interface StreamLoss {
   readonly why: string
   /** The replica rejects this client's key. */

@@ -24,7 +24,6 @@ import { nodeSuite } from '../../crypto/node.js'
  */
 const WARRANTED_CLIENTS_MIN = 5
 
-/** A client with requests to sign. */
 export interface SigningClient {
   readonly voice: SigningIdentity
   /** Returns the requests to sign. Called once per turn. */

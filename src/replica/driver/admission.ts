@@ -22,13 +22,14 @@ import {
 } from '../../consensus/send-window.js'
 
 /**
- * A round trip counts as slow if its queueing delay reaches this fraction of the target delay. The
- * fraction is lower after a missed deadline, because short timeouts cannot tolerate a long queue.
+ * A measurement round counts as slow if its queueing delay reaches this fraction of the target
+ * delay. The fraction is lower after a missed deadline, because short timeouts cannot tolerate a
+ * long queue.
  */
 const QUEUED_MIN = { waiting: 1 / 2, missed: 1 / 8 }
 /**
- * The number of slow round trips after which the cluster counts as saturated. A single slow round
- * trip may be a stall or an election, which says nothing about the capacity.
+ * The number of slow rounds after which the cluster counts as saturated. A single slow round may be
+ * a stall or an election, which says nothing about the capacity.
  */
 const SLOW_ROUNDS_MIN = 2
 /** While there is a backlog, the admission window is split into this many batches. */
@@ -73,18 +74,18 @@ export class AdmissionControl<A extends AdmissionRequest> {
   readonly #usage: Usage = { pieces: 0, bytes: 0 }
   readonly #usageOf = new Map<string, Usage>()
   /**
-   * The acknowledged bytes when the current round trip began. The round trip ends with the first
+   * The acknowledged bytes when the current measurement round began. The round ends with the first
    * response to a request that was admitted during it.
    */
   #roundFromBytes = 0
-  /** The longest queueing delay in the current round trip, as a fraction of the target delay. */
+  /** The longest queueing delay in the current round, as a fraction of the target delay. */
   #delayShare = 0
   #slowRounds = 0
-  /** Throughput in bytes/ms, averaged over the last two round trips. */
+  /** Throughput in bytes/ms, averaged over the last two measurement rounds. */
   #rate = 0
   #previousRound: SendMark | null = null
   #isShedding = false
-  /** Whether the current round trip has shed a request, or seen one miss its deadline in flight. */
+  /** Whether the current round has shed a request, or seen one miss its deadline in flight. */
   #hasMissed = false
   #now = 0
 
@@ -92,7 +93,6 @@ export class AdmissionControl<A extends AdmissionRequest> {
     this.#setup = setup
   }
 
-  /** Number of requests in the backlog. */
   get waiting(): number {
     return this.#usage.pieces
   }
@@ -140,7 +140,6 @@ export class AdmissionControl<A extends AdmissionRequest> {
     this.#usage.bytes += bytes
   }
 
-  /** Admits backlogged requests until the window is full. */
   advance(): void {
     while (this.#backlog.length > 0 && this.#inFlightBytes < this.#window.bytes) {
       const next = this.#backlog.shift()
@@ -228,8 +227,8 @@ export class AdmissionControl<A extends AdmissionRequest> {
   }
 
   #endRound(sent: SendMark, queued: number): void {
-    // Count half a slow round trip if its last request was fast, because one stall spans two round
-    // trips.
+    // A slow round counts only half if its last request was fast: a single stall spans two rounds,
+    // and must not count twice.
     if (this.#isSlow(this.#delayShare)) this.#slowRounds += this.#isSlow(queued) ? 1 : 1 / 2
     else this.#endSaturation()
     this.#roundFromBytes = this.#window.acknowledgedBytes

@@ -15,7 +15,6 @@ export interface ForwardingContext {
   readonly position?: number
 }
 
-/** The attempts to forward one request. */
 export class ForwardingAttempts {
   /** The term, time and delivery position of the last forwarded copy. */
   #term = NO_TERM

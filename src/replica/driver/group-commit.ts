@@ -57,7 +57,6 @@ export class GroupCommit<M extends { readonly type: string }, R> {
     this.gate = new DurabilityGate((held) => this.#leave(held))
   }
 
-  /** Number of appended batches that are not on disk yet. */
   get unsyncedBatches(): number {
     return this.gate.emittedBatch - this.gate.durableBatch
   }
@@ -95,7 +94,7 @@ export class GroupCommit<M extends { readonly type: string }, R> {
     return true
   }
 
-  /** Sends a delivery probe or receipt once all earlier batches are on disk. Encodes it then. */
+  /** Sends a probe or receipt once all earlier batches are on disk, and encodes it only then. */
   sendControl(to: NodeId, encode: () => Uint8Array): void {
     if ((this.#held.get(to) ?? NO_USAGE).pieces >= this.#limits.heldMessagesMax) return
     addUsage(this.#held, to, 0)

@@ -26,9 +26,7 @@ export interface Limits {
   readonly crowdedBytes: number
   /** Number of invalid messages at which a peer is ignored. The count decays by one per tick. */
   readonly junkMessagesMax: number
-  /**
-   * Maximum number and size of a peer's messages that wait for a sync. Further ones are dropped.
-   */
+  /** Maximum number and size of a peer's messages that await a sync. Further ones are dropped. */
   readonly heldMessagesMax: number
   readonly heldBytesMax: number
   /** Maximum number and size of the requests that wait to be proposed. Others get Overloaded. */

@@ -26,8 +26,7 @@ export type SubmitOutcome =
 
 export type ReadOutcome =
   /**
-   * The state machine has applied everything that a linearizable read must see. Query it now,
-   * synchronously.
+   * The state machine has applied all that a linearizable read must see. Query it synchronously.
    */
   | { readonly type: 'Ready' }
   | { readonly type: 'NotLeader'; readonly leader: NodeId | null }

@@ -46,7 +46,7 @@ interface PendingRequest extends AdmissionRequest {
    */
   appendedTerm: number
   ended: boolean
-  /** True for a PBFT broadcast that another backup forwards, so this node need not at once. */
+  /** True for a PBFT broadcast that another backup forwards, so this node can wait. */
   readonly isShared: boolean
   /** The attempts to forward the request to the leader. Null if it may not be forwarded. */
   forwarding: ForwardingAttempts | null
@@ -78,7 +78,6 @@ export class PendingRequests {
   readonly #limits: PendingLimits
   readonly #leads: () => boolean
   readonly #sessions = new Map<number | string, ShortLivedMap<PendingRequest>>()
-  /** Number of pending requests. */
   size = 0
   #submitted = 0
   readonly #admission: AdmissionControl<PendingRequest>
@@ -86,7 +85,6 @@ export class PendingRequests {
   readonly #forwarded = new ShortLivedMap<PendingRequest>()
   #queue: PendingRequest[] = []
   #queuedBytes = 0
-  /** Requests in the current proposal. */
   #proposed: readonly PendingRequest[] = []
   /** Entries that the core has committed, and the machine has yet to apply, by index. */
   readonly #unapplied = new ShortLivedMap<Entry>()
@@ -119,7 +117,6 @@ export class PendingRequests {
     })
   }
 
-  /** Number of requests that wait for admission. */
   get backlog(): number {
     return this.#admission.waiting
   }

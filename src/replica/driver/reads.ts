@@ -18,7 +18,6 @@ export class PendingReads {
   /** Reads that wait for a leader. */
   #parked: ReadWaiter[] = []
   readonly #inFlight = new ShortLivedMap<ReadWaiter[]>()
-  /** Number of pending reads. */
   size = 0
   #lastNumber = 0
   /** A lower bound of all pending deadlines, so that most ticks need not scan the reads. */
@@ -64,7 +63,6 @@ export class PendingReads {
     }
   }
 
-  /** Requeues the reads that were waiting for a leader. */
   requeueParked(): void {
     if (this.#parked.length === 0) return
     this.#queued.push(...this.#parked)

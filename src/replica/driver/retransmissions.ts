@@ -17,7 +17,10 @@ const WITHHELD_MAX = 32
 /** Bounds of the exponential backoff for resending a delivered payload, in election timeouts. */
 const BACKOFF_MIN = 1 / 8
 const BACKOFF_MAX = 8
-/** If a peer sends no receipts, a payload counts as in flight for as long as this rate needs. */
+/**
+ * The bandwidth assumed for a peer that sends no receipts. A payload counts as in flight for its
+ * size divided by this rate.
+ */
 const ASSUMED_BYTES_PER_MS = 1_600
 
 interface Sent {

@@ -1,6 +1,6 @@
 /**
  * The gate that decides when a node may serve stale reads and watches from its local state. After a
- * restart, the node may know of fewer commits than it has already served:
+ * restart, the node may know of fewer commits than it has already served. Without the gate:
  * 1. A follower serves x=2 and restarts.
  * 2. Its log has the entry, but no proof that it is committed.
  * 3. A client reads that there is no x, and repeats the write.
@@ -32,8 +32,8 @@ export interface Serving {
   /** True with PBFT, whose log holds commit certificates and so needs no commit mark. */
   provesItself: boolean
   /**
-   * PBFT: the lowest executed index that the peers' reports have shown since startup. A busy
-   * cluster might always stay ahead of the latest report.
+   * PBFT: the lowest executed index that the peers have reported since startup. The node catches up
+   * to this one, because in a busy cluster it might never reach the latest.
    */
   reported?: Index
   /** True if reads are served without the cluster's confirmation, so it may have committed more. */
@@ -61,10 +61,10 @@ export function initialServingState(recovered: Index, mark: RecoveredCommitMark 
   return {
     isOpen: false,
     // Wait for the last index that clients saw (`shown`), even if the commit mark is older than the
-    // previous run:
+    // previous run. Otherwise:
     // 1. A PBFT replica serves entry 28, which is not on its disk yet, and is killed.
     // 2. Its next run fails before it has written a mark.
-    // 3. In the run after that, its log proves only entry 27, and it must not serve that state.
+    // 3. In the run after that, its log proves only entry 27, and it would serve that older state.
     target: Math.max(recovered, shown),
     applied: 0,
     isMarked: isOfLastStart && index <= recovered,

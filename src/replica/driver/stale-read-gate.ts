@@ -22,7 +22,6 @@ export class StaleReadGate {
   readonly #setup: StaleReadGateSetup
   /** True while the read from `#requestConfirmation` is in flight. */
   #isConfirming = false
-  /** The last commit mark that was written. */
   #commitMark: CommitMark
   /** True once a commit mark has been written since startup. */
   #hasMark = false

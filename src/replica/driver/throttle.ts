@@ -20,7 +20,6 @@ export class Throttle<M extends { readonly type: string }> {
     this.#send = send
   }
 
-  /** Sends or delays a low-priority message. */
   offer(to: NodeId, message: M): void {
     this.flushBefore(to, message)
     const peer = this.#peers.get(to)
@@ -43,7 +42,6 @@ export class Throttle<M extends { readonly type: string }> {
     if (waiting.type !== next?.type) this.#send(to, waiting)
   }
 
-  /** Drops all delayed messages. */
   stop(): void {
     this.#peers.clear()
   }

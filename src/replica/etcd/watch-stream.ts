@@ -29,7 +29,6 @@ export interface WatchStreamParts {
   readonly refuses?: (range: KeyRange) => string | null
 }
 
-/** The connection to which a watch stream writes its responses. */
 export interface WatchOutput {
   /** Returns false if the connection is full. Call `WatchStream.drained` once it has space. */
   write(response: LargeWatchResponse): boolean
@@ -42,7 +41,6 @@ export interface WatchQuota {
   left: number
 }
 
-/** Maximum number of watches per stream. */
 const WATCHES_MAX = 100_000
 /** Maximum number of responses queued behind a fragmented revision. With more, the stream ends. */
 const BACKLOG_MAX = 10_000
@@ -142,8 +140,7 @@ export class WatchStream implements WatchSink {
   part(watcher: Watcher, events: readonly Version[], isFirst: boolean): void {
     if (isFirst) this.#large = { watcher, parts: [], bytes: 0 }
     const large = this.#large
-    // Stop encoding a revision that is too large. `events` will reject it, or read it again in
-    // fragments.
+    // Stop encoding an oversized revision. `events` will reject it, or reread it in fragments.
     if (large === null || large.bytes > RESPONSE_BYTES_MAX) return
     const { compactRevision } = this.#parts.source
     const some = events.map((version) => eventOf(version, watcher.prevKv, compactRevision))

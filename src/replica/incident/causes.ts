@@ -11,7 +11,6 @@ import {
 import { includes, lengthOf, overlapOf, type Span } from './spans.js'
 import { duration, listed } from './words.js'
 
-/** The cluster in which an incident occurred, with the recorded history of each node. */
 export interface Cluster {
   readonly protocol: 'raft' | 'pbft'
   readonly electionTimeoutMs: number
@@ -24,7 +23,10 @@ export interface Cause extends Span {
   readonly nodes: readonly NodeHistory[]
   /** The cause in a few words, for a heading. */
   readonly title: string
-  /** A clause that can follow "because", or a semicolon if `kind` is `unknown`. */
+  /**
+   * A clause that describes the cause. It follows "because", or follows a semicolon if `kind` is
+   * `unknown`.
+   */
   readonly clause: string
   /** If several nodes were at fault together, the separate cause at each of those nodes. */
   readonly parts?: readonly Cause[]

@@ -24,7 +24,6 @@ import { Output } from './output.js'
 export type Vote = Proposed | Prepare | Commit
 export const VOTES = ['Proposed', 'Prepare', 'Commit'] as const
 
-/** The type tags of untyped data. */
 export const PLAIN = {
   undefined: 0,
   null: 1,

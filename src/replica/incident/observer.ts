@@ -41,7 +41,6 @@ export interface ObserverSetup<M> {
 }
 
 export class Observer<M> {
-  /** The time of the last input. */
   nowMs = 0
   readonly #setup: ObserverSetup<M>
   readonly #record: (seen: Observation) => void

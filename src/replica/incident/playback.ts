@@ -42,7 +42,6 @@ type Ahead<M> = { readonly atMs: number } & (
   | { readonly type: 'gap'; readonly isInvalid: boolean }
 )
 
-/** The types of the fields that an observation must have. */
 const OBSERVATIONS: { readonly [T in Observation['type']]: Readonly<Record<string, string>> } = {
   standing: { role: 'string', term: 'number', commitIndex: 'number' },
   note: { event: 'string', rule: 'string' },

@@ -4,7 +4,6 @@ import type { Decoder } from './decoder.js'
 import type { Encoder } from './encoder.js'
 import type { Standing } from './format.js'
 
-/** A running core, as the recorder reads it. */
 export interface Recordable<M> {
   readonly protocol: 'raft' | 'pbft'
   writeMessage(e: Encoder, message: M): void
@@ -17,7 +16,6 @@ export interface Recordable<M> {
   isRotating?(): boolean
 }
 
-/** A core that was restored from a recorded state, for a replay. */
 export interface Restored<M, C> extends Recordable<M> {
   readonly core: C
   /** Replays an input. `digests` are those that the recorded core computed for it, in order. */

@@ -44,7 +44,6 @@ export class Recorder<M, R> implements Trace<M, R> {
   readonly #observer: Observer<M>
   readonly #names = new Map<NodeId, number>()
   readonly #blockBytes: number
-  /** Encodes records into the current block. */
   #encoder: Encoder
   /** The time of the last record, in tenths of a millisecond. */
   #at = 0
@@ -68,7 +67,6 @@ export class Recorder<M, R> implements Trace<M, R> {
     })
   }
 
-  /** The time of the oldest record. */
   get fromMs(): number {
     return this.#ring.fromMs
   }

@@ -3,7 +3,6 @@ import { utf8Decode } from '../../base/utf8.js'
 import { decodeFrames, FIRST_FORMAT, FORMAT, FRAME, type Frame, type Header } from './format.js'
 
 export interface Recording {
-  /** The name of the recording's file. */
   readonly file: string
   readonly header: Header
   /** The intact blocks, in order. */

@@ -16,7 +16,6 @@ export class RingBuffer {
   readonly #keepMs: number
   readonly #sections: Section[] = []
   #bytes = 0
-  /** The number of the next block. */
   nextNumber = 0
 
   constructor(bytesMax: number, keepMs: number) {
@@ -28,7 +27,6 @@ export class RingBuffer {
     return this.#sections.flatMap(({ blocks }) => blocks)
   }
 
-  /** The time of the oldest block. */
   get fromMs(): number {
     return this.#sections[0]?.fromMs ?? Number.POSITIVE_INFINITY
   }

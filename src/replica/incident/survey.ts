@@ -33,7 +33,6 @@ function tickGapMs({ heartbeatMs }: Header): number {
 export class RecordingScan<M extends { readonly type: string }, C> {
   readonly recording: Recording
   readonly isReplayed: boolean
-  /** The intervals that the recording covers. */
   readonly covered: Span[] = []
   /** When the core received any input, and when it received messages from each peer. */
   readonly running: SpanCollector

@@ -35,7 +35,6 @@ export class SnapshotFiles {
   /** Callbacks that run whenever a writer has finished or abandoned its file. */
   readonly writeListeners: Set<() => void> = new Set()
   readonly #around: Surroundings
-  /** Indices of the snapshots that are being written or received. */
   readonly #writing = new Set<Index>()
   #loaded: Loaded | null
 

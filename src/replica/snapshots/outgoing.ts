@@ -9,7 +9,6 @@ import type { OpenFile } from '../state-transfer/part-server.js'
 import { CheckpointSource } from './checkpoint-transfer.js'
 import type { SnapshotFiles } from './files.js'
 
-/** A snapshot on disk, ready to be sent. */
 export interface SnapshotSource {
   /** The encoded snapshot metadata, which the transport does not interpret. */
   readonly meta: Uint8Array

@@ -3,7 +3,6 @@ import type { CoreStatus, SnapshotMeta } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
 import type { Surroundings } from '../surroundings.js'
 
-/** The core that the snapshots belong to. */
 export interface SnapshotOwner {
   status(): Pick<
     CoreStatus,

@@ -16,7 +16,6 @@ export class SnapshotWriter {
   #resume: (() => void) | null = null
   readonly #files: SnapshotFiles
   readonly #setup: SnapshotSetup
-  /** The pages of the checkpoint that is being written. */
   #pages: PageWrite | null = null
 
   constructor(files: SnapshotFiles, setup: SnapshotSetup) {
@@ -24,7 +23,6 @@ export class SnapshotWriter {
     this.#setup = setup
   }
 
-  /** The number of bytes written so far of the snapshot in progress. */
   get bytesWritten(): number {
     if (this.#pages === null) return this.#files.store.bytesWritten
     // Scale the checkpoint's progress to the size that the core expects, since a checkpoint's real

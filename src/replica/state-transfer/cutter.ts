@@ -14,7 +14,6 @@ export interface Cutting {
   readonly chunkBytesMax: number
   /** Beyond the minimum chunk size, a boundary occurs every 2^bits bytes on average. */
   readonly bits: number
-  /** The maximum number of children of a node in the hash tree. */
   readonly fanOut: number
 }
 
@@ -43,7 +42,6 @@ export class Cutter {
   /** Selects the rolling hash's high bits, which depend on all bytes of its window. */
   readonly #mask: number
   #hash = 0
-  /** Length of the current chunk. */
   #length = 0
 
   constructor({ chunkBytesMin, chunkBytesMax, bits }: Cutting) {

@@ -9,7 +9,6 @@ import type { NodeId } from '../../consensus/ids.js'
 import { FetchPlan } from './plan.js'
 import type { Hashing, PartName } from './tree.js'
 
-/** The file to which a fetched snapshot is written. */
 export interface TargetFile {
   write(content: Uint8Array, done: (ok: boolean) => void): void
   /** Verifies the whole file, syncs it and renames it into place. */
@@ -82,7 +81,6 @@ interface Transfer {
   busy: boolean
 }
 
-/** Counts parts: fetched from peers, found locally, and rejected as invalid. */
 export interface FetchCounts {
   fetched: number
   ours: number

@@ -5,9 +5,7 @@ export const CLIENT = '(client)'
 /** The label of an AppendEntries that reports the traced entry as committed without carrying it. */
 export const COMMIT_INDEX = 'commit index'
 
-/** The maximum number of steps that one node returns for one `TraceFilter`. */
 export const STEPS_MAX = 500
-/** The maximum length of each list of numbers in a `TraceFilter`. */
 export const FILTER_NUMBERS_MAX = 32
 
 export const RECORDED_KINDS = [

@@ -59,7 +59,6 @@ export class Communicator implements CommunicatorPort {
   readonly #nextInLine = new Map<NodeId, (end: SnapshotDelivery) => void>()
   /** Peers that have introduced themselves but are not in the membership yet, oldest first. */
   readonly #newcomers = new Map<NodeId, Introduction>()
-  /** The data directory uid of each member. */
   #uids: ReadonlyMap<NodeId, string> = new Map()
   #features: Features = NO_FEATURES
   #closed = false
@@ -295,7 +294,6 @@ export class Communicator implements CommunicatorPort {
     return this.#links.get(id)?.clock ?? null
   }
 
-  /** Whether the peer reported a full disk on its open stream. */
   hasFullDisk(id: NodeId): boolean {
     return this.#incoming.conditionOf(id)?.isDiskFull === true
   }
@@ -344,7 +342,8 @@ export class Communicator implements CommunicatorPort {
 
   /**
    * Returns the member's data directory uid, or undefined to accept any. A member that has not
-   * joined has none, so every caller with its id is rejected, unless our log may be behind:
+   * joined has none, so every caller with its id is rejected, unless our log may be behind. Without
+   * that exception, a node might never catch up:
    * 1. C has the entry that adds D, and is down while D joins.
    * 2. D becomes leader.
    * 3. C returns. Only D can send it the entry with D's directory.

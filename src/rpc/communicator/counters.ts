@@ -6,17 +6,13 @@ export class Counters {
   framesSent = 0
   messagesReceived = 0
   bytesReceived = 0
-  /** Messages dropped because an injected partition blocked their target. */
   droppedBlocked = 0
-  /** Messages dropped by injected packet loss. */
   droppedLost = 0
   /** Messages dropped because injected faults were already delaying too many. */
   droppedDelayed = 0
   /** Messages delayed by an injected fault, including duplicates. */
   delayed = 0
-  /** Messages duplicated by an injected fault. */
   duplicated = 0
-  /** Messages dropped because the queue to the peer was full. */
   droppedFull = 0
   /** Messages dropped because there was no stream to the peer, or it ended while they waited. */
   droppedDisconnected = 0

@@ -31,7 +31,6 @@ export const SECOND_CLUSTER_REFUSAL: Refusal = {
   text: 'a second cluster has formed with the same settings',
 }
 
-/** The members that a handshake may come from, and their data directories. */
 export interface Members {
   has(id: NodeId): boolean
   /** The member's data directory uid. Undefined if unknown, in which case any is accepted. */

@@ -70,7 +70,6 @@ export class LinkFaults {
   }
 }
 
-/** A timer that can be replaced and reports the time left. */
 class Expiry {
   #pending: { readonly timer: NodeJS.Timeout; readonly at: number } | null = null
 

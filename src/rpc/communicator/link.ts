@@ -182,10 +182,7 @@ export class PeerLink {
     if (this.#connection === null && this.#retry === null) this.#dial()
   }
 
-  /**
-   * The peer has opened a stream to us, so it can be reached: connect now instead of after the
-   * backoff.
-   */
+  /** The peer has opened a stream to us, so it is reachable: connect now, skipping the backoff. */
   greeted(): void {
     if (this.#retry === null) return
     clearTimeout(this.#retry)

@@ -15,10 +15,7 @@ export class DedupedEventLog {
   readonly #last = new Map<string, string>()
   /** For each peer, the logged reasons why it was unreachable since it was last connected. */
   readonly #unreachable = new Map<string, Set<string>>()
-  /**
-   * For each peer, the rejection codes since it was last accepted, and when (ms) one was last
-   * logged.
-   */
+  /** By peer: the rejection codes since it was last accepted, and when (ms) one was last logged. */
   readonly #refused = new Map<string, { readonly codes: Set<string>; at: number }>()
 
   constructor(sink: (event: CommunicatorEvent) => void) {

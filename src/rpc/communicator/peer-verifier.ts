@@ -26,7 +26,6 @@ import type { AddressOwner } from './types.js'
  * verify a restarted process or to learn that a member was added.
  */
 const QUIET_REFUSALS_MAX = 5
-/** The maximum number of unverified processes that are tracked per member. */
 const UNCONFIRMED_MAX = 8
 /** A rejected process calls again within this time, unless it has exited. */
 const RECALL_MS_MAX = 5_000
@@ -40,7 +39,6 @@ interface Unconfirmed {
   readonly at: number
 }
 
-/** The handshake state of one outgoing stream. */
 export interface OutgoingHandshake {
   readonly proof: ListenerProof
   hello: Hello
@@ -75,7 +73,8 @@ export class PeerVerifier {
 
   /**
    * Returns whether the caller or another process runs at the peer's address. Only a reply to a
-   * Hello sent after the caller appeared proves another process. An open stream does not:
+   * Hello sent after the caller appeared proves another process. If an open stream counted as
+   * proof:
    * 1. The peer's machine loses power, and its stream stays open on our side.
    * 2. The machine restarts, and the peer connects. It would be told that it is a copy.
    */

@@ -28,7 +28,6 @@ interface Sealable {
   sealWith?(sealing: Sealing): void
 }
 
-/** Builds a Hello for this member, with the node's current state. */
 export function helloTo(host: CommunicatorContext, id: NodeId): Hello {
   const { proof } = host.options
   const proves = (proof?.secretWith(id) ?? null) !== null

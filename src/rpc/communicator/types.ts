@@ -19,7 +19,6 @@ export const NOT_AT_ADDRESS = 'this start has not answered at the address of its
 /** Which process responds at the address of the member that a caller claims to be. */
 export type AddressOwner = 'caller' | 'another' | 'unknown'
 
-/** How this node identifies itself to its peers. */
 export interface NodeIdentity {
   readonly clusterId: string
   /** The id of the previous cluster, if this node has bootstrapped a new one from its data. */
@@ -27,7 +26,6 @@ export interface NodeIdentity {
   /** PBFT: the state before the first entry, as `genesisText` returns it. */
   readonly genesis?: string
   readonly nodeId: NodeId
-  /** The uid of the data directory. */
   readonly uid: string
   readonly incarnation: number
   readonly protocol: 'raft' | 'pbft'
@@ -214,7 +212,6 @@ export interface CommunicatorOptions {
   readonly log: (event: CommunicatorEvent) => void
 }
 
-/** The identity that a peer claims. */
 export interface ClaimedIdentity extends PeerHello {
   readonly clusterId: string
   readonly label: string
@@ -241,12 +238,11 @@ export type CommunicatorEvent =
     }
   | { readonly type: 'snapshot-failed'; readonly peer: NodeId; readonly reason: string }
 
-/** Why the stream to a peer does not stay open. */
 export interface LinkFailure {
   /** When the stream first failed (monotonic ms). */
   readonly since: number
   readonly reason: string
-  /** Whether the peer has rejected the handshake. */
+  /** Whether the handshake was rejected, by the peer or by this node. */
   readonly isRefused: boolean
   /** Whether the failure began with a graceful shutdown of the peer. */
   readonly isAnnounced: boolean
@@ -254,7 +250,6 @@ export interface LinkFailure {
   readonly breaks: number
 }
 
-/** Counters of one peer, for metrics. */
 export interface PeerTraffic {
   readonly id: NodeId
   readonly connected: boolean
@@ -273,10 +268,7 @@ export interface CommunicatorLimits {
    */
   readonly queuedMessagesMax: number
   readonly queuedBytesMax: number
-  /**
-   * Limits the messages and bytes that injected faults delay for one peer. Further ones are
-   * dropped.
-   */
+  /** Limits a peer's messages and bytes that injected faults delay. Further ones are dropped. */
   readonly delayedMessagesMax: number
   readonly delayedBytesMax: number
   /** A frame is written when it reaches this size; a larger message has its own frame. */

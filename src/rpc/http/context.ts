@@ -9,7 +9,6 @@ import { timeoutMsOf } from '../timeout.js'
 import { certificateOf } from '../tls/acceptor.js'
 import type { CallContext, Reservation } from '../types.js'
 
-/** Prefix of headers that carry metadata. */
 const METADATA = 'grpc-metadata-'
 
 /** The longest delay that a timer supports. Longer deadlines are not enforced. */

@@ -43,7 +43,6 @@ export interface GatewayOptions extends Partial<JsonLimits> {
   readonly jsonQueue?: WorkQueue
 }
 
-/** Budgets shared by all calls. */
 interface Budgets {
   readonly bodies: ByteBudget
   readonly unread: ByteBudget
@@ -62,7 +61,6 @@ const JSON_OVERHEAD_BYTES = 64 * 1024
 /** The estimated ratio of a response's JSON size to its protobuf size, until the JSON is built. */
 const JSON_GROWTH = 2
 
-/** Maximum number of request messages in the body of one streaming call. */
 const STREAM_MESSAGES_MAX = 1_024
 
 /** Returns the handler for a URL path, or null if the gateway does not serve the path. */

@@ -15,10 +15,7 @@ export interface ReceiveWindow {
   consumed: number
 }
 
-/**
- * Counts received bytes. Throws Http2Error if the window does not allow them. `stream`: 0 for the
- * connection.
- */
+/** Counts received bytes. Throws Http2Error beyond the window. `stream`: 0 for the connection. */
 export function receive(window: ReceiveWindow, bytes: number, stream = 0): void {
   window.receivable -= bytes
   if (window.receivable < 0)

@@ -11,7 +11,6 @@ export class HeldBytes {
   length = 0
   readonly #full: Buffer[] = []
   #last = NO_BYTES
-  /** The number of used bytes in the last block. */
   #filled = 0
 
   add(bytes: Buffer): void {

@@ -35,10 +35,7 @@ const KNOWN_BYTES_MAX = 256
 const EVICTED: Field = { name: '', value: '' }
 
 class DynamicTable {
-  /**
-   * Incremented whenever entries move. An index refers to the same field only while this is
-   * unchanged.
-   */
+  /** Incremented when entries move. An index names the same field only while this is unchanged. */
   moves = 0
   /** The table's entries, oldest first. */
   readonly #fields: Field[] = []
@@ -223,8 +220,7 @@ export class Encoder {
   #resizedTo: number | null = null
 
   /**
-   * Called with the other side's SETTINGS_HEADER_TABLE_SIZE. The next block announces the size that
-   * is used.
+   * Called with the peer's SETTINGS_HEADER_TABLE_SIZE. The next block announces the size in use.
    */
   resize(bytesMax: number): void {
     const bytes = Math.min(bytesMax, TABLE_BYTES)

@@ -3,10 +3,7 @@
  * follow each other in the order of their symbols, so the lengths alone define it.
  */
 
-/**
- * Length of each byte's code in bits, in base 36. The final entry is for EOS, whose prefix pads a
- * text.
- */
+/** Each byte's code length in bits, in base 36. The last entry is EOS, whose prefix pads a text. */
 const LENGTHS: readonly number[] = [
   ...'dnsssssssoussussssssssusssssssss6aacd68baa8b8666555666666678f6ca',
   ...'d67777777777777777777777878djde6f56565666577666567655677777fbeds',
@@ -48,10 +45,7 @@ function add(symbol: number, code: number, length: number): void {
   TABLES[table]?.fill(16 * symbol + left, first, first + 2 ** (8 - left))
 }
 
-/**
- * Returns null if the encoding is invalid: EOS within the text, or padding that is no prefix of
- * EOS.
- */
+/** Returns null for an invalid encoding: EOS in the text, or padding that is no prefix of EOS. */
 export function decodeHuffman(bytes: Buffer, from: number, to: number): string | null {
   // The output fits, because the shortest code has five bits.
   const out = Buffer.allocUnsafe(Math.ceil(((to - from) * 8) / 5))

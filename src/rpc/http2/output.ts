@@ -9,9 +9,7 @@ import { Flag, FrameType, HEAD_BYTES, PAYLOAD_BYTES_MAX, writeHead } from './fra
 import { Encoder } from './hpack.js'
 import type { Block, Stream } from './stream.js'
 
-/** The size of the buffer that `Output.fill` writes into. */
 export const OUTPUT_BYTES: number = 256 * 1024
-/** Maximum size of the fields in one header block. */
 export const BLOCK_BYTES_MAX: number = 32 * 1024
 /** The most that a stream writes in one round: headers, one DATA frame and trailers. */
 const STEP_BYTES_MAX = 2 * BLOCK_BYTES_MAX + 2 * PAYLOAD_BYTES_MAX
@@ -19,7 +17,6 @@ const STEP_BYTES_MAX = 2 * BLOCK_BYTES_MAX + 2 * PAYLOAD_BYTES_MAX
 export class Output {
   readonly encoder: Encoder = new Encoder()
   readonly #onSentAll: (stream: Stream) => void
-  /** The send window of the connection. */
   #sendable = 65_535
   #first: Stream | null = null
   #last: Stream | null = null
@@ -34,7 +31,6 @@ export class Output {
   #controlBytes = 0
   dataBytes = 0
 
-  /** `onSentAll` is called when a stream has sent everything. */
   constructor(onSentAll: (stream: Stream) => void) {
     this.#onSentAll = onSentAll
   }

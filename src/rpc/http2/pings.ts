@@ -53,7 +53,6 @@ export class Pings {
     this.#isNew = true
   }
 
-  /** Sends the deferred ACK, if there is one. */
   release(): void {
     if (!this.#isHeld) return
     this.#isHeld = false

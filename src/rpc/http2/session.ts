@@ -91,7 +91,6 @@ export class Session {
     this.stream.clock.after(LINGER_MS, () => this.destroy())
   }
 
-  /** Closes immediately. */
   destroy(): void {
     this.stream.destroy()
     this.connection.close(null)

@@ -58,7 +58,6 @@ export class Stream implements ReceiveWindow {
   /** Bytes of `content-length` that have not arrived. NaN without it, so that no check fails. */
   bodyBytesLeft = Number.NaN
   hasResponse = false
-  /** Whether the peer has ended its side of the stream. */
   isRemoteDone = false
   isRead = false
 
@@ -86,7 +85,6 @@ export class Stream implements ReceiveWindow {
   #held: HeldBytes | null = null
   #heldEnd: { readonly trailers: HeaderList | null } | null = null
 
-  /** `windowBytes` is the stream's receive window. */
   constructor(link: StreamLink, id: number, windowBytes: number) {
     this.#link = link
     this.id = id
@@ -110,16 +108,12 @@ export class Stream implements ReceiveWindow {
     this.#link.enqueue(this)
   }
 
-  /** Bytes of DATA that were not sent. */
   get unsentBytes(): number {
     const bytes = (this.data?.length ?? 0) - this.sent
     return this.rest?.reduce((sum, part) => sum + part.length, bytes) ?? bytes
   }
 
-  /**
-   * Sends data. Earlier data must have been sent, and the bytes must not change until they are
-   * sent.
-   */
+  /** Sends data. Earlier data must have been sent, and the bytes must not change until sent. */
   write(bytes: Uint8Array, rest: Uint8Array[] | null = null): void {
     this.data = bytes
     this.rest = rest

@@ -54,8 +54,7 @@ export class TlsAcceptor {
     this.#context = tls.credentials.context
     this.#server = createServer({
       ...this.#context,
-      // gRPC clients offer only h2. Curl and browsers offer both, and need HTTP/1.1 for pages and
-      // JSON.
+      // gRPC clients offer only h2. Curl and browsers offer both, but pages and JSON need HTTP/1.1.
       ALPNProtocols: ['http/1.1', 'h2'],
       requestCert: tls.clientAuth,
       rejectUnauthorized: tls.clientAuth,

@@ -23,7 +23,6 @@ export interface CredentialsOptions {
   readonly key?: Pem
   /** Trusted authorities. Default: Node's. */
   readonly ca?: Pem
-  /** The lists of revoked certificates. */
   readonly crl?: Pem
   readonly minVersion?: SecureVersion
   readonly maxVersion?: SecureVersion

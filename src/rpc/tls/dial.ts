@@ -60,7 +60,6 @@ export const NO_TLS = 'it does not speak TLS'
  */
 export const CLOSED_HANDSHAKE = 'before secure TLS connection'
 
-/** Error texts by the code of Node's error. */
 const REASONS: ReadonlyMap<string, string> = new Map([
   ['DEPTH_ZERO_SELF_SIGNED_CERT', NOT_TRUSTED],
   ['SELF_SIGNED_CERT_IN_CHAIN', NOT_TRUSTED],

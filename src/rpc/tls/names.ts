@@ -11,10 +11,7 @@ export function commonNameOf(certificate: X509Certificate): string {
   return lines.at(-1)?.slice('CN='.length) ?? ''
 }
 
-/**
- * Whether the certificate is valid for a server with this name or address. The common name is
- * ignored.
- */
+/** Whether the certificate is valid for this server name or address. Ignores the common name. */
 export function isValidForHost(certificate: X509Certificate, host: string): boolean {
   if (isIP(host) !== 0) return certificate.checkIP(host) !== undefined
   return certificate.checkHost(host, { subject: 'never' }) !== undefined

@@ -7,7 +7,6 @@ const CHANGES_MAX = 50
 /** Maximum number of revisions and changes that are searched for one response. */
 const REVISIONS_MAX = 2_000
 const EVENTS_MAX = 10_000
-/** The maximum number of bytes that are listed of each value. */
 const VALUE_BYTES_MAX = 80
 
 export interface ChangeHistory {

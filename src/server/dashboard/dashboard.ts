@@ -37,7 +37,6 @@ export interface PageParts {
   onError(error: unknown, path: string): void
 }
 
-/** Serves a path of etcd's JSON gateway. */
 type Serve = (path: string, request: IncomingMessage, response: ServerResponse) => void
 
 /** Serves a dashboard request. Returns false if the path does not belong to the dashboard. */

@@ -4,7 +4,6 @@ import type { Sample } from '../../replica/dashboard-answers.js'
 /** The interval between samples. SAMPLES_MAX of them cover ten minutes. */
 const SAMPLE_MS = 2_000
 const SAMPLES_MAX = 300
-/** Maximum number of measured requests per sample. */
 const TIMES_MAX = 256
 
 export class RecentActivity {

@@ -26,7 +26,6 @@ import { type PeerReport, PeerReports } from './peer-reports.js'
 import { tableRequests } from './table-requests.js'
 import type { RequestWatcher } from './traced-put.js'
 
-/** Timeout of a call to another member. */
 const TIMEOUT_MS = 5_000
 /** Timeouts of a traced write: for each call to a member, and in total. */
 const TRACE_MS = { call: 2_000, total: 30_000 }
@@ -91,7 +90,6 @@ export interface PageRequest {
   answer(fields: Fields, context: CallContext): unknown
 }
 
-/** Returns the request handlers by path. */
 export function pageRequests(parts: RequestParts): ReadonlyMap<HttpPath, PageRequest> {
   const { self, store } = parts
   const peers = new PeerReports({ connect: parts.connect, now: () => performance.now() })

@@ -76,8 +76,7 @@ export class Backups {
   }
 
   /**
-   * Yields a backup's chunks and its hash, for a reader in this process. `check` throws to stop
-   * early.
+   * Yields a backup's chunks and hash to a reader in this process. `check` throws to stop early.
    */
   async *read(check: () => void): AsyncGenerator<Uint8Array, void> {
     if (this.#open >= BACKUPS_MAX) throw tooMany()
@@ -135,7 +134,6 @@ export class Backups {
   }
 }
 
-/** One backup that is being sent. */
 class Sending {
   readonly #stream: BackupStream
   readonly #steps: BackupSteps

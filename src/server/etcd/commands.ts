@@ -40,7 +40,6 @@ export interface CommandParts {
   readonly identity?: Identity
 }
 
-/** What a command needs to know of the call that sends it. */
 export type CommandCall = Requester & Pick<CallContext, 'yieldTurn' | 'metadata' | 'certificate'>
 
 /** Like `runCommand`, with a fast path that does not decode plain Puts, the most common writes. */

@@ -56,7 +56,6 @@ export interface StoreView {
   hashAt(revision: number): number
 }
 
-/** The dependencies of the Maintenance calls that work with any state machine. */
 export interface MemberParts
   extends Pick<
     MaintenanceParts,
@@ -176,10 +175,7 @@ function sendSnapshot(
   else stream.fail(notServing())
 }
 
-/**
- * Returns the store's hash, but 1 in place of 0 (empty store): JSON omits 0, and etcd never sends
- * it.
- */
+/** Returns the store's hash, or 1 for 0 (an empty store): JSON omits 0, and etcd never sends it. */
 function hashOf(view: StoreView, revision: number): number {
   return view.hashAt(revision) || 1
 }

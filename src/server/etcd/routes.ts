@@ -38,7 +38,6 @@ export interface EtcdParts extends MemberView, Pick<WatchParts, 'refuses'> {
   readonly defragmenter?: CommandParts['defragmenter']
   readonly checked?: CommandParts['checked']
   readonly responses?: CommandParts['responses']
-  /** Distributes the store's changes to watchers. */
   readonly hub: WatchHub
   readonly members: () => readonly ListedMember[]
   readonly trail?: AuditTrail

@@ -75,7 +75,6 @@ const CHECKS_LEADING = 2
 const SMALL_DELETION_BYTES = 4 * 1024 * 1024
 /** A response is in memory twice: the session keeps the result, and the caller gets a copy. */
 const RESPONSE_COPIES = 2
-/** Size limit of a client's request. */
 const REQUEST_BYTES_MAX = 1.5 * 1024 * 1024
 
 export class SpaceGuard {
@@ -223,7 +222,7 @@ export class SpaceGuard {
 
   /**
    * Forgets that this member raised the alarm, once a linearizable read confirms that none is
-   * active. This member's store may lag:
+   * active. Without that read, a lagging store could mislead the member:
    * 1. It raises the alarm, and loses power before its commit index is on disk.
    * 2. It starts again, finds no leader, and serves the state before the alarm.
    * 3. It applies the alarm. If it assumed that an operator raised it, it would never clear it.

@@ -31,10 +31,7 @@ export class SpaceReserve {
     this.#store = store
   }
 
-  /**
-   * Records the store's size when it becomes full, and again at the alarm: writes continue until
-   * then.
-   */
+  /** Records the store's size when it fills, and again at the alarm: writes continue until then. */
   note(isOver: boolean, hasAlarm: boolean): void {
     if (!isOver && !hasAlarm) this.#fullBytes = null
     else if (this.#fullBytes === null || (hasAlarm && !this.#hadAlarm))

@@ -4,7 +4,6 @@ import type { ServerStream } from '../../rpc/types.js'
 
 type AnyStream = ServerStream<unknown, unknown>
 
-/** Returns the stream with some of its methods replaced. */
 export function wrapStream<In, Out>(
   stream: ServerStream<In, Out>,
   changes: Partial<ServerStream<In, Out>>,

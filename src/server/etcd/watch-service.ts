@@ -97,7 +97,6 @@ export function serveWatches(
   }
   const watches = new WatchStream(output, parts, quota)
   const timer = setInterval(() => watches.sendProgressNotifications(), parts.progressMs).unref()
-  /** The number of requests handled in this event loop turn. */
   let taken = 0
   const nextTurn = (): void => {
     const wasHeld = taken >= TAKEN_AT_ONCE

@@ -28,7 +28,6 @@ interface Parts extends ClusterParts, MemberView, Omit<MemberParts, 'store' | 's
   readonly trail: AuditTrail
   /** True for a PBFT node without a client key, which serves no backups with any machine. */
   readonly isStateClosed: boolean
-  /** Size of the data directory. */
   diskBytes(): number
   /** Checks for a quorum. Resolves with null if this member is healthy, or else with the reason. */
   unhealthy(): Promise<string | null>

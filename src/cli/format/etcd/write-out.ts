@@ -7,7 +7,6 @@ export interface WriteOutFlag {
   readonly writeOut?: WriteOut
 }
 
-/** How a command prints its result in each format that it supports. */
 export interface Printers {
   readonly simple: () => void
   readonly json: () => Json
@@ -35,7 +34,6 @@ export function writeOut(flags: WriteOutFlag, printers: Printers): void {
   throw usageError(`-w ${format}: not supported for this command`)
 }
 
-/** One line of `-w fields`: a name and its value. */
 export type Field = readonly [name: string, value: string | number | bigint | boolean]
 
 /** An empty line between several results. */

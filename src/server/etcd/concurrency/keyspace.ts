@@ -95,8 +95,7 @@ export class Keyspace {
   }
 
   /**
-   * Executes `then` if the key was created at this revision (0: if it does not exist), and
-   * `otherwise` if not.
+   * Executes `then` if the key was created at this revision (0: it is absent), else `otherwise`.
    */
   async ifCreatedAt(
     key: Uint8Array,

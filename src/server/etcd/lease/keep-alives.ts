@@ -20,7 +20,6 @@ export type KeepAliveOutcome =
   /** `ttl`: seconds from now on; 0 if the lease does not exist. */
   { readonly ttl: number; readonly revision: number } | RpcError
 
-/** Maximum number of keep-alive batches in flight. */
 const INFLIGHT_MAX = 4
 /** Maximum number of waiting keep-alives. More are rejected. */
 const WAITING_MAX = 200_000

@@ -17,7 +17,6 @@ import type { KvMachine } from '../../../machine/kv/kv-machine.js'
 import { decodeResult } from '../../../machine/kv/replies.js'
 import { type AuditTrail, auditSubjectOf, isRefusal } from './trail.js'
 
-/** The client address and gRPC method through which a command came. */
 export interface CommandSource {
   readonly address: string
   readonly method: string

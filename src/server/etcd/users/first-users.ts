@@ -27,7 +27,8 @@ export interface FirstUsersParts {
   readonly passwords: Passwords
   readonly password: string
   /**
-   * Whether the password is known to have been configured after this release first ran. Otherwise
+   * True if 0.5.0 or later has run on this directory without the password, so the setting is new.
+   * Only then is it applied to a store whose users or roles were changed. Without this condition,
    * an upgrade could lock all clients out:
    * 1. 0.4.0 ignores the password, because users or roles were changed before.
    * 2. The clients work without a login.

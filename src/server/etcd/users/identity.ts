@@ -47,10 +47,7 @@ const CERTIFICATE_OVER_JSON =
 
 const OWN_CALLER: KvError = { code: 3, message: 'quorate: a command cannot name its own caller' }
 
-/**
- * The metadata key that marks in-process calls. It is an invalid header name, so it cannot be
- * forged.
- */
+/** The metadata key of in-process calls. It is an invalid header name, so it cannot be forged. */
 const PROCESS_KEY = 'Of This Process'
 
 /** A sample command that only root may send, used to test whether a caller is root. */

@@ -26,7 +26,6 @@ interface Verified extends JwtUser {
   readonly until: number
 }
 
-/** The size of the cache of verified tokens. */
 const VERIFIED_MAX = 10_000
 
 type Outside = <T>(work: () => Promise<T>) => Promise<T>

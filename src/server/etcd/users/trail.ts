@@ -73,7 +73,6 @@ export function auditSubjectOf(request: unknown): Record<string, unknown> {
   )
 }
 
-/** Returns the client's address without the port. */
 export function addressOf({ peer }: Pick<CallContext, 'peer'>): string {
   return peer.replace(/:\d+$/, '')
 }

@@ -9,7 +9,6 @@ import {
 import type { Buckets, MetricRegistrar, Sample } from './register.js'
 import { hex } from './server.js'
 
-/** Counters of one peer since startup. */
 export interface PeerNumbers {
   /** The peer's id in etcd's API. */
   readonly memberId: string

@@ -6,7 +6,6 @@ import { Counter, Gauge, type Metric, type Registry } from 'prom-client'
 
 type Labels = Readonly<Record<string, string>>
 
-/** One labelled value of a metric. */
 export interface Sample {
   readonly labels: Labels
   readonly value: number
