@@ -99,7 +99,6 @@ export function toHexBetween(bytes: Uint8Array, from: number, to: number): strin
   return out
 }
 
-/** Returns the hex of two bytes. */
 function hexOf(bytes: Uint8Array, at: number): string {
   return `${HEX[bytes[at] ?? 0]}${HEX[bytes[at + 1] ?? 0]}`
 }

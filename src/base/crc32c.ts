@@ -54,10 +54,7 @@ export function useCompiledCrc32c(crc32c: Crc32c | null): void {
   compiled.crc32c = crc32c
 }
 
-/**
- * Returns the checksum of `bytes[from..to)`, continued from `seed`, the checksum of everything
- * before.
- */
+/** Returns the checksum of `bytes[from..to)`. `seed` is the checksum of all earlier bytes. */
 export function crc32c(bytes: Uint8Array, seed = 0, from = 0, to = bytes.length): number {
   if (to - from >= COMPILED_MIN && compiled.crc32c !== null)
     return compiled.crc32c(bytes.subarray(from, to), seed >>> 0)

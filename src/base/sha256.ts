@@ -1,6 +1,5 @@
 /** SHA-256 (FIPS 180-4) in plain JavaScript. Servers use a native one where speed matters. */
 
-/** Computes a hash in steps. */
 export interface Hasher {
   update(bytes: Uint8Array): void
   /** Returns the hash. The hasher cannot be used afterwards. */

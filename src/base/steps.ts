@@ -4,7 +4,6 @@
  */
 export type Steps<T> = Generator<void, T, void>
 
-/** Runs all steps synchronously. */
 export function finish<T>(steps: Steps<T>): T {
   for (;;) {
     const { done, value } = steps.next()

@@ -74,10 +74,7 @@ export function counterexampleOfContradiction(
   }
 }
 
-/**
- * Returns the history up to a point in time. Operations that complete later have an unknown
- * outcome.
- */
+/** Returns the history up to time `at`. Operations that end later have an unknown outcome. */
 function until(part: readonly Operation[], at: number): Operation[] {
   return part.flatMap((operation) => {
     if (operation.invokedAt > at) return []

@@ -41,10 +41,7 @@ export function drawTimeline(operations: readonly Operation[], marks: TimelineHi
   return `<div class="scroll"><svg width="${width}" height="${height}" viewBox="0 0 ${width} ${height}" role="img" aria-label="timeline of ${operations.length} operations">${out.join('\n')}</svg></div>`
 }
 
-/**
- * Returns the columns. Only the events of these operations get one, which keeps the picture
- * compact.
- */
+/** Returns the columns. Only these operations' events get one, to keep the picture compact. */
 function columnsOf(operations: readonly Operation[]) {
   const times = new Set<number>()
   for (const { invokedAt, completedAt } of operations) {

@@ -60,9 +60,7 @@ ${wider}
 `
 }
 
-/**
- * Returns the operations that overlap the counterexample in time, those closest to its end first.
- */
+/** Returns operations that overlap the counterexample in time, those closest to its end first. */
 function surroundings({ operations, surroundings: all }: Counterexample): Operation[] {
   const inIt = new Set(operations.map(({ id }) => id))
   const ends = operations.map(({ invokedAt, completedAt }) =>

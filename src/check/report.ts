@@ -5,7 +5,6 @@ import { shorten, showValue } from './value.js'
 
 const WITHOUT_VALUE: ReadonlySet<string> = new Set(['delete', 'acquire', 'release'])
 
-/** Formats an operation's request and response. */
 export function wordsOf(operation: Operation): { asked: string; answered: string } {
   const { f, key, input, output, outcome, error, asked, answer } = operation
   const reads = f === 'read' || f === 'get' || f === 'range' || f === 'txn'
@@ -26,9 +25,7 @@ export function wordsOf(operation: Operation): { asked: string; answered: string
   }
 }
 
-/**
- * Returns the rows of a table; the first contains the headings. Times are positions in the history.
- */
+/** Returns a table's rows; the first contains the headings. Times are positions in the history. */
 export function counterexampleRows(counterexample: Counterexample): string[][] {
   const { operations, longest, next } = counterexample
   const place = new Map(longest.map((id, i) => [id, i + 1]))

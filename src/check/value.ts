@@ -42,7 +42,6 @@ export function showValue(value: Value | undefined, max = 40): string {
   return value === null ? 'nil' : shorten(encodeValue(value), max)
 }
 
-/** Shortens a long text in the middle. */
 export function shorten(text: string, max = 40): string {
   if (text.length <= max) return text
   const half = Math.floor((max - 3) / 2)

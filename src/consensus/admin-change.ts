@@ -35,7 +35,6 @@ export const ADMIN_COMMANDS_MAX = 1_024
 /** The prefix of an admin change. Parsed as a key change, it gives an invalid name length. */
 const MARK = Uint8Array.of(0, 0, 0x7f, 1)
 
-/** Returns the bytes that are signed. */
 export function adminChangeBytes(clusterId: string, change: UnsignedAdminChange): Uint8Array {
   const w = new Writer(512).text('quorate-pbft-admin-change-1').text(clusterId)
   return w.raw(encodeBody(change)).finish()
@@ -56,7 +55,6 @@ export function decodeAdminChange(bytes: Uint8Array): AdminChange | null {
   return body !== null && r.ok && r.left === 0 ? { ...body, signatures } : null
 }
 
-/** Returns the admin change that a request carries, or null. */
 export function adminChangeIn(request: Pick<Request, 'enables' | 'command'>): AdminChange | null {
   return request.enables === true ? decodeAdminChange(request.command) : null
 }

@@ -11,7 +11,6 @@ import type { Request } from './contract.js'
 
 export const PRINCIPAL_BYTES = 32
 
-/** The fields that identify a request. */
 export type RequestIdentity = Pick<Request, 'session' | 'seq' | 'auth' | 'user'>
 
 export function makeAuth(principal: Uint8Array, proof: Uint8Array): Uint8Array {

@@ -15,7 +15,6 @@ export interface CommitMark {
   readonly shown: Index
 }
 
-/** A commit mark as read at startup. */
 export interface RecoveredCommitMark extends CommitMark {
   /**
    * True if the node's previous run wrote the mark. If not, a release without commit marks may have

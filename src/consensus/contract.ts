@@ -85,15 +85,12 @@ export interface JoinToken {
   readonly expiresAt: number
 }
 
-/** Identifies a log entry by its index and term. */
 export interface EntryId {
   readonly index: Index
   readonly term: number
 }
 
-/**
- * The members and their votes. `votersOutgoing` is empty except during a joint change (Raft §6).
- */
+/** The members and their votes. `votersOutgoing` is empty except in a joint change (Raft §6). */
 export interface Configuration {
   readonly members: readonly Member[]
   readonly voters: readonly NodeId[]
@@ -162,7 +159,6 @@ export interface MessageInTransit {
   readonly term: number
 }
 
-/** What the host asks the core to do in order to free disk space. */
 export interface DiskNeeds {
   /** If nonzero, the core should snapshot at least this index, and drop earlier entries. */
   readonly snapshotWanted: Index
@@ -217,7 +213,6 @@ export type Input<M> =
   /** Changes the members. The status reports the result in `endedChange`. */
   | {
       readonly type: 'ChangeMembers'
-      /** Chosen by the host, to match the outcome. */
       readonly number: number
       readonly change: AnyChange
       /** The initial members' peer URLs, from the flags. The first change puts them into the log. */
@@ -276,10 +271,7 @@ export type Outcome =
   | { readonly type: 'ReadReady'; readonly index: Index }
   | { readonly type: 'Unsupported' }
 
-/**
- * Records that a rule of the protocol applied. Log lines, scenario traces and coverage are made of
- * notes.
- */
+/** Records that a protocol rule applied. Log lines, scenario traces and coverage use notes. */
 export interface Note {
   /** The rule that applied: a section of the paper, or a number in docs/internals/protocol.md. */
   readonly rule: string
@@ -407,9 +399,7 @@ export interface Self {
 /** What a host needs to run any protocol. */
 export interface Protocol<M extends { readonly type: string }, R, O> {
   readonly name: 'raft' | 'pbft'
-  /**
-   * Restores a core from the WAL's records. If there is a snapshot, the first effect is Restore.
-   */
+  /** Restores a core from the WAL's records. With a snapshot, the first effect is Restore. */
   recover(
     records: readonly R[],
     self: Self,
@@ -439,10 +429,7 @@ export interface Protocol<M extends { readonly type: string }, R, O> {
   payloadOf?(message: M): string | null
   /** Reads the term from a partly received message. Null if that type cannot act as a heartbeat. */
   termInTransit?(head: Uint8Array): number | null
-  /**
-   * With `into`, the result is a view of that writer's memory and valid until the writer is used
-   * again.
-   */
+  /** With `into`, the result is a view of that writer's memory, valid until its next use. */
   encodeRecords(records: readonly R[], into?: Writer): Uint8Array
   decodeRecords(bytes: Uint8Array): R[] | null
   /**
@@ -450,9 +437,7 @@ export interface Protocol<M extends { readonly type: string }, R, O> {
    * them. Null if the bytes are not a valid shape.
    */
   lost(shape: Uint8Array): R | null
-  /**
-   * Returns the record that recovery appends if the newest snapshot's file is missing or corrupted.
-   */
+  /** Returns the record that recovery appends if the newest snapshot file is missing or corrupt. */
   snapshotLost(): R
   /** Returns the highest log index in the records, or 0. */
   lastIndexOf(records: readonly R[]): Index

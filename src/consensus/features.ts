@@ -117,7 +117,6 @@ export function featuresUpTo(release: string): Features {
   return featureSet(all.slice(0, 1 + all.findLastIndex((feature) => FEATURES[feature] === release)))
 }
 
-/** Returns the features that are not in `readable`. */
 export function unsupportedFeatures(features: Features, readable: Features): Features {
   return featureSet([...features].filter((feature) => !readable.has(feature)))
 }

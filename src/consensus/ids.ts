@@ -9,10 +9,7 @@
  */
 export type NodeId = string
 
-/**
- * A position in the replicated log: Raft's log index, PBFT's sequence number. The first entry has
- * 1.
- */
+/** A log position: Raft's log index, PBFT's sequence number. The first entry has 1. */
 export type Index = number
 
 /** The epoch of the initial members. Each change of a PBFT cluster's replicas begins another. */

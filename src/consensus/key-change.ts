@@ -83,7 +83,6 @@ export function featuresOf(change: Unsigned): Features {
   )
 }
 
-/** Whether the change can be made to a cluster of these replicas. */
 export function isChangeApplicable(change: Unsigned, replicas: readonly NodeId[]): boolean {
   const kind = kindOf(change)
   if (kind === 'remove' && replicas.length <= REPLICAS_MIN) return false
@@ -125,7 +124,6 @@ function sorted(uids: ReadonlyMap<NodeId, string>): Member[] {
 export interface EpochKeys {
   readonly clusterId: string
   readonly replicas: readonly NodeId[]
-  /** The number of replicas in the first epoch. */
   readonly initialCount: number
   /** The number of signatures required, which is a quorum. */
   readonly needed: number
@@ -134,9 +132,7 @@ export interface EpochKeys {
   verify(signer: NodeId, bytes: Uint8Array, signature: Uint8Array): boolean
 }
 
-/**
- * Returns why the change is invalid, or null. Signatures are verified last, as they cost the most.
- */
+/** Returns why the change is invalid, or null. The costly signature checks come last. */
 export function keyChangeProblem(change: KeyChange, holders: EpochKeys): string | null {
   // Reject epoch 0: no replicas precede it, so an empty list of signatures would be a quorum.
   if (change.epoch <= FIRST_EPOCH) return 'no change begins the first epoch'

@@ -54,7 +54,6 @@ export type MemberChange =
       readonly hasAnswered?: true
     }
 
-/** The changes of the feature `autoJoin`. */
 export type AutoJoinChange =
   /** Adds a learner, already bound to its directory, that replaces lost members of its name. */
   | ({ readonly type: 'Admit' } & JoiningNode)
@@ -116,7 +115,6 @@ export interface EndedChange {
 export const JOIN_TOKEN_MS = 3_600_000
 
 export interface ChangeContext {
-  /** The id to assign if the change adds a member. */
   readonly newId: NodeId
   readonly learnersMax: number
   /** The log's current agreed time (ms). */
@@ -261,7 +259,7 @@ export function hasRemoved(
 
 /**
  * True if a member that was added as a voter does not count towards quorums yet. No other voter may
- * be taken down until it does:
+ * be taken down until it does. Otherwise:
  * 1. C has lost its disk, and its replacement D has caught up. The voters are A, B and C, or those
  *    jointly with A, B and D.
  * 2. A loses its disk. B alone is not a majority of the old voters, so D is never promoted.
@@ -317,7 +315,6 @@ function withMember(c: Configuration, member: Member): Configuration {
   return { ...c, members }
 }
 
-/** Drops members that are neither voters nor learners any more. */
 function withoutFormerMembers(c: Configuration): Configuration {
   const staying = new Set([...c.voters, ...c.votersOutgoing, ...c.learners, ...c.learnersNext])
   return { ...c, members: c.members.filter(({ id }) => staying.has(id)) }

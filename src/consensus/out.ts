@@ -97,7 +97,6 @@ export class Out<M extends { readonly type: string }, R, N extends Note = Note> 
     this.#effects.push({ type: 'Note', note })
   }
 
-  /** Returns all effects of the step. */
   finish(): Effect<M, R>[] {
     this.#closeBatch()
     const effects = this.#effects

@@ -15,9 +15,7 @@ export function majorityIndex(voters: readonly NodeId[], matchOf: (id: NodeId) =
   return matches[majority(voters) - 1] ?? 0
 }
 
-/**
- * Returns the largest index that may commit. In a joint configuration both majorities must have it.
- */
+/** Returns the largest index that may commit. A joint configuration needs both majorities. */
 export function committedIndex(
   configuration: Configuration,
   matchOf: (id: NodeId) => Index,

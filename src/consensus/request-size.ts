@@ -18,7 +18,6 @@ export class RequestSize {
   bytes = 0
   #manifest = EMPTY
 
-  /** Returns the sum if this request were added. */
   with(request: Request): number {
     const { manifest = EMPTY } = request
     return this.bytes + sizeOf(request) + (manifest === this.#manifest ? 0 : manifest.length)

@@ -9,7 +9,6 @@ export type Role = 'member' | 'client' | 'authority'
 
 export interface Holder {
   readonly role: Role
-  /** The cluster's token. */
   readonly cluster: string
   /** The member's or client's name. Empty for the cluster's certificate authority. */
   readonly name: string

@@ -135,8 +135,7 @@ export async function certify(authority: Authority, request: CertificateRequest)
 }
 
 /**
- * Returns the certificate (PEM) with a new validity and, if given, other hosts. The key stays the
- * same.
+ * Returns the certificate (PEM) with a new validity and, if given, other hosts. It keeps its key.
  */
 export function renew(
   authority: Authority,
@@ -203,7 +202,6 @@ function validity(days: number): { readonly notBefore: Date; readonly notAfter: 
   return { notBefore: new Date(Date.now() - BACKDATED_MS), notAfter: certificateExpiry(days) }
 }
 
-/** Returns the expiry of a certificate that is created now. */
 export function certificateExpiry(days = DAYS): Date {
   return new Date(Date.now() + days * DAY_MS)
 }

@@ -58,7 +58,6 @@ const ClusterFile = z.looseObject({
   keyChanges: z.array(KeyChangeJson).default([]),
 })
 
-/** The parsed cluster file, as replicas and clients use it. */
 export interface ClusterKeys {
   readonly clusterId: string
   readonly token: string

@@ -35,13 +35,11 @@ export function publicKeyObject(curve: Curve, raw: Uint8Array): KeyObject {
   return createPublicKey({ key, format: 'der', type: 'spki' })
 }
 
-/** Returns the raw bytes of an Ed25519 private key. */
 export function rawPrivateKey(key: KeyObject): Uint8Array {
   const der = key.export({ format: 'der', type: 'pkcs8' })
   return new Uint8Array(der.subarray(PREFIXES.Ed25519.privateKey.length))
 }
 
-/** Returns the public key that belongs to an Ed25519 private key. */
 export function rawPublicKey(key: KeyObject): Uint8Array {
   const der = createPublicKey(key).export({ format: 'der', type: 'spki' })
   return new Uint8Array(der.subarray(PREFIXES.Ed25519.publicKey.length))

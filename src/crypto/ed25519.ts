@@ -10,7 +10,6 @@ import { requireInstalled } from './package-files.js'
 
 export interface Ed25519 {
   readonly library: 'libsodium' | 'OpenSSL'
-  /** Returns a function that signs with this private key. */
   signing(key: KeyObject): (bytes: Uint8Array) => Uint8Array
   /** Returns a function that verifies signatures of 64 bytes under this valid public key. */
   verifying(publicKey: Uint8Array): (bytes: Uint8Array, signature: Uint8Array) => boolean

@@ -79,7 +79,6 @@ const PendingJson = KeyChangeJson.extend({
   replicas: z.record(z.string(), z.string()),
 })
 
-/** The change to be signed, and the replicas that can sign it. */
 export interface PendingKeyChange {
   readonly change: KeyChange
   readonly clusterId: string

@@ -35,7 +35,6 @@ export function createNodeSuite(ed25519: Ed25519): Suite {
   }
 }
 
-/** Returns a signer for an Ed25519 private key. */
 export function signerOf(key: KeyObject, ed25519: Ed25519 = fastestEd25519): Signer {
   // Convert the key only once, because that takes longer than the key agreement.
   let converted: KeyObject | null = null

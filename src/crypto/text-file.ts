@@ -1,6 +1,4 @@
-/**
- * Reads text files in UTF-8 or UTF-16, with or without a byte order mark, and compressed with gzip.
- */
+/** Reads text files in UTF-8 or UTF-16, with or without a byte order mark or gzip compression. */
 import { readFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
 

@@ -33,7 +33,6 @@ export class FrameWriter {
     return this.#out.restart().byte(END_FRAME).varint(this.#crc).finish()
   }
 
-  /** Yields the frame in chunks. */
   *frame(kind: number, payload: Uint8Array): Iterable<Uint8Array> {
     const pieceBytesMax = this.#pieceBytesMax
     const out = this.#out.restart().byte(kind).varint(payload.length)

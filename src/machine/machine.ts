@@ -1,7 +1,6 @@
 /**
  * The replicated machine: a state machine with client sessions, so that each request is executed
- * once, however often it is ordered. It applies entries in the order of the log and is identical on
- * all nodes.
+ * once, however often it is ordered. It applies entries in log order and is identical on all nodes.
  */
 
 import { assert } from '../base/assert.js'
@@ -43,7 +42,6 @@ const UNANSWERED = Uint8Array.of(0)
 const FULL_SEED = 0x71
 
 export class SessionMachine {
-  /** The name and version of the state machine's code. */
   readonly identity: MachineIdentity
   /** Whether an application wrote the state machine. */
   readonly isCustom: boolean
@@ -87,7 +85,6 @@ export class SessionMachine {
     this.#sessions = new Sessions(limits)
   }
 
-  /** Index of the last applied entry. */
   get appliedIndex(): Index {
     return this.#appliedIndex
   }
@@ -141,9 +138,8 @@ export class SessionMachine {
   }
 
   /**
-   * Applies the next entry and returns one encoded response per request. An entry that was applied
-   * before is not applied again: it returns the stored responses, or empty bytes where none is
-   * stored.
+   * Applies the next entry and returns one encoded response per request. An entry is never applied
+   * twice: a repeated one returns the stored responses, or empty bytes where none is stored.
    */
   applyEntry(entry: Entry): Uint8Array[] {
     return finish(this.applyInSteps(entry))
@@ -331,8 +327,7 @@ export class SessionMachine {
     context: { index: Index; time: number },
     voters: Voters | undefined,
   ): Uint8Array | Steps<Uint8Array> {
-    // Reads are executed in order and leave no trace in the state. A retried read is executed
-    // again.
+    // Reads are executed in order and leave no trace in the state. A retried read runs again.
     if (request.readOnly === true) {
       const isEntryFull = this.#readBytes >= this.#limits.entryAnswerBytesMax
       if (this.executeRead === null || !this.#cluster.features.has('concurrentReads'))

@@ -61,7 +61,6 @@ export interface SnapshotPosition {
   readonly stateHash?: string | null
 }
 
-/** The captured state to write, which `onClose` releases. */
 export interface CapturedState {
   readonly view: SessionsView
   readonly inner: Iterable<Uint8Array>

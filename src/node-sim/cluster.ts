@@ -65,7 +65,6 @@ export class Cluster {
     new KvMachine({ ...KV_LIMITS, ...(this.plan.load === 'mixed' ? SMALL_PAGES : {}) })
   readonly #secret: Uint8Array | null
   readonly #users: UsersConfig
-  /** PBFT: the replicas' keys by name. */
   readonly #signers = new Map<string, Signer>()
 
   constructor(runtime: Runtime, plan: Plan) {

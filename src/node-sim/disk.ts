@@ -18,7 +18,6 @@ const FREE_BYTES = 2 ** 40
 export class MachineDisk implements Disk {
   readonly files: MemoryFileSystem
   process: SimProcess | null = null
-  /** Mean time of a sync. */
   syncMs: number
   /** The write bandwidth for snapshots, and for the log. */
   snapshotBytesPerMs: number = Number.POSITIVE_INFINITY

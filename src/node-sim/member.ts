@@ -35,7 +35,6 @@ export interface MemberSetup {
   readonly config: NodeConfig
   readonly syncMs: number
   readonly newMachine: (member: Member) => StateMachine
-  /** Called for each new process. */
   readonly onStart: (member: Member) => void
 }
 
@@ -56,7 +55,6 @@ export class Member {
   isStopping = false
   /** Whether the adversary controls this member. */
   isByzantine = false
-  /** Returns the bucket for a member that is configured with an archive. */
   archiveOf: ((process: SimProcess) => ObjectStore) | null = null
   /** Runs in each process before its node starts. A NodeError ends the process. */
   prepare: ((process: SimProcess) => Promise<void>) | null = null
@@ -69,7 +67,6 @@ export class Member {
   slowDiskTransfers = 0
   /** PBFT only: how often a timeout has made this replica leave a view. */
   viewTimeouts = 0
-  /** The error with which the last process exited. */
   error: NodeError | null = null
   #stopping = new AbortController()
   readonly #runtime: Runtime
@@ -186,7 +183,6 @@ export class Member {
     return this.config.autoJoin !== undefined && isOut && !hasFailed && !this.isStopping
   }
 
-  /** Returns the simulated host for a node in this process. */
   hostOf(process: SimProcess): Host {
     return {
       isProcess: false,

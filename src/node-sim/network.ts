@@ -30,7 +30,6 @@ export interface NetworkPlan {
 export class SimNetwork implements StreamNetwork {
   readonly world: World
   readonly plan: NetworkPlan
-  /** Both ends of all connections that are not closed. */
   readonly streams: Set<SimStream> = new Set()
   /** Machines without power. */
   readonly off: Set<string> = new Set()
@@ -55,7 +54,6 @@ export class SimNetwork implements StreamNetwork {
     this.dns = new SimDns(world, this.hosts)
   }
 
-  /** Returns the network interface for a process on this machine. */
   of(machine: string, process: SimProcess): Network {
     const owner = { machine, process }
     const { resolver } = this.dns.poolOf(owner)

@@ -30,7 +30,6 @@ export class Operator {
     this.#machines = cluster.plan.members
   }
 
-  /** Makes membership changes one at a time, until the faults end. */
   async work(): Promise<void> {
     const cluster = this.#cluster
     const { members } = cluster

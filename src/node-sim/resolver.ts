@@ -75,7 +75,6 @@ export class SimDns {
 }
 
 export class LookupPool {
-  /** The production resolver, which uses this pool for its lookups. */
   readonly resolver: Resolver = new Resolver((host) => this.lookUp(host))
   readonly #process: SimProcess
   readonly #dns: SimDns

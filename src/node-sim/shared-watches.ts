@@ -41,7 +41,6 @@ export class SharedWatches {
   readonly #struck: Map<string, number>
   readonly #client: EtcdClient
   readonly #writer: EtcdClient
-  /** The open watches. */
   readonly #followers = new Set<Follower>()
   /** The highest revision for which a compaction was requested. */
   #compacted = 0

@@ -1,7 +1,4 @@
-/**
- * Decides which replicas of a run are Byzantine, and connects their behaviour to the simulated
- * nodes.
- */
+/** Chooses a run's Byzantine replicas, and connects their behaviour to the simulated nodes. */
 import { nextInt, pick, shuffled } from '../base/random.js'
 import type { Core } from '../consensus/contract.js'
 import type { BehaviourName } from '../consensus/fault-injection/byzantine/index.js'

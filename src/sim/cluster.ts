@@ -224,7 +224,6 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
     for (const node of this.nodes) node.start()
   }
 
-  /** Starts a member that was added, with an empty disk. */
   add(id: NodeId): void {
     const node = this.#newNode({ id, uid: `uid-${id}` }, this.nodes.length)
     this.nodes.push(node)
@@ -257,7 +256,6 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
     node.start()
   }
 
-  /** Stops a PBFT replica that was removed. */
   remove(id: NodeId): void {
     const node = this.#byId.get(id)
     node?.putDiskBack()
@@ -267,7 +265,6 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
     this.faulty.byzantine.delete(id)
   }
 
-  /** Stops the replicas that have been replaced. */
   endFormer(): void {
     for (const node of this.#former) node.retire()
   }

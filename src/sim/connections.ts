@@ -20,7 +20,6 @@ export interface ConnectionsSetup<M extends { readonly type: string }, R, O, C e
   readonly effort: WorkCounter
   /** Probabilities that a snapshot fails, and that bits in it flip. */
   readonly disturbance: { readonly snapshotFails: number; readonly snapshotFlips: number }
-  /** How long the transfer of a snapshot takes. */
   readonly snapshotMs: number
   readonly nodes: ReadonlyMap<NodeId, SimNode<M, R, O, C>>
   /** Returns the node with the id `to` if it and the sender accept each other's keys. */
@@ -120,8 +119,7 @@ export class Connections<M extends { readonly type: string }, R, O, C extends Co
       ended = true
       done(delivered ? 'delivered' : 'undelivered')
     }
-    // The sender always learns the outcome. If the receiver fails meanwhile, the transfer has
-    // failed.
+    // The sender always learns the outcome. If the receiver fails meanwhile, the transfer fails.
     world.after(snapshotMs + SNAPSHOT_GIVEN_UP_MS, () => end(false))
     const chunks = failed ? sent.chunks.slice(0, world.int(0, sent.chunks.length - 1)) : sent.chunks
     network.send(from, to, EMPTY, () => {

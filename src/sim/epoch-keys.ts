@@ -26,7 +26,6 @@ interface Changed {
 
 export class EpochKeys {
   readonly #clusterId: string
-  /** The ids of the replicas in each epoch. */
   readonly #replicas: (readonly NodeId[])[]
   readonly #changes: Changed[] = []
 
@@ -122,12 +121,10 @@ export class EpochKeys {
   }
 }
 
-/** Wraps a key change in a request that can be submitted for ordering. */
 export function keyChangeRequest(change: KeyChange, seq: number): Request {
   return { session: 0, seq, ackedThrough: 0, command: encodeKeyChange(change), enables: true }
 }
 
-/** Names the key that a replica has had since epoch `since`. */
 export function keyName(replica: NodeId, since: number): string {
   return since === 0 ? replica : `${replica}#${since}`
 }

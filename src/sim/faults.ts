@@ -1,6 +1,4 @@
-/**
- * Every kind of fault that a seed can draw, by group, and counters of how often each was injected.
- */
+/** Every fault kind that a seed can draw, by group, and counters of how often each was injected. */
 import {
   type BehaviourName,
   isBehaviourName,
@@ -114,7 +112,6 @@ export const TIME_KINDS: readonly FaultKind[] = [...WALL_CLOCK_KINDS, LINKS_SLOW
 
 const ALL_GROUPS = { ...BY_GROUP, byzantine: [...BYZANTINE_KINDS, WRONG_TIME], time: TIME_KINDS }
 
-/** The fault kinds in each group. */
 export const FAULT_GROUPS: { readonly [group in FaultGroup]: readonly FaultKind[] } = ALL_GROUPS
 
 export const FAULT_KINDS: readonly FaultKind[] = Object.values(FAULT_GROUPS).flat()

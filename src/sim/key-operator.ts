@@ -43,7 +43,6 @@ export class KeyOperator<M extends { readonly type: string }, R, O, C extends Co
   readonly #cluster: Cluster<M, R, O, C>
   readonly #keys: ChangingKeys<M, R, O, C>
   readonly #random: RandomState
-  /** The key change in progress, if any. */
   #change: KeyChange | null = null
   /** The last epoch that has begun. Remembered because only the replaced replica may know it. */
   #epoch = 0
@@ -80,7 +79,7 @@ export class KeyOperator<M extends { readonly type: string }, R, O, C extends Co
   /**
    * Whether no change is pending, and each new replica has the state that its epoch began with.
    * Until then the new replica counts as faulty, so no other may be stopped. An older state is not
-   * enough:
+   * enough, as this could happen:
    * 1. n1 is faulty and n4 cut off. n1, n2 and n3 execute up to 24, where n1 is replaced.
    * 2. The new n1 fetches a snapshot at 19, and n2 stops.
    * 3. Only n3 has the state. It cannot prove the batches for which n1 sent invalid signatures.
@@ -119,7 +118,8 @@ export class KeyOperator<M extends { readonly type: string }, R, O, C extends Co
 
   /**
    * Returns the replicas that may be replaced. A replaced correct replica counts as faulty until
-   * its successor has the state. So if f are already faulty, only a faulty replica may be replaced:
+   * its successor has the state. So if f are already faulty, only a faulty replica may be replaced.
+   * This prevents the following failure:
    * 1. n3 is faulty and n4 cut off. n1, n2 and n3 sign a state.
    * 2. n1 is replaced. Of the correct replicas only n2 has the state, and cannot prove it to
    *    others.

@@ -81,9 +81,7 @@ const SMALL_SHARE = 0.25
 /** Typical size of a command's result. */
 const ANSWER_BYTES = 3
 
-/**
- * Share of the seeds in which a snapshot transfer is so slow that the receiver falls behind again.
- */
+/** Share of seeds in which a snapshot transfer is so slow that the receiver falls behind again. */
 const SLOW_SNAPSHOT_SHARE = 0.5
 const SLOW_SNAPSHOT_TIMEOUTS = 3
 /** Share of the seeds in which a node writes its snapshots slowly: a piece in each tick. */

@@ -37,7 +37,6 @@ export interface NodeContext<M extends { readonly type: string }, R, O, C extend
   /** Checks the state that the node exposes to readers. Null disables that check. */
   readonly shown: VisibleStateChecker | null
   readonly protocolChecker: ProtocolChecker<C, M, R>
-  /** The initial members. */
   readonly members: readonly Member[]
   /** Whether an empty log is bootstrapped with `members`. If false, a leader sends them. */
   readonly formsLog: boolean

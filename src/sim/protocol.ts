@@ -48,9 +48,7 @@ export interface SimProtocol<
   readonly wallClock: boolean
   /** How much the fault phase may be extended if too few operations have succeeded (ms). */
   readonly longerMs?: number
-  /**
-   * Maximum time without a leader in a healthy quorum (ms). Default: the time of several elections.
-   */
+  /** Maximum leaderless time in a healthy quorum (ms). Default: the time of several elections. */
   readonly leaderMs?: number
   /** Whether the protocol only guarantees that a quorum knows the leader, not all nodes. */
   readonly quorumIsLed?: boolean
@@ -68,15 +66,12 @@ export interface SimProtocol<
   readonly sceptical?: boolean
   /** Descriptions of the coverage marks: the situations that the protocol's checker counts. */
   readonly marks: { readonly [mark: string]: string }
-  /**
-   * Maximum number of messages that an idle cluster sends in this many ticks. Absent: unlimited.
-   */
+  /** Limit on the messages that an idle cluster sends in this many ticks. Absent: unlimited. */
   idleMessagesMax?(swarm: SwarmOptions, ticks: number): number
   /** Number of entries that a lagging node receives per round trip. Absent: many. */
   entriesUnderWay?(swarm: SwarmOptions): number
   /** Returns the indices of the log entries in a message. */
   entriesIn?(message: M): readonly Index[]
-  /** The size of a quorum among `n` nodes. */
   quorum(n: number): number
   newChecker(): ProtocolChecker<C, M, R>
   /** Observes Byzantine replicas without checking them. */

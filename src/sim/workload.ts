@@ -178,7 +178,6 @@ export class Workload {
     this.#world.after(ms, () => this.#ask(client, enabling, UPGRADE_MS_MAX))
   }
 
-  /** Stops starting new operations. */
   finish(): void {
     this.#issuing = false
   }

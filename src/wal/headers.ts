@@ -18,7 +18,6 @@ export interface SegmentFile {
   readonly bytes: Uint8Array
 }
 
-/** A segment's file and its header. */
 export interface SegmentWithHeader {
   readonly file: SegmentFile
   /** Null if the header is corrupt, or belongs to another segment. */

@@ -176,7 +176,6 @@ export class MemoryFileSystem implements FileSystem {
     return (this.#names.get(path)?.unreadable.size ?? 0) > 0
   }
 
-  /** Makes all sectors readable again. */
   mend(): void {
     for (const node of this.#names.values()) node.unreadable.clear()
   }
@@ -202,7 +201,6 @@ export class MemoryFileSystem implements FileSystem {
     }
   }
 
-  /** Replaces the disk by an empty one. */
   wipe(): void {
     this.restoreImage(new Map())
   }

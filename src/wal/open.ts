@@ -255,8 +255,8 @@ function cutTail(file: File, cut: TornTail | null, done: Done<void>): void {
 }
 
 /**
- * Rewrites and syncs all records after the last batch that a later record proves to be durable.
- * A sync alone is not enough:
+ * Rewrites and syncs all records after the last batch that a later record proves to be durable. A
+ * sync alone is not enough, as this could happen:
  * 1. A sync fails. The kernel nevertheless marks the pages as clean.
  * 2. The process exits and restarts.
  * 3. It reads the pages from the cache. Its sync succeeds without writing anything, and it

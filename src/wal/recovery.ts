@@ -53,7 +53,6 @@ export interface RecoverOptions {
   /** The expected owner of the log. Null accepts any log. */
   readonly identity: Identity | null
   readonly newHasher: () => Hasher
-  /** Length of new segments. */
   readonly segmentBytes?: number
 }
 

@@ -65,7 +65,6 @@ export interface Tail {
   readonly chain: number
   /** Whether the segment begins with a State record already. */
   readonly opened: boolean
-  /** The kind of the last record; null if there is none. */
   readonly lastKind: RecordKind | null
   /** The running hash of the last segment, up to `end`. */
   readonly hasher: Hasher
@@ -154,7 +153,6 @@ export class Wal {
     return this.#appendedBatch
   }
 
-  /** Whether released segments are being deleted. */
   get isRemoving(): boolean {
     return this.#retention.isRemoving
   }
@@ -258,8 +256,7 @@ export class Wal {
 
   #put(kind: RecordKind, batch: number, lastIndex: number, payload: Uint8Array): void {
     const size = recordBytes(payload.length)
-    // The first record of a write, or of a segment, is written only after all earlier ones are
-    // durable.
+    // The first record of a write or segment is written only after all earlier ones are durable.
     const before = this.#queue.at(-1)
     const allBeforeDurable = before === undefined || before.type === 'rotate'
     const chunk = this.#chunk(size)

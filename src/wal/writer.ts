@@ -70,7 +70,6 @@ export class SegmentWriter {
   readonly written: WrittenSegment[]
   readonly #options: WriterOptions
   #file: File
-  /** Number of the current segment. */
   number: number
   #end: number
   #hasher: Hasher

@@ -26,7 +26,6 @@ export class WrittenSegment {
     this.#capacity = capacity
   }
 
-  /** Records that these bytes were appended to the file. */
   add(bytes: Uint8Array): this {
     for (let from = 0; from < bytes.length; ) {
       const part = Math.floor(this.end / PART_BYTES)

@@ -56,7 +56,6 @@ export function readEdn(text: string, from: number, depth = 0): ParseResult {
   }
 }
 
-/** Reads all values up to the end of the text. */
 export function readAllEdn(text: string): Value[] {
   const values: Value[] = []
   for (let at = skipEdn(text, 0); at < text.length; ) {

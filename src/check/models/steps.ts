@@ -1,6 +1,4 @@
-/**
- * Creates a model from a single function that defines how a correct system executes one operation.
- */
+/** Creates a model from one function that defines how a correct system executes one operation. */
 import type { Operation } from '../history.js'
 import { IMPOSSIBLE, type Model, type Space } from '../model.js'
 import { encodeValue, type Value } from '../value.js'

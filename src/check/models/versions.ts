@@ -61,9 +61,7 @@ export class Versions {
     }
   }
 
-  /**
-   * Returns the keys in the range in order. `end` is exclusive; without it the range has no end.
-   */
+  /** Returns the range's keys in order. `end` is exclusive; without it the range has no end. */
   range(state: number, start: string, end: string): [string, Version][] {
     return [...this.#wholeOf(state)]
       .filter(([key]) => isInRange(key, start, end))

@@ -3,7 +3,6 @@ import { Writer } from '../../base/varint.js'
 import { writeText } from '../encoding.js'
 import type { NodeId } from '../ids.js'
 
-/** One replica's copy of one backup. */
 export interface BackupCopy {
   readonly clusterId: string
   readonly replica: NodeId

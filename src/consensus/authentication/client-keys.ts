@@ -67,7 +67,6 @@ export class ClientKeys {
         : new RequestMacVerifier(own.name, { ...options, signer: own.signer })
   }
 
-  /** Number of requests that were accepted by their MAC. */
   get macsTaken(): number {
     return this.#macsTaken
   }
@@ -99,8 +98,7 @@ export class ClientKeys {
     if (proof === null) return false
     const before = this.#signatures.verifications
     const good = this.#isListed(client, request, proof.place)
-    // Count only real verifications towards deriving a MAC key: a replayed signature is free to
-    // send.
+    // Count only real verifications towards deriving a MAC key: a replayed signature costs nothing.
     if (good && this.#signatures.verifications > before) this.#macs?.verified(client.publicKey)
     return good
   }

@@ -8,8 +8,7 @@
  * proved to others. Therefore:
  * 1. A random sample of signatures is verified although the MAC is valid.
  * 2. Each COMMIT is verified before it is sent as a proof. After one invalid signature, the
- * sender's
- *    MACs are no longer accepted.
+ *    sender's MACs are no longer accepted.
  *
  * Batches that are already unprovable are agreed on again in the next view, or covered by the next
  * checkpoint (decision 14). PREPAREs have no MACs, since a view change may need any prepared
@@ -44,7 +43,6 @@ export function splitMacs(bytes: Uint8Array): MessageWithMacs | null {
 }
 
 export interface CommitMacsHost {
-  /** Whether the signature is valid. */
   verify(commit: Commit): boolean
   /** Returns an unpredictable number in [0, 1). */
   random(): number

@@ -90,7 +90,6 @@ export class Keyring {
     return this.#replicas.has(name)
   }
 
-  /** The replicas and their keys in each known epoch. */
   get replicaKeys(): ReplicaKeys {
     return this.#replicas
   }
@@ -227,7 +226,6 @@ export class Keyring {
   }
 }
 
-/** Returns the functions that the consensus core signs and hashes with. */
 export function coreCrypto(suite: Suite, signer: Signer): Crypto {
   return { digest: suite.digest, sign: (bytes) => signer.sign(bytes) }
 }

@@ -24,7 +24,6 @@ export interface SealHashing extends Hashing {
   readonly gmac?: (key: Uint8Array, nonce: Uint8Array, bytes: Uint8Array) => Uint8Array
 }
 
-/** One end of a stream. */
 export interface StreamEnd {
   readonly id: NodeId
   /** Incarnation of the process. */

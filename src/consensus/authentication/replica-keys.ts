@@ -46,7 +46,6 @@ export class ReplicaKeys {
     return copy
   }
 
-  /** The newest known epoch. */
   get epoch(): number {
     return this.#changes.size
   }

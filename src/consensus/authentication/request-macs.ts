@@ -2,7 +2,7 @@
  * MACs that accompany a client's signature, one per replica in name order, with keys derived by key
  * agreement (Signer.agree). A backup with a valid MAC need not verify the signature of a proposed
  * request, which is most of the request's cost. MACs prove nothing to third parties, so ordering
- * must not depend on them:
+ * must not depend on them. Otherwise:
  * 1. A client sends a MAC that is valid for the primary only.
  * 2. If the primary proposed the request on that basis, the backups would reject it and suspect a
  *    correct primary (Aardvark, 2009).

@@ -24,11 +24,9 @@ const REPLIES_CONTEXT = utf8Encode('quorate-pbft-replies-1')
 /** A signing identity: a client's or replica's key, with its cluster and epoch. */
 export interface SigningIdentity extends SigningRealm {
   readonly signer: Signer
-  /** Adds MACs to requests, which makes them cheaper for the replicas. */
   readonly macs?: RequestMacs
 }
 
-/** The result of a request. */
 export interface RequestResult {
   readonly session: number
   readonly seq: number
@@ -48,7 +46,6 @@ export interface Replies {
   readonly answers: readonly RequestResult[]
 }
 
-/** A reused buffer for the input of hashes. */
 const HASHED = new Writer(4_096)
 
 function hashedWriter(length: number): Writer {

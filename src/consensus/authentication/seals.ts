@@ -16,7 +16,6 @@ export const SEAL_LEAVES_MAX: number = 2 ** PATH_HASHES_MAX
 /** Distinguishes the hash of a node from that of a leaf. */
 const NODE_CONTEXT = utf8Encode('quorate-seal-node-1')
 const ROOT_CONTEXT = utf8Encode('quorate-seal-root-1')
-/** A reused buffer for the input of hashes. */
 const HASHED = new Writer(96)
 
 type Hash = (bytes: Uint8Array) => Uint8Array
@@ -83,9 +82,7 @@ interface Path {
   readonly hashes: readonly Uint8Array[]
 }
 
-/**
- * Returns the parent's hash. The last node of an odd level has no neighbour and moves up unchanged.
- */
+/** Returns the parent's hash. An odd level's last node has no sibling and moves up unchanged. */
 function parentOf(hash: Hash, level: readonly Uint8Array[], i: number): Uint8Array {
   const [left, right] = [level[i], level[i + 1]]
   assert(left !== undefined, 'inside the level')

@@ -27,7 +27,6 @@ export interface Warrant {
   readonly signature: Uint8Array
 }
 
-/** Returns what the client signs. */
 export function warrantBytes(
   realm: SigningRealm,
   of: { readonly session: number; readonly delegate: Uint8Array },

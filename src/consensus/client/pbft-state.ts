@@ -49,7 +49,6 @@ export interface PbftOperation {
   request: Request | null
   /** How many times the request was sent: first to the primary, then to all replicas. */
   sends: number
-  /** When the request was first sent. */
   sentAt: number
   /** When the request is sent next. Every send after the first goes to all replicas. */
   askAllAt: number
@@ -184,7 +183,6 @@ export function newPbftClient(options: PbftClientOptions): PbftClientState {
   }
 }
 
-/** Returns the key for `byNumber`. */
 export function operationKey({ session, seq }: Pick<Request, 'session' | 'seq'>): string {
   return `${session}:${seq}`
 }

@@ -187,10 +187,7 @@ function newOperation(
   }
 }
 
-/**
- * Sends what may be sent now: first attempts up to the limit, and requests that are due for a
- * broadcast.
- */
+/** Sends first attempts up to the limit, and requests that are due for a broadcast. */
 function advance(c: PbftClientState, out: PbftClientEffect[]): void {
   let started = 0
   for (const operation of c.queue) {
@@ -223,7 +220,6 @@ function advance(c: PbftClientState, out: PbftClientEffect[]): void {
   }
 }
 
-/** Assigns the operation its session and seq, and builds its request. */
 function number(c: PbftClientState, operation: PbftOperation): void {
   const { payload: command, kind } = operation
   if (kind === 'enable')
@@ -443,7 +439,6 @@ function giveUpAll(c: PbftClientState, out: PbftClientEffect[]): void {
   for (const operation of c.queue.splice(0)) giveUp(c, operation, out)
 }
 
-/** Ends operations whose deadline has passed. */
 function expire(c: PbftClientState, out: PbftClientEffect[]): void {
   // A Map allows the deletion of entries during the iteration.
   for (const operation of c.underWay.values()) {

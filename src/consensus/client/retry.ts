@@ -29,7 +29,6 @@ export function mayRepeat(repeat: Repeat, failure: FailureType): boolean {
   return failure === 'NotExecuted' || (failure === 'Unknown' && repeat !== 'write')
 }
 
-/** Returns a time that doubles with each failure, up to a maximum. */
 export function backoffMs(msMin: number, msMax: number, failures: number): number {
   return Math.min(msMax, msMin * 2 ** Math.min(failures, 20))
 }

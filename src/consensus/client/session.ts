@@ -5,10 +5,7 @@
  */
 import { nextInt, nextUint32, type RandomState } from '../../base/random.js'
 
-/**
- * How the state machine encodes sessions. Injected, so that the client does not depend on the
- * machine.
- */
+/** How the state machine encodes sessions. Injected, so the client need not import the machine. */
 export interface SessionCodec {
   readonly openCommand: Uint8Array
   /** Returns the session id from the response to `openCommand`, or null. */

@@ -26,7 +26,6 @@ export interface ClientOptions {
 }
 
 export interface Operation {
-  /** The caller's id for the operation. */
   readonly id: number
   /** `enable` is a cluster command, which has no session and is idempotent. */
   readonly kind: 'command' | 'enable' | 'query'
@@ -50,7 +49,6 @@ export interface Attempt {
   readonly number: number
   readonly to: NodeId
   readonly sentAt: number
-  /** Timeout of this attempt. */
   readonly timeoutMs: number
 }
 
@@ -115,7 +113,6 @@ export type ClientEffect =
       readonly id: number
       readonly request: Request
       readonly deadline: number
-      /** Timeout of this attempt. */
       readonly timeoutMs: number
     }
   | {
@@ -136,7 +133,6 @@ export type ClientOutcome =
   /** The operation may have been executed, or may still be executed. */
   | { readonly type: 'Indeterminate'; readonly reason: NoResponseReason }
 
-/** Why an operation failed without a response. */
 export type NoResponseReason = typeof QUEUE_FULL | typeof DEADLINE_PASSED | typeof SESSION_EXPIRED
 export const QUEUE_FULL = 'too many queued operations'
 export const DEADLINE_PASSED = 'the deadline passed'

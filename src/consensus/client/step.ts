@@ -169,12 +169,11 @@ function openSession(c: ClientState, out: ClientEffect[]): void {
 
 function onOpened(c: ClientState, number: number, outcome: ReplyOutcome): void {
   const { opening } = c
-  // Accept a response to any attempt to open this session, but not an earlier session:
+  // Accept a response to any attempt to open this session, but not an earlier session. Otherwise:
   // 1. A session is opened and its seqs are used.
   // 2. The client considers it expired, and requests a new one.
   // 3. The response to the first opening arrives again. If it counted, its seqs would be reused,
-  // and
-  //    the client would get the responses to other requests.
+  //    and the client would get the responses to other requests.
   if (opening === null || number <= opening.after) return
   if (outcome.type === 'Answer') {
     const session = c.options.session.opened(outcome.bytes)
@@ -206,8 +205,8 @@ function onReply(
   if (outcome.type === 'Answer') {
     if (onAnswer(c, operation, outcome.bytes, current, out)) return
   }
-  // `definite`: this attempt was certainly not appended, even if its response arrives late.
-  // A rejection by the state machine does not prove that:
+  // `definite`: this attempt was certainly not appended, even if its response arrives late. A
+  // rejection by the state machine does not prove that, as this can happen:
   // 1. A node forwards the request twice, as the first copy seems to be lost.
   // 2. The second copy is rejected, because the session is full.
   // 3. The first copy arrives when there is space again, and is executed.
@@ -247,7 +246,7 @@ function onAnswer(
   if (refused === 'overloaded') return false
   if (refused === 'expired') {
     if (operation.session === c.session) c.session = 0
-    // Even a request that was sent once may have been executed:
+    // Even a request that was sent once may have been executed, for example:
     // 1. A proxy sends it twice.
     // 2. The first copy is executed.
     // 3. The clocks jump, and the session expires.
@@ -362,7 +361,6 @@ function finish(
   if (operation.session !== 0 && operation.session === c.session) seqEnded(c, operation.seq, bytes)
 }
 
-/** Whether nothing is in progress, waiting or being opened. */
 export function isIdle(c: ClientState): boolean {
   return c.underWay.size === 0 && c.queue.length === 0
 }

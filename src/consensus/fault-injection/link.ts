@@ -5,7 +5,6 @@
 import { chance, nextInt, type RandomState } from '../../base/random.js'
 import type { NodeId } from '../ids.js'
 
-/** Faults towards one node. Probabilities are per message, from 0 to 1. */
 export interface TargetFaults {
   /** The target node. EVERY_PEER matches each node that has no entry of its own. */
   readonly nodeId: NodeId
@@ -27,7 +26,6 @@ export interface FaultPlan {
 /** A wildcard for `nodeId`. It cannot clash with a node's name, which is never empty. */
 export const EVERY_PEER = ''
 
-/** The maximum injected delay. A plan with a longer delay is rejected. */
 export const DELAY_MS_MAX = 60_000
 
 export const NO_FAULTS: FaultPlan = { blocked: [], targets: [] }

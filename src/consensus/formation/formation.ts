@@ -4,7 +4,7 @@
  * initial members hold the same list of uids. That list becomes the first entry of every log. So a
  * wiped node cannot pass for a new one: its uid is in no list.
  *
- * It is not enough to have heard from all members once:
+ * It is not enough to have heard from all members once, as this could happen:
  * 1. A and B exchange uids while C is silent to both. B's is b1.
  * 2. A hears from C and forms {a, b1, c}. B adopts the list, and the two commit a write.
  * 3. B is wiped and comes back as b2.

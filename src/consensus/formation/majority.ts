@@ -2,7 +2,7 @@
  * Lets a majority of a Raft cluster's initial members agree on the list of directory uids. Absent
  * members have an empty uid in it.
  *
- * A majority must not simply bootstrap with the members that it sees:
+ * A majority must not simply bootstrap with the members that it sees. Otherwise:
  * 1. A and B see each other. A forms {a, b, -} and stops before B has formed.
  * 2. B and C form {-, b, c}, and commit a write.
  * 3. A returns and is elected by B. Its log has no uid for C, so it would admit a wiped C.

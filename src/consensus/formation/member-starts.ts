@@ -1,13 +1,14 @@
 /**
  * Detects an old copy of a data directory. A node durably counts its startups ("starts") before it
  * sends anything, and gives each a random incarnation. Peers remember each member's newest start,
- * and announce it in every handshake. A copy has a valid uid and log, but lacks later votes:
+ * and announce it in every handshake. A copy has a valid uid and log, but lacks later votes.
+ * Undetected, it could vote twice:
  * 1. A votes for B in term 5.
  * 2. A's directory is restored as it was in term 4.
  * 3. A votes for C in term 5.
  * The copy is detected if a peer knows a later start, or a different start with the same number. A
  * copy taken during the most recent run cannot be detected. With PBFT, each member signs its own
- * starts, so the signature proves a later start, whoever reports it.
+ * starts, and only those that happened, so the signature proves a later start, whoever reports it.
  */
 import { utf8Decode, utf8Encode } from '../../base/utf8.js'
 import { type Reader, Writer } from '../../base/varint.js'
@@ -48,7 +49,6 @@ export function compareStartup(start: StartupRecord, met: StartupRecord | undefi
   return start.incarnation === met.incarnation ? 'known' : 'older'
 }
 
-/** Whether a startup record's numbers are in range. */
 export function isValidStartup({ number, incarnation }: StartupRecord): boolean {
   return Number.isSafeInteger(number) && number >= 1 && Number.isSafeInteger(incarnation)
 }
@@ -86,7 +86,6 @@ export function writeStart(w: Writer, start: StartupRecord): void {
   w.varint(start.number).varint(start.incarnation)
 }
 
-/** Returns the bytes that a member signs for its startup record. */
 export function startBytes(start: StartupRecord): Uint8Array {
   const w = new Writer(128)
   writeStart(w, start)

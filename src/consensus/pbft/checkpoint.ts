@@ -127,7 +127,7 @@ function addCheckpoint(s: State, m: Checkpoint): void {
 /**
  * Limits the checkpoints kept of one sender, since a faulty replica may send any index. This
  * replica's own are not limited. There are only as many as it executed above h, and they are
- * needed:
+ * needed. With a limit, this could happen:
  * 1. A faulty replica withholds its CHECKPOINTs until the window is full. It sends batches to a
  *    replica that was cut off, but never shows what is stable.
  * 2. That replica executes to the end of the window, far above its h, and would drop its first
@@ -157,8 +157,7 @@ export function onStableCheckpoint(
   const index = checkpoints[0]?.index ?? 0
   if (problem !== null) return out.note({ rule: '4.3', event: 'malformed', detail: problem })
   if (index <= s.stable.index || !isNewestAhead(s, index)) return
-  // Overwrite any earlier, different checkpoint of a sender: it must not defeat a valid
-  // certificate.
+  // Overwrite a sender's earlier, different checkpoint: it must not defeat a valid certificate.
   const ofIndex = s.checkpoints.get(index) ?? new Map<NodeId, Checkpoint>()
   for (const one of checkpoints) ofIndex.set(one.sender, one)
   s.checkpoints.set(index, ofIndex)
@@ -178,9 +177,7 @@ function isNewestAhead(s: State, index: Index): boolean {
   return true
 }
 
-/**
- * Makes the checkpoint at `index` stable if Q agree, or finds that this replica's state differs.
- */
+/** Makes the checkpoint at `index` stable if Q agree, or finds that this replica has diverged. */
 export function tryStabilize(s: State, index: Index, out: PbftOut): void {
   const certificate = agreeing(s, index, quorum(s.replicas.length))
   if (certificate === null) return

@@ -18,7 +18,6 @@ import {
 } from './encoding.js'
 import type { Batch, EpochProof, Message, Statement, UnsignedMessage } from './messages.js'
 
-/** Maximum number of requests in one Forward. */
 export const FORWARD_REQUESTS_MAX = 256
 
 /** All signed statements share this message tag. Unsigned messages have the tags in TAGS. */

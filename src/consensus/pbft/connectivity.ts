@@ -1,7 +1,7 @@
 /**
  * View-change timers run only while Q replicas, this one included, are reachable. With fewer, no
  * other primary could do better, and a replica that leaves its view alone cannot take part until
- * the next view change:
+ * the next view change. If the timers always ran:
  * 1. A replica is cut off with a request pending, or starts a second before the others.
  * 2. It leaves the view. The others continue in it.
  * 3. A healthy replica now uses up one of the f tolerated faults. With f more, the cluster stops.
@@ -9,8 +9,7 @@
  * Time is counted in rounds. A round lasts `statusTicks`, and is extended until Q replicas have
  * been heard in it; those extra ticks do not count for the timers. So the timers stop exactly when
  * fewer than Q stay reachable:
- * - f silent replicas stop no timer: all others send their Status, and with this replica they are
- * Q.
+ * - f silent replicas stop no timer: all others send their Status, and with this one they are Q.
  * - Lost messages and a slow network make a round longer, but every round ends.
  * - A replica that does not hear from Q takes no part in what is committed meanwhile. If Q could
  *   agree in another view, each of them hears from the others, so all their timers run.
@@ -42,7 +41,6 @@ export function newContactState(options: Options): ContactState {
   }
 }
 
-/** Records that a message of any kind came from this replica. */
 export function heardFrom(s: State, from: NodeId): void {
   if (from === primary(s)) s.primaryElapsed = 0
   if (from !== s.id && s.replicas.includes(from)) s.heard.add(from)
@@ -72,7 +70,6 @@ export function hasQuorumContact(s: State): boolean {
   return s.heardElapsed < s.options.statusTicks
 }
 
-/** Remembers which view another replica is active in. */
 export function recordView(s: State, from: NodeId, { active, view }: Status): void {
   if (active) s.activeIn.set(from, view)
   else s.activeIn.delete(from)

@@ -19,7 +19,6 @@ interface CachedDigest {
 /** A direct-mapped cache of digests, indexed by their first byte. */
 const KNOWN: (CachedDigest | null)[] = Array.from({ length: 256 }, () => null)
 
-/** Returns the digest of the 32 bytes from `at` on. */
 export function digestAt(bytes: Uint8Array, at: number): Digest {
   const place = bytes[at] ?? 0
   const known = KNOWN[place] ?? null

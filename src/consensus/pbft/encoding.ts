@@ -331,7 +331,6 @@ export function signedBytes(clusterId: string, statement: Statement): Uint8Array
   return w.finish()
 }
 
-/** A reused buffer for the input of hashes. */
 const HASHED = new Writer(HASHED_KEPT)
 
 /**

@@ -60,7 +60,6 @@ const EPOCHS_MAX = 256
 
 /** An epoch that is over, but whose last checkpoint is not certified yet. */
 export interface EndingEpoch {
-  /** The last index of the epoch. */
   readonly index: Index
   readonly change: KeyChange
   /** f+1 votes for the snapshot before the change, or null if unneeded. Old recordings omit it. */
@@ -161,7 +160,6 @@ export function epochAt(s: State, index: Index): number {
   return s.epoch - later.length
 }
 
-/** Returns the replicas of this epoch or an earlier one. */
 export function replicasIn(s: State, epoch: number): readonly NodeId[] {
   if (epoch >= s.epoch) return s.replicas
   const changes = s.epochs.slice(epoch).map(({ change }) => change)
@@ -253,9 +251,7 @@ function begin(s: State, proof: EpochProof, out: PbftOut): void {
   executeCommitted(s, out)
 }
 
-/**
- * Enters the epoch with its proof's checkpoint as stable. This replica may still lack that state.
- */
+/** Enters the epoch with its proof's checkpoint as stable. The replica may lack that state. */
 export function enterEpoch(s: State, proof: EpochProof): void {
   const { change, checkpoints } = proof
   const [last] = checkpoints

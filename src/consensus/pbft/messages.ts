@@ -107,7 +107,6 @@ export interface PrePrepare {
   readonly batch: Batch | null
 }
 
-/** Requests that a backup forwards. */
 export interface Forward {
   readonly type: 'Forward'
   readonly requests: readonly Request[]

@@ -40,10 +40,7 @@ export interface Options {
   readonly batchRequestsMax: number
   /** Time that a request may wait for its execution before the primary is suspected. */
   readonly requestTicks: number
-  /**
-   * Time from Q view changes to the new view. It doubles with each view that fails, up to the
-   * maximum.
-   */
+  /** Time from Q view changes to the new view. It doubles per failed view, up to the maximum. */
   readonly viewChangeTicks: number
   readonly viewChangeTicksMax: number
   /**
@@ -82,9 +79,7 @@ export interface Options {
    */
   readonly forwardRequestsMax: number
   readonly forwardBytesMax: number
-  /**
-   * Larger requests are forwarded to other replicas only when necessary (requests/forwarding.ts).
-   */
+  /** Larger requests are forwarded to other replicas only if needed (requests/forwarding.ts). */
   readonly largeRequestBytes: number
   /** Maximum number of waiting requests. Further ones get Overloaded. */
   readonly waitingRequestsMax: number

@@ -38,7 +38,6 @@ export function hasBandwidth(s: State, p: Primary): boolean {
   return unpreparedBytes(s, p) < windowBytes(p)
 }
 
-/** Records that the primary is about to send its proposal for this index. */
 export function paceProposed(s: State, p: Primary, index: Index): void {
   const { window, marks } = pacingOf(p)
   marks.set(index, markSent(window, s.now, unpreparedBytes(s, p)))

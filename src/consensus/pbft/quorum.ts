@@ -41,7 +41,6 @@ export function primaryOf(replicas: readonly NodeId[], view: number): NodeId {
   return primary
 }
 
-/** Whether all are replicas and none occurs twice. */
 export function areDistinctReplicas(
   senders: readonly { readonly sender: NodeId }[],
   replicas: readonly NodeId[],

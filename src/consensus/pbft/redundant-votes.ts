@@ -10,7 +10,6 @@ import { quorum } from './quorum.js'
 import type { Slot } from './slot.js'
 import type { State } from './state.js'
 
-/** Returns the message if it is a redundant vote, otherwise null. */
 export function redundantVote(s: State, m: Message): Prepare | Commit | null {
   if (m.type !== 'Prepare' && m.type !== 'Commit') return null
   const slot = s.slots.get(m.index)

@@ -132,7 +132,8 @@ export function onSnapshotVotes(s: State, votes: readonly SnapshotVote[], out: P
 }
 
 /**
- * Handles a snapshot certificate (f+1 matching votes). It overrides its signers' earlier votes:
+ * Handles a snapshot certificate (f+1 matching votes). It overrides its signers' earlier votes, to
+ * prevent this:
  * 1. n4 is faulty and reports another file to n1 than to n2, whose file it helps to certify.
  * 2. n1 is behind, and no third replica has that file.
  * 3. If n4's first vote counted, n1 would reject the certificate and fetch nothing.
@@ -166,7 +167,8 @@ function removeVote(s: State, index: Index, sender: NodeId): void {
 }
 
 /**
- * Takes a snapshot at the current index if a lagging peer has been stuck for a long time:
+ * Takes a snapshot at the current index if a lagging peer has been stuck for a long time. This
+ * prevents the following deadlock:
  * 1. f replicas have failed. One of the other Q is behind the batches that are kept, and the files
  *    of the others have different indices, as one could not be written or was lost.
  * 2. No file has f+1 votes, so that replica gets no state. Without it nothing is executed, and no
@@ -211,7 +213,6 @@ function certifyOwnSnapshot(s: State): void {
   if (proof?.[0]?.digest === snapshot.digest) s.snapshotProof = proof
 }
 
-/** Returns f+1 matching snapshot votes for an index, or null. */
 export function matchingSnapshotVotes(s: State, index: Index): readonly SnapshotVote[] | null {
   return agreeingAmong(s, s.snapshotVotes.get(index)?.values() ?? [])
 }

@@ -30,9 +30,7 @@ const RESTORED_BYTES_PER_TICK = 64 * 1024
 
 /** How this replica catches up, and helps its peers to do so. A restart erases it. */
 export interface CatchUpState {
-  /**
-   * Up to this index the state was fetched from others, and this replica has no digests of its own.
-   */
+  /** Up to this index the state came from peers, and this replica has no digests of its own. */
   restoredThrough: Index
   /** True once a peer's snapshot was installed here, so that peers may retain logs for it. */
   hasFetchedState?: true | undefined
@@ -56,9 +54,7 @@ export interface CatchUpState {
   askedInVainElapsed: number | null
   /** The peers whose last Status showed that they are behind this replica. */
   readonly servedFrom: Map<NodeId, LaggingPeer>
-  /** Batches sent to each replica in this tick. */
   readonly served: Map<NodeId, number>
-  /** Bytes sent to each replica in this tick. */
   readonly servedBytes: Map<NodeId, number>
   resendBudgets?: Map<NodeId, ResendBudget> | undefined
 }

@@ -209,9 +209,8 @@ function sendCommitted(s: State, to: NodeId, m: Status, out: PbftOut): void {
     // later commits, or in a later epoch.
     const isOld = slot.committed[0]?.view !== s.view
     const isNear = !isFar && !isOld
-    // The peer may not need the batch. If it is close and has advanced since its last Status, it is
-    // about to execute it. If it is far behind, it will switch its source from the primary to a
-    // backup.
+    // The peer may not need the batch. If it is close and has advanced since its last Status, it
+    // will soon execute it. If it is far behind, it will switch from the primary to a backup.
     const mayNotNeed = again === 0 && (isNear || (isFar && isPrimary(s)))
     if (!isCheapToCopy(size, s.options) && (m.wantsNoBatches === true || mayNotNeed)) {
       if (!isNear || s.mute || !mayResend(s, to)) return

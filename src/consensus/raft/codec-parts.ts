@@ -62,7 +62,6 @@ function isPackable({ requests, configuration }: LogEntry): boolean {
   return requests.length >= PACKED_REQUESTS_MIN && configuration === null
 }
 
-/** Returns the number of requests without unpacking the entry. */
 export function requestCount(entry: LogEntry): number {
   return entry instanceof PackedEntry ? entry.requestCount : entry.requests.length
 }

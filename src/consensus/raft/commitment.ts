@@ -11,7 +11,7 @@ import { configurationOf, type RaftOut, type State } from './state.js'
 
 /**
  * Advances durableIndex to the last index up to which every entry's own batch is on disk. Batches
- * are compared instead of indices, since entries may have been replaced:
+ * are compared instead of indices, since entries may have been replaced, for example:
  * 1. Batch 10 has the entries 5..7 of term 3.
  * 2. They are truncated. Batch 11 has the entries 5 and 6 of term 4.
  * 3. Persisted{10} says nothing about the new entries.

@@ -72,7 +72,8 @@ export function mayCampaign(s: State): boolean {
 
 /**
  * Whether this node is a voter, or would be if its uncommitted configurations were truncated. It
- * may be the only node that has the entry that removes it (thesis §4.2.2):
+ * may be the only node that has the entry that removes it (thesis §4.2.2), so it must campaign, as
+ * in this case:
  * 1. A leads. B is to replace it, and the joint configuration is committed.
  * 2. A appends the configuration with B alone, and crashes before B receives it.
  * 3. B needs the vote of A, and A's log is longer. Only A can be elected, with the vote of B. Such
@@ -203,8 +204,7 @@ export function onRequestVote(s: State, from: NodeId, m: RequestVote, out: RaftO
   assert(m.term === s.term)
   // One vote per term, first come, first served (§5.2).
   const free = s.votedFor === from || (s.votedFor === null && leaderOf(s) === null)
-  // The candidate's log must be at least as up to date, or committed entries could be lost
-  // (§5.4.1).
+  // The candidate's log must be at least as up to date, or committed entries may be lost (§5.4.1).
   const voteGranted = hasVote(s) && free && isUpToDate(m.lastLog, lastEntry(s.log))
   if (voteGranted) {
     if (s.votedFor === null) recordTerm(s, s.term, from, out)
@@ -223,8 +223,7 @@ export function onRequestVote(s: State, from: NodeId, m: RequestVote, out: RaftO
 }
 
 /**
- * Handles PreVote (thesis §9.6): replies whether this node would vote. Its term and vote do not
- * change.
+ * Handles PreVote (thesis §9.6): replies whether this node would vote. It keeps its term and vote.
  */
 export function onPreVote(s: State, from: NodeId, m: PreVote, out: RaftOut): void {
   assert(m.term >= s.term)
@@ -276,7 +275,6 @@ export function onRequestVoteReply(
   decideElection(s, out)
 }
 
-/** Counts this node's own vote if it is on disk now. */
 export function countOwnVote(s: State, out: RaftOut): void {
   if (s.role.type !== 'candidate' || s.role.voteBatch > s.persistedBatch) return
   if (s.role.votes.has(s.id)) return

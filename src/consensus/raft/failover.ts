@@ -112,7 +112,8 @@ export function onPreVoteAnswered(
 }
 
 /**
- * Called when this node leads or hears a leader. After a false alarm it withdraws its pre-votes:
+ * Called when this node leads or hears a leader. After a false alarm it withdraws its pre-votes.
+ * Otherwise:
  * 1. Of five voters, A cannot hear the leader and keeps asking for pre-votes.
  * 2. B's connection is reset. It grants its pre-vote, and hears the leader again.
  * 3. The same happens to C. A would start a term, although a majority has always heard the leader.

@@ -12,9 +12,7 @@ import { fillHoles, noteIfHealed } from './repair.js'
 import type { RaftOut, State } from './state.js'
 import { recordAgreedTime } from './time.js'
 
-/**
- * Handles AppendEntries (§5.3). `step` has compared the terms and recorded `from` as the leader.
- */
+/** Handles AppendEntries (§5.3). `step` has compared the terms and noted `from` as leader. */
 export function onAppendEntries(s: State, from: NodeId, m: AppendEntries, out: RaftOut): void {
   assert(m.term === s.term && s.role.type === 'follower')
   recordAgreedTime(s, { term: m.term, time: m.agreedTime })
@@ -28,7 +26,7 @@ export function onAppendEntries(s: State, from: NodeId, m: AppendEntries, out: R
     out.note({ rule: '§5.4', event: 'log-diverged', peer: from, index: conflict.index })
     return
   }
-  // Ignore a stale message that contradicts a committed entry:
+  // Ignore a stale message that contradicts a committed entry. It can arise like this:
   // 1. This node follows n2 in term 3.
   // 2. In term 4, other nodes commit an entry that this node has and n2 has not.
   // 3. One of them requests entries that it lost, and reports the commit.

@@ -209,7 +209,8 @@ export function onAppendEntriesReply(
 /**
  * Resets the progress of a peer that has restarted. It may have lost unacknowledged entries, and
  * messages in flight. Only replies to messages sent from now on count. The reply that reveals the
- * restart does not count either, as it could be from the older of the two incarnations:
+ * restart does not count either, as it could be from the older of the two incarnations. This
+ * prevents the following failure:
  * 1. B acknowledges 9 and restarts; its disk has only 1..7.
  * 2. A reply of the restarted B arrives.
  * 3. The old acknowledgement arrives late. If it counted, 8 and 9 would commit, which B does not

@@ -57,7 +57,6 @@ export function isLogAllowanceUsed(s: State, leader: Leader): boolean {
   )
 }
 
-/** Returns how large the snapshot that is being written may become. */
 export function snapshotBytesExpected({ log, takingSnapshotBytes }: State): number {
   return (log.snapshot?.bytes ?? 0) + takingSnapshotBytes
 }

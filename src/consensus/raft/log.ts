@@ -191,7 +191,6 @@ export function pack(log: Log, entry: LogEntry): void {
   log.entries[entry.index - log.offset.index - 1] = packEntry(entry)
 }
 
-/** Removes everything after `index`. */
 export function truncate(log: Log, index: Index): void {
   assert(index >= log.offset.index, 'what the snapshot covers is never truncated')
   log.entries.length = index - log.offset.index
@@ -241,9 +240,7 @@ export function memoryOf(entry: LogEntry): number {
   return entry.sizeBytes + REQUEST_MEMORY_BYTES * requestCount(entry)
 }
 
-/**
- * Returns the index up to which the log can be compacted so that the rest keeps within both limits.
- */
+/** Returns the index up to which the log can be compacted so that the rest fits both limits. */
 export function compactionPoint(log: Log, keepEntries: number, keepBytes: number): Index {
   let index = snapshotIndex(log)
   let bytes = 0

@@ -40,7 +40,8 @@ export function reconcileWithShape(log: Log.Log, written: Shape): void {
 }
 
 /**
- * Trims log metadata (`Shape`) to start at the log's snapshot. The metadata may start earlier:
+ * Trims log metadata (`Shape`) to start at the log's snapshot. The metadata may start earlier, for
+ * example:
  * 1. The file of snapshot 20 is corrupted.
  * 2. The node starts from snapshot 10 and the log after it. The metadata that it writes next starts
  *    at 10.

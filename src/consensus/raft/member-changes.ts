@@ -51,8 +51,7 @@ export function onChangeMembers(
 ): void {
   if (s.role.type !== 'leader')
     return endChange(s, { number, outcome: { type: 'NotLeader', leader: leaderOf(s) } })
-  // Reject a change until the next tick has reported the last one, or it would overwrite that
-  // outcome.
+  // Reject a change until a tick has reported the last one, or it would overwrite that outcome.
   const why = s.role.change === null ? beginChange(s, s.role, { change, initialUrls }, out) : 'busy'
   if (why !== null) {
     out.note({ rule: RULE, event: 'change-refused', detail: why })

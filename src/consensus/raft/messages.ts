@@ -4,9 +4,7 @@ import type { Index, ReadId } from '../ids.js'
 
 export type { EntryId }
 
-/**
- * An entry of Raft's log. One with a configuration changes the members when it is appended (§6).
- */
+/** A Raft log entry. One with a configuration changes the members when it is appended (§6). */
 export interface LogEntry extends Entry {
   readonly term: number
   readonly configuration: Configuration | null

@@ -51,7 +51,6 @@ export interface Options {
   readonly keepBytes: number
   /** Minimum agreed time between two empty entries that only advance the time. */
   readonly timedBatchMsMin: number
-  /** Maximum number of waiting linearizable reads. */
   readonly readsMax: number
   /** Missing entries that are requested at once. The reply is limited like an AppendEntries. */
   readonly repairEntriesMax: number

@@ -14,10 +14,7 @@ export const CATCH_UP_SCALE = 2
 
 export interface Progress {
   state: 'probe' | 'replicate' | 'snapshot'
-  /**
-   * The highest index known to be on the peer's disk. It only grows during one incarnation of the
-   * peer.
-   */
+  /** The highest index known to be on the peer's disk. It only grows until the peer restarts. */
   matchIndex: Index
   nextIndex: Index
   /** In `probe`: true if a probe is in flight. The next waits for a reply to it or a heartbeat. */
@@ -107,7 +104,6 @@ export function windowOpen(p: Progress, max: { messages: number; bytes: number }
   return p.inflight.length < max.messages && p.inflightBytes < max.bytes
 }
 
-/** Records a sent message with entries up to `lastIndex`. */
 export function recordSent(p: Progress, lastIndex: Index, bytes: number): void {
   assert(p.state === 'replicate' && lastIndex >= p.nextIndex)
   p.nextIndex = lastIndex + 1

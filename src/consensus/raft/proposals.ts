@@ -17,7 +17,6 @@ const TOO_MANY = 'too many uncommitted requests'
  */
 const DELAYED_TIMEOUTS = 8
 
-/** Handles requests of this node's clients. */
 export function onPropose(
   s: State,
   requests: readonly Request[],
@@ -136,8 +135,7 @@ function noteRefused(reason: string, out: RaftOut): void {
 }
 
 /**
- * Appends the requests in entries of bounded size and sends them to all followers in parallel
- * (§5.3).
+ * Appends the requests in size-limited entries and sends them to all followers in parallel (§5.3).
  */
 function propose(
   s: State,

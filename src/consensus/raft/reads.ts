@@ -1,6 +1,7 @@
 /**
  * Linearizable reads without a log entry (thesis §6.4, ReadIndex). A round of heartbeats confirms
- * that this node still leads. It counts only for reads that arrived before the round was sent:
+ * that this node still leads. It counts only for reads that arrived before the round was sent. That
+ * prevents a stale read here:
  * 1. A leads and sends round 7.
  * 2. B is elected and commits x=2.
  * 3. A read arrives at A.
@@ -20,7 +21,6 @@ import { configurationOf, leaderOf, type PendingRead, type RaftOut, type State }
 /** While the leader's link is busy, a forwarded read waits up to this many election timeouts. */
 const BUSY_TIMEOUTS_MAX = 8
 
-/** Handles a linearizable read that was requested on this node. */
 export function onRead(s: State, id: ReadId, out: RaftOut): void {
   if (s.role.type === 'leader') {
     queueRead(s, { id, from: null }, out)
@@ -54,7 +54,8 @@ export function onReadIndex(s: State, from: NodeId, m: ReadIndex, out: RaftOut):
 
 /**
  * Whether this node and the sender of a read form a quorum. Both were in this term after that read
- * began, so no later leader was elected before it. The request says nothing about other reads:
+ * began, so no later leader was elected before it. The request says nothing about other reads,
+ * which could be stale:
  * 1. B sends the read r to A, which leads. The message is delayed.
  * 2. B and C elect C, which commits x=2.
  * 3. A read arrives at A, and then r does. Only r may miss x=2.

@@ -306,7 +306,8 @@ function foldAppend(log: Log.Log, entries: readonly LogEntry[]): void {
 
 /**
  * Replays entries after a Lost record, whose log metadata (shape) may already include them. The
- * result is the same, but a batch that a later batch overwrote may not fit, and is skipped:
+ * result is the same, but a batch that a later batch overwrote may not fit, and is skipped. For
+ * example:
  * 1. Batch 7 writes entry 10 of term 3. Batch 8 replaces it with entry 5 of term 4 and continues
  *    with 6 to 9.
  * 2. Everything before batch 7 is damaged, and the first remaining shape is that of batch 8.
@@ -324,7 +325,7 @@ function foldAfterLoss(log: Log.Log, entries: readonly LogEntry[]): void {
 
 /**
  * Applies this node's own snapshot. It agrees with the log, whether or not the log still has its
- * entry:
+ * entry. For example:
  * 1. The snapshot at 10 takes a long time, and its record comes after entry 40.
  * 2. The snapshot at 30 lets the segments up to 20 be deleted.
  * 3. A restart finds 21..40, then the record of 10. No entry may be dropped for it.

@@ -46,7 +46,6 @@ export function fillHoles(s: State, entries: readonly LogEntry[], out: RaftOut):
   return found.length
 }
 
-/** Reports the end of the repair, once no entry is missing any more. */
 export function noteIfHealed(s: State, out: RaftOut): void {
   if (s.repair === null || !Log.isWhole(s.log)) return
   s.repair = null
@@ -86,7 +85,8 @@ export function tickRepair(s: State, isReceivingSnapshot: boolean, out: RaftOut)
 }
 
 /**
- * Notes that a peer campaigns. A majority of such peers needs no help to elect a leader:
+ * Notes that a peer campaigns. A majority of such peers needs no help to elect a leader, so this
+ * node keeps waiting. For example:
  * 1. Only n3 has entry 180, which is not committed. Its disk damages the entry.
  * 2. n1 and n2 say that they lack it. Restarts and lost votes delay their election.
  * 3. n3 must not give up, as the winner will overwrite the hole.
@@ -104,7 +104,8 @@ export function onCandidate(s: State, from: NodeId): void {
 }
 
 /**
- * Notes a peer's reply. If the peer was unreachable before, the wait for a leader restarts:
+ * Notes a peer's reply. If the peer was unreachable before, the wait for a leader restarts.
+ * Otherwise n3 would give up too early here:
  * 1. Only n3 has entry 180, which is not committed. Its disk corrupts the entry.
  * 2. n1 is down for a long time, and n3 denies its vote to n2, whose log is shorter.
  * 3. n1 returns and says that it lacks the entry. Only now can n1 and n2 elect a leader.
@@ -163,7 +164,7 @@ function wantedNow(s: State, repair: Repair): EntryId[] {
 
 /**
  * Answers a peer that has lost entries, in any role, with entries of exactly that index and term.
- * The peer may also report a commit that no other node knows of:
+ * The peer may also report a commit that no other node knows of. Without that report:
  * 1. Three nodes have the same log, and only n2 has a snapshot of it.
  * 2. The power fails. n3 stays away, and n2's snapshot file is damaged.
  * 3. n1 leads but commits nothing of its own term, as n2 acknowledges nothing without its snapshot.
@@ -212,11 +213,11 @@ function offerSnapshot(s: State, wish: { to: NodeId; least: Index }, out: RaftOu
     return true
   }
   const p = s.role.type === 'leader' ? s.role.progress.get(wish.to) : undefined
-  // The peer has not replied to this leader yet, so no snapshot is sent:
+  // The peer has not replied to this leader yet, so send no snapshot. It will ask again soon.
+  // Otherwise:
   // 1. A new leader sends a snapshot at once.
   // 2. The peer stops before the leader has recorded its incarnation.
-  // 3. The leader cannot detect the restart, and the leader would wait for the snapshot
-  //    indefinitely. The peer will ask again soon.
+  // 3. The leader cannot detect the restart, and would wait for the snapshot indefinitely.
   if (p?.incarnation === null) return true
   const sending = p?.state === 'snapshot' ? p.pendingSnapshot : 0
   if (Math.max(sending, s.snapshotsOut.get(wish.to)?.index ?? 0) >= wish.least) return true
@@ -257,7 +258,8 @@ function firstWanted(s: State): Index {
 }
 
 /**
- * Returns the other members, and also the leader if it is not a known member:
+ * Returns the other members, and also the leader if it is not a known member. Otherwise a repair
+ * could stall:
  * 1. A node loses its snapshot, and knows only the members that came before it.
  * 2. All of them have been replaced since.
  * 3. The leader sends a snapshot only if it is asked, as the node acknowledges nothing.

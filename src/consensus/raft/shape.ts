@@ -39,7 +39,7 @@ export interface Shape {
   readonly snapshot: ShapeSnapshot | null
   /**
    * Set if the snapshot that ended at `base` is lost. That entry is committed, which perhaps no
-   * other node knows:
+   * other node knows. The flag prevents this deadlock:
    * 1. A, one of two voters, loses its snapshot up to 7. B has the entries, but no snapshot.
    * 2. The older records of A are damaged, too. Only this flag can tell that 7 is committed.
    * 3. B takes a snapshot up to 7 only if A reports that. Without A nothing commits.

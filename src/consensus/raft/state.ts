@@ -62,7 +62,6 @@ export interface DelayedRequest {
 
 export interface Leader {
   readonly type: 'leader'
-  /** The replication progress of each other member. */
   readonly progress: Map<NodeId, Progress>
   heartbeatElapsed: number
   /** The commit index at the last quorum check, but at least this leader's first entry. */
@@ -165,10 +164,7 @@ export interface State {
   /** The latest term of any leader message or log entry that this node has received. */
   agreedTerm: number
   nextDeadline: number | null
-  /**
-   * Features that the cluster has enabled. Without them only what 0.1.0 can read is sent or
-   * appended.
-   */
+  /** The cluster's enabled features. Without them only what 0.1.0 can read is sent or appended. */
   features: Features
 
   endedChange: EndedChange | null
@@ -183,7 +179,6 @@ export interface State {
   /** The oldest WAL batch that a tick found unsynced, and for how many ticks it has waited. */
   unsynced: { batch: number; ticks: number }
 
-  /** The snapshot that is being written. */
   takingSnapshot: SnapshotMeta | null
   /**
    * Bytes applied since the last complete snapshot (`snapshotWeightOf`), and how many of them the
@@ -214,7 +209,6 @@ export interface State {
 
 export type RaftOut = Out<Message, WalRecord, RaftNote>
 
-/** Returns the configuration in effect. */
 export function configurationOf(s: State): Configuration {
   return s.configurations[s.configurations.length - 1]?.configuration ?? NO_CONFIGURATION
 }
@@ -240,9 +234,7 @@ export function drawElectionTimeout(s: State): void {
   s.electionTimeout = nextInt(s.random, electionWait, 2 * electionWait - 1)
 }
 
-/**
- * Whether the disk has not completed a write for two election timeouts. Such a node must not lead.
- */
+/** Whether the disk has completed no write for two election timeouts. Such a node must not lead. */
 export function diskHangs(s: State): boolean {
   return s.unsynced.batch > s.persistedBatch && s.unsynced.ticks > 2 * s.options.electionTicks
 }

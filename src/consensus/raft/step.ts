@@ -108,13 +108,10 @@ function onReceive(s: State, from: NodeId, m: Message, out: RaftOut): void {
   }
 }
 
-/**
- * Adopts a higher term and becomes a follower (§5.1). Returns whether the message is to be handled.
- */
+/** Adopts a higher term and becomes a follower (§5.1). Returns whether to handle the message. */
 function meetHigherTerm(s: State, from: NodeId, m: TermMessage, out: RaftOut): boolean {
   const asksForVote = m.type === 'PreVote' || (m.type === 'RequestVote' && !m.transfer)
-  // While there is a leader, no vote is granted and no term is raised for a candidate (thesis
-  // §4.2.3).
+  // While there is a leader, a candidate gets no vote and does not raise the term (thesis §4.2.3).
   if (asksForVote && Election.leaderIsAlive(s)) {
     out.note({ rule: 'thesis §4.2.3', event: 'vote-ignored-leader-alive', peer: from })
     return false

@@ -42,7 +42,6 @@ export interface AuthContext {
   /** Index of the entry; 0 for a query. */
   readonly index: number
   readonly tokens: TokenListener | null
-  /** Called when a user was added or deleted. */
   readonly userChanged: ((name: string) => void) | undefined
   /** Public key of the client that signed the command, or null if clients do not sign. */
   readonly principal: Uint8Array | null

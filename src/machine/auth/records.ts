@@ -64,7 +64,6 @@ export function* writeAuth(state: AuthState): Generator<Uint8Array, undefined> {
   }
 }
 
-/** Collects the records of a snapshot. */
 export class AuthReader {
   #head: Pick<AuthState, 'enabled' | 'revision'> | null = null
   readonly #users: (User & { readonly roles: string[] })[] = []

@@ -16,7 +16,6 @@ import {
   readPageHead,
 } from './bolt-format.js'
 
-/** The file cannot be read; the message says why. */
 export class BackupError extends Error {
   override readonly name = 'BackupError'
 }

@@ -1,7 +1,6 @@
 /**
  * Writes a bbolt file as a stream. The meta pages come first and need the root's page number, so
- * each bucket is measured before it is written. Only a number and a key for each page are kept in
- * memory.
+ * each bucket is measured before it is written. Only a number and a key per page stay in memory.
  */
 import { assert, present } from '../../base/assert.js'
 import { setUint64 } from '../../base/bytes.js'
@@ -20,7 +19,6 @@ import {
 /** The entries of one bucket. `items` must return the same entries each time. */
 export interface BucketContent<T> {
   readonly name: string
-  /** Length of the longest key. */
   readonly keyBytesMax: number
   /** Iterates over the entries in byte order of their keys. */
   items(): Iterator<T>

@@ -1,6 +1,5 @@
 /**
- * The content of etcd's file: the buckets, and the encoding of revisions, leases and versions of
- * keys.
+ * The content of etcd's file: its buckets, and the encoding of revisions, leases and key versions.
  */
 import { BinaryReader } from '@bufbuild/protobuf/wire'
 import { writeVarint } from '../../base/varint.js'
@@ -42,7 +41,6 @@ export interface Revision {
   readonly sub: number
 }
 
-/** Writes a 64-bit big-endian integer. */
 export function writeNumber(out: Uint8Array, at: number, value: number): void {
   let rest = value
   for (let i = 7; i >= 0; i--) {

@@ -26,7 +26,6 @@ import { type PageSource, SalvagedPages } from './salvaged-pages.js'
 const LOST_VALUE = latin1Encode('\0lost value 5c1f0e7a92d84b63\0')
 
 export interface SalvageReport {
-  /** The number of keys whose values were recovered. */
   readonly savedKeys: number
   /** Runs of neighbouring keys whose values are lost. Keys are latin1. */
   readonly lost: readonly { first: string; last: string; count: number }[]

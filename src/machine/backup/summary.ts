@@ -38,9 +38,7 @@ export function summaryOf(file: BoltReader): Summary {
   return { hash, revision, keys, bytes: file.bytes, version }
 }
 
-/**
- * Throws BackupError if another program wrote the file, as it would be restored as an empty store.
- */
+/** Throws BackupError for another program's file, which would be restored as an empty store. */
 export function requireEtcd(file: BoltReader): void {
   if (!file.names.includes(BUCKETS.key))
     throw new BackupError(

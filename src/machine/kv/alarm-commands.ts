@@ -50,7 +50,6 @@ export function runAlarm(store: Store, request: AlarmRequest, index: number): Ui
   }
 }
 
-/** Whether the request only lists alarms. */
 export function isAlarmQuery(request: AlarmRequest): boolean {
   const action: number = request.action
   return action !== ACTIVATE && action !== DEACTIVATE

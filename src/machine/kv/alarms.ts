@@ -10,7 +10,6 @@ import { KV_ERRORS, type KvError } from './errors.js'
 import { mayBypassNoSpace } from './reserve.js'
 import { isReadOnly } from './txn.js'
 
-/** Maximum number of active alarms. More are rejected. */
 export const ALARMS_MAX = 1_024
 const { NONE, NOSPACE, CORRUPT } = AlarmType
 const ALARM_SEED = 0x54
@@ -29,7 +28,6 @@ export function alarmTypeOf(number: number): AlarmType | null {
   return [NONE, NOSPACE, CORRUPT].find((type) => type === number) ?? null
 }
 
-/** Returns etcd's name of the alarm. */
 export function alarmName(type: AlarmType): string {
   return type === NOSPACE ? 'NOSPACE' : type === CORRUPT ? 'CORRUPT' : 'NONE'
 }

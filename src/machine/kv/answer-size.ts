@@ -1,6 +1,6 @@
 /**
  * Limits the size of responses. A few kilobytes of request can ask for the whole store hundreds of
- * times, and every node builds the response when it applies the command:
+ * times, and every node builds the response when it applies the command. Without a limit:
  * 1. A transaction puts a key, and reads 100 MB in each of 120 operations.
  * 2. No array can hold the response, so the node that applies it stops.
  * 3. The command is in the log, so all nodes stop, and again at each restart.

@@ -27,7 +27,6 @@ export interface HashSums {
 
 export interface Change extends Position, VersionMetadata {
   readonly key: string
-  /** The length of the value. */
   readonly length: number
 }
 

@@ -99,7 +99,6 @@ function refused(error: KvError): Command {
   return { type: 'Refused', error }
 }
 
-/** Encodes a command from a tag and an encoded request. */
 export function encodeCommand(tag: CommandTag, message: Uint8Array): Uint8Array {
   const out = new Uint8Array(1 + message.length)
   out[0] = tag

@@ -15,7 +15,6 @@ export interface ExpiringItem {
 export class DeadlineHeap<T extends ExpiringItem> {
   readonly #heap: T[] = []
 
-  /** The item that expires first. */
   get first(): T | null {
     return this.#heap[0] ?? null
   }

@@ -73,7 +73,6 @@ export class FrozenStore {
     }
   }
 
-  /** Yields the leases in id order. */
   leases(): Generator<FrozenLease> {
     return mergeSorted(this.#leases, byId)
   }

@@ -56,7 +56,6 @@ export interface StoreListener {
   compacting?(revision: number): void
   /** Called when there is garbage to collect. */
   compacted?(): void
-  /** Called after a snapshot has replaced the store. */
   restored(): void
 }
 
@@ -461,10 +460,7 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
     this.space.pages?.keepFree(bytes)
   }
 
-  /**
-   * Returns up to `eventsMax` changes from a revision on, oldest first, or null if they are
-   * compacted.
-   */
+  /** Returns up to `eventsMax` changes from a revision on, oldest first, or null if compacted. */
   eventsSince(revision: number, eventsMax: number): Version[] | null {
     const { versions, compactRevision, revision: newest } = this.#store
     if (revision < compactRevision) return null

@@ -39,7 +39,6 @@ export interface Lease {
   readonly keys: Iterable<string> & { readonly size: number }
 }
 
-/** The stored fields of a lease. */
 export type LeaseRecord = Omit<Lease, 'keys'>
 
 class LeaseEntry implements Lease, ExpiringItem {
@@ -116,7 +115,6 @@ export class Leases {
     return this.#byId.get(id) ?? null
   }
 
-  /** The lease that expires first. */
   get first(): Lease | null {
     return this.#deadlines.first
   }

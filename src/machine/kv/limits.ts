@@ -6,7 +6,6 @@
 export interface KvLimits {
   /** Maximum number of leases that one log entry expires. The next entry expires more. */
   readonly expiredPerEntryMax: number
-  /** Maximum number of leases. */
   readonly leasesMax: number
 
   /** The number of events garbage-collected after each command, so that collection keeps up. */

@@ -14,7 +14,6 @@ import type { KvError } from './errors.js'
 import { leaseLength, writeLease } from './lease-id.js'
 import type { Version } from './version.js'
 
-/** Maximum size of one response. */
 export const ANSWER_BYTES_MAX: number = 256 * 1024 * 1024
 
 /** Each item is a version, or several versions that are already encoded as fields. */
@@ -103,7 +102,6 @@ export function* encodeReply(reply: Reply): Steps<Uint8Array> {
   return out
 }
 
-/** Encodes the result of a plain Put. */
 export function encodePutReply(revision: number): Uint8Array {
   const out = new Uint8Array(1 + headerSize(revision))
   writeHeader(out, 1, revision)

@@ -24,7 +24,6 @@ const { HEADER, TREES, PAGES, BASE, EVENTS, LEASES, ALARMS, USERS, END } = CHUNK
 
 type Chunks<T = void> = Generator<Uint8Array, T>
 
-/** How many base versions and events a snapshot has written. */
 interface Written {
   readonly bases: number
   readonly events: number

@@ -89,7 +89,6 @@ export class Store {
     this.versions.put(key, value, lease, { mod: this.revision + 1, sub: this.#changes++ })
   }
 
-  /** Deletes an existing key. */
   delete(key: string): void {
     this.#note(key)
     this.versions.delete(key, { mod: this.revision + 1, sub: this.#changes++ })

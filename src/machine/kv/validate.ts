@@ -26,7 +26,6 @@ export const TXN_OPS_MAX = 128
  * limits each list.
  */
 export const TXN_RANGES_MAX = 128
-/** Maximum number of leases that one command renews. */
 export const KEEP_ALIVES_MAX = 4_096
 
 /** Returns null if the command may be proposed. */

@@ -30,7 +30,6 @@ export interface Version extends Position, VersionMetadata {
   /** The key as a latin1 string, with one code unit per byte. */
   readonly key: string
   readonly deleted: boolean
-  /** The length of the value. */
   readonly length: number
   /** Empty for a deletion. It must not be modified. Once fetched, it survives a compaction. */
   readonly value: Uint8Array

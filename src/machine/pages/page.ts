@@ -91,7 +91,6 @@ export function slabIn(part: Int32Array, row: number): number {
   return part[startOf(row) + SLAB] as number
 }
 
-/** Returns an empty page that is in no tree and no slab. */
 export function newDetachedPage(size: number): Page {
   const page = new Page(0, new Int32Array(ROW_FIELDS))
   page.place(memoryOf(size), 0, size)

@@ -25,11 +25,9 @@ const SMALL_SHARE = 1 / 8
 /** `shrink` keeps free frames up to these fractions of all frames, or of a full-size slab. */
 const FREE_SHARE = 1 / 8
 const FREE_SLAB_SHARE = 1 / 16
-/** Pages that one call of `shrink` moves. */
 const MOVED_MAX = 64
 
 export class Slabs {
-  /** How many times `shrink` has moved pages. */
   shrinks = 0
   /** This much free memory is never released. */
   keptBytes = 0
@@ -42,7 +40,6 @@ export class Slabs {
   /** The slabs by number. Number 0 means no slab. */
   readonly #byNumber: (Slab | null)[] = [null]
   readonly #freeNumbers: number[] = []
-  /** Slabs with free frames. */
   readonly #spare: Slab[] = []
   /** The slab that has frames which were never used. */
   #fresh: Slab | null = null

@@ -67,7 +67,6 @@ export class Cursor {
     return this.slot > 0 && leaf.compare(this.slot - 1, probe) < 0 ? this : this.seek(probe)
   }
 
-  /** Moves past the last cell. */
   seekEnd(): this {
     let page = this.#root()
     while (page.level > 0) page = this.#descend(page, page.count - 1)

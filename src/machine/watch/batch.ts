@@ -26,7 +26,6 @@ export class Batch {
     return this.#byKey
   }
 
-  /** The changed keys, in ascending order. */
   get keys(): readonly string[] {
     this.#keys ??= [...this.#byKey.keys()].sort((a, b) => (a < b ? -1 : 1))
     return this.#keys

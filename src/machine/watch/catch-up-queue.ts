@@ -8,7 +8,6 @@ import type { Watcher, WatchSink } from './watcher.js'
 interface StreamQueue {
   readonly sink: WatchSink
   readonly ready: RoundRobin<Watcher>
-  /** Number of watchers that wait for events to be fetched. */
   waiting: number
 }
 
@@ -35,7 +34,6 @@ export class CatchUpQueue {
     return this.#turns.size > 0 || this.#woken > 0
   }
 
-  /** Whether a watcher of this stream is catching up. */
   hasAny(sink: WatchSink): boolean {
     return this.#queues.has(sink)
   }

@@ -29,7 +29,6 @@ export type Pending = 'pending'
 const PUT = 0
 const DELETE = 1
 
-/** Size limits of one batch of watch events. */
 export interface BatchLimits {
   readonly batchEvents: number
   /** A batch becomes one response for each watch, so it must be small enough to send quickly. */

@@ -41,12 +41,10 @@ export const WATCH_LIMITS: WatchLimits = {
   savedEventsMax: 10_000,
 }
 
-/** The watch statistics that the metrics report. */
 export interface WatchStats {
   readonly watchers: number
   /** Watchers that are catching up. */
   readonly slow: number
-  /** Events sent since the start. */
   readonly eventsSent: number
   /** The number of revisions not yet sent to the synced watchers. */
   readonly pending: number
@@ -73,7 +71,6 @@ export class WatchHub {
   #round: Round | null = null
   /** Events that were compacted before the synced watchers received them, oldest first. */
   #saved: readonly Version[] = []
-  /** Whether a time slice of event delivery is scheduled or running. */
   #isScheduled = false
   /** Whether another time slice was requested since the current slice began. */
   #again = false
@@ -109,7 +106,6 @@ export class WatchHub {
     return this.#sentRevision >= this.#source.revision && !this.#catchingUp.hasAny(sink)
   }
 
-  /** Whether there are no watchers. */
   get idle(): boolean {
     return this.#catchingUp.size + this.#inStep.size === 0
   }
@@ -381,7 +377,7 @@ export class WatchHub {
   }
 
   /**
-   * Skips revisions without changes of the watcher's keys:
+   * Skips revisions without changes of the watcher's keys, to prevent this overload:
    * 1. Ten thousand clients each watch a quiet key, and a busy key changes a million times.
    * 2. Their member restarts, and all of them ask another member for the changes since then.
    * 3. Without skipping, that member would check ten billion changes, which takes minutes.

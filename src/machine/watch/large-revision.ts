@@ -31,7 +31,6 @@ export class LargeRevisions {
     this.#limits = limits
   }
 
-  /** Whether this revision is sent in parts. */
   has(revision: number): boolean {
     const { compactRevision, revision: newest } = this.#source
     if (revision < compactRevision || revision > newest) return false

@@ -15,11 +15,9 @@ import type { Watcher, WatchRange } from './watcher.js'
 interface Group {
   readonly range: WatchRange
   readonly watchers: Set<Watcher>
-  /** Whether this group is queued for removal from the interval tree. */
   emptied: boolean
 }
 
-/** Events of a batch, and the watchers that receive them. */
 export interface WatcherMatch {
   readonly watchers: Iterable<Watcher>
   readonly events: readonly Version[]
@@ -49,7 +47,6 @@ export class WatcherIndex {
     return this.#emptied.length === 0
   }
 
-  /** Whether a watched key or range covers this key. */
   covers(key: string): boolean {
     return this.#keys.has(key) || anyRangeContains(this.#ranges, key)
   }

@@ -21,7 +21,6 @@ export interface Watcher {
   next: number
 }
 
-/** The stream of a watcher. */
 export interface WatchSink {
   /** False while the stream is full. The stream notifies the hub when it has drained. */
   readonly writable: boolean

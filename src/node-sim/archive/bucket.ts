@@ -28,7 +28,6 @@ export class SimBucket {
   fault: (typeof BUCKET_FAULTS)[number] | null = null
   /** If true, the bucket rejects uploads until an object is deleted. */
   isFull = false
-  /** Extra latency in each direction. */
   latencyMs = 0
   /** Called after the bucket has executed a request, before it sends the response. */
   onRequest: (process: SimProcess) => void = () => {}
@@ -40,7 +39,6 @@ export class SimBucket {
     this.#runtime = runtime
   }
 
-  /** Returns a client of this bucket for one process. */
   of(process: SimProcess): ObjectStore {
     return new BucketClient(
       this.objects,

@@ -48,7 +48,6 @@ export class JournalClients implements JournalObserver {
     this.#lines.set(command, first)
   }
 
-  /** Runs one client until the faults end. */
   async work(machine: string): Promise<void> {
     const cluster = this.#cluster
     const client = await cluster.loadedQuorate(machine)

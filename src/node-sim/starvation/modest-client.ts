@@ -13,7 +13,6 @@ export class ModestClient {
   longestOutageMs = 0
   readonly #cluster: Cluster
   readonly #put: Put
-  /** When each write started. */
   readonly #starts: number[] = []
   /** The number of the first write after the newest successful one. */
   #firstUnserved = 0

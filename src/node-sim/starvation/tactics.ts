@@ -25,13 +25,10 @@ const FORWARD_BYTES_MAX = 500_000
 export interface Attacker {
   readonly cluster: Cluster
   readonly core: FaultyCore
-  /** The correct replicas. */
   readonly victims: readonly NodeId[]
   /** The largest request that the links can carry in time (docs/sizing.md#network). */
   readonly requestBytesMax: number
-  /** Counts one use of the tactic. */
   readonly acted: () => void
-  /** Writes the tactic's parameters to the trace. */
   readonly describe: (parameters: object) => void
 }
 

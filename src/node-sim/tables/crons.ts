@@ -55,7 +55,6 @@ export class CronWorkload {
     }
   }
 
-  /** Runs the final checks, after the faults have ended. */
   async judge(client: EtcdClient): Promise<void> {
     const cluster = this.#cluster
     const db = this.#open(client)

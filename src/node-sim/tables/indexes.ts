@@ -73,7 +73,6 @@ export class IndexWorkload {
     await Promise.all([audit(), ...olds])
   }
 
-  /** Runs the final checks, after the faults have ended. */
   async judge(client: EtcdClient): Promise<void> {
     const cluster = this.#cluster
     const db = this.#open(client, FULL.rows.indexes)

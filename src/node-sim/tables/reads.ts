@@ -140,7 +140,6 @@ export class DirectReads {
     }
   }
 
-  /** Makes membership changes one at a time, until the faults end. */
   async #operate(): Promise<void> {
     const cluster = this.#cluster
     const { members, plan, world } = cluster

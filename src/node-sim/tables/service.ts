@@ -69,7 +69,6 @@ export class TablesService {
     )
   }
 
-  /** Runs the final checks, after the faults have ended. */
   async judge(db: Db): Promise<void> {
     const until = <T>(what: string, step: () => Promise<T | false>) =>
       this.#cluster.until(what, () => this.#tolerate(step()))

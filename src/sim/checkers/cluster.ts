@@ -64,7 +64,6 @@ export class ClusterChecker {
     seen.appliedIndex = appliedIndex
   }
 
-  /** Called before the machine applies an entry. */
   applying(id: NodeId, entry: Entry): void {
     const seen = this.#seen(id)
     check(

@@ -40,8 +40,7 @@ export class DurableLog {
   }
 
   /**
-   * Whether the entry was ever durable. If so, acknowledging it was correct despite later
-   * corruption.
+   * Whether the entry was ever durable. If so, its acknowledgement stays correct after corruption.
    */
   hadOnce(index: Index, term: number): boolean {
     return this.has(index, term) || this.#decayed.get(index) === term

@@ -4,7 +4,6 @@ import type { Index, NodeId } from '../../consensus/ids.js'
 /** Totals over all nodes since the start of the run. */
 export interface WorkTotals {
   readonly messages: number
-  /** Number of batches appended to logs. */
   readonly batches: number
   readonly snapshotsWritten: number
   readonly snapshotsSent: number

@@ -37,7 +37,6 @@ interface Search {
   remaining: number
 }
 
-/** Checks the operations of one register. */
 export function checkRegister(operations: readonly Recorded[]): Verdict {
   const register = arrange(operations)
   if (register === null) return 'violated'

@@ -42,9 +42,7 @@ export function checkList(
   return checkRealTime(operations, final, appendOf)
 }
 
-/**
- * Checks runs that may have lost acknowledged items: all reads must still be prefixes of one list.
- */
+/** Checks runs that may have lost acknowledged items: reads must still be prefixes of one list. */
 export function checkReads(operations: readonly Recorded[]): string | null {
   let longest: readonly number[] = []
   for (const { outcome, list } of operations)

@@ -13,6 +13,5 @@ export interface ProtocolChecker<C extends Core<M, R>, M, R> {
   synced(id: NodeId, batch: number): void
   /** Called before the node deletes its log up to this index. */
   released?(id: NodeId, through: Index): void
-  /** Called when a message has left the node. */
   sent(from: NodeId, to: NodeId, message: M): void
 }

@@ -336,9 +336,7 @@ export class RaftChecker implements ProtocolChecker<Raft, Message, WalRecord> {
     )
   }
 
-  /**
-   * Leader Completeness (§5.4.3): a leader has all entries that were committed in earlier terms.
-   */
+  /** Leader Completeness (§5.4.3): a leader has all entries committed in earlier terms. */
   #checkCompleteness(id: NodeId, core: Raft): void {
     const key = `${core.state.term}:${id}`
     if (this.#leaders.has(key)) return

@@ -96,8 +96,7 @@ export class SimPbftClient implements SimClient {
   #run(effect: PbftClientEffect): void {
     switch (effect.type) {
       case 'Send': {
-        // Models reading a newer cluster file, because all replicas known to the client may have
-        // left.
+        // Models reading a newer cluster file, as all replicas known to the client may have left.
         if (effect.to === null && effect.unordered !== true)
           this.#askForEpochs(this.#host.clientApi.epochs?.ahead(this.#state.epoch))
         const targets = effect.to === null ? this.#state.replicas : [effect.to]

@@ -6,7 +6,6 @@
 import type { Core, Effect, Input } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
 
-/** One write to the log. */
 export interface Batch<R> {
   readonly batch: number
   readonly records: readonly R[]
@@ -33,7 +32,6 @@ export abstract class CoreNode<M, R, C extends Core<M, R>> {
   /** The batches that are written but not synced, oldest first. */
   unsynced: Batch<R>[] = []
   held: HeldMessage<M>[] = []
-  /** How often the node has started. */
   starts = 0
   /** Whether each step syncs its batches at once. If false, they wait for a call of `sync`. */
   autoSync = true
@@ -53,7 +51,6 @@ export abstract class CoreNode<M, R, C extends Core<M, R>> {
     return this.running
   }
 
-  /** The synced records. */
   get records(): R[] {
     return this.disk.flatMap(({ records }) => records)
   }
@@ -61,7 +58,6 @@ export abstract class CoreNode<M, R, C extends Core<M, R>> {
   /** Returns the core that this start recovers from the disk. */
   protected abstract recover(): { readonly core: C; readonly effects: readonly Effect<M, R>[] }
 
-  /** Hands a message to the network. */
   protected abstract send(to: NodeId, message: M): void
 
   /** Carries out an effect that does not concern the disk or the network. */

@@ -5,7 +5,6 @@
 import { type Diagram, type Happening, selectEvents, type Weight } from './diagram.js'
 import { asJsonObject, type JsonObject, messageWords, noteWords, recordsWords } from './words.js'
 
-/** Default number of rows in a picture. */
 export const ROWS_MAX = 46
 /** Number of events to keep. When there are twice as many, the older half is dropped. */
 const REMEMBERED = 20_000

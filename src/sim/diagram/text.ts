@@ -5,10 +5,7 @@
 import type { Diagram, Happening } from './diagram.js'
 
 const TIME_WIDTH = 11
-/**
- * Width of a column by the number of nodes, so that most labels and the whole picture fit on a
- * screen.
- */
+/** Column width by node count, so that most labels and the whole picture fit on a screen. */
 const COLUMN_WIDTHS = [36, 36, 40, 40, 30, 24]
 const COLUMN_WIDTH_MIN = 20
 const MARGIN = 6

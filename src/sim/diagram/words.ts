@@ -56,7 +56,6 @@ export function noteWords(
   return worth ? { label: `${event}${term}${index}${peer}`, weight: 2 } : null
 }
 
-/** Describes the records that a batch writes. */
 export function recordsWords(records: unknown): string {
   const words = list(records).map((record) => {
     const type = String(record.type)

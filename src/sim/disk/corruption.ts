@@ -34,7 +34,6 @@ export function corrupt(how: Corruption, disk: CorruptibleLog, random: RandomSta
   }
 }
 
-/** Flips a few random bits in a byte range of a file. */
 export function flipBits(
   fs: MemoryFileSystem,
   stretch: { readonly path: string; readonly at: number; readonly size: number },

@@ -62,7 +62,6 @@ export class SimDisk {
   readonly #world: World
   readonly #options: DiskOptions
   readonly faults: DiskFaults
-  /** Number of starts that found the newest snapshot corrupt. */
   lostSnapshots = 0
   readonly #fs: MemoryFileSystem
   readonly #identity: Identity
@@ -71,7 +70,6 @@ export class SimDisk {
   /** For each batch, the last durable batch at the time it was written. */
   readonly #syncedAtWrite = new Map<number, number>()
   #starts = 0
-  /** Whether the disk was ever corrupted. */
   #damaged = false
   #hasLostEnd = false
   /** False after a crash, so that the dead process's remaining file system calls have no effect. */
@@ -292,8 +290,7 @@ export class SimDisk {
   }
 
   /**
-   * Makes some sectors of a segment unreadable until they are written again or the disk is
-   * repaired.
+   * Makes some sectors of a segment unreadable until they are rewritten or the disk is repaired.
    */
   spoilSectors(random: RandomState): string | null {
     const segments = this.#segments()

@@ -31,9 +31,7 @@ export interface DurableRecord {
   readonly listsFrom: number
 }
 
-/**
- * Returns intact records in the order of the log. Expects `segments` in the order of their numbers.
- */
+/** Returns intact records in log order. Expects `segments` sorted by number. */
 export function durableRecords(
   segments: readonly DurableSegment[],
   identity: Identity,

@@ -56,7 +56,6 @@ export class ReferenceLeases {
     this.#leases.delete(id)
   }
 
-  /** Returns the keys attached to the lease, sorted. */
   keysOf(id: string): readonly string[] {
     return [...this.#keys].flatMap(([key, lease]) => (lease === id ? [key] : [])).sort()
   }

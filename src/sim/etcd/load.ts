@@ -24,7 +24,6 @@ const KEYS = ['k1', 'k2', 'k3', 'k4', 'k5', 'k6']
 /** The key of a lock. Only the expiry or revocation of its lease deletes it. */
 const LOCK = 'lock'
 const TTL_S_MAX = 5
-/** Number of leases that a client remembers. */
 const LEASES_MAX = 4
 /** Number of revisions that a compaction leaves. */
 const HISTORY_MIN = 30

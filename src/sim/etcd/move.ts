@@ -43,7 +43,6 @@ export function moveOf({ key, to, value }: Move): TxnRequest {
   }
 }
 
-/** Returns the result of each step as text. */
 export function resultsOf(responses: readonly ResponseOp[]): readonly string[] {
   return responses.map(({ response }) => {
     switch (response?.$case) {

@@ -139,7 +139,6 @@ export function decodeRange(response: Uint8Array): KvResult {
   return readOf(RangeResponse.decode(response))
 }
 
-/** Decodes the response to a transaction with a single range. */
 export function decodeRangeTxn(bytes: Uint8Array): KvResult | null {
   const { header, responses } = TxnResponse.decode(bytes)
   const first = responses[0]?.response

@@ -35,9 +35,7 @@ interface Client {
   readonly range: { readonly key: string; readonly end: string | null }
   /** A unique name for the client's current watch. */
   name: string
-  /**
-   * The client has received all changes up to this revision. Null if it does not know a revision.
-   */
+  /** The client has received all changes up to this revision. Null if it knows no revision. */
   receivedThrough: number | null
   stop: () => void
 }

@@ -13,7 +13,6 @@ export interface Bounds extends Budgets {
 const BITS = 4
 export const BUDGET_MAX = 2 ** BITS - 1
 
-/** Every event budget at its maximum. */
 export const MAXIMAL_BUDGETS: Budgets = {
   crashes: BUDGET_MAX,
   drops: BUDGET_MAX,

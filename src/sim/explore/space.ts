@@ -24,6 +24,5 @@ export interface StateSpace<V> {
   /** Writes the canonical form that all states share which differ only in node names. */
   canonical(world: Int32Array, into: Int32Array): void
   describeMove(move: V): string
-  /** Describes the move and the resulting node. */
   describeStep(move: V, next: Int32Array): string
 }

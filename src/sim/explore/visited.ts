@@ -25,7 +25,6 @@ export class VisitedStates {
     return this.#size
   }
 
-  /** Bytes used by the rows and the table. */
   get bytes(): number {
     return this.#chunks.length * CHUNK_ROWS * this.#stride * 4 + this.#table.byteLength
   }

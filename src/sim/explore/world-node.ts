@@ -13,7 +13,6 @@ export interface MessageInFlight<M> {
   readonly message: M
 }
 
-/** Events at a node. */
 export type NodeEvent =
   | { readonly type: 'deliver'; readonly flight: number }
   | { readonly type: 'timer'; readonly timer: number }
@@ -31,7 +30,6 @@ export interface NodeSetup<M extends { readonly type: string }, R, O, C extends 
 }
 
 export interface NodeStepResult<N, M> {
-  /** The node after the event. */
   readonly node: N
   readonly sent: readonly MessageInFlight<M>[]
   /** The first violation, or null. */

@@ -12,7 +12,6 @@ const MANY_BATCHES = 3
 const MANY_REQUESTS = 8
 const HIGH_VIEW = 10
 
-/** The fields of a replica's state that are compared before and after a step. */
 interface Before {
   view: number
   active: boolean

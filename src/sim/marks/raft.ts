@@ -16,7 +16,6 @@ const MANY_REQUESTS = 8
 const FAR_AHEAD = 20
 const OLD_TERMS = 3
 
-/** The fields of a node's state that are compared before and after a step. */
 interface Before {
   role: Role['type']
   transfer: boolean

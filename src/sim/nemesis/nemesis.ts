@@ -64,7 +64,6 @@ export class Nemesis<M extends { readonly type: string }, R, O, C extends Core<M
     this.#times = streamOf(world.seed, STREAM.strikeTimes)
   }
 
-  /** The faults that were injected, in order. */
   get executed(): readonly ExecutedStrike[] {
     return this.#executed
   }
@@ -116,7 +115,6 @@ export class Nemesis<M extends { readonly type: string }, R, O, C extends Core<M
     for (const node of this.#stage.nodes) if (ids.has(node.id)) node.kill('process')
   }
 
-  /** Permits all nodes to restart. */
   reviveRest(): void {
     this.#stayDead = new Set()
   }

@@ -8,7 +8,6 @@ import type { FaultKind } from '../faults.js'
 import type { FaultContext } from './stage.js'
 import type { AffectedNodes, FaultGenerator, Parameter, Strike } from './strike.js'
 
-/** Directed links, as pairs of sender and receiver. */
 type Links = readonly (readonly [NodeId, NodeId])[]
 
 interface Shape {

@@ -20,7 +20,6 @@ import type { SwarmOptions } from '../swarm.js'
 import type { World } from '../world.js'
 import type { Target } from './strike.js'
 
-/** The operations on a node that fault injection needs. */
 export interface FaultableNode {
   readonly id: NodeId
   readonly alive: boolean
@@ -90,7 +89,6 @@ export class FaultContext {
     readonly membership: Membership
     readonly network: Network
     readonly disturbance: Disturbance
-    /** The size of a quorum among `n` nodes. */
     readonly quorum: (n: number) => number
     readonly noted: (event: string) => void
     /** The nodes whose disks may be corrupted. If null, the fault atlas (atlas.ts) decides. */

@@ -60,7 +60,6 @@ export function drawTarget(r: RandomState): Target {
   return { rule: chance(r, 0.5) ? 'leader' : 'nth', nth: nextInt(r, 0, 0xffff) }
 }
 
-/** Describes an injected fault in one line, for the trace. */
 export function describeStrike(strike: ExecutedStrike): string {
   const { ordinal, kind, met, durationMs, parameters } = strike
   const told = Object.entries(parameters).map(([name, value]) => ` ${name}=${String(value)}`)

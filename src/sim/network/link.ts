@@ -43,7 +43,6 @@ export interface Link {
   cloggedUntilMs: number
   /** The number of the link's current connection. Messages of an earlier one never arrive. */
   connection: number
-  /** Number of messages sent. */
   sent: number
   /** Time at which the last message arrives. */
   arrivesMs: number

@@ -25,7 +25,6 @@ import {
 export { type LinkFaults, type LinkWindow, NO_LINK_FAULTS } from './link.js'
 
 const LATENCY_MS_MIN = 0.1
-/** Minimum delay of a replayed message. */
 const REPLAY_MS_MIN = 50
 /** The decisions derived from a message's random number. Each copy gets its own set. */
 const PART = {
@@ -119,13 +118,11 @@ export class Network {
     this.faults = faults
   }
 
-  /** Starts recording the messages that have a fault. */
   recordStruck(): ReadonlySet<string> {
     this.#struck ??= new Set()
     return this.#struck
   }
 
-  /** Starts recording the messages in flight. */
   recordFlights(): ReadonlyMap<string, MessageInFlight> {
     this.#flights ??= new Map()
     return this.#flights
@@ -147,7 +144,6 @@ export class Network {
     link.blocked = false
   }
 
-  /** Unblocks all links. */
   heal(): void {
     for (const link of this.#links.all()) link.blocked = false
     this.#blockedLinks = 0

@@ -37,9 +37,7 @@ export class ClientPort<M extends { readonly type: string }, R> {
     readonly now: () => number
     readonly driver: () => Driver<M, R> | null
     readonly machine: () => ObservedMachine | null
-    /** Returns a new unique number. */
     readonly nonce: () => number
-    /** Whether a follower forwards clients' requests to the leader. */
     readonly forward: boolean
     /** Reports a request to a checker, and returns the function that takes its outcome. */
     readonly submitted: (request: Request) => (outcome: ReplyOutcome) => void
@@ -82,17 +80,14 @@ export class ClientPort<M extends { readonly type: string }, R> {
     }
   }
 
-  /** Whether requests and responses get through. */
   get isConnected(): boolean {
     return this.cut === 'none'
   }
 
-  /** Whether clients' requests reach the node. */
   get receivesRequests(): boolean {
     return this.cut === 'none' || this.cut === 'replies'
   }
 
-  /** Whether the node's responses reach clients. */
   get sendsReplies(): boolean {
     return this.cut === 'none' || this.cut === 'requests'
   }

@@ -63,9 +63,7 @@ export class NodeClock {
     this.#frozen = false
   }
 
-  /**
-   * Returns the wall clock (ms). It is close to other nodes' clocks unless a fault has moved it.
-   */
+  /** Returns the wall clock (ms). It is close to other nodes' clocks unless a fault moved it. */
   wall(): number {
     const ms = this.#wrong?.(this.#now()) ?? this.#now()
     return WALL_START_MS + Math.floor(ms + this.#wallOffMs + this.#wallLeaptMs)

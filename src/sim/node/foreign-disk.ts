@@ -18,7 +18,6 @@ export interface ReplacedDiskSetup {
   readonly disk: SimDisk
   readonly identity: Identity
   readonly life: ProcessLifecycle
-  /** Calls the task after this many ms. */
   readonly after: (ms: number, task: () => void) => void
   readonly incarnation: () => number
   /** Exchanges handshakes with every peer that can be reached. */
@@ -26,7 +25,6 @@ export interface ReplacedDiskSetup {
   readonly refused: (mark: 'wiped-disk-refused' | 'old-copy-refused', why: string) => void
 }
 
-/** Interval at which the node repeats its handshakes. */
 const GREET_MS = 20
 
 export class ReplacedDisk {

@@ -31,7 +31,6 @@ export interface IdentityCopy {
 
 export class Identity {
   readonly #self: Member
-  /** The initial members. */
   readonly #members: readonly Member[]
   readonly #weakQuorum: number
   readonly #met = new KnownStartups()

@@ -135,7 +135,6 @@ export class Incarnation<M extends { readonly type: string }, R, O, C extends Co
     running?.replica.stop()
   }
 
-  /** Serves a peer's request for a part of this node's snapshot. */
   partAsked(by: NodeId, bytes: Uint8Array): void {
     const { id, context } = this.#host
     const { snapshot, part } = PartRequest.decode(bytes)

@@ -235,7 +235,6 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
     this.#effectsLeft = { count, how }
   }
 
-  /** Cancels all planned crashes. */
   disarm(): void {
     this.#effectsLeft = null
     this.#moments.expect(null)
@@ -314,7 +313,6 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
     this.#life.run(() => this.#incarnation?.running?.replica.disconnected(peer))
   }
 
-  /** Handles a peer's request for a part of this node's snapshot. */
   receivePartRequest(by: NodeId, bytes: Uint8Array): void {
     this.#life.run(() => this.#incarnation?.partAsked(by, bytes))
   }
@@ -342,7 +340,6 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
     return this.machine?.storedAnswer(request) ?? null
   }
 
-  /** Whether the node is running and its responses reach clients. */
   get repliesToClients(): boolean {
     return this.alive && this.#clientPort.sendsReplies
   }

@@ -79,9 +79,7 @@ export const nameOfRequest: RequestLabeller = ({ command }: Request) => {
   return decoded === null ? 'command' : operationWords(decoded)
 }
 
-/**
- * Logs each step of a node for the playground, and passes it on to the protocol's checker, if any.
- */
+/** Logs a node's steps for the playground, and passes them on to the protocol's checker, if any. */
 export class Recorder<M extends { readonly type: string }, R, C extends Core<M, R>>
   implements Required<ProtocolChecker<C, M, R>>
 {

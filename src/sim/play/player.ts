@@ -50,9 +50,7 @@ export interface Player {
   happeningsFrom(number: number): readonly LoggedEvent[]
   /** Advances to time `ms`. Stops early if `isEnough` returns true after a new log entry. */
   advanceTo(ms: number, isEnough?: () => boolean): void
-  /** Advances to the next notable event. */
   step(): void
-  /** Goes back to just after the previous notable event. */
   stepBack(): void
   /** Goes to the moment after this number of events, in either direction. */
   seek(event: number): void
@@ -224,10 +222,7 @@ class SimPlayer<M extends { readonly type: string }, R, O, C extends Core<M, R>>
     if (!node.leads) tick()
   }
 
-  /**
-   * Continues from the moment that is shown. If that is an earlier one, the run is repeated up to
-   * it.
-   */
+  /** Continues from the moment that is shown. If it is in the past, repeats the run up to it. */
   #continueFromShown(): void {
     if (this.#shown === null) return this.#clearPast()
     this.seek(this.#shown.scene.event)
@@ -238,9 +233,7 @@ class SimPlayer<M extends { readonly type: string }, R, O, C extends Core<M, R>>
     this.#past = []
   }
 
-  /**
-   * Replays the run up to this event and caches its last scenes, so that steps back are instant.
-   */
+  /** Replays the run up to this event and caches its last scenes, so steps back are instant. */
   #recordPast(event: number): void {
     const firstNews = this.#happenings.newsBefore(event) - PAST_MAX
     this.#clearPast()
@@ -255,10 +248,7 @@ class SimPlayer<M extends { readonly type: string }, R, O, C extends Core<M, R>>
     this.#nowMs = this.#run.world.now
   }
 
-  /**
-   * Carries out the actions that are due, and runs the next event. Returns false if the run has
-   * ended.
-   */
+  /** Performs the due actions, and runs the next event. Returns false if the run has ended. */
   #event(): boolean {
     this.#carryOut()
     return this.#run.step()
@@ -332,8 +322,7 @@ class SimPlayer<M extends { readonly type: string }, R, O, C extends Core<M, R>>
         ? {}
         : {
             newByzantine: (_kind, about) => {
-              // Share the live set, so that a replica colludes only with those that are Byzantine
-              // now.
+              // Share the live set, so that a replica colludes only with currently Byzantine ones.
               const partners = this.#partners
               const replica = new SwitchableReplica(newByzantine, { ...about, partners })
               this.#faulty.set(about.id, replica)

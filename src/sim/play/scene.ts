@@ -17,7 +17,6 @@ export interface Scene {
   readonly cutLinks: readonly { readonly from: NodeId; readonly to: NodeId }[]
   /** The loss and delay on all links. Absent when an incident recording is shown. */
   readonly network?: { readonly lostPercent: number; readonly delayMs: number }
-  /** The violation that ended the run. */
   readonly failure: { readonly invariant: string; readonly message: string } | null
   readonly hasEnded: boolean
 }
@@ -76,7 +75,6 @@ export interface MessageScene {
   readonly isLost: boolean
 }
 
-/** An event that the user should see. */
 export interface LoggedEvent {
   readonly event: number
   readonly atMs: number
@@ -90,5 +88,4 @@ export interface LoggedEvent {
   readonly isDetail: boolean
 }
 
-/** Maximum number of entries shown for a node. */
 export const ENTRIES_SHOWN_MAX = 14

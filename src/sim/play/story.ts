@@ -26,7 +26,6 @@ export type RunSetup =
   /** A failing run, as `quorate sim --shrink` has reduced it. */
   | { readonly type: 'recipe'; readonly recipe: Recipe }
 
-/** Thrown if a playground URL does not describe a valid run. */
 export class LinkError extends Error {
   override readonly name = 'LinkError'
 }

@@ -21,11 +21,9 @@ export interface MemberOperator {
   start(): void
   /** Starts no further changes, but completes those in progress. */
   finish(): void
-  /** Whether all changes are complete. */
   readonly isSettled: boolean
 }
 
-/** The parts of a run that the phases after the faults use. */
 export interface HealingContext<M extends { readonly type: string }, R, O, C extends Core<M, R>>
   extends RecoveryContext<M, R, O, C> {
   /** The operator that changes the membership, or null if the members stay the same. */
@@ -140,7 +138,8 @@ export function* healRest<M extends { readonly type: string }, R, O, C extends C
 
 /**
  * Waits until the nodes have equal states and a leader. With PBFT, some replicas can remain outside
- * the current view until another request arrives, so the clients send one:
+ * the current view until another request arrives, so the clients send one. Otherwise the wait could
+ * hang:
  * 1. A Byzantine primary proposes and votes as late as it can.
  * 2. Two of seven replicas time out at one index each, and leave the view. The others continue in
  *    it, and then there are no more requests.

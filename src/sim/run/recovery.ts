@@ -17,7 +17,6 @@ import type { AppliedChecks } from './applied-checks.js'
 import { type Goal, type Phases, until } from './phases.js'
 import { drawQuorum } from './quorum.js'
 
-/** Minimum interval between writes. */
 const WRITE_MS_MIN = 10
 /** Share of the replication capacity that clients use, so that lagging nodes can catch up. */
 const WRITE_SHARE = 0.25
@@ -46,7 +45,6 @@ const IDLE_ROUNDS_MAX = 20
 const ENTRIES_AGAIN_SHARE = 0.5
 const ENTRIES_AGAIN_MORE = 50
 
-/** The parts of a run that the recovery phases use. */
 export interface RecoveryContext<M extends { readonly type: string }, R, O, C extends Core<M, R>> {
   readonly seed: number
   readonly sim: SimProtocol<M, R, O, C>

@@ -71,7 +71,6 @@ const MARKS_OF_STARTS = [
 /** Interval for checking whether a phase is over (ms). */
 const CHECK_MS = 50
 
-/** The goal of the current phase. */
 interface Current extends Goal {
   readonly endMs: number
   checkAtMs: number

@@ -14,9 +14,7 @@ export interface Attempt {
   readonly kind: string | null
 }
 
-/**
- * The size of a run for shrinking: its injected faults, disturbed messages and client operations.
- */
+/** A run's size for shrinking: its injected faults, disturbed messages and client operations. */
 export function eventsOf({ happened }: Attempt): number {
   return happened.strikes.length + happened.messages.length + happened.operations.length
 }

@@ -21,7 +21,6 @@ export interface ShrinkOptions {
   readonly runsMax: number
   /** Called before each run. Return true to stop the search, for example at a time limit. */
   readonly shouldStop?: () => boolean
-  /** Called after each run. */
   readonly progress?: (progress: Progress) => void
 }
 
@@ -192,9 +191,8 @@ class Search {
   }
 
   /**
-   * Removes random groups of events, and returns true if that succeeds. Removing one event changes
-   * all later ones and may hide the failure, so a group may be removable when none of its events
-   * is.
+   * Removes random groups of events, and returns true on success. Removing one event changes all
+   * later ones and may hide the failure, so a group may be removable when none of its events is.
    */
   #handfuls(): boolean {
     this.#pass = 'a few at once'

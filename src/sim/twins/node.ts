@@ -37,7 +37,6 @@ const TUNING: Omit<Options, 'crypto'> = {
   statusTicks: 2,
 }
 
-/** The checker, network and trace that all nodes of a scenario share. */
 export interface TwinsEnvironment {
   readonly checker: PbftChecker
   launch(from: TwinsNode, to: NodeId, message: Message): void

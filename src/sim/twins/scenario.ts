@@ -98,7 +98,6 @@ function swap(mask: number, a: number, b: number): number {
   return (swapped & 1) === 1 ? all ^ swapped : swapped
 }
 
-/** Formats a scenario for --scenario. */
 export function printScenario({ twins, views, sides, mutation }: Scenario): string {
   const parts = [`twins=${twins.join()}`, `views=${views.join()}`, `sides=${sides.join()}`]
   if (mutation !== null) parts.push(`mutation=${textOf(mutation)}`)

@@ -5,8 +5,7 @@ import { type Behaviour, type FaultyReplica, replaceMessage } from './faulty-rep
 
 /**
  * An equivocating primary: it proposes two batches for one index, each to half of the backups, and
- * votes for whichever batch the receiver has. f+1 such replicas together can split the correct
- * ones.
+ * votes for the receiver's batch. Together f+1 such replicas can split the correct ones.
  */
 export const equivocate = (): Behaviour => ({
   send: (flight, replica) =>

@@ -105,7 +105,6 @@ export class FaultyReplica {
     return toHex(this.#setup.crypto.digest(utf8Encode(`garbage ${salt}`)))
   }
 
-  /** Signs a statement as this replica. */
   signed<S extends Statement>(statement: S): S {
     const { clusterId, crypto } = this.#setup
     const unsigned = { ...statement, sender: this.id }
@@ -184,7 +183,6 @@ export function withFaultyBehaviour(
   }
 }
 
-/** Returns a delivery of `message` to the same receiver. */
 export function replaceMessage(
   flight: OutgoingMessage,
   message: Message,

@@ -86,7 +86,6 @@ class Second {
     return this.#dead
   }
 
-  /** Handles an input, and returns the messages that this twin sends. */
   step(input: Input<Message>): OutgoingMessage[] {
     if (!this.#dead) this.#run(input)
     return this.#said.splice(0)

@@ -1,7 +1,6 @@
 /** Replicas that hold back what they should send. */
 import { type Behaviour, type OutgoingMessage, replaceMessage } from './faulty-replica.js'
 
-/** Receives everything and sends nothing. */
 export const silent = (): Behaviour => ({ send: () => [], answer: () => null })
 
 /** Behaves correctly towards some replicas, and is silent towards the others. */

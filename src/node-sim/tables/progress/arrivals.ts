@@ -47,14 +47,12 @@ export class OpenLoopLoad {
     if (job.signal.aborted) outside.after(0, () => this.#deadlines.jobInterrupted(job.id))
   }
 
-  /** Returns a change that adds a job. */
   job(queue: 'deliveries' | 'extra', delayMs: number, ms: number, padding = ''): Change {
     const [id, dueAt] = [`j${++this.#lastId}`, this.#cluster.world.now + delayMs]
     const at = new Date(Date.now() + delayMs)
     return (tx) => tx[queue].add({ dueAt, ms, padding }, { id, at })
   }
 
-  /** Returns a change that sets a row which expires. */
   hold(ttlMs: number): Change {
     const id = ++this.#lastId
     return ({ holds }) => holds.set(id, true, { ttlMs })

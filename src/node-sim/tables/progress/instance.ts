@@ -10,7 +10,6 @@ import { kill, optionsOf, startClientProcess, withLostResponses } from '../sourc
 export interface Task {
   /** When the job is due, in simulated time without any clock offset. */
   readonly dueAt: number
-  /** How long the handler takes. */
   readonly ms: number
   readonly padding?: string
 }
@@ -29,7 +28,6 @@ const CLOCK_OFFSET_MS_MAX = 200
 /** The store counts as unhealthy if a Put and its watch event take longer than this. */
 const ROUND_TRIP_MS_MAX = 500
 
-/** The state of one process of an instance. */
 export interface InstanceProcess {
   readonly process: SimProcess
   readonly client: EtcdClient

@@ -11,7 +11,6 @@ export interface PbftWorld {
   /** Number of views, starting at 0. */
   readonly views: number
   readonly indices: number
-  /** Number of indices between checkpoints. */
   readonly checkpointInterval: number
   /** The moves that set up the search's first state, worded as in a counterexample's path. */
   readonly begin: readonly string[]

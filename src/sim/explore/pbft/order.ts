@@ -1,6 +1,4 @@
-/**
- * Sorts all lists of signed messages in a value by signer, to restore their order after renaming.
- */
+/** Sorts a value's lists of signed messages by signer, to restore their order after renaming. */
 import { clonePlain, type SharedObjects } from '../../../base/plain.js'
 
 export function sortedBySigner<T>(value: T, shared: SharedObjects): T {

@@ -144,9 +144,7 @@ export class Stepper {
   }
 }
 
-/**
- * Processes one event: steps the core until all writes are synced and all checkpoints are taken.
- */
+/** Processes one event: steps the core until all writes are synced and checkpoints taken. */
 class Run {
   readonly sent: Message[] = []
   /** True while nothing was written, sent or executed. Normalizing then undoes all changes. */

@@ -49,7 +49,6 @@ const NODES = 2 ** 26
 export class PbftWorlds implements StateSpace<Move> {
   readonly width: number
   readonly #setting: PbftSetup
-  /** Positions of the correct replicas. */
   readonly #honest: readonly number[]
   readonly #shared: ReadonlySet<object>
   readonly #stepper: Stepper
@@ -110,9 +109,7 @@ export class PbftWorlds implements StateSpace<Move> {
     }
   }
 
-  /**
-   * Reports one move. Batches A and B are symmetric, so B is skipped until something is proposed.
-   */
+  /** Reports one move. Batches A and B are symmetric, so B is skipped until the first proposal. */
   #make(
     world: Int32Array,
     i: number,

@@ -40,7 +40,6 @@ export class Cursor {
     return (this.#playback?.core?.core as AnyCore | undefined) ?? null
   }
 
-  /** The time of the next record. */
   get nextMs(): number {
     return (this.#playback?.nextMs ?? Number.POSITIVE_INFINITY) + this.track.offsetMs
   }
