@@ -16,7 +16,7 @@ import {
   requestOf,
   responseMismatch,
 } from './versioned-requests.js'
-import { Versions } from './versions.js'
+import { RevisionTree } from './versions.js'
 
 /** The options of `multiVersion`. */
 export interface MvccOptions {
@@ -58,7 +58,7 @@ class VersionedSpace implements Space {
   readonly operations: readonly Operation[]
   readonly initial = 0
   readonly #requests: readonly Request[]
-  readonly #versions: Versions
+  readonly #versions: RevisionTree
   readonly #classes: readonly number[]
   readonly #known: ReadonlyMap<number, ReadonlyMap<string, string>>
   /** The revisions that completed requests have created. */
@@ -74,7 +74,7 @@ class VersionedSpace implements Space {
       outcome === 'ok' || (outcome === 'info' && f !== 'get' && f !== 'range')
     this.operations = operations.filter(matters)
     this.#requests = this.operations.map(requestOf)
-    this.#versions = new Versions(firstRevision)
+    this.#versions = new RevisionTree(firstRevision)
     this.#known = knownChanges(this.operations)
     const classes = new Map<string, number>()
     this.#classes = this.operations.map(({ f, key, input, asked, outcome, output, answer }) => {

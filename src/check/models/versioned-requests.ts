@@ -1,7 +1,7 @@
 /** Models the requests to a multi-version store: their effects, and their correct responses. */
 import { HistoryError, type Operation } from '../history.js'
 import { encodeValue, isList, isRecord, showValue, type Value } from '../value.js'
-import type { Version, Versions } from './versions.js'
+import type { RevisionTree, Version } from './versions.js'
 
 type SubRequest =
   | { readonly type: 'put'; readonly key: string; readonly value: string }
@@ -78,7 +78,7 @@ export function requestOf(operation: Operation): Request {
   }
 }
 
-export function effectOf(request: Request, versions: Versions, state: number): Effect | null {
+export function effectOf(request: Request, versions: RevisionTree, state: number): Effect | null {
   const nothing = { changes: new Map(), succeeded: true, results: [], pairs: [] }
   switch (request.type) {
     case 'get': {
@@ -185,7 +185,7 @@ function misfitOfTxn(output: Value, effect: Effect): string | null {
 function run(
   subs: readonly SubRequest[],
   succeeded: boolean,
-  versions: Versions,
+  versions: RevisionTree,
   state: number,
 ): Effect {
   const changes = new Map<string, string | null>()
@@ -210,7 +210,7 @@ function run(
  */
 function within(
   changes: ReadonlyMap<string, string | null>,
-  versions: Versions,
+  versions: RevisionTree,
   { state, key }: { readonly state: number; readonly key: string },
 ): Version | null {
   const old = versions.get(state, key)
@@ -221,7 +221,7 @@ function within(
   return { value, mod, create: old?.create ?? mod, version: (old?.version ?? 0) + 1 }
 }
 
-function whenOf(at: number | null, versions: Versions, state: number): number | null {
+function whenOf(at: number | null, versions: RevisionTree, state: number): number | null {
   if (at === null || at === 0) return state
   return at > versions.revisionOf(state) ? null : versions.atRevision(state, at)
 }

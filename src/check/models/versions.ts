@@ -26,7 +26,7 @@ interface Node {
 
 const WHOLE_EVERY = 32
 
-export class Versions {
+export class RevisionTree {
   readonly #nodes: Node[]
 
   constructor(firstRevision: number) {

@@ -26,7 +26,7 @@ import { utf8Decode, utf8Encode } from '../../base/utf8.js'
 import { Reader, Writer } from '../../base/varint.js'
 import type { Member } from '../contract.js'
 import { compareNodeIds, type NodeId } from '../ids.js'
-import { advance, type PaxosState, type Vote } from './majority.js'
+import { type AcceptorState, advance, type PaxosState } from './majority.js'
 
 /** A node's bootstrap state in a handshake: whether it has bootstrapped, and its member list. */
 export interface FormationState {
@@ -34,7 +34,7 @@ export interface FormationState {
   /** Sorted by id. */
   readonly members: readonly Member[]
   /** The node's Paxos state, if it would bootstrap with a majority. Encoded last in the message. */
-  readonly vote?: Vote
+  readonly vote?: AcceptorState
 }
 
 export type FormationDecision =
@@ -65,7 +65,7 @@ export function newFormation(
   self: Member,
   initialMembers: readonly NodeId[],
   weakQuorum: number,
-  vote: Vote | null = null,
+  vote: AcceptorState | null = null,
 ): Formation {
   return {
     self,
@@ -157,7 +157,7 @@ function viewOf(f: Formation) {
   const members = f.initialMembers.map(
     (id) => known.find((one) => one.id === id) ?? { id, uid: '' },
   )
-  const votes = new Map<NodeId, Vote>()
+  const votes = new Map<NodeId, AcceptorState>()
   for (const [id, { state }] of f.heard) {
     const listed = state.vote?.accepted?.members ?? members
     if (state.vote !== undefined && hasInitialMembers(f, listed)) votes.set(id, state.vote)

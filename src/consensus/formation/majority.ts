@@ -23,14 +23,14 @@ export interface Ballot {
 }
 
 /** A Paxos acceptor's state. Immutable, and must be on disk before it is announced. */
-export interface Vote {
+export interface AcceptorState {
   /** The highest promised ballot. Proposals of lower ballots are rejected. */
   readonly promised: Ballot
   readonly accepted: { readonly ballot: Ballot; readonly members: readonly Member[] } | null
 }
 
 export interface PaxosState {
-  vote: Vote
+  vote: AcceptorState
   /** True once the node has waited for the other members, and for news of an existing cluster. */
   hasWaited: boolean
   /** Ticks since the vote last changed. */
@@ -43,11 +43,11 @@ export interface PeerView {
   /** All initial members, sorted. The uid is empty for those without an open stream. */
   readonly members: readonly Member[]
   /** The votes of the other members that have an open stream and have finished waiting. */
-  readonly votes: ReadonlyMap<NodeId, Vote>
+  readonly votes: ReadonlyMap<NodeId, AcceptorState>
 }
 
 const FIRST_BALLOT: Ballot = { round: 0, by: '' }
-export const FIRST_VOTE: Vote = { promised: FIRST_BALLOT, accepted: null }
+export const FIRST_VOTE: AcceptorState = { promised: FIRST_BALLOT, accepted: null }
 
 /** Each Paxos round lasts a tick longer than the previous, for slow disks, up to this limit. */
 const ROUND_TICKS_MAX = 10
@@ -68,7 +68,7 @@ export function advance(m: PaxosState, view: PeerView): readonly Member[] | null
 }
 
 /** Phases 1b and 2b: promise a later ballot, and accept the list of a ballot that is not earlier. */
-function follow(m: PaxosState, { promised, accepted }: Vote): void {
+function follow(m: PaxosState, { promised, accepted }: AcceptorState): void {
   if (compare(promised, m.vote.promised) > 0) m.vote = { ...m.vote, promised }
   if (accepted === null || accepted.ballot.round === 0) return
   if (compare(accepted.ballot, m.vote.promised) >= 0 && !hasAccepted(m.vote, accepted.ballot))
@@ -123,7 +123,7 @@ export function areDifferentClusters(ours: readonly Member[], theirs: readonly M
   return same < bound.length && 2 * same <= Math.min(a.length, b.length)
 }
 
-function hasAccepted({ accepted }: Vote, ballot: Ballot): boolean {
+function hasAccepted({ accepted }: AcceptorState, ballot: Ballot): boolean {
   return accepted !== null && compare(accepted.ballot, ballot) === 0
 }
 
@@ -135,7 +135,7 @@ function compare(a: Ballot, b: Ballot): number {
   return a.round - b.round || compareNodeIds(a.by, b.by)
 }
 
-export function encodeVote({ promised, accepted }: Vote): Uint8Array {
+export function encodeVote({ promised, accepted }: AcceptorState): Uint8Array {
   const w = new Writer(256).varint(promised.round).text(promised.by)
   if (accepted === null) return w.finish()
   w.varint(accepted.ballot.round).text(accepted.ballot.by).varint(accepted.members.length)
@@ -143,7 +143,7 @@ export function encodeVote({ promised, accepted }: Vote): Uint8Array {
   return w.finish()
 }
 
-export function decodeVote(bytes: Uint8Array): Vote | null {
+export function decodeVote(bytes: Uint8Array): AcceptorState | null {
   const r = new Reader(bytes)
   const readBallot = (): Ballot => ({ round: r.varint(), by: utf8Decode(r.chunk()) })
   const promised = readBallot()

@@ -5,7 +5,7 @@ import { forgetBranch } from '../../node/archive/retention.js'
 import { type Lineage, listArchive } from '../../node/archive/survey.js'
 import { check, Violation } from '../../sim/checkers/violation.js'
 import { bucketSnapshot, type SimBucket } from './bucket.js'
-import { restoreIn, writesIn } from './instance.js'
+import { restoreIn, writeNumbersIn } from './instance.js'
 
 /** A history in the archive, as `snapshot list` shows it, and the writes in its newest state. */
 export interface ListedLineage extends Lineage {
@@ -80,7 +80,7 @@ export class ArchiveAuditor {
         const result = await restoreIn(objects, { wanted: { branch: lineage.branch.id } }).catch(
           refused,
         )
-        writes = result === null ? [] : writesIn(result.state)
+        writes = result === null ? [] : writeNumbersIn(result.state)
         this.#states.set(key, writes)
       }
       shown.push({ ...lineage, writes })

@@ -73,7 +73,7 @@ export class ArchivingInstance {
       const { restore } = restoreOf({ ...settings, restoreFrom: BUCKET_URL }, archive)
       const objects = bucket.of(process)
       const result = await retryIfPruned(objects, () => restoreIn(objects, present(restore)))
-      await site.restored(settings, result && writesIn(result.state))
+      await site.restored(settings, result && writeNumbersIn(result.state))
       if (result !== null)
         await writeDirectoryFiles(
           result.state,
@@ -172,7 +172,7 @@ export async function restoreIn(
   return rebuildState(source, backup, TARGET, { ...from, warn() {} })
 }
 
-export function writesIn(state: Store | MachineBackup): number[] {
+export function writeNumbersIn(state: Store | MachineBackup): number[] {
   return numbersIn('chunks' in state ? utf8Decode(concat(state.chunks)) : describeStore(state))
 }
 

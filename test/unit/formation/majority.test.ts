@@ -21,16 +21,16 @@ import {
   onTick,
 } from '../../../src/consensus/formation/formation.js'
 import {
+  type AcceptorState,
   areDifferentClusters,
   decodeVote,
   FIRST_VOTE,
-  type Vote,
 } from '../../../src/consensus/formation/majority.js'
 
 interface Machine {
   self: Member
   /** On disk. Null: it waits for all members. */
-  vote: Vote | null
+  vote: AcceptorState | null
   /** On disk. */
   list: readonly Member[] | null
   /** Null while it is stopped. */
