@@ -5,7 +5,7 @@ import { Client } from '../client/client.js'
 import { ClientError } from '../client/errors.js'
 import { EtcdClient } from '../client/etcd/client.js'
 import type { User } from '../client/etcd/login.js'
-import type { Dial } from '../client/options.js'
+import type { ClientOptions, Dial } from '../client/options.js'
 import type { Keyring } from '../consensus/authentication/keyring.js'
 import type { Signer } from '../consensus/authentication/suite.js'
 import { clusterIdOf } from '../crypto/cluster-id.js'
@@ -43,6 +43,8 @@ export const SPARE_MACHINES = 3
 const TOKEN = 'simulated'
 /** The time limit for each step of the recovery after the faults have ended. */
 const HEALED_MS_MAX = 60_000
+
+type ClientLimits = Pick<ClientOptions, 'inflightMax'>
 
 export class Cluster {
   readonly runtime: Runtime
@@ -174,12 +176,13 @@ export class Cluster {
   }
 
   /** Returns a client of the native `quorate.v1` API. */
-  quorate(machine: string, keyring?: Keyring, signer?: Signer): Client {
+  quorate(machine: string, keyring?: Keyring, signer?: Signer, limits?: ClientLimits): Client {
     const cluster = { clusterId: this.id, replicas: this.#replicas }
     // List only the initial replicas. The client discovers those that are added.
     const endpoints = cluster.replicas.map((_, at) => `${this.machineOf(at + 1)}:${CLIENT_PORT}`)
     return new Client({
       ...this.clientOptions(machine, ROOT),
+      ...limits,
       transport: this.one('unary', 'stream'),
       ...(this.plan.protocol === 'pbft'
         ? { pbft: { cluster, ...(keyring && { keyring }), ...(signer && { signer }) }, endpoints }
@@ -188,9 +191,14 @@ export class Cluster {
   }
 
   /** Returns a native client once its PBFT module is imported, which takes real time. */
-  async loadedQuorate(machine: string, keyring?: Keyring, signer?: Signer): Promise<Client> {
+  async loadedQuorate(
+    machine: string,
+    keyring?: Keyring,
+    signer?: Signer,
+    limits?: ClientLimits,
+  ): Promise<Client> {
     await this.sleep(0)
-    const client = this.quorate(machine, keyring, signer)
+    const client = this.quorate(machine, keyring, signer, limits)
     const first = attempt(() => client.get('/'))
     await this.runtime.real(() => import('../client/pbft/engine.js'))
     await first

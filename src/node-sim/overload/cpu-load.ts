@@ -5,8 +5,10 @@
 import { randomBytes } from 'node:crypto'
 import { present } from '../../base/assert.js'
 import type { Client } from '../../client/client.js'
+import { DEFAULT_OPTIONS } from '../../consensus/pbft/options.js'
 import { nodeSuite } from '../../crypto/node.js'
 import { check } from '../../sim/checkers/violation.js'
+import type { Replacements } from '../../tables/simulation/replace.js'
 import { attempt, type Cluster } from '../cluster.js'
 import { VERIFY_MS } from '../cpu.js'
 import { CPU_OVERLOAD } from '../plan.js'
@@ -21,6 +23,13 @@ const SETTLED_MS = 3_000
 /** A write has its normal latency within this time after the load's last response. */
 const DRAIN_MS_MAX = 2_000
 const MEMORY_BYTES = 4 * 1024 ** 3
+/**
+ * The slowdown stands in for a load that is too large to simulate, so the limits on one step's work
+ * shrink with it. A view change or one client's message, which take milliseconds on a real CPU, would
+ * otherwise outlast the request timeout.
+ */
+const REPLICA_LIMITS = { checkpointInterval: 8 }
+const CLIENT_LIMITS = { inflightMax: 64 }
 
 export class CpuOverload {
   readonly #cluster: Cluster
@@ -28,11 +37,12 @@ export class CpuOverload {
   #openWrites = 0
   #lastResponseAt = 0
 
-  constructor(cluster: Cluster, struck: Map<string, number>) {
+  constructor(cluster: Cluster, struck: Map<string, number>, replacements: Replacements) {
+    replacements.set(DEFAULT_OPTIONS, REPLICA_LIMITS)
     this.#cluster = cluster
     this.#scene = {
       slowdown: cluster.one(100, 150),
-      clients: cluster.one(2, 8, 16),
+      clients: cluster.one(2, 8, 16, 32),
       load: cluster.one(2, 4),
     }
     struck.set(CPU_OVERLOAD, 1)
@@ -69,10 +79,10 @@ export class CpuOverload {
       member.start()
     }
     const clients: Client[] = []
-    for (let n = 1; n <= this.#scene.clients; n++)
-      clients.push(
-        await cluster.loadedQuorate(`c${n}`, undefined, nodeSuite.signer(randomBytes(32))),
-      )
+    for (let n = 1; n <= this.#scene.clients; n++) {
+      const signer = nodeSuite.signer(randomBytes(32))
+      clients.push(await cluster.loadedQuorate(`c${n}`, undefined, signer, CLIENT_LIMITS))
+    }
     await this.#latencyMs(clients)
     for (const { process } of cluster.members) present(process).slowdown = this.#scene.slowdown
     return clients
