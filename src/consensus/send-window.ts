@@ -51,14 +51,13 @@ export function markSent(w: SendWindow, now: number, inFlightBytes: number): Sen
   return { acknowledgedBytes, acknowledgedAt, sentAt: now, sendingMs: now - w.sentAt }
 }
 
-/** Resizes the window for a queueing delay of `queueMs`. A slow sample may shrink it to `bytesMin`. */
+/** Resizes the window for a queueing delay of `queueMs`. */
 export function acknowledge(
   w: SendWindow,
   sent: SendMark,
   bytes: number,
   now: number,
   queueMs: number,
-  bytesMin: number = WINDOW_BYTES_MIN,
 ): void {
   w.sentAt = sent.sentAt
   w.acknowledgedBytes += bytes
@@ -73,8 +72,7 @@ export function acknowledge(
   const baseMs = w.baseMs ?? 0
   // The second term dominates below the target delay, to fill a high-latency link quickly.
   const growth = Math.max((baseMs + queueMs) / ms, queueMs / Math.max(1, ms - baseMs))
-  const added = Math.min(BYTES_ADDED, bytesMin)
-  const estimate = Math.floor(carried * Math.min(growth, GROWTH_MAX)) + added
+  const estimate = Math.floor(carried * Math.min(growth, GROWTH_MAX)) + BYTES_ADDED
   // A fast sample may only mean that there was little to send, so it never shrinks the window.
-  w.bytes = Math.max(estimate, growth >= 1 ? w.bytes : bytesMin)
+  w.bytes = Math.max(estimate, growth >= 1 ? w.bytes : WINDOW_BYTES_MIN)
 }

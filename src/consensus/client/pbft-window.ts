@@ -15,8 +15,11 @@ import {
 const QUEUE_MS = 1_000
 /** Above this queueing delay, new commands are held until the next response, to batch them. */
 const GATHERING_DELAY_MS = QUEUE_MS / 4
-/** The longest that a command is held for batching. It leaves the primary 3 s of a 5 s timeout. */
-const GATHERING_MS_MAX = 2 * QUEUE_MS
+/**
+ * The longest that a command is held for batching. A faulty primary can add 3.5 s without being
+ * replaced, and the sum has to stay below the default timeout of 5 s.
+ */
+const GATHERING_MS_MAX = QUEUE_MS / 2
 /** A command is sent only if this multiple of the expected latency is left before its deadline. */
 const LATENCY_MARGIN = 1.25
 /**
@@ -70,8 +73,7 @@ export function commandEnded(
   w.inFlightBytes -= counted
   if (succeededAt === null) return
   w.latencyMs = succeededAt - mark.sentAt
-  // Many clients share the primary, so each window has to be able to shrink to one command.
-  acknowledge(w, mark, counted, succeededAt, QUEUE_MS, COMMAND_BYTES_MIN)
+  acknowledge(w, mark, counted, succeededAt, QUEUE_MS)
 }
 
 /**

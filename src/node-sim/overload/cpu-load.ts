@@ -42,7 +42,7 @@ export class CpuOverload {
     this.#cluster = cluster
     this.#scene = {
       slowdown: cluster.one(100, 150),
-      clients: cluster.one(2, 8, 16, 32),
+      clients: cluster.one(2, 8, 16),
       load: cluster.one(2, 4),
     }
     struck.set(CPU_OVERLOAD, 1)

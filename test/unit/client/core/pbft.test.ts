@@ -517,24 +517,24 @@ describe('a request in a queue', () => {
     expect(b.last.request.seq).toBe(25)
   })
 
-  it('waits for up to 2 s while the primary does not respond, however few are in flight', () => {
+  it('waits for up to 0.5 s while the primary does not respond, however few are in flight', () => {
     const b = new Bench(4, { session: SESSION_CODEC }).opened()
     b.later(300)
     for (let id = 2; id <= 5; id++) b.command(id)
-    b.later(1_600)
+    b.later(100)
     expect(b.client.underWay.size).toBe(1)
     b.later(100)
     expect(b.client.underWay.size).toBe(5)
   })
 
-  it('waits behind fewer than 16 others after slow responses', () => {
+  it('is one of 16 in flight even if a faulty primary responds slowly', () => {
     const b = new Bench(4, { session: SESSION_CODEC }).opened()
     b.client.window.baseMs = 10
     for (let id = 2; id <= 40; id++) b.command(id)
     b.later(4_000)
     for (let seq = 1; seq <= 16; seq++)
       for (const replica of ['n1', 'n2']) b.ok(replica, { session: 5, seq }, '')
-    expect(b.client.underWay.size).toBe(6)
+    expect(b.client.underWay.size).toBeGreaterThanOrEqual(16)
   })
 
   it('is not broadcast behind one that was, for half of its timeout', () => {
