@@ -26,6 +26,11 @@ import { TACTICS } from './tactics.js'
 const ROUND_MS = 4_000
 /** The lowest bandwidth per peer that docs/sizing.md#network allows. */
 const MBIT_PER_PEER_MIN = 2
+/**
+ * A faulty key opens a flow through each of n-f replicas. The primary has to order 128 KiB of each flow
+ * within 1.5 s of its relay, which takes this bandwidth.
+ */
+const MBIT_PER_FLOW = 0.7
 /** Each replica's memory: enough for the log to have its default limits. */
 const MEMORY_BYTES = 4 * 1024 ** 3
 
@@ -56,7 +61,7 @@ export class Starvation {
     const scene: Scene = {
       firstFaulty: cluster.one(0, 0, 1, members.length - f),
       mbitPerPeer,
-      hasSlowLinks: mbitPerPeer === MBIT_PER_PEER_MIN,
+      hasSlowLinks: mbitPerPeer < f * (members.length - f) * MBIT_PER_FLOW,
       slowdown: cluster.one(1, 3, 10),
       earlierWrites: cluster.one(4, 20, 60),
       isThroughNode: world.chance(0.25),
