@@ -34,6 +34,14 @@ import {
  * operation's timeout. A faulty primary could otherwise trickle replies, unnoticed by the backups.
  */
 const QUEUED_FACTOR_MAX = 10
+/**
+ * The share of its timeout for which an earlier broadcast delays a request's own. The rest has to
+ * exceed the 3 s for which the backups tolerate a working primary. Otherwise:
+ * 1. A faulty primary orders each request just under 3 s after its broadcast, so no backup votes.
+ * 2. An earlier broadcast is always in flight, so each request is broadcast late.
+ * 3. Every request times out, until the primary's trial ends.
+ */
+const BEHIND_BROADCAST_SHARE_MAX = 1 / 4
 /** Under overload, the share of its timeout that an operation may spend in the client's queue. */
 const QUEUED_SHARE_MAX = 1 / 4
 /** Bounds the wait for Q matching replies on a slow link, as a multiple of `primaryMs`. */
@@ -214,10 +222,16 @@ function advance(c: PbftClientState, out: PbftClientEffect[]): void {
     queuedBytes += operation.payload.length
     // Hold back further broadcasts: one already starts the backups' timers, and more would only add
     // to an overload.
-    if (isBehindBroadcast && operation.sends === 1 && c.now < operation.queuedUntilMax) continue
+    if (isBehindBroadcast && mayDelayBroadcast(operation, c.now)) continue
     send(c, operation, queuedBytes, out)
     isBehindBroadcast ||= operation.sends > 1
   }
+}
+
+function mayDelayBroadcast(operation: PbftOperation, now: number): boolean {
+  const { sends, sentAt, deadline, queuedUntilMax } = operation
+  if (sends !== 1 || now >= queuedUntilMax) return false
+  return now - sentAt < BEHIND_BROADCAST_SHARE_MAX * (deadline - sentAt)
 }
 
 function number(c: PbftClientState, operation: PbftOperation): void {

@@ -537,12 +537,12 @@ describe('a request in a queue', () => {
     expect(b.client.underWay.size).toBeGreaterThanOrEqual(16)
   })
 
-  it('is not broadcast behind one that was, for half of its timeout', () => {
+  it('is not broadcast behind one that was, for a quarter of its timeout', () => {
     const b = new Bench(4, { session: SESSION_CODEC }).opened()
     b.command(2, 'second', 5_000)
     const isBroadcast = (seq: number) =>
       b.sent.some(({ to, request }) => to === null && request.seq === seq)
-    b.later(2_400)
+    b.later(1_200)
     expect([1, 2].map(isBroadcast)).toEqual([true, false])
     b.later(100)
     expect(isBroadcast(2)).toBe(true)
