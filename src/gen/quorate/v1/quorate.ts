@@ -4858,7 +4858,10 @@ export const QuorateDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Reports what keeps this node from logging users in, such as a lost quorum. It needs no login, and shows no addresses. */
+    /**
+     * Reports what keeps this node from logging users in, such as a lost quorum. It needs no login.
+     * Only a node that waits to join, or to confirm a move, may show addresses.
+     */
     diagnose: {
       name: "Diagnose",
       requestType: DiagnoseRequest as typeof DiagnoseRequest,
