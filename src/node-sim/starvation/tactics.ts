@@ -54,14 +54,16 @@ export const TACTICS: readonly TacticKind[] = [
 function delayRequests({ cluster, core, acted, describe }: Attacker): Tactic {
   const ms = drawDelay(cluster)
   const share = cluster.one(0.5, 1, 1, 1)
-  describe({ ms, share })
+  // A delay that grows gradually keeps replies flowing, which postpones the clients' broadcasts.
+  const growsFrom = cluster.world.chance(0.3) ? cluster.world.now : null
+  describe({ ms, share, growsFrom })
   return {
     inputDelay: (input) => {
       const isForward = input.type === 'Receive' && input.message.type === 'Forward'
       if (!(isForward || input.type === 'Propose') || !isPrimary(core.state)) return 0
       if (!cluster.world.chance(share)) return 0
       acted()
-      return ms
+      return growsFrom === null ? ms : Math.min(ms, (cluster.world.now - growsFrom) / 2)
     },
   }
 }
