@@ -53,6 +53,16 @@ describe('a batch', () => {
     expect(Math.abs(of(2, taken).length - 100)).toBeLessThan(10)
   })
 
+  it('has each manifest once, although the flows take turns', () => {
+    const queue = [1, 2, 3].flatMap((client) => {
+      const manifest = new Uint8Array(2_000).fill(client)
+      return many(client, 20, 1_000).map((request) => ({ ...request, manifest }))
+    })
+    const { batch } = cutBatch(queue, bounds, byClient())
+    expect(new Set(batch.map(({ session }) => session)).size).toBe(3)
+    expect(bytesOf({ time: 0, requests: batch })).toBe(3 * 2_000 + batch.length * 1_072)
+  })
+
   it('takes a large request of a new flow next, although small ones keep waiting', () => {
     const large = asked(2, 1, 100_000)
     expect(batchesOf([...many(1, 500), large], 2)[1]).toEqual([large])
