@@ -36,7 +36,7 @@ test.each<[string, string | Buffer, string]>([
   ['SEC1 with a passphrase', PARAMETERS + ec.export({ type: 'sec1', ...secret }), 'passphrase'],
   ['a public key', PUBLIC, 'got a public key'],
   ['DER', rsa.export({ type: 'pkcs8', format: 'der' }), 'binary'],
-  ['half a key', pem(rsa, 'pkcs8').replace(/(.{64}\n){10}/, ''), 'damaged'],
+  ['half a key', pem(rsa, 'pkcs8').replace(/(.{64}\n){10}/, ''), 'malformed'],
   ['other text', 'none', 'got none'],
 ])('says what is wrong with %s', (_, text, cause) => {
   expect(() => readPrivateKey({ text })).toThrow(cause)

@@ -387,7 +387,7 @@ describe('changed files', () => {
 
   it.each([
     ['no certificate at all', 'expected a certificate in PEM, got none'],
-    ['-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n', 'is damaged'],
+    ['-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n', 'is malformed'],
   ])('with %j at the start are reported', (text, message) => {
     const file = join(dir, 'bad.crt')
     writeFileSync(file, text)
