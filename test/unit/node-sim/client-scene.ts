@@ -65,9 +65,21 @@ export class Scene {
 
   #dial(endpoint: string): Channel {
     const { dial } = this.cluster.networkOf('client')
+    let open = 0
     const counted: typeof dial = (...values) => {
       const socket = dial(...values)
-      socket.onClose(() => this.closedConnections++)
+      let hasReceived = false
+      const onData = socket.onData.bind(socket)
+      socket.onData = (callback) =>
+        onData((bytes) => {
+          hasReceived = true
+          callback(bytes)
+        })
+      open++
+      socket.onClose(() => {
+        const isLosingHedge = --open > 0 && !hasReceived
+        if (!isLosingHedge) this.closedConnections++
+      })
       const write = socket.write.bind(socket)
       socket.write = (bytes) => {
         this.sentBytes += bytes.length
