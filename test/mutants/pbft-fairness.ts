@@ -163,6 +163,20 @@ export const BUGS: Bugs = {
     why: 'A window that grew with shared signatures fills with single ones, and stalls a slow CPU.',
     caughtBy: { test: { file: 'client/core/pbft.test.ts', title: 'to share a signature' } },
   },
+  'pbft-primary-proposes-behind-its-new-view': {
+    file: 'consensus/pbft/ordering.ts',
+    find: 'if (isOpening(s)) return false',
+    replace: '',
+    why: 'On slow links, the first proposals of each view arrive with expired timestamps.',
+    caughtBy: { test: { file: 'consensus/pbft/opening.test.ts', title: 'a view survives' } },
+  },
+  'pbft-primary-times-out-behind-its-new-view': {
+    file: 'consensus/pbft/view-change.ts',
+    find: ' && !isOpening(s)',
+    replace: '',
+    why: 'On slow links, each primary leaves its view before the backups have entered it.',
+    caughtBy: { test: { file: 'consensus/pbft/opening.test.ts', title: 'a view survives' } },
+  },
   'epochs-wait-for-the-new-replica': {
     file: 'consensus/pbft/epochs.ts',
     find: 'primary(s) === proof.change.replica',

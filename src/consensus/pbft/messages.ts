@@ -7,6 +7,9 @@ import type { Gate, Request } from '../contract.js'
 import type { Index, NodeId } from '../ids.js'
 import type { KeyChange } from '../key-change.js'
 
+/** Approximate size of a statement. */
+const STATEMENT_BYTES = 128
+
 /**
  * Digest of a batch: 64 hex digits. It does not depend on view or index, so it stays the same in a
  * later view.
@@ -240,6 +243,11 @@ export function statementsOf(message: Message): Statement[] {
     case 'FetchedBatch':
       return []
   }
+}
+
+/** Returns the approximate size of a message's statements, for limits. */
+export function statementBytes(message: Message): number {
+  return STATEMENT_BYTES * statementsOf(message).length
 }
 
 function statementsOfViewChange(message: ViewChange): Statement[] {

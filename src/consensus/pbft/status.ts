@@ -19,7 +19,7 @@ import {
   type FetchedBatch,
   type Prepare,
   type Status,
-  statementsOf,
+  statementBytes,
 } from './messages.js'
 import { advance, prepare, slotAt, votesOf } from './ordering.js'
 import { commitsProblem } from './proofs.js'
@@ -44,8 +44,6 @@ import { holdsLateProposal } from './time.js'
 const ANSWERS_MIN = 4
 /** A replica that lacks more batches than this gets them only from the source that it chose. */
 const COPIED_BATCHES_MAX = 64
-/** Approximate size of a statement, for limits. */
-const STATEMENT_BYTES = 128
 
 export function tickStatus(s: State, out: PbftOut): void {
   s.served.clear()
@@ -156,7 +154,7 @@ function helpIntoView(s: State, from: NodeId, m: Status, out: PbftOut): void {
   if (m.view > s.view || (m.view === s.view && m.active)) return
   const proof = s.active ? s.newView : s.viewChange
   if (proof === null || (!s.active && proof.view !== s.view)) return
-  const bytes = STATEMENT_BYTES * statementsOf(proof).length
+  const bytes = statementBytes(proof)
   chargeResend(s, from, bytes)
   if (mayServeBytes(s, from, bytes)) out.send(from, proof)
 }
