@@ -9,11 +9,16 @@
 import { WINDOW_BYTES_MIN } from '../send-window.js'
 import { type NewView, statementBytes } from './messages.js'
 import { quorum } from './quorum.js'
-import { others, type Primary, type State } from './state.js'
+import { others, type State } from './state.js'
 
-/** Starts the wait. It lasts no longer than the backups wait for the NEW-VIEW. */
-export function startOpening(s: State, p: Primary, m: NewView): void {
-  if (statementBytes(m) > WINDOW_BYTES_MIN) p.openingTicks = s.viewChangeTicks
+/** Whether a NEW-VIEW alone fills a new primary's send window. */
+export function isLargeNewView(m: NewView): boolean {
+  return statementBytes(m) > WINDOW_BYTES_MIN
+}
+
+/** Returns the longest wait. The backups may have doubled their timeout once more than the primary. */
+export function openingTicksMax(s: State): number {
+  return Math.min(2 * s.viewChangeTicks, s.options.viewChangeTicksMax)
 }
 
 /** Whether the primary still waits. A backup's PREPARE or Status shows that it is in the view. */

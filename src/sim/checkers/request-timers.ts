@@ -8,6 +8,7 @@ import type { Effect, Input } from '../../consensus/contract.js'
 import type { Index, NodeId } from '../../consensus/ids.js'
 import { isWaitingForSnapshot } from '../../consensus/pbft/change-barrier.js'
 import type { Message, WalRecord } from '../../consensus/pbft/index.js'
+import { isOpening } from '../../consensus/pbft/opening.js'
 import { quorum } from '../../consensus/pbft/quorum.js'
 import { isTrailing } from '../../consensus/pbft/reports.js'
 import { unansweredRequests } from '../../consensus/pbft/requests/quota.js'
@@ -76,8 +77,8 @@ export class RequestTimerChecker {
     for (const [peer, at] of this.#heardAt)
       if (this.#ticks - at <= s.options.statusTicks && s.replicas.includes(peer)) heard++
     if (heard < quorum(s.replicas.length)) return false
-    // Waiting for the snapshot before a membership change is exempt: no new primary would help.
-    return !isCatchingUp(s) && !isTrailing(s) && !isWaitingForSnapshot(s)
+    // Waiting for a snapshot or for a large NEW-VIEW is exempt: no new primary would help.
+    return !isCatchingUp(s) && !isTrailing(s) && !isWaitingForSnapshot(s) && !isOpening(s)
   }
 }
 

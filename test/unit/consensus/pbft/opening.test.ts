@@ -51,21 +51,31 @@ it('a primary proposes right behind a small NEW-VIEW', () => {
   expect(held.map(({ message }) => message.type)).toContain('PrePrepare')
 })
 
-it('the Status of the backups ends the wait if their PREPAREs are lost', () => {
+it('a prompt Status of the backups ends the wait if their PREPAREs are lost', () => {
   const cluster = handedOver(100, (flight) => (flight.message.type === 'Prepare' ? [] : [flight]))
   cluster.tamper = (flight) => [flight]
   const [request] = cluster.ask(['n2'])
   cluster.settle()
   expect(cluster.timesExecuted(request!)).toBe(0)
-  cluster.pass(TICKS.statusTicks + 1)
+  cluster.pass(2)
   expect(cluster.timesExecuted(request!)).toBe(1)
 })
 
-it('a primary whose NEW-VIEW never arrives times its requests after the view-change timeout', () => {
+it('a primary that restarts in its view does not wait again', () => {
+  const cluster = handedOver(100, (flight) => [flight])
+  const primary = cluster.replica('n2')
+  primary.crash()
+  primary.start()
+  const [request] = cluster.ask(['n2'])
+  cluster.settle()
+  expect(cluster.indicesOf(request!)).toEqual([101])
+})
+
+it('a primary whose NEW-VIEW never arrives times its requests after a limited wait', () => {
   const cluster = handedOver(100, slowLinks().tamper)
   const primary = cluster.replica('n2')
   cluster.ask(['n2'])
-  primary.wait(TICKS.viewChangeTicks)
+  primary.wait(2 * TICKS.viewChangeTicks)
   expect(primary.core.state.view).toBe(1)
   primary.wait(2 * TICKS.requestTicks)
   expect(primary.core.state.view).toBe(2)
