@@ -19,10 +19,18 @@ import { declarations } from '../test/released/declarations.mjs'
 const ROOT = resolve(import.meta.dirname, '..')
 const RELEASED = join(ROOT, 'test/released')
 const typesOf = (release) => join(RELEASED, release, 'types.json.br')
-/** TypeScript cannot compare conditional types of an unknown layout, so these are compared for one example. */
-const TAKES_LAYOUT = ['openTables', 'simulateTables', 'testTables']
 const layoutOf = (module) =>
   `<{ rows: ${module}.Table<{ n: number }, [string, number]>; jobs: ${module}.Queue<{ to: string }> }>`
+const definitionOf = (module) =>
+  `<{ rows: { n: number } }, { add(state: { rows: ${module}.StateMap<{ n: number }> }, key: string): Date },
+    { count(state: { rows: ${module}.ReadonlyStateMap<{ n: number }> }): number }>`
+/** TypeScript cannot compare conditional types of unknown arguments, so these are compared for one example. */
+const TYPE_ARGUMENTS = new Map([
+  ['openTables', layoutOf],
+  ['simulateTables', layoutOf],
+  ['testTables', layoutOf],
+  ['defineMachine', definitionOf],
+])
 
 const folder = mkdtempSync(join(tmpdir(), 'quorate-types-'))
 try {
@@ -82,7 +90,7 @@ function program({ release, entry, i, files }) {
     `import * as Now${i} ${from('today')}`,
     `import type { ${types.join(', ')} } ${from('today')}`,
     ...values.map(({ name }) => {
-      const value = TAKES_LAYOUT.includes(name) ? name + layoutOf(`Then${i}`) : name
+      const value = name + (TYPE_ARGUMENTS.get(name)?.(`Then${i}`) ?? '')
       return `{ const now: typeof Then${i}.${value} = Now${i}.${value}; void now }`
     }),
   ].join('\n')

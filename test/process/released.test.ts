@@ -27,6 +27,7 @@ import {
   voters,
 } from '../released/clusters.mjs'
 import { appendJournal, embedJournal, readJournal } from '../released/journal.mjs'
+import { embedShop, readShop, sell } from '../released/shop.mjs'
 import { runHere } from '../unit/cli/run.js'
 import { dumpLogs, quorate } from './support/cluster.js'
 
@@ -81,6 +82,7 @@ const WITH_TABLES = LATER.filter((name) => !isBefore(name, '0.4.0'))
 const WITH_INDEXES = LATER.filter((name) => !isBefore(name, '0.5.0'))
 const WITH_PARTIES = LATER.filter((name) => !isBefore(name, '0.6.0'))
 const WITHOUT_ROOT = LATER.filter((name) => !isBefore(name, '0.7.0'))
+const WITH_DEFINED = LATER.filter((name) => !isBefore(name, '0.8.0'))
 const ROOT = join(import.meta.dirname, '../..')
 const NOT_PERMITTED = 6
 
@@ -229,6 +231,23 @@ describe.each(['raft', 'pbft'] as const)('over %s', (protocol) => {
       for (const node of nodes) onTestFinished(() => node.close())
       await appendJournal(nodes, 'new;')
       for (const node of nodes) expect(await readJournal(node)).toBe(`${journal}new;`)
+    },
+  )
+
+  it.each(WITH_DEFINED)(
+    'a defined machine of %s gets its snapshot and the log after it',
+    async (release) => {
+      const { files, state } = sampleOf<{ files: StoredFile[]; state: string }>(
+        release,
+        `${protocol}-defined`,
+      )
+      expect(files.some(({ name }) => name.endsWith('.snap'))).toBe(true)
+      const { shop, nodes } = await embedShop(ROOT, await unpack(files, { protocol }))
+      for (const node of nodes) onTestFinished(() => node.close())
+      for (const node of nodes) expect(await readShop(shop, node)).toBe(state)
+      expect(await sell(shop, nodes, 'tea', 1)).toBe(54)
+      for (const node of nodes)
+        expect(node.status()).toMatchObject({ machineVersion: 2 })
     },
   )
 

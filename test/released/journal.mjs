@@ -33,6 +33,10 @@ class Journal {
 
 /** Runs a member of a local cluster within this process. */
 export function embedJournal(createNode, cluster, name) {
+  return embed(createNode, cluster, name, new Journal())
+}
+
+export function embed(createNode, cluster, name, machine) {
   const { protocol, nodes, root } = cluster
   const peers = Object.fromEntries(nodes.map((one) => [one.name, new URL(one.peerUrl).host]))
   const pki = (file) => join(root, 'pki', file)
@@ -44,7 +48,7 @@ export function embedJournal(createNode, cluster, name) {
   return createNode({
     ...{ name, peers, protocol, dataDir: cluster.node(name).dataDir, listenPeer: peers[name] },
     ...(protocol === 'pbft' ? { pbft } : {}),
-    machine: new Journal(),
+    machine,
     limits: {
       snapshotEntries: 20,
       keepEntries: 5,
@@ -65,7 +69,7 @@ export async function readJournal(node) {
 }
 
 /** Repeats a request that was certainly not executed. */
-async function retry(request) {
+export async function retry(request) {
   for (const end = performance.now() + RETRY_MS_MAX; ; await sleep(10))
     try {
       return await request()

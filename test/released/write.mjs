@@ -4,6 +4,7 @@
 //   types              its declarations, for scripts/released-types.mjs
 //   PROTOCOL-store     the files of a cluster with users and changed members, and what clients read there
 //   PROTOCOL-machine   the files of embedded nodes with a machine of their own, and its state
+//   PROTOCOL-defined   the same with the defined machine of shop.mjs
 //   PROTOCOL-tables    the files of a cluster with the rows and jobs of tables.mjs
 //   raft-lone          the same in a lone embedded node
 //   raft-indexes       a lone node with the rows, indexes and cron of indexes.mjs, its archive, and an export
@@ -41,6 +42,7 @@ import {
 import { declarations } from './declarations.mjs'
 import { appendJournal, embedJournal, readJournal } from './journal.mjs'
 import { createParties, writeParties, writeRootless } from './parties.mjs'
+import { embedShop, fillShop, readShop } from './shop.mjs'
 
 /** Changed members have their addresses in the data. No other test and no `quorate dev` picks these ports. */
 const BASE_PORT = 10_040
@@ -147,6 +149,14 @@ async function writeMachine(cluster) {
   return { journal }
 }
 
+async function writeDefined(cluster) {
+  const { shop, nodes } = await embedShop(build, cluster)
+  await fillShop(shop, nodes, WRITES)
+  const state = await readShop(shop, nodes[0])
+  for (const node of nodes) await node.close()
+  return { state }
+}
+
 /** Each file in hex, in which equal bytes compress at any offset. Zeros at its end are left out. */
 function filesOf(root) {
   const names = readdirSync(root, { recursive: true })
@@ -167,7 +177,12 @@ function save(name, content) {
 
 const isWanted = (name) => process.argv.length <= 3 || process.argv.includes(name, 3)
 if (isWanted('types')) save('types', declarations(build))
-const both = { store: writeStore, machine: writeMachine, tables: writeTables }
+const both = {
+  store: writeStore,
+  machine: writeMachine,
+  defined: writeDefined,
+  tables: writeTables,
+}
 const raft = {
   ...both,
   lone: writeLone,
