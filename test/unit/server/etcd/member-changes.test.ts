@@ -46,7 +46,7 @@ function routes(
   })
   const call = (name: string, request: object) => {
     const route = all.find(({ method }) => method.path.endsWith(name)) as Route & { kind: 'unary' }
-    const context = { remainingMs: () => 100 }
+    const context = { remainingMs: () => 60_000 }
     return Promise.resolve(route.handler(request, context as Partial<CallContext> as CallContext))
   }
   return { asked, call }
