@@ -191,7 +191,7 @@ export async function waitForKeyDeletion(
     if (response?.succeeded === false) break
     seenAt = response?.header?.revision ?? seenAt
   }
-  return new ClientError('LeaseLost', `${key} was deleted`)
+  return new ClientError('LeaseLost', `${key} is lost: the key was deleted`)
 }
 
 /** Waits for the key's deletion. Returns false after a compaction: the caller must reread. */

@@ -51,7 +51,10 @@ it.each(['lock', 'leadership'])(
     const held = await (kind === 'lock' ? holder.lock('l') : holder.election('l').campaign(''))
     await operator.delete(held.key)
     await lossOf(held)
-    expect(held.lost.reason).toMatchObject({ kind: 'LeaseLost' })
+    expect(held.lost.reason).toMatchObject({
+      kind: 'LeaseLost',
+      message: expect.stringContaining('is lost'),
+    })
   },
 )
 
