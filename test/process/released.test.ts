@@ -246,8 +246,7 @@ describe.each(['raft', 'pbft'] as const)('over %s', (protocol) => {
       for (const node of nodes) onTestFinished(() => node.close())
       for (const node of nodes) expect(await readShop(shop, node)).toBe(state)
       expect(await sell(shop, nodes, 'tea', 1)).toBe(54)
-      for (const node of nodes)
-        expect(node.status()).toMatchObject({ machineVersion: 2 })
+      for (const node of nodes) expect(node.status()).toMatchObject({ machineVersion: 2 })
     },
   )
 
