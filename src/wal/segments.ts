@@ -26,7 +26,7 @@ export interface SpareFileOptions {
   readonly size: number
   /** The file is synced each time this many bytes are written. Default: only at the end. */
   readonly unsyncedBytesMax?: number
-  /** Called before each write. If it returns false, the file is closed and the result is null. */
+  /** Called before each write. If false, the file is closed, and `done` gets null and no error. */
   readonly wanted: () => boolean
 }
 

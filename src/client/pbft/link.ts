@@ -74,7 +74,7 @@ export class ReplicaLink {
   readLatencyMs: number | null = null
   /** Incremented whenever replies to the requests sent so far may have been lost. */
   generation = 0
-  /** The request whose latency is being measured. Its reply counts even after its operation. */
+  /** The request whose latency is being measured, even after its operation has ended. */
   #timed: (RequestId & { readonly sentAt: number }) | null = null
   readonly #channel: Channel
   readonly #dialTimeoutMs: number

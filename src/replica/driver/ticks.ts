@@ -40,8 +40,8 @@ export class Ticks {
   }
 
   /**
-   * Returns when `count` more ticks are due, less half a tick, so that a timer that fires a little
-   * early still counts all of them.
+   * Returns the time at which `count` more ticks are due, less half a tick, so that a timer that
+   * fires a little early still counts all of them.
    */
   dueAt(count: number): number {
     return (this.#nextAt ?? this.now) + (count - 0.5) * this.#tickMs
