@@ -21,6 +21,8 @@ export interface SendWindow {
   acknowledgedAt: number
   /** When the message that was acknowledged last was sent (ms). */
   sentAt: number
+  /** True if the window must not overshoot, even if it then fills a high-latency link later. */
+  readonly isCautious?: boolean
 }
 
 /** The window's acknowledgement state at the time a message was sent, for rate sampling. */
@@ -70,8 +72,10 @@ export function acknowledge(
   // idle sample may follow.
   if (w.baseMs !== null) w.baseMs = Math.min(w.baseMs, Math.max(1, now - sent.sentAt))
   const baseMs = w.baseMs ?? 0
-  // The second term dominates below the target delay, to fill a high-latency link quickly.
-  const growth = Math.max((baseMs + queueMs) / ms, queueMs / Math.max(1, ms - baseMs))
+  // This term dominates below the target delay, to fill a high-latency link quickly. It overshoots
+  // if the link is already busy.
+  const eager = w.isCautious === true ? 0 : queueMs / Math.max(1, ms - baseMs)
+  const growth = Math.max((baseMs + queueMs) / ms, eager)
   const estimate = Math.floor(carried * Math.min(growth, GROWTH_MAX)) + BYTES_ADDED
   // A fast sample may only mean that there was little to send, so it never shrinks the window.
   w.bytes = Math.max(estimate, growth >= 1 ? w.bytes : WINDOW_BYTES_MIN)

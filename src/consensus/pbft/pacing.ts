@@ -53,7 +53,7 @@ export function pacePrepared(s: State, p: Primary, slot: Slot): void {
 }
 
 function pacingOf(p: Primary): Pacing {
-  p.pacing ??= { window: newSendWindow(), marks: new Map() }
+  p.pacing ??= { window: { ...newSendWindow(), isCautious: true }, marks: new Map() }
   return p.pacing
 }
 
