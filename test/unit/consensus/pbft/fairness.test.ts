@@ -121,6 +121,15 @@ describe('a primary that orders junk and ignores a request', () => {
     expect(scene.starve()).toBe(3 * T)
   })
 
+  it('counts as starving for a replica that only follows the others out of its view', () => {
+    const scene = new Scene()
+    scene.censor((_from, to, message) => to !== 'n3' || message.type !== 'Status')
+    scene.propose(scene.backups, scene.signed(MODEST_KEY))
+    scene.orderJunk(20 * T)
+    expect(scene.noted('view-change-joined')).toContain('n3')
+    expect(scene.state).toMatchObject({ view: 1, starvedViews: 1 })
+  })
+
   it('is replaced although the timers of one backup are paused', () => {
     const scene = new Scene()
     const n4 = scene.cluster.replica('n4').core.state
