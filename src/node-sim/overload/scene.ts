@@ -34,9 +34,11 @@ export function drawScenario(cluster: Cluster): OverloadScenario {
   const sizes = VALUE_BYTES.filter((bytes) => {
     const ms = bytes / capacityOf(cluster, speeds)
     if (ms < VALUE_MS_MIN || bytes / speeds.diskBytesPerMs > DISK_MS_MAX) return false
-    return (
-      atOnce * ms <= VALUES_MS_MAX && (cluster.plan.protocol === 'raft' || ms <= PBFT_VALUE_MS_MAX)
-    )
+    if (cluster.plan.protocol === 'raft') return atOnce * ms <= VALUES_MS_MAX
+    // A value is on the primary's disk before it is sent, and on the backups' before they vote.
+    const transferMs = ((cluster.members.length - 1) * bytes) / speeds.uplinkBytesPerMs
+    const orderingMs = transferMs + (2 * bytes) / speeds.diskBytesPerMs
+    return atOnce * orderingMs <= VALUES_MS_MAX && ms <= PBFT_VALUE_MS_MAX
   })
   return {
     ...speeds,
