@@ -35,6 +35,14 @@ export interface KeyringOptions extends ClientKeysOptions {
   readonly acceptsVotes?: () => boolean
 }
 
+/** Limits the signature checks for one Forward, whose requests may each have a signature. */
+export interface ForwardBudget {
+  /** Called after each request that needed a signature check. */
+  readonly isSpent: () => boolean
+  /** Takes the requests that were not verified. */
+  readonly defer: (requests: readonly Request[]) => void
+}
+
 export class Keyring {
   readonly #realm: SigningRealm
   readonly #replicas: ReplicaKeys
@@ -117,10 +125,10 @@ export class Keyring {
    * FORGED_PER_FORWARD_MAX). Requests that Q replicas certified are not verified again, as their
    * clients' keys may have been removed.
    */
-  admit(message: Message): Message | null | 'unneeded' {
+  admit(message: Message, budget?: ForwardBudget): Message | null | 'unneeded' {
     if (!statementsOf(message).every((statement) => this.verifyStatement(statement))) return null
     if (message.type === 'Forward') {
-      const requests = this.#genuine(message.requests.filter(isWellFormed))
+      const requests = this.#genuine(message.requests.filter(isWellFormed), budget)
       return requests === null ? null : { ...message, requests }
     }
     if (message.type === 'PrePrepare' && message.batch !== null) {
@@ -183,16 +191,22 @@ export class Keyring {
   }
 
   /** Returns the valid requests of a Forward, or null if too many are forged. */
-  #genuine(requests: readonly Request[]): Request[] | null {
+  #genuine(requests: readonly Request[], budget?: ForwardBudget): Request[] | null {
     let forged = 0
     const genuine: Request[] = []
-    for (const request of requests) {
+    for (const [position, request] of requests.entries()) {
       const before = this.#signatures.verifications
-      if (this.verifyRequest(request)) genuine.push(request)
+      const isGenuine = this.verifyRequest(request)
+      const wasVerified = this.#signatures.verifications > before
+      if (isGenuine) genuine.push(request)
       // An unknown client's request is not counted: it costs nothing, and the sender may know the
       // key.
-      else if (this.#signatures.verifications > before) forged++
+      else if (wasVerified) forged++
       if (forged >= FORGED_PER_FORWARD_MAX) return null
+      if (wasVerified && position + 1 < requests.length && budget?.isSpent() === true) {
+        budget.defer(requests.slice(position + 1))
+        break
+      }
     }
     return genuine
   }

@@ -1,7 +1,8 @@
 /**
  * The queue of peer messages for the driver, bounded in count and bytes, with a fair quota for each
  * peer (base/fair-quota.ts). Messages are read in arrival order. When the queue is long, the least
- * served peer goes next, so that a flooding peer delays only itself.
+ * served peer goes next, so that a flooding peer delays only itself. For the same reason, each peer
+ * has limited time for its signature checks in each turn.
  */
 import { fitsFairQuota, type Usage } from '../../base/fair-quota.js'
 import type { NodeId } from '../../consensus/ids.js'
@@ -10,6 +11,8 @@ import type { Limits } from './limits.js'
 export interface PeerMessage {
   readonly from: NodeId
   readonly bytes: Uint8Array
+  /** True for the remainder of a message that an earlier call of `shift` returned. */
+  readonly isRemainder?: boolean
 }
 
 /** Cost of handling a message, expressed in bytes. */
@@ -20,16 +23,19 @@ interface PeerQueue extends Usage {
   head: number
   /** Total cost of the messages read from this peer. An idle peer accumulates no credit. */
   read: number
+  /** The time spent on verifying this peer's messages in the current turn. */
+  verifyMs: number
 }
 
 type InboxLimits = Pick<
   Limits,
-  'inboxMessagesMax' | 'inboxBytesMax' | 'crowdedMessages' | 'crowdedBytes'
+  'inboxMessagesMax' | 'inboxBytesMax' | 'crowdedMessages' | 'crowdedBytes' | 'turnVerifyMsMax'
 >
 
 export class Inbox {
   readonly #max: Usage
   readonly #crowded: Usage
+  readonly #verifyMsMax: number
   readonly #queues = new Map<NodeId, PeerQueue>()
   readonly #all: Usage = { pieces: 0, bytes: 0 }
   /** The total cost (`read`) of the peer that was served last: the fair queue's virtual time. */
@@ -39,6 +45,7 @@ export class Inbox {
   constructor(limits: InboxLimits) {
     this.#max = { pieces: limits.inboxMessagesMax, bytes: limits.inboxBytesMax }
     this.#crowded = { pieces: limits.crowdedMessages, bytes: limits.crowdedBytes }
+    this.#verifyMsMax = limits.turnVerifyMsMax
   }
 
   get length(): number {
@@ -65,6 +72,24 @@ export class Inbox {
     return true
   }
 
+  /** Queues the remainder of the message that `shift` has just returned, ahead of its sender's others. */
+  putBack(from: NodeId, bytes: Uint8Array): void {
+    const queue = this.#queueOf(from)
+    queue.messages.splice(queue.head, 0, { from, bytes, isRemainder: true, order: ++this.#order })
+    add(queue, 1, bytes.length)
+    add(this.#all, 1, bytes.length)
+  }
+
+  /** Renews each peer's time for signature checks. */
+  beginTurn(): void {
+    for (const queue of this.#queues.values()) queue.verifyMs = 0
+  }
+
+  charge(peer: NodeId, verifyMs: number): void {
+    this.#queueOf(peer).verifyMs += verifyMs
+  }
+
+  /** Returns the next message, or undefined if no peer with a message has time left. */
   shift(): PeerMessage | undefined {
     const queue = this.#next()
     const message = queue?.messages[queue.head]
@@ -91,7 +116,7 @@ export class Inbox {
     let least = Number.POSITIVE_INFINITY
     for (const queue of this.#queues.values()) {
       const first = queue.messages[queue.head]
-      if (first === undefined) continue
+      if (first === undefined || queue.verifyMs >= this.#verifyMsMax) continue
       const rank = isCrowded ? queue.read : first.order
       if (rank >= least) continue
       next = queue
@@ -103,7 +128,7 @@ export class Inbox {
   #queueOf(from: NodeId): PeerQueue {
     let queue = this.#queues.get(from)
     if (queue === undefined) {
-      queue = { pieces: 0, bytes: 0, messages: [], head: 0, read: 0 }
+      queue = { pieces: 0, bytes: 0, messages: [], head: 0, read: 0, verifyMs: 0 }
       this.#queues.set(from, queue)
     }
     return queue

@@ -11,6 +11,8 @@ export interface Limits {
   /** Maximum number and total size of the peer messages that one driver turn handles. */
   readonly turnMessagesMax: number
   readonly turnBytesMax: number
+  /** After this much time for one peer's signatures, its messages wait for the next turn. */
+  readonly turnVerifyMsMax: number
   /**
    * Maximum number of requests proposed in one driver turn, as one log record. The rest wait for
    * the next turn, so that the peers can start on the first ones.
@@ -49,6 +51,7 @@ export const DEFAULT_LIMITS: Limits = {
   electionTimeoutMs: 1_000,
   turnMessagesMax: 1_024,
   turnBytesMax: MIB,
+  turnVerifyMsMax: 5,
   turnProposalsMax: 512,
   busyRequests: 16,
   inboxMessagesMax: 8_192,

@@ -331,6 +331,32 @@ describe('a Forward', () => {
   })
 })
 
+describe('a Forward with a budget', () => {
+  function read(forwarded: Request[]) {
+    const { state, keyring, evidence, isVouchedFor } = host().host
+    const deferred: Request[] = []
+    const isSpent = () => keyring.counters.verifications >= 4
+    const budget = { isSpent, defer: (rest: readonly Request[]) => deferred.push(...rest) }
+    const verifiers = { keyring, evidence, isVouchedFor, budget }
+    const admitted = admitMessage(state, { type: 'Forward', requests: forwarded }, verifiers)
+    return { admitted, deferred }
+  }
+
+  it('defers the requests that need more signature checks', () => {
+    const all = requests(10, 100)
+    expect(read(all)).toEqual({
+      admitted: { type: 'Forward', requests: all.slice(0, 4) },
+      deferred: all.slice(4),
+    })
+  })
+
+  it('stays whole if its requests share a signature', () => {
+    const voice = { suite: SUITE, signer: CLIENT, clusterId: CLUSTER_ID, epoch: 0 }
+    const all = signRequests(voice, requests(10, 100))
+    expect(read(all)).toEqual({ admitted: { type: 'Forward', requests: all }, deferred: [] })
+  })
+})
+
 const forgedOf = (of: readonly Request[]): Request[] =>
   of.map((one) => ({ ...one, ackedThrough: 9 }))
 

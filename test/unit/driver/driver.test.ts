@@ -288,6 +288,45 @@ describe('turns', () => {
     )
   })
 
+  /** Each character of a message is a signature that takes 1 ms. Returns the messages that each turn handled. */
+  function turnsOf(messages: readonly (readonly [string, string])[]): string[] {
+    let now = 0
+    const h = harness({
+      limits: { turnVerifyMsMax: 2 },
+      codec: {
+        verifyClock: () => now,
+        decodeMessage: (encoded, _from, budget) => {
+          let count = 0
+          for (; count < encoded.length && !budget!.isSpent(); count++) now++
+          if (count < encoded.length) budget!.defer(encoded.subarray(count))
+          return { type: 'Test', text: text(encoded.subarray(0, count)) }
+        },
+      },
+    })
+    const turns: string[] = []
+    for (const [from, message] of messages) h.driver.receive(from, bytes(message))
+    while (h.driver.status().inboxMessages > 0) {
+      h.turn()
+      const inputs = h.core.inputs.splice(0)
+      turns.push(inputs.flatMap((one) => (one.type === 'Receive' ? one.message.text : [])).join())
+    }
+    return turns
+  }
+
+  it("spend limited time on each peer's signatures", () => {
+    const flood = [...'abcde'].map((one) => ['n4', one] as const)
+    expect(turnsOf([...flood, ['n2', 'x'], ['n3', 'y']])).toEqual(['a,b,x,y', 'c,d', 'e'])
+  })
+
+  it("handle a costly message in parts, before its sender's later messages", () => {
+    const turns = turnsOf([
+      ['n4', 'abcde'],
+      ['n4', 'f'],
+      ['n2', 'x'],
+    ])
+    expect(turns).toEqual(['ab,x', 'cd', 'e,f'])
+  })
+
   it('carry out the effects of recovery first', () => {
     const h = harness({ initial: [{ type: 'Restore', snapshot: SNAPSHOT }] })
     h.driver.tick(0)

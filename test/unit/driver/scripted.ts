@@ -15,6 +15,7 @@ import type {
 import { Driver } from '../../../src/replica/driver/driver.js'
 import type { Limits } from '../../../src/replica/driver/limits.js'
 import { initialServingState, type Serving } from '../../../src/replica/driver/serving.js'
+import type { Codec } from '../../../src/replica/driver/setup.js'
 
 export interface TestMessage {
   readonly type: 'Test'
@@ -115,6 +116,8 @@ export interface Harness {
   readonly deliveries: ((end: SnapshotDelivery) => void)[]
   /** Runs the turns that are due. */
   run(): void
+  /** Runs only the next turn. */
+  turn(): void
   /** Completes the current sync. */
   synced(): void
   nextDeadline: number | null
@@ -130,6 +133,7 @@ export function harness(
     /** Default: timers are due at once. */
     after?: (ms: number, task: () => void) => void
     wallClock?: boolean
+    codec?: Partial<Codec<TestMessage, TestRecord>>
     readClocks?: () => readonly [now: number, time: number]
   } = {},
 ): Harness {
@@ -154,6 +158,7 @@ export function harness(
       for (let i = 0; i < 1_000 && tasks.length > 0; i++) tasks.shift()?.()
       if (tasks.length > 0) throw new Error('turns without end')
     },
+    turn: () => tasks.shift()?.(),
     synced() {
       const ending = sync
       if (ending === null) throw new Error('no sync is in flight')
@@ -179,6 +184,7 @@ export function harness(
       },
       encodeRecords: (records) => latin1Encode(records.join('+')),
       lastIndexOf: (records) => records.length,
+      ...options.codec,
     },
     ports: {
       wal: {
