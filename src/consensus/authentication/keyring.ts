@@ -39,8 +39,10 @@ export interface KeyringOptions extends ClientKeysOptions {
 export interface ForwardBudget {
   /** Called after each request that needed a signature check. */
   readonly isSpent: () => boolean
-  /** Takes the requests that were not verified. */
-  readonly defer: (requests: readonly Request[]) => void
+  /** The number of forged requests in the earlier parts of the message. */
+  readonly forged: number
+  /** Takes the requests that were not verified, and the new number of forged ones. */
+  readonly defer: (requests: readonly Request[], forged: number) => void
 }
 
 export class Keyring {
@@ -192,7 +194,7 @@ export class Keyring {
 
   /** Returns the valid requests of a Forward, or null if too many are forged. */
   #genuine(requests: readonly Request[], budget?: ForwardBudget): Request[] | null {
-    let forged = 0
+    let forged = budget?.forged ?? 0
     const genuine: Request[] = []
     for (const [position, request] of requests.entries()) {
       const before = this.#signatures.verifications
@@ -204,7 +206,7 @@ export class Keyring {
       else if (wasVerified) forged++
       if (forged >= FORGED_PER_FORWARD_MAX) return null
       if (wasVerified && position + 1 < requests.length && budget?.isSpent() === true) {
-        budget.defer(requests.slice(position + 1))
+        budget.defer(requests.slice(position + 1), forged)
         break
       }
     }

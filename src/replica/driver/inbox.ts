@@ -1,8 +1,8 @@
 /**
  * The queue of peer messages for the driver, bounded in count and bytes, with a fair quota for each
  * peer (base/fair-quota.ts). Messages are read in arrival order. When the queue is long, the least
- * served peer goes next, so that a flooding peer delays only itself. For the same reason, each peer
- * has limited time for its signature checks in each turn.
+ * served peer goes next, so that a flooding peer delays only itself. For the same reason, the peers
+ * get equal and limited time for their signature checks in each turn.
  */
 import { fitsFairQuota, type Usage } from '../../base/fair-quota.js'
 import type { NodeId } from '../../consensus/ids.js'
@@ -11,19 +11,20 @@ import type { Limits } from './limits.js'
 export interface PeerMessage {
   readonly from: NodeId
   readonly bytes: Uint8Array
-  /** True for the remainder of a message that an earlier call of `shift` returned. */
-  readonly isRemainder?: boolean
+  /** Set if the message has been handled in part. Handles the next part. */
+  readonly resume?: () => void
 }
 
 /** Cost of handling a message, expressed in bytes. */
 const MESSAGE_COST_BYTES = 512
 
 interface PeerQueue extends Usage {
-  messages: (PeerMessage & { readonly order: number })[]
+  /** The slots before `head` are empty. */
+  messages: ((PeerMessage & { readonly order: number }) | undefined)[]
   head: number
   /** Total cost of the messages read from this peer. An idle peer accumulates no credit. */
   read: number
-  /** The time spent on verifying this peer's messages in the current turn. */
+  /** The time spent on verifying this peer's messages in the current turn, plus any debt. */
   verifyMs: number
 }
 
@@ -72,17 +73,24 @@ export class Inbox {
     return true
   }
 
-  /** Queues the remainder of the message that `shift` has just returned, ahead of its sender's others. */
-  putBack(from: NodeId, bytes: Uint8Array): void {
-    const queue = this.#queueOf(from)
-    queue.messages.splice(queue.head, 0, { from, bytes, isRemainder: true, order: ++this.#order })
-    add(queue, 1, bytes.length)
-    add(this.#all, 1, bytes.length)
+  /** Queues the message that `shift` has just returned again, ahead of its sender's others. */
+  putBack(message: Required<PeerMessage>): void {
+    const queue = this.#queueOf(message.from)
+    queue.messages.splice(queue.head, 0, { ...message, order: ++this.#order })
+    add(queue, 1, message.bytes.length)
+    add(this.#all, 1, message.bytes.length)
   }
 
-  /** Renews each peer's time for signature checks. */
+  /**
+   * Renews each peer's time for signature checks. An overrun remains as a debt, but only towards
+   * other peers with messages, so that a turn never passes unused.
+   */
   beginTurn(): void {
-    for (const queue of this.#queues.values()) queue.verifyMs = 0
+    let least = Number.POSITIVE_INFINITY
+    for (const { pieces, verifyMs } of this.#queues.values())
+      if (pieces > 0) least = Math.min(least, verifyMs)
+    const credit = Math.max(this.#verifyMsMax, least)
+    for (const queue of this.#queues.values()) queue.verifyMs = Math.max(0, queue.verifyMs - credit)
   }
 
   charge(peer: NodeId, verifyMs: number): void {
@@ -96,10 +104,10 @@ export class Inbox {
     if (queue === undefined || message === undefined) return undefined
     const { length } = message.bytes
     this.#virtualTime = queue.read
-    queue.read += MESSAGE_COST_BYTES + length
+    queue.read += MESSAGE_COST_BYTES + (message.resume === undefined ? length : 0)
     add(queue, -1, -length)
     add(this.#all, -1, -length)
-    queue.head++
+    queue.messages[queue.head++] = undefined
     if (queue.pieces === 0 || (queue.head >= 1_024 && queue.head * 2 >= queue.messages.length)) {
       queue.messages = queue.messages.slice(queue.head)
       queue.head = 0

@@ -336,7 +336,11 @@ describe('a Forward with a budget', () => {
     const { state, keyring, evidence, isVouchedFor } = host().host
     const deferred: Request[] = []
     const isSpent = () => keyring.counters.verifications >= 4
-    const budget = { isSpent, defer: (rest: readonly Request[]) => deferred.push(...rest) }
+    const budget = {
+      isSpent,
+      forged: 0,
+      defer: (rest: readonly Request[]) => deferred.push(...rest),
+    }
     const verifiers = { keyring, evidence, isVouchedFor, budget }
     const admitted = admitMessage(state, { type: 'Forward', requests: forwarded }, verifiers)
     return { admitted, deferred }

@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest'
 import { DEFAULT_LIMITS } from '../../../src/replica/driver/limits.js'
 import type { SubmitOutcome } from '../../../src/replica/driver/outcomes.js'
-import { bytes, harness, request, SNAPSHOT, send, text } from './scripted.js'
+import type { DecodeBudget } from '../../../src/replica/driver/setup.js'
+import { bytes, harness, request, SNAPSHOT, send, type TestMessage, text } from './scripted.js'
 
 describe('the gate', () => {
   it('holds a durable message until every batch emitted before it is on disk', () => {
@@ -288,19 +289,20 @@ describe('turns', () => {
     )
   })
 
-  /** Each character of a message is a signature that takes 1 ms. Returns the messages that each turn handled. */
+  /** Each character of a message is a signature that takes 1 ms, or 6 ms for `#`. Returns each turn's messages. */
   function turnsOf(messages: readonly (readonly [string, string])[]): string[] {
     let now = 0
+    const decode = (rest: string, budget: DecodeBudget<TestMessage>): TestMessage => {
+      let count = 0
+      for (; count < rest.length && !budget.isSpent(); count++) now += rest[count] === '#' ? 6 : 1
+      if (count < rest.length) budget.defer((next) => decode(rest.slice(count), next!))
+      return { type: 'Test', text: rest.slice(0, count) }
+    }
     const h = harness({
       limits: { turnVerifyMsMax: 2 },
       codec: {
         verifyClock: () => now,
-        decodeMessage: (encoded, _from, budget) => {
-          let count = 0
-          for (; count < encoded.length && !budget!.isSpent(); count++) now++
-          if (count < encoded.length) budget!.defer(encoded.subarray(count))
-          return { type: 'Test', text: text(encoded.subarray(0, count)) }
-        },
+        decodeMessage: (encoded, _from, budget) => decode(text(encoded), budget!),
       },
     })
     const turns: string[] = []
@@ -325,6 +327,11 @@ describe('turns', () => {
       ['n2', 'x'],
     ])
     expect(turns).toEqual(['ab,x', 'cd', 'e,f'])
+  })
+
+  it('make a peer repay its overrun only while another peer waits', () => {
+    const costly = [...'###'].map((one) => ['n4', one] as const)
+    expect(turnsOf([...costly, ['n2', 'abcdefg']])).toEqual(['#,ab', 'cd', 'ef', '#,g', '#'])
   })
 
   it('carry out the effects of recovery first', () => {
