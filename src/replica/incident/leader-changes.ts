@@ -16,10 +16,13 @@ import type { NodeHistory } from './history.js'
 import { includes, lengthOf, overlapOf, type Span } from './spans.js'
 import { duration, listed } from './words.js'
 
+/** A leader's own record that is later than this belongs to a recording that began later. */
+const ALIGNMENT_ERROR_MS_MAX = 250
+
 export interface LeaderTerm {
   readonly term: number
   readonly leader: NodeHistory
-  /** When the first recorded node learned of this leader. */
+  /** When the leader took office, or else when the first recorded node learned of it. */
   readonly atMs: number
 }
 
@@ -38,9 +41,20 @@ export function leaderTermsIn({ nodes }: Cluster): LeaderTerm[] {
     if (leader !== undefined && atMs < (byTerm.get(term)?.atMs ?? Number.POSITIVE_INFINITY))
       byTerm.set(term, { term, leader, atMs })
   }
-  const all = [...byTerm.values()].sort((a, b) => a.term - b.term)
+  const all = [...byTerm.values()].map(byOwnRecord).sort((a, b) => a.term - b.term)
   // Drop views that were first seen after a later view. A restarted replica reports its old view.
   return all.filter((one, i) => all.slice(i + 1).every((later) => one.atMs <= later.atMs))
+}
+
+/**
+ * Prefers the time that the leader itself recorded. Clocks are aligned only to a few milliseconds,
+ * so a follower may seem to know it while it is still a candidate.
+ */
+function byOwnRecord(first: LeaderTerm): LeaderTerm {
+  const { term, leader, atMs } = first
+  const own = leader.all('standing').find((one) => one.term === term && one.leader === leader.id)
+  const isClose = own !== undefined && own.atMs - atMs <= ALIGNMENT_ERROR_MS_MAX
+  return isClose ? { ...first, atMs: own.atMs } : first
 }
 
 /** Returns the last time within the span at which `node` stopped following `leader`, if it did. */
