@@ -20,7 +20,7 @@ const PEAK_MS = 3_000
 const THROUGHPUT_SHARE_MIN = 0.6
 /** The throughput is measured after this time, when the queues have filled. */
 const SETTLED_MS = 3_000
-/** A write has its normal latency within this time after the load's last response. */
+/** A write that starts this long after the load's last response has its normal latency. */
 const DRAIN_MS_MAX = 2_000
 const MEMORY_BYTES = 4 * 1024 ** 3
 /**
@@ -61,11 +61,12 @@ export class CpuOverload {
     this.#check('throughput', overloaded >= THROUGHPUT_SHARE_MIN * peak, rates)
     measures.set('throughput-percent', (100 * overloaded) / peak)
 
+    const latencyMsMax = 2 * normalMs + 200
     let recoveryMs = 0
-    while ((await this.#latencyMs(clients)) > 2 * normalMs + 200) {
+    while ((await this.#latencyMs(clients)) > latencyMsMax) {
       recoveryMs = Math.round(world.now - endedAt)
       const idleMs = Math.round(world.now - this.#lastResponseAt)
-      const isInTime = this.#openWrites > 0 || idleMs <= DRAIN_MS_MAX
+      const isInTime = this.#openWrites > 0 || idleMs <= DRAIN_MS_MAX + latencyMsMax
       this.#check('drains', isInTime, `writes are slow ${idleMs} ms after the last response`)
     }
     measures.set('recovery-ms', recoveryMs)
