@@ -232,7 +232,7 @@ export const BUGS: Bugs = {
   },
   'who-sends-most-is-read-most': {
     file: 'replica/driver/inbox.ts',
-    find: '    queue.read += MESSAGE_COST_BYTES + length\n',
+    find: '    queue.read += MESSAGE_COST_BYTES + (message.resume === undefined ? length : 0)\n',
     replace: '',
     why: 'Messages are read without regard to how much each peer sent, so all others wait behind a peer that floods.',
     caughtBy: {

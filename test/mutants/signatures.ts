@@ -145,8 +145,8 @@ export const BUGS: Bugs = {
   },
   'pbft-mac-enough-to-order': {
     file: 'consensus/authentication/keyring.ts',
-    find: `if (this.verifyRequest(request)) genuine.push`,
-    replace: `if (this.#clients.verifyProposed(request)) genuine.push`,
+    find: `const isGenuine = this.verifyRequest(request)`,
+    replace: `const isGenuine = this.#clients.verifyProposed(request)`,
     why: 'The primary orders requests by their MAC alone, so a client can make backups reject its proposals (Aardvark).',
     caughtBy: {
       test: {

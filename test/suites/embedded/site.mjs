@@ -83,7 +83,7 @@ export class Site {
     return new Client({
       endpoints: this.names.map(this.endpoint),
       tls: this.#tlsOf('alice'),
-      requestTimeoutMs: 60_000,
+      commandTimeoutMs: 60_000,
       ...(this.isPbft ? { pbft: await readPbftTrust(keys) } : {}),
     })
   }
