@@ -236,7 +236,7 @@ export class PbftEngine {
     if (this.#cluster === null || entry === undefined) return
     const { keyring, voice } = this.#cluster
     const { session, seq, answer, readEpoch } = answered
-    if (readEpoch === undefined) entry.outstanding?.delete(link)
+    if (readEpoch === undefined) entry.outstanding.delete(link)
     const named =
       readEpoch === undefined ? entry.digest : readDigest(voice, entry.digest, readEpoch)
     if (!equalBytes(named, answered.request) || !batch.isAuthentic(keyring, voice)) return
@@ -250,7 +250,7 @@ export class PbftEngine {
   #onRefused(link: ReplicaLink, result: Result): void {
     const { session, seq, outcome } = result
     const entry = this.#inFlight?.of(result)
-    entry?.outstanding?.delete(link)
+    entry?.outstanding.delete(link)
     // Ignore an unsigned reply.
     if (entry === undefined || outcome?.$case === 'answer') return
     if (outcome?.$case === 'invalid') {

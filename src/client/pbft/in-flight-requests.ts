@@ -5,7 +5,6 @@
 
 import { requestDigest, type SigningIdentity } from '../../consensus/authentication/sealed.js'
 import { operationKey, type PbftClientState } from '../../consensus/client/pbft-state.js'
-import { PROBE_BYTES_MAX } from '../../consensus/client/retry.js'
 import type { Request } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
 import type { ConnectedCluster } from './connect-cluster.js'
@@ -32,11 +31,8 @@ export interface InFlightRequest {
   readonly signed: Request
   /** By link: how many times the request was or may have been sent. */
   readonly copies: Map<ReplicaLink, number>
-  /** By link: when a large request was last sent, until the replica responds. Otherwise null. */
-  readonly outstanding: Map<
-    ReplicaLink,
-    { readonly generation: number; readonly sentAt: number }
-  > | null
+  /** By link: when the request was last sent, until the replica responds. */
+  readonly outstanding: Map<ReplicaLink, { readonly generation: number; readonly sentAt: number }>
   readonly answers: { readonly link: ReplicaLink; readonly answer: Uint8Array }[]
   /** By endpoint: why it rejected the request as invalid, and how many times. */
   readonly invalid: Map<string, { readonly reason: string; readonly copies: number }>
@@ -108,11 +104,10 @@ export class InFlightRequests implements SigningClient {
   signed(requests: readonly Request[]): void {
     for (const signed of requests) {
       const digest = requestDigest(this.voice, signed)
-      const outstanding = signed.command.length > PROBE_BYTES_MAX ? new Map() : null
       const entry = {
         digest,
         signed,
-        outstanding,
+        outstanding: new Map(),
         copies: new Map(),
         answers: [],
         invalid: new Map(),
@@ -141,7 +136,7 @@ export class InFlightRequests implements SigningClient {
       for (const link of named.length > 0 ? named : this.#links) {
         if (to === null && this.#isOutstanding(entry, link)) continue
         if (unordered !== true)
-          entry.outstanding?.set(link, { generation: link.generation, sentAt: this.#core.now })
+          entry.outstanding.set(link, { generation: link.generation, sentAt: this.#core.now })
         entry.copies.set(link, (entry.copies.get(link) ?? 0) + 1)
         link.send(outgoing)
       }
@@ -151,10 +146,11 @@ export class InFlightRequests implements SigningClient {
 
   /**
    * Whether the request was sent on this link and still awaits its response. Streams are reliable,
-   * so sending it again would only lengthen the queue.
+   * so sending it again would only lengthen the queue. Even small copies would then keep an
+   * overloaded replica busy long after their callers have given up.
    */
   #isOutstanding({ outstanding }: InFlightRequest, link: ReplicaLink): boolean {
-    const copy = outstanding?.get(link)
+    const copy = outstanding.get(link)
     if (copy === undefined || copy.generation !== link.generation) return false
     return this.#core.now - copy.sentAt < OUTSTANDING_MS_MAX
   }

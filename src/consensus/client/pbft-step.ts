@@ -18,13 +18,7 @@ import {
   type PbftClientState,
   type PbftOperation,
 } from './pbft-state.js'
-import {
-  commandEnded,
-  commandSent,
-  isFull,
-  minimumLatencyMs,
-  overloadLatencyMs,
-} from './pbft-window.js'
+import { commandEnded, commandSent, isFull, minimumLatencyMs } from './pbft-window.js'
 import { backoffMs, transferMs } from './retry.js'
 import { beginSession, needsNewSession, nonce, seqEnded } from './session.js'
 import {
@@ -480,16 +474,16 @@ function expire(c: PbftClientState, out: PbftClientEffect[]): void {
  * before its deadline, and none would succeed.
  */
 function shedStale(c: PbftClientState, out: PbftClientEffect[]): void {
-  const dueAt = c.now + minimumLatencyMs(c.window, c.now)
-  // A faulty primary can cause this latency, so it never rejects an operation that waited briefly.
-  const lateAt = c.now + overloadLatencyMs(c.window, c.now)
-  const isOverloaded = c.now < c.overloadedUntil
+  const [dueAt, isOverloaded] = [
+    c.now + minimumLatencyMs(c.window, c.now),
+    c.now < c.overloadedUntil,
+  ]
   const isStale = ({ deadline, staleAt }: PbftOperation): boolean =>
-    deadline < dueAt || (staleAt <= c.now && (isOverloaded || deadline < lateAt))
+    deadline < dueAt || (isOverloaded && staleAt <= c.now)
   const stale = c.queue.filter(isStale)
   if (stale.length === 0) return
   // Only a stale head of the queue shows overload. Others may just have short timeouts.
-  if (stale[0] === c.queue[0]) c.overloadedUntil = Math.max(c.overloadedUntil, dueAt, lateAt)
+  if (stale[0] === c.queue[0]) c.overloadedUntil = Math.max(c.overloadedUntil, dueAt)
   for (const operation of stale) finish(c, operation, { type: 'Failed', reason: QUEUE_FULL }, out)
   c.queue = c.queue.filter((operation) => !isStale(operation))
 }

@@ -22,8 +22,6 @@ const GATHERING_DELAY_MS = QUEUE_MS / 4
 const GATHERING_MS_MAX = QUEUE_MS / 2
 /** A command is sent only if this multiple of the expected latency is left before its deadline. */
 const LATENCY_MARGIN = 1.25
-/** A response this late may follow an outage. Two such rounds in a row show an overload. */
-const SLOW_MS = 1.5 * QUEUE_MS
 /**
  * The minimum size counted per command, to account for its signature. The initial window would
  * otherwise hold a thousand small commands, which take several request timeouts on a slow CPU.
@@ -36,21 +34,10 @@ export interface CommandWindow extends SendWindow {
   latencyMs: number
   /** When the newest command was sent (ms). */
   lastSentAt: number
-  /** When the current series of slow responses began (ms), or null after a fast one. */
-  slowSince: number | null
-  /** The latency of the last command that was sent during that series, or 0. */
-  lastingMs: number
 }
 
 export function newCommandWindow(): CommandWindow {
-  return {
-    inFlightBytes: 0,
-    latencyMs: 0,
-    lastSentAt: 0,
-    slowSince: null,
-    lastingMs: 0,
-    ...newSendWindow(),
-  }
+  return { inFlightBytes: 0, latencyMs: 0, lastSentAt: 0, ...newSendWindow() }
 }
 
 /**
@@ -86,8 +73,6 @@ export function commandEnded(
   w.inFlightBytes -= counted
   if (succeededAt === null) return
   w.latencyMs = succeededAt - mark.sentAt
-  w.slowSince = w.latencyMs < SLOW_MS ? null : (w.slowSince ?? succeededAt)
-  w.lastingMs = w.slowSince !== null && mark.sentAt >= w.slowSince ? w.latencyMs : 0
   acknowledge(w, mark, counted, succeededAt, QUEUE_MS)
 }
 
@@ -98,9 +83,4 @@ export function commandEnded(
 export function minimumLatencyMs(w: CommandWindow, now: number): number {
   const isSteady = now - w.acknowledgedAt < QUEUE_MS && w.latencyMs < 2 * QUEUE_MS
   return isSteady ? LATENCY_MARGIN * w.latencyMs : 0
-}
-
-/** Returns the time that a queued command needs during a lasting overload, or 0 if there is none. */
-export function overloadLatencyMs(w: CommandWindow, now: number): number {
-  return now - w.acknowledgedAt < 2 * w.lastingMs ? LATENCY_MARGIN * w.lastingMs : 0
 }

@@ -262,6 +262,22 @@ describe('a client that accepts what f+1 replicas agree on', () => {
     await expect(client.get('a', soon)).rejects.toMatchObject({ kind: 'Unavailable' })
   })
 
+  it('sends no second copy to a replica that has not responded', { tags: 'slow' }, async () => {
+    const cluster = await start()
+    const client = clientOf(cluster)
+    await client.put('a', '1')
+    cluster.node('n1').lie = 'drops'
+    cluster.node('n4').lie = 'refuses'
+    for (const node of cluster.nodes) node.asked.length = 0
+    const write = client.put('b', '2', { timeoutMs: 60_000 }).catch(() => {})
+    const copies = () =>
+      cluster.nodes.map(({ asked }) => asked.filter(({ session }) => session > 0).length)
+    await expect.poll(() => copies()[3], { timeout: 4_000 }).toBeGreaterThanOrEqual(3)
+    expect(copies().slice(0, 3)).toEqual([1, 1, 1])
+    await client.close()
+    await write
+  })
+
   it.each([
     ['believes', 'Q', 3],
     ['does not believe', 'fewer than Q', 2],

@@ -627,19 +627,6 @@ describe('a backlog of commands', () => {
     expect(drain(b)).toEqual(Array(5).fill('Answer'))
   })
 
-  it('rejects what does not fit after two slow rounds, instead of sending it too late', () => {
-    const b = new Bench(4, { session: SESSION_CODEC, inflightMax: 2 }).opened()
-    for (let id = 2; id <= 10; id++) b.command(id, 'small', 5_000)
-    for (let round = 0; round < 2; round++) {
-      b.later(2_000)
-      for (const { request } of [...b.client.underWay.values()])
-        for (const replica of ['n1', 'n2']) b.ok(replica, request!, 'ok')
-    }
-    b.later(50)
-    const outcomes = [...b.done.values()].map(({ type }) => type)
-    expect(outcomes).toEqual([...Array(4).fill('Answer'), ...Array(4).fill('Failed')])
-  })
-
   it('outlasts an outage', () => {
     const b = backlogged(4)
     for (let i = 0; i < 20; i++) b.later(200)
