@@ -307,11 +307,12 @@ export class AutoJoinWorkload {
     if (this.#wanted.length < 3) return
     await this.#cluster.until(`${member.label} is removed`, async () => {
       const { members } = await this.#etcd.memberList()
-      const listed = members.find((one) => one.name === name)
-      if (listed === undefined) return true
+      const listed = members.filter((one) => one.name === name)
+      if (listed.length === 0) return true
       if (!this.#checks.leaving.has(name)) this.#strike('removed', [member])
       this.#checks.leaving.add(name)
-      await this.#etcd.memberRemove(listed.ID)
+      // A successor has the name of the lost member, and rejoins for as long as that is listed.
+      for (const { ID } of listed) await this.#etcd.memberRemove(ID)
       return false
     })
     if (this.#checks.leaving.has(name)) this.#keepOut([member])
