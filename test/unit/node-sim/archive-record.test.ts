@@ -51,6 +51,28 @@ it.for([
     }),
 )
 
+it('a new leader reports a lag until the archive has a backup', { tags: ['slow'] }, () =>
+  simulated({ protocol: 'raft', members: 1 }, async (cluster) => {
+    cluster.healedAt = 0
+    const member = cluster.newMember(1, [1])
+    const bucket = new SimBucket(cluster.runtime)
+    bucket.latencyMs = 50
+    const location = { type: 'Folder', url: BUCKET_URL } as const
+    member.config = {
+      ...member.config,
+      archive: { location, keepMs: 600_000, backupIntervalMs: null },
+    }
+    member.archiveOf = (process) => bucket.of(process)
+    member.start()
+    const isCurrent = () => {
+      const status = member.node?.data.archiver?.status()
+      return status?.isSending === true && status.behindMs === 0
+    }
+    await cluster.until('it reports no lag', isCurrent, 0.25)
+    expect([...bucket.objects.keys()].join()).toContain('backups/')
+  }),
+)
+
 it("a copy reports its own branch, and not its original's", { tags: ['slow'] }, async () => {
   const mode = { protocol: 'raft', forMs: 30_000, faults: ['second-writer'] } as const
   const { failure } = await runNodes({ ...mode, seed: 118000267 })
