@@ -1,5 +1,5 @@
 /** The PBFT client with real servers and signatures, and every kind of wrong reply. */
-import { afterEach, describe, expect, it } from 'vitest'
+import { afterEach, describe, expect, it, vi } from 'vitest'
 import { EMPTY, toHex } from '../../../src/base/bytes.js'
 import { Client } from '../../../src/client/client.js'
 import { dialEndpoint } from '../../../src/client/dial.js'
@@ -309,12 +309,21 @@ describe('a client that accepts what f+1 replicas agree on', () => {
     })
     cluster.node('n4').lie = 'silent'
     const pbft = { cluster: { clusterId: 'c', replicas } }
-    const writing = clientOf(cluster, { pbft, commandTimeoutMs: count === 3 ? 120_000 : 600 })
-    const written = writing.put('a', '1').then(
-      () => true,
-      () => false,
-    )
-    expect(await written).toBe(count === 3)
+    // A replica gets a second copy of the session's opening only if its reply has not convinced the client.
+    const isAskedAgain = (name: string) => {
+      const verify = vi.spyOn(cluster.node(name).signed, 'refusal')
+      return () => verify.mock.calls.filter(([{ session }]) => session === 0).length > 1
+    }
+    const doubts = ['n1', 'n2', 'n3'].map(isAskedAgain)
+    let isWritten = false
+    clientOf(cluster, { pbft })
+      .put('a', '1')
+      .then(
+        () => (isWritten = true),
+        () => {},
+      )
+    await expect.poll(() => isWritten || doubts.every((is) => is()), { timeout: 20_000 }).toBe(true)
+    expect(isWritten).toBe(count === 3)
   })
 
   it('fails immediately if requested when no replica can be reached', async () => {
