@@ -30,6 +30,13 @@ export const BUGS: Bugs = {
     why: 'Backups time the whole backlog of a faulty peer, but relay only its front to the primary.',
     caughtBy: { mode: 'pbft-starvation' },
   },
+  'pbft-mute-primary-relays-to-itself': {
+    file: 'consensus/pbft/requests/forwarding.ts',
+    find: 'if (s.active && !isPrimary(s)) forward(',
+    replace: 'if (s.active) forward(',
+    why: 'A primary with a damaged log sends a request to itself, which stops the node.',
+    caughtBy: { test: { file: 'consensus/pbft/damaged-log.test.ts', title: 'not to itself' } },
+  },
   'pbft-votes-resent-for-free': {
     file: 'consensus/pbft/status.ts',
     find: '  chargeResend(s, to, 0)\n  out.send(to, vote)',

@@ -22,6 +22,25 @@ it('a primary with a damaged log neither proposes nor votes, not even repeatedly
   expect(cluster.flights.filter(({ from }) => from === 'n1')).toEqual([])
 })
 
+it("a primary with a damaged log passes a peer's request on to the others, not to itself", () => {
+  const cluster = new PbftCluster(4)
+  const n1 = cluster.replica('n1')
+  n1.crash()
+  n1.rewrite([...n1.records, { type: 'Lost' }])
+  n1.start()
+  cluster.meet()
+  const receivers = new Set<string>()
+  cluster.tamper = (flight) => {
+    if (flight.from === 'n1' && flight.message.type === 'Forward') receivers.add(flight.to)
+    return [flight]
+  }
+  const message = { type: 'Forward', requests: [cluster.request()] } as const
+  n1.step({ type: 'Receive', from: 'n4', message })
+  cluster.pass(100)
+  expect([...receivers]).toEqual(['n2', 'n3', 'n4'])
+  expect(n1.core.state.waiting.size).toBe(0)
+})
+
 it('a replica that lost a NEW-VIEW is not active in that view', () => {
   const cluster = new PbftCluster(4)
   cluster.isolate('n1')
