@@ -17,17 +17,31 @@ const save = (dataDir: string, ...flags: string[]) =>
 const filesIn = (dir: string) =>
   readdirSync(dir, { recursive: true }).map((name) => join(dir, String(name)))
 
+async function lastOperation(dataDir: string) {
+  const { stdout } = await runHere(['wal', 'dump', dataDir])
+  return [...stdout.matchAll(/^ {2}\d+@\d+ (\w+)/gm)].at(-1)?.[1]
+}
+
 it('stopped replicas save the same file as a confirmed backup of that index', async () => {
   const flags = ['--snapshot-count', '8']
   const cluster = await LocalCluster.start({ protocol: 'pbft', parties: true, flags })
   onTestFinished(() => cluster.close())
   for (let i = 0; i < 18; i++) await cluster.client.put(`key${i}`, 'value')
   const confirmed = join(cluster.root, 'confirmed.db')
-  await runHere(['snapshot', 'save', confirmed, ...cluster.flagsOf('root')])
-  await cluster.converged()
   const { dataDir } = cluster.node('n1')
   expect((await save(dataDir, '--command-timeout', '200ms')).stderr).toContain('holds')
-  await Promise.all(cluster.nodes.map((node) => node.stop('SIGTERM')))
+  // A late copy of an earlier request can be ordered after the backup, which advances the index.
+  for (let tries = 1; ; tries++) {
+    await runHere(['snapshot', 'save', confirmed, ...cluster.flagsOf('root')])
+    await cluster.converged()
+    await Promise.all(cluster.nodes.map((node) => node.stop('SIGTERM')))
+    const last = []
+    for (const node of cluster.nodes) last.push(await lastOperation(node.dataDir))
+    if (last.every((operation) => operation === 'Backup')) break
+    expect(tries, `the logs end with ${last.join()}`).toBeLessThan(5)
+    await Promise.all(cluster.nodes.map((node) => node.restart()))
+    await cluster.healthy()
+  }
 
   const modified = () => filesIn(dataDir).map((file) => [file, statSync(file).mtimeMs])
   const before = modified()
